@@ -1,23 +1,32 @@
 //! Checks eventual consistency: after the last write, all processes read the same value (lecture notes 2.5.4).
 //!
 //! A history is finite, so "eventually" is evaluated at its end. A *final read* is the last read of a key by
-//! a process, if it was invoked after the last write to that key completed. All final reads of a key must
-//! return the same value, and every value that is read must have been written.
+//! a process, if it was invoked after the last write to that key completed, and the process did not stop
+//! early while another one went on reading (see `finals.rs`). All final reads of a key must return the same value,
+//! and every value that is read must have been written.
 //!
 //! An indeterminate (`info`) write never completes. If a read may have returned its value, its key is not
 //! checked; otherwise the write is ignored. In a linearizable history all reads that begin after the last
 //! write agree, so linearizability implies this model. The check takes O(n log n), for matching reads with
 //! writes.
 //!
-//! This file checks registers; `replicated` checks counters and sets.
+//! This file checks registers; `replicated` checks counters and sets, and `set_full` is Jepsen's variant for sets.
 use distlab_sim::Outcome;
 
+pub use self::counter::Counter;
+pub use self::finals::final_reads;
+pub(super) use self::finals::without_early_stops;
+pub use self::set::{Element, Set, Unexpected};
 use super::history::NULL;
 use super::reads_from::build::group;
 use super::reads_from::{INITIAL, NONE, Reads, Run};
 use super::{Budget, Error, Flaw, History, Model, Verdict, Witness};
 
+mod counter;
+mod finals;
 pub(super) mod replicated;
+mod set;
+pub(super) mod set_full;
 #[cfg(test)]
 mod tests;
 
@@ -38,7 +47,7 @@ pub fn check(history: &History, _budget: &Budget<'_>) -> Result<Verdict, Error> 
     let (order, starts) = group(&run.key, run.slots.len() - 1);
     let mut compared = 0;
     for (_, range) in starts.windows(2).enumerate().filter(|(key, _)| !skipped[*key]) {
-        let finals = final_reads(run, &order[range[0] as usize..range[1] as usize]);
+        let finals = final_register_reads(run, &order[range[0] as usize..range[1] as usize]);
         compared += finals.len() as u64;
         let value = |read: &u32| value_of(run, *read);
         let differs = finals.iter().find(|read| value(read) != value(&finals[0]));
@@ -63,9 +72,9 @@ fn keys_with_indeterminate_reads(reads: &Reads<'_>) -> Vec<bool> {
     skipped
 }
 
-/// Returns the last read of each session, if it was invoked after the last successful write completed. `ops`
-/// are the operations on one key, grouped by session.
-fn final_reads(run: &Run<'_>, ops: &[u32]) -> Vec<u32> {
+/// Returns the last read of each session that did not stop early, if it was invoked after the last successful
+/// write completed. `ops` are the operations on one key, grouped by session.
+fn final_register_reads(run: &Run<'_>, ops: &[u32]) -> Vec<u32> {
     let history = run.history;
     let row = |op: u32| run.rows[op as usize] as usize;
     let completed = |op: &u32| history.instant(history.completed[row(*op)]);
@@ -83,6 +92,11 @@ fn final_reads(run: &Run<'_>, ops: &[u32]) -> Vec<u32> {
         }
     }
     finals.reverse();
+    let late = ops.iter().copied().filter(|op| !run.is_write(*op) && is_final(*op));
+    let late: Vec<u32> = late.map(|op| run.rows[op as usize]).collect();
+    let last_rows: Vec<u32> = finals.iter().map(|op| run.rows[*op as usize]).collect();
+    let kept = without_early_stops(history, &last_rows, &late, |row| history.process[row as usize]);
+    finals.retain(|op| kept.contains(&run.rows[*op as usize]));
     finals
 }
 

@@ -10,14 +10,17 @@
 //! - [`siblings`] checks multi-value stores, whose reads return all concurrent values of a key.
 //! - [`transactions`] checks isolation levels from read uncommitted to strict serializability.
 //!
+//! [`Criterion`] adds Elle's other isolation levels, and the invariants of Jepsen's set and bank tests.
 //! [`shrink`] reduces a failing history to a minimal counterexample.
 
 #[cfg(test)]
 pub(crate) mod arbitrary;
+mod bank;
 pub mod budget;
 pub mod causal;
 pub mod checker;
 mod coarse_times;
+pub mod criterion;
 #[cfg(test)]
 mod differential_tests;
 pub mod error;
@@ -41,6 +44,7 @@ pub mod views;
 pub use budget::Budget;
 #[doc(hidden)]
 pub use checker as judge;
+pub use criterion::Criterion;
 pub use error::Error;
 pub use history::History;
 pub use model::Model;

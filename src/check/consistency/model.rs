@@ -157,9 +157,8 @@ impl Model {
     ///
     /// Ignores case, separators and the suffix `consistency`, and accepts nouns such as `serializability`.
     pub fn parse(name: &str) -> Option<Self> {
-        let plain = normalize(name).replace("ability", "able").replace("isable", "izable");
-        let plain = plain.strip_suffix("consistency").unwrap_or(&plain);
-        let other = match plain {
+        let plain = normalize_model(name);
+        let other = match plain.as_str() {
             "fifo" => Some(Pram),
             "cc" => Some(Causal),
             "cm" => Some(CausalMemory),
@@ -177,7 +176,8 @@ impl Model {
             "pc" => Some(Prefix),
             "si" | "plsi" => Some(SnapshotIsolation),
             "rr" | "pl2.99" => Some(RepeatableRead),
-            "ser" | "pl3" => Some(Serializable),
+            "strongsessionpl2" => Some(StrongSessionReadCommitted),
+            "ser" | "pl3" | "conflictserializable" => Some(Serializable),
             "strongserializable" | "plss" => Some(StrictSerializable),
             _ => None,
         };
@@ -239,6 +239,12 @@ impl Model {
 /// Returns a name in lower case, without separators and without the colon of a Clojure keyword.
 pub(super) fn normalize(name: &str) -> String {
     name.trim().trim_start_matches(':').to_ascii_lowercase().replace(['-', '_', ' '], "")
+}
+
+/// Like [`normalize`], but also turns a noun into its adjective, and drops the suffix `consistency`.
+pub(super) fn normalize_model(name: &str) -> String {
+    let plain = normalize(name).replace("ability", "able").replace("isable", "izable");
+    plain.strip_suffix("consistency").unwrap_or(&plain).to_owned()
 }
 
 impl fmt::Display for Model {

@@ -16,10 +16,13 @@ fn expect(text: &str, expected: bool, compared: u64) {
 
 #[test]
 fn examples_have_their_known_verdicts() {
-    expect("wx1 | wy2 | ry2@11-12 rx0@13-14 rx1@15-16 | rx1@11-12 ry0@13-14 ry2@15-16", true, 4);
+    expect("wx1 | wy2 | ry2@11-12 rx0@13-14 rx1@15-16 | rx1@11-12 ry0@13-14 ry2@15-16", true, 2);
     expect("wx1 | wx2 | rx1@11-12 rx2@13-14 | rx2@11-12 rx1@13-14", false, 2);
     expect("wx1 | rx0 rx0@11-12 | rx1@11-12", false, 2);
     expect("wx1 | rx0@3-4 | rx1@11-12", true, 1);
+    expect("wx1 | rx0@11-12 | rx1@13-14", false, 2);
+    expect("wx1 | rx0@11-12 | rx1@13-14 rx1@15-16", true, 1);
+    expect("wx1 | rx0@11-12 rx0@13-14 | rx1@15-16 rx1@17-18", false, 2);
     expect("wx1@0- | rx0@11-12 | rx1@11-12", true, 0);
     expect("wx1@0- | rx0@11-12 | rx0@11-12", true, 2);
     expect("wx1 | rx3@11-12", false, 0);
@@ -29,15 +32,26 @@ fn examples_have_their_known_verdicts() {
 fn definition(small: &Small) -> bool {
     let ops = &small.ops;
     let same = |a: usize, b: usize| ops[a].key == ops[b].key;
-    let finals = |read: &usize| {
-        let later =
-            |it: &usize| !ops[*it].write && same(*it, *read) && ops[*it].process == ops[*read].process;
+    let is_late = |read: &usize| {
         let written = |it: &usize| ops[*it].write && ops[*it].sure && same(*it, *read);
-        !ops[*read].write
-            && !(*read + 1..ops.len()).any(|it| later(&it))
-            && (0..ops.len()).filter(written).all(|it| ops[it].completed < ops[*read].invoked)
+        !ops[*read].write && (0..ops.len()).filter(written).all(|it| ops[it].completed < ops[*read].invoked)
     };
-    let finals: Vec<usize> = (0..ops.len()).filter(finals).collect();
+    let late: Vec<usize> = (0..ops.len()).filter(is_late).collect();
+    let of_process = |read: usize| -> Vec<usize> {
+        late.iter()
+            .copied()
+            .filter(|other| same(*other, read) && ops[*other].process == ops[read].process)
+            .collect()
+    };
+    let outlasts = |other: usize, read: usize| {
+        let reads = of_process(other);
+        let after = reads.iter().filter(|later| ops[read].completed < ops[**later].invoked).count();
+        same(other, read) && 2 * after > reads.len() && after > of_process(read).len()
+    };
+    let is_final = |read: &usize| {
+        of_process(*read).last() == Some(read) && !late.iter().any(|other| outlasts(*other, *read))
+    };
+    let finals: Vec<usize> = late.iter().copied().filter(is_final).collect();
     let open = |key: u32| {
         let unsure = |it: usize| ops[it].write && !ops[it].sure && ops[it].key == key;
         (0..ops.len()).filter(|it| unsure(*it)).any(|write| {

@@ -6,7 +6,8 @@
 //! ones of its session. Biswas and Enea (2019) and later work, whose algorithms are used here, always assume
 //! session order. The one exception in naming is `transactional-causal`, which includes session order because
 //! causality is usually understood to. The variant without it is Cerone's (2015).
-use super::Model;
+use super::visibility::Visibility;
+use super::{Criterion, Model};
 
 /// An isolation level, from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -60,4 +61,40 @@ pub fn keeps_sessions(model: Model) -> bool {
             | Model::RepeatableRead
             | Model::Serializable
     )
+}
+
+impl Criterion {
+    /// Returns the strongest [`Isolation`] that the checkers establish for this isolation level.
+    pub(super) fn isolation(self) -> Isolation {
+        Isolation::of(self.base())
+    }
+
+    /// Returns `true` if this isolation level requires session order.
+    pub(super) fn keeps_sessions(self) -> bool {
+        keeps_sessions(self.base()) || self.keeps_real_time() || self == Self::StrongSessionReadUncommitted
+    }
+
+    /// Returns `true` if this isolation level requires real-time order.
+    pub(super) fn keeps_real_time(self) -> bool {
+        matches!(
+            self,
+            Self::Model(Model::StrictSerializable)
+                | Self::StrongSnapshotIsolation
+                | Self::StrongReadCommitted
+                | Self::StrongReadUncommitted
+        )
+    }
+
+    /// Returns the requirement on reads that this isolation level adds to its base, if any.
+    pub(super) fn visibility(self) -> Option<Visibility> {
+        match self {
+            Self::CursorStability => Some(Visibility::SameKey),
+            Self::UpdateAtomic => Some(Visibility::Direct),
+            Self::MonotonicView => Some(Visibility::Monotonic),
+            Self::ConsistentView | Self::ForwardConsistentView | Self::ParallelSnapshotIsolation => {
+                Some(Visibility::Transitive)
+            }
+            _ => None,
+        }
+    }
 }

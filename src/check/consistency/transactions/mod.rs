@@ -14,7 +14,7 @@ use std::borrow::Cow;
 use distlab_sim::Value;
 
 use super::history::{History, Kind};
-use super::{Budget, Error, Model, Verdict};
+use super::{Budget, Criterion, Error, Model, Verdict};
 
 pub mod anomaly;
 mod committed;
@@ -27,6 +27,7 @@ mod meter;
 pub mod realtime;
 pub mod registers;
 pub mod timestamps;
+mod visibility;
 
 pub use self::committed::Committed;
 use self::keys::Keys;
@@ -43,17 +44,27 @@ pub use self::meter::{Exhausted, Meter};
 /// - [`Error::BadOperation`] for an access that does not fit the type of its key.
 /// - [`Error::Initial`] if lists have a non-empty initial value.
 pub fn check(history: &History, model: Model, budget: &Budget<'_>) -> Result<Verdict, Error> {
+    check_level(history, model.into(), budget)
+}
+
+/// Like [`check`], for any isolation level. The model of the verdict is the base of the level.
+pub(super) fn check_level(
+    history: &History,
+    level: Criterion,
+    budget: &Budget<'_>,
+) -> Result<Verdict, Error> {
+    let model = level.base();
     on_transactions(history, model, |history| match Keys::of(history)? {
         Keys::Lists => match history.names.values.value(history.initial) {
-            Value::Null | Value::Int(0) => lists::check(history, model, budget),
-            Value::List(items) if items.is_empty() => lists::check(history, model, budget),
+            Value::Null | Value::Int(0) => lists::check_level(history, level, budget),
+            Value::List(items) if items.is_empty() => lists::check_level(history, level, budget),
             initial => Err(Error::Initial {
                 spec: "transactions on lists".to_owned(),
                 value: initial.clone(),
                 allowed: "absent, because all lists start empty".to_owned(),
             }),
         },
-        Keys::Registers => registers::check(history, model, budget),
+        Keys::Registers => registers::check_level(history, level, budget),
         Keys::Mixed => Err(Error::NotDefined {
             model,
             what: "transactions on both lists and registers".to_owned(),

@@ -4,9 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use distlab_check::consistency::checker::{self, CheckOutcome, Objects, check_and_shrink};
+use distlab_check::consistency::checker::Objects;
+use distlab_check::consistency::criterion::Assessment;
 use distlab_check::consistency::spec::{Machine, Spec, StateMachine};
-use distlab_check::consistency::{Budget, Error, Flaw, History, Model, Verdict, Witness};
+use distlab_check::consistency::{Budget, Criterion, Error, Flaw, History, Model, Witness};
 use distlab_components::store::MachineKind;
 use distlab_py_convert::errors::class::{HistoryError, ParameterError};
 use distlab_py_convert::errors::{bad_type, bad_value};
@@ -52,10 +53,10 @@ impl NativeSpec {
 }
 
 /// Parses the name of a model.
-pub(super) fn model(name: &Bound<'_, PyAny>) -> PyResult<Model> {
+pub(super) fn model(name: &Bound<'_, PyAny>) -> PyResult<Criterion> {
     let text: String = name.extract()?;
-    let names: Vec<_> = Model::ALL.iter().map(|it| it.name()).collect();
-    Model::parse(&text).ok_or_else(|| bad_value("model", name, format!("one of {}", names.join(", "))))
+    let names: Vec<_> = Criterion::all().map(Criterion::name).collect();
+    Criterion::parse(&text).ok_or_else(|| bad_value("model", name, format!("one of {}", names.join(", "))))
 }
 
 /// Returns the standard name of a specification, or `None` if there is no such specification.
@@ -69,6 +70,7 @@ pub(super) fn spec_name(name: &str) -> Option<&'static str> {
 /// overrides the history's.
 fn subject<'py>(
     history: &PyHistory,
+    model: Criterion,
     given: &Bound<'py, PyAny>,
 ) -> PyResult<(Bound<'py, PyAny>, Arc<History>)> {
     let Ok(both) = given.cast::<PyDict>() else { return Ok((given.clone(), history.core.clone())) };
@@ -78,7 +80,8 @@ fn subject<'py>(
     let mut core = (*history.core).clone();
     let name = spec.extract::<String>().ok();
     let chosen = name.map_or_else(|| Some(Spec::infer(&core)), |name| Spec::parse(&name));
-    let initial = initial_value(&initial, matches!(chosen, Some(Spec::Bank(_))))?;
+    let is_bank = matches!(model, Criterion::Bank | Criterion::BankWithNegativeBalances);
+    let initial = initial_value(&initial, is_bank || matches!(chosen, Some(Spec::Bank(_))))?;
     core.initial = Arc::make_mut(&mut core.names).values.intern(initial);
     Ok((spec, Arc::new(core)))
 }
@@ -109,12 +112,12 @@ fn initial_value(given: &Bound<'_, PyAny>, is_bank: bool) -> PyResult<Value> {
 pub(super) fn check<'py>(
     py: Python<'py>,
     history: &PyHistory,
-    model: Model,
+    model: Criterion,
     spec: &Bound<'py, PyAny>,
     versions: Option<&Bound<'py, PyAny>>,
     limits: Limits,
 ) -> PyResult<Bound<'py, PyDict>> {
-    let (spec, core) = &subject(history, spec)?;
+    let (spec, core) = &subject(history, model, spec)?;
     let outcome = if let Some(versions) = versions {
         let versions = NativeSpec::Versions(read_versions(core, versions)?);
         run_without_gil(py, core, model, versions, limits)?
@@ -128,7 +131,7 @@ pub(super) fn check<'py>(
         run_without_gil(py, core, model, NativeSpec::Spec(named), limits)?
     } else if spec.is_none() {
         run_without_gil(py, core, model, NativeSpec::Spec(Spec::infer(core)), limits)?
-    } else if !matches!(model, Model::Linearizable | Model::Sequential) {
+    } else if !matches!(model, Criterion::Model(Model::Linearizable | Model::Sequential)) {
         let allowed =
             format!("None for {model}: only linearizable and sequential accept a user-defined specification");
         return Err(bad_type("spec", spec, allowed));
@@ -148,7 +151,7 @@ pub(super) fn check<'py>(
             None => outcome.map_err(|error| refused(&error))?,
         }
     };
-    show(py, history, &outcome)
+    show(py, history, model, &outcome)
 }
 
 /// Converts a mapping from keys to version orders into IDs. Keys and values that do not occur in the history
@@ -173,26 +176,33 @@ fn read_versions(history: &History, given: &Bound<'_, PyAny>) -> PyResult<Vec<(u
 fn run_without_gil(
     py: Python<'_>,
     core: &History,
-    model: Model,
+    model: Criterion,
     native: NativeSpec,
     limits: Limits,
-) -> PyResult<CheckOutcome> {
+) -> PyResult<Assessment> {
     let deadline = deadline(limits);
     let result = run_interruptible(py, move |cancelled| {
         let stop = || cancelled.load(Ordering::Relaxed) || deadline.is_some_and(|it| Instant::now() >= it);
         guarded(None, || run(core, model, &mut native.objects(), &budget(limits, &stop), limits.shrink))
     })??;
-    result.map_err(|error| refused(&error))
+    result.map_err(|error| match error {
+        // The error of the core names the model that the criterion refines.
+        Error::NotDefined { what, hint, .. } => {
+            let text = format!("{model} is not defined for {what}; {hint}");
+            ParameterError::new_err(("model", model.name(), "", text))
+        }
+        error => refused(&error),
+    })
 }
 
 /// Runs the checker on this thread with the interpreter lock held, because the specification is written in
 /// Python.
 fn run_with_gil(
     history: &History,
-    model: Model,
+    model: Criterion,
     machine: &mut dyn Machine,
     limits: Limits,
-) -> PyResult<Result<CheckOutcome, Error>> {
+) -> PyResult<Result<Assessment, Error>> {
     let deadline = deadline(limits);
     let stop = || deadline.is_some_and(|it| Instant::now() >= it);
     let budget = budget(limits, &stop);
@@ -210,15 +220,16 @@ fn budget<'a>(limits: Limits, stop: &'a (dyn Fn() -> bool + Sync)) -> Budget<'a>
 
 fn run(
     history: &History,
-    model: Model,
+    model: Criterion,
     objects: &mut Objects<'_>,
     budget: &Budget<'_>,
     shrink: bool,
-) -> Result<CheckOutcome, Error> {
+) -> Result<Assessment, Error> {
     if shrink {
-        return check_and_shrink(history, model, objects, budget);
+        model.check_and_shrink(history, objects, budget)
+    } else {
+        model.check(history, objects, budget)
     }
-    Ok(CheckOutcome { verdict: checker::check(history, model, objects, budget)?, counterexample: None })
 }
 
 pub(super) fn refused(error: &Error) -> PyErr {
@@ -230,9 +241,14 @@ pub(super) fn refused(error: &Error) -> PyErr {
     }
 }
 
-fn show<'py>(py: Python<'py>, history: &PyHistory, outcome: &CheckOutcome) -> PyResult<Bound<'py, PyDict>> {
-    let Verdict { ok, model, algorithm, states, witness, flaw } = &outcome.verdict;
-    let nothing = Flaw::default();
+fn show<'py>(
+    py: Python<'py>,
+    history: &PyHistory,
+    model: Criterion,
+    outcome: &Assessment,
+) -> PyResult<Bound<'py, PyDict>> {
+    let Assessment { ok, algorithm, states, witness, flaw, remark, vacuous, .. } = outcome;
+    let nothing = Flaw { reason: remark.clone(), ..Flaw::default() };
     let flaw = flaw.as_ref().unwrap_or(&nothing);
     let shown = PyDict::new(py);
     shown.set_item("ok", ok)?;
@@ -240,6 +256,7 @@ fn show<'py>(py: Python<'py>, history: &PyHistory, outcome: &CheckOutcome) -> Py
     shown.set_item("algorithm", algorithm)?;
     shown.set_item("states", states)?;
     shown.set_item("reason", &flaw.reason)?;
+    shown.set_item("vacuous", vacuous)?;
     shown.set_item("anomaly", &flaw.anomaly)?;
     shown.set_item("culprits", &flaw.culprits)?;
     let edges: Vec<_> = flaw.cycle.iter().map(|it| (it.from, it.to, &*it.kind, &*it.why)).collect();

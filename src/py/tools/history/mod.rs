@@ -14,7 +14,7 @@ use distlab_check::consistency::history::formats::jepsen::ReadOptions;
 use distlab_check::consistency::history::formats::{self, Timed, Times};
 use distlab_check::consistency::history::{History, Kind};
 use distlab_check::consistency::transactions::timestamps;
-use distlab_check::consistency::{Model, siblings};
+use distlab_check::consistency::{Criterion, Model, siblings};
 use distlab_py_convert::errors::class::HistoryError;
 use distlab_sim::Outcome;
 use numpy::PyArray1;
@@ -121,7 +121,7 @@ impl PyHistory {
     /// Returns the standard name of a model, given any spelling or synonym.
     #[staticmethod]
     fn model_name(name: &Bound<'_, PyAny>) -> PyResult<&'static str> {
-        check::model(name).map(Model::name)
+        check::model(name).map(Criterion::name)
     }
 
     /// Returns the standard name of a specification, or `None` if there is no such specification.

@@ -56,16 +56,13 @@ impl<'a> Explainer<'a> {
 
     fn edge(&mut self, link: &Link) -> Edge {
         let (from, to) = (self.row(link.from), self.row(link.to));
-        let (one, other) = (self.history.transaction_name(from), self.history.transaction_name(to));
         let why = match link.kind {
             Dependency::WriteRead => self.write_read(link),
             Dependency::WriteWrite => self.write_write(link),
             Dependency::ReadWrite => self.read_write(link),
-            Dependency::Session => {
-                let process = &self.history.names.processes[self.history.process[to as usize] as usize];
-                format!("{one} comes before {other} in process {process}")
+            Dependency::Session | Dependency::RealTime => {
+                return order_edge(self.history, from, to, link.kind);
             }
-            Dependency::RealTime => format!("{one} completed before {other} was invoked"),
         };
         Edge { from, to, kind: link.kind.name().to_owned(), why }
     }
@@ -214,6 +211,17 @@ impl<'a> Explainer<'a> {
         }
         true
     }
+}
+
+/// Explains a session or real-time edge between two rows.
+pub(super) fn order_edge(history: &History, from: u32, to: u32, kind: Dependency) -> Edge {
+    let (one, other) = (history.transaction_name(from), history.transaction_name(to));
+    let process = &history.names.processes[history.process[to as usize] as usize];
+    let why = match kind {
+        Dependency::Session => format!("{one} comes before {other} in process {process}"),
+        _ => format!("{one} completed before {other} was invoked"),
+    };
+    Edge { from, to, kind: kind.name().to_owned(), why }
 }
 
 fn is_write(access: Access) -> bool {

@@ -1,8 +1,9 @@
 //! Checks isolation levels on a dependency graph with known version orders.
 use super::super::cycles::{self, Forbidden};
-use super::super::graph::{Dependencies, Dependency, Graph, Layout, Link, Part};
-use super::super::isolation::{Isolation, keeps_sessions};
+use super::super::graph::{Dependencies, Dependency, Graph, Layout, Link, Links, Part};
+use super::super::isolation::Isolation;
 use super::super::realtime::add_real_time;
+use super::super::visibility::{self, Read, Transaction, Visibility};
 use super::super::{Exhausted, Meter};
 use super::dependencies;
 use super::explain::Explainer;
@@ -10,7 +11,7 @@ use super::snapshot;
 use super::versions::Versions;
 use super::weak;
 use crate::consistency::history::History;
-use crate::consistency::{Budget, Flaw, Model, Verdict, Witness};
+use crate::consistency::{Budget, Criterion, Flaw, Verdict, Witness};
 
 /// The name of the algorithm in verdicts.
 pub(super) const ALGORITHM: &str = "Adya's graph from known versions (Elle 2020)";
@@ -27,18 +28,23 @@ type CommitOrder = Result<Vec<u32>, Flaw>;
 
 /// Checks a history with known versions. If the dependency graph is acyclic, every level holds, and this
 /// takes O(transactions + accesses). Otherwise only the cyclic components are examined further.
-pub(super) fn check(history: &History, versions: &Versions, model: Model, budget: &Budget<'_>) -> Verdict {
+pub(super) fn check(
+    history: &History,
+    versions: &Versions,
+    model: Criterion,
+    budget: &Budget<'_>,
+) -> Verdict {
     let mut meter = Meter::new(budget);
     let bytes = ACCESS_BYTES * history.accesses.key.len() as u64
         + TRANSACTION_BYTES * versions.committed.len() as u64;
     let result =
         meter.afford(bytes).and_then(|()| Checker { history, versions, model }.check_graph(&mut meter));
     let verdict = match result {
-        Err(Exhausted) => Verdict::unknown(model, ALGORITHM),
-        Ok(Err(flaw)) => Verdict::fails(model, ALGORITHM, flaw),
+        Err(Exhausted) => Verdict::unknown(model.base(), ALGORITHM),
+        Ok(Err(flaw)) => Verdict::fails(model.base(), ALGORITHM, flaw),
         Ok(Ok(order)) => {
             let rows = order.iter().map(|it| versions.committed.rows[*it as usize]).collect();
-            Verdict::holds(model, ALGORITHM, Witness::Order(rows))
+            Verdict::holds(model.base(), ALGORITHM, Witness::Order(rows))
         }
     };
     verdict.after(meter.spent())
@@ -47,13 +53,13 @@ pub(super) fn check(history: &History, versions: &Versions, model: Model, budget
 struct Checker<'a> {
     history: &'a History,
     versions: &'a Versions,
-    model: Model,
+    model: Criterion,
 }
 
 impl Checker<'_> {
     fn check_graph(&self, meter: &mut Meter<'_>) -> Result<CommitOrder, Exhausted> {
-        let mut links = dependencies::links(self.history, self.versions, keeps_sessions(self.model));
-        if self.model == Model::StrictSerializable {
+        let mut links = dependencies::links(self.history, self.versions, self.model.keeps_sessions());
+        if self.model.keeps_real_time() {
             add_real_time(&mut links, self.history, &self.versions.committed);
         }
         let graph = Graph::new(&links, Layout::Single, Dependencies::ALL);
@@ -79,6 +85,9 @@ impl Checker<'_> {
         if let Some(flaw) = flaws.into_iter().min_by_key(|flaw| flaw.culprits.len()) {
             return Ok(Err(flaw));
         }
+        if let Some(visibility) = self.model.visibility() {
+            return self.check_visibility(&links, visibility, meter);
+        }
         let mut order = Vec::with_capacity(self.versions.committed.len());
         let mut end = components.order.len();
         for (i, range) in components.cyclic.iter().enumerate().rev() {
@@ -92,7 +101,7 @@ impl Checker<'_> {
     }
 
     fn part(&self, part: &Part, meter: &mut Meter<'_>) -> Result<CommitOrder, Exhausted> {
-        match Isolation::of(self.model) {
+        match self.model.isolation() {
             Isolation::Prefix => self.check_layout(part, Layout::Prefix, Forbidden::Prefix, meter),
             Isolation::Snapshot => self.snapshot(part, meter),
             weak if weak < Isolation::Prefix => self.weak(part, weak, meter),
@@ -116,15 +125,19 @@ impl Checker<'_> {
     }
 
     fn weak(&self, part: &Part, level: Isolation, meter: &mut Meter<'_>) -> Result<CommitOrder, Exhausted> {
-        const CAUSES: Dependencies =
-            Dependencies::of(&[Dependency::WriteRead, Dependency::WriteWrite, Dependency::Session]);
+        const CAUSES: Dependencies = Dependencies::of(&[
+            Dependency::WriteRead,
+            Dependency::WriteWrite,
+            Dependency::Session,
+            Dependency::RealTime,
+        ]);
         let graph = Graph::new(&part.links, Layout::Single, CAUSES);
         let components = graph.components(meter)?;
         if !components.is_acyclic() {
             let cycle = cycles::worst(part, Forbidden::WithoutOverwriting, meter)?;
             return Ok(Err(self.flaw(&cycle.unwrap_or_default())));
         }
-        let (history, versions, sessions) = (self.history, self.versions, keeps_sessions(self.model));
+        let (history, versions, sessions) = (self.history, self.versions, self.model.keeps_sessions());
         let missed = match level {
             Isolation::ReadCommitted => None,
             Isolation::MonotonicAtomicView => weak::monotonic(history, versions, part, meter)?,
@@ -153,6 +166,37 @@ impl Checker<'_> {
         Ok(Err(match either {
             (Some(one), Some(other)) => explainer.either_way(&one, &other),
             _ => explainer.any_order(&with(&choices)?.unwrap_or_default(), part.transactions()),
+        }))
+    }
+
+    /// Checks the requirement that a level adds to its base, which must hold.
+    fn check_visibility(
+        &self,
+        links: &Links,
+        visibility: Visibility,
+        meter: &mut Meter<'_>,
+    ) -> Result<CommitOrder, Exhausted> {
+        let (history, versions) = (self.history, self.versions);
+        let transaction = |(row, number): (&u32, u32)| {
+            let reads = versions.reads(history, number).map(|(access, cell, version)| Read {
+                access: access as u32,
+                key: versions.keys[cell],
+                source: versions.writer(cell, version),
+            });
+            Transaction::new(history, *row, reads.collect())
+        };
+        let transactions: Vec<Transaction> =
+            versions.committed.rows.iter().zip(0..).map(transaction).collect();
+        let is_overwrite = |link: &&Link| link.kind == Dependency::WriteWrite;
+        let known = links.links.iter().filter(is_overwrite).map(|link| (link.from, link.to));
+        Ok(visibility::commit_order(&transactions, known, visibility, meter)?.map_err(|refutation| {
+            let is_assumed = |link: &Link| versions.unread(versions.cell(link.key)).contains(&link.from);
+            match refutation.cycle.iter().filter(is_overwrite).any(is_assumed) {
+                true => {
+                    Explainer::new(history, versions).any_order(&refutation.cycle, &refutation.transactions)
+                }
+                false => self.flaw(&refutation.cycle),
+            }
         }))
     }
 

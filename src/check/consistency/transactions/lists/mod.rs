@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 
 use super::keys::Keys;
 use super::on_transactions;
-use crate::consistency::{Budget, Error, History, Model, Verdict};
+use crate::consistency::{Budget, Criterion, Error, History, Model, Verdict};
 
 mod dependencies;
 mod evidence;
@@ -47,7 +47,16 @@ mod weak;
 /// Returns [`Error::BadOperation`] if an element is appended twice to a key, and [`Error::NotDefined`] if the
 /// model is not an isolation level.
 pub fn check(history: &History, model: Model, budget: &Budget<'_>) -> Result<Verdict, Error> {
-    on_transactions(history, model, |history| infer_and_check(history, model, &|_| None, budget))
+    check_level(history, model.into(), budget)
+}
+
+/// Like [`check`], for any isolation level. The model of the verdict is the base of the level.
+pub(super) fn check_level(
+    history: &History,
+    level: Criterion,
+    budget: &Budget<'_>,
+) -> Result<Verdict, Error> {
+    on_transactions(history, level.base(), |history| infer_and_check(history, level, &|_| None, budget))
 }
 
 /// Like [`check`], but with a given version order for each key. This also supports registers, and histories
@@ -70,6 +79,17 @@ pub fn check_with_versions(
     orders: &[(u32, Vec<u32>)],
     budget: &Budget<'_>,
 ) -> Result<Verdict, Error> {
+    check_level_with_versions(history, model.into(), orders, budget)
+}
+
+/// Like [`check_with_versions`], for any isolation level. The model of the verdict is the base of the level.
+pub(crate) fn check_level_with_versions(
+    history: &History,
+    level: Criterion,
+    orders: &[(u32, Vec<u32>)],
+    budget: &Budget<'_>,
+) -> Result<Verdict, Error> {
+    let model = level.base();
     let by_key: BTreeMap<u32, &[u32]> = orders.iter().map(|(key, order)| (*key, order.as_slice())).collect();
     let mut numbers = orders.iter().flat_map(|(key, order)| order.iter().chain([key]));
     if let Some(unknown) = numbers.find(|it| **it as usize >= history.names.values.len()) {
@@ -81,21 +101,22 @@ pub fn check_with_versions(
     }
     on_transactions(history, model, |history| {
         Keys::of(history)?;
-        infer_and_check(history, model, &|key| by_key.get(&key).copied(), budget)
+        infer_and_check(history, level, &|key| by_key.get(&key).copied(), budget)
     })
 }
 
 fn infer_and_check(
     history: &History,
-    model: Model,
+    level: Criterion,
     given: infer::Given<'_>,
     budget: &Budget<'_>,
 ) -> Result<Verdict, Error> {
+    let model = level.base();
     if model == Model::ReadUncommitted {
-        return uncommitted::check(history, given, budget);
+        return uncommitted::check(history, level, given, budget);
     }
     match infer::versions(history, given, budget) {
-        Ok(versions) => Ok(levels::check(history, &versions, model, budget)),
+        Ok(versions) => Ok(levels::check(history, &versions, level, budget)),
         Err(infer::Problem::Bad(error)) => Err(error),
         Err(infer::Problem::Flawed(flaw)) => Ok(Verdict::fails(model, levels::ALGORITHM, *flaw)),
         Err(infer::Problem::Stopped) => Ok(Verdict::unknown(model, levels::ALGORITHM)),

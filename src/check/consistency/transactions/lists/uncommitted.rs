@@ -7,34 +7,42 @@
 //! - Each list that was read, and each given version order, shows the order of its elements.
 //! - If all of these are prefixes of the longest one, the writes that it lacks come after it, as for the other
 //!   levels. Lists that diverge are no violation of this level, and prove nothing about missing elements.
+//! - If a register has no given order, a transaction that reads another one's last write and then writes the
+//!   register comes after it. Elle calls this assumption `wfr-keys?`.
 //!
-//! Reads of registers show no version order, so without a given one there are no edges. The check takes
-//! O(accesses + total length of the lists).
+//! The `strong-` variants add session and real-time edges. The check takes O(accesses + total length of the
+//! lists).
 use distlab_sim::Outcome;
 use indexmap::{IndexMap, IndexSet};
 use rustc_hash::FxBuildHasher;
 
 use super::super::cycles::{self, Forbidden};
 use super::super::graph::{Dependencies, Dependency, Graph, Layout, Link, Links, Part};
+use super::super::realtime::add_real_time;
 use super::super::{Committed, Exhausted, Meter, anomaly};
 use super::evidence::Evidence;
-use super::explain::describe_cycle;
+use super::explain::{describe_cycle, order_edge};
 use super::group::{Grouped, list};
 use super::infer::{Given, Problem, is_register};
 use crate::consistency::history::{Access, History, NULL};
-use crate::consistency::{Budget, Edge, Error, Flaw, Model, Verdict, Witness};
+use crate::consistency::{Budget, Criterion, Edge, Error, Flaw, Model, Verdict, Witness};
 
 const ALGORITHM: &str = "write cycles among known versions (Adya 1999)";
 
 /// Approximate memory use per edge, in bytes.
 const EDGE_BYTES: u64 = 96;
 
-/// Checks a history against read uncommitted.
-pub(super) fn check(history: &History, given: Given<'_>, budget: &Budget<'_>) -> Result<Verdict, Error> {
+/// Checks a history against read uncommitted, or one of its variants.
+pub(super) fn check(
+    history: &History,
+    level: Criterion,
+    given: Given<'_>,
+    budget: &Budget<'_>,
+) -> Result<Verdict, Error> {
     let is_committed = history.status.iter().map(|it| *it == Outcome::Ok).collect();
     let mut checker =
         Checker { history, is_committed, edges: IndexMap::default(), meter: Meter::new(budget) };
-    let verdict = match checker.commit_order(given) {
+    let verdict = match checker.commit_order(level, given) {
         Ok(order) => Verdict::holds(Model::ReadUncommitted, ALGORITHM, Witness::Order(order)),
         Err(Problem::Flawed(flaw)) => Verdict::fails(Model::ReadUncommitted, ALGORITHM, *flaw),
         Err(Problem::Stopped) => Verdict::unknown(Model::ReadUncommitted, ALGORITHM),
@@ -56,8 +64,18 @@ struct Precedence {
     values: (u32, u32),
     /// The row of the read that shows the order, or `None` for the given version order.
     reader: Option<u32>,
-    /// Whether the later value is missing from that list.
-    is_missing: bool,
+    sign: Sign,
+}
+
+/// The way in which a read or a given order shows that one value precedes another.
+#[derive(Clone, Copy)]
+enum Sign {
+    /// The list has both values in this order.
+    Listed,
+    /// The list has the earlier value, but lacks the later one.
+    Missing,
+    /// The reader read the earlier value from a register before it wrote the later one.
+    Overwritten,
 }
 
 /// The writes and the known orders of one key.
@@ -81,7 +99,7 @@ struct Checker<'a> {
 
 impl<'a> Checker<'a> {
     /// Returns the rows of the committed transactions in an order that agrees with all version orders.
-    fn commit_order<'g: 'a>(&mut self, given: Given<'g>) -> Result<Vec<u32>, Problem> {
+    fn commit_order<'g: 'a>(&mut self, level: Criterion, given: Given<'g>) -> Result<Vec<u32>, Problem> {
         let grouped = Grouped::new(self.history);
         let mut keys = Vec::with_capacity(grouped.keys.len());
         for (cell, id) in grouped.keys.iter().enumerate() {
@@ -96,6 +114,12 @@ impl<'a> Checker<'a> {
         for (from, to, key) in self.edges.keys() {
             let [from, to] = [from, to].map(|row| committed.numbers[*row as usize]);
             links.add(from, to, Dependency::WriteWrite, *key);
+        }
+        if level.keeps_sessions() {
+            links.add_sessions(self.history, &committed);
+        }
+        if level.keeps_real_time() {
+            add_real_time(&mut links, self.history, &committed);
         }
         let graph = Graph::new(&links, Layout::Single, Dependencies::ALL);
         let components = graph.components(&mut self.meter)?;
@@ -145,6 +169,7 @@ impl<'a> Checker<'a> {
         let mut key = Key { id: grouped.keys[cell], ..Key::default() };
         let is_register = is_register(history, members);
         if is_register && given.is_none() {
+            self.add_overwritten_reads(grouped, cell);
             return Ok(key);
         }
         let mut ignored: IndexSet<u32, FxBuildHasher> = IndexSet::default();
@@ -193,6 +218,40 @@ impl<'a> Checker<'a> {
         Ok(key)
     }
 
+    /// Adds an edge to each transaction that reads a register and later writes it, from the transaction whose
+    /// last write it read. A value with several possible sources gives no edge.
+    fn add_overwritten_reads(&mut self, grouped: &Grouped, cell: usize) {
+        let (history, members) = (self.history, grouped.members(cell));
+        let row_of = |access: u32| grouped.rows[access as usize];
+        if members.iter().any(|access| is_unknown(history, row_of(*access), *access)) {
+            return;
+        }
+        // For each value its only write, and for each row its last write with the value.
+        let mut sources: IndexMap<u32, Option<u32>, FxBuildHasher> = IndexMap::default();
+        let mut last_writes: IndexMap<u32, (u32, u32), FxBuildHasher> = IndexMap::default();
+        for (access, value) in members.iter().filter_map(|access| Some((*access, written(history, *access)?)))
+        {
+            sources.entry(value).and_modify(|source| *source = None).or_insert(Some(access));
+            last_writes.insert(row_of(access), (access, value));
+        }
+        for access in members {
+            let Access::Read(value) = history.accesses.access[*access as usize] else { continue };
+            let reader = row_of(*access);
+            let Some((_, later)) = last_writes.get(&reader).filter(|(write, _)| write > access) else {
+                continue;
+            };
+            let Some(Some(source)) = sources.get(&value).filter(|_| !history.is_initial(value)) else {
+                continue;
+            };
+            let writer = row_of(*source);
+            if last_writes[&writer].0 == *source && history.status[writer as usize] == Outcome::Ok {
+                let why =
+                    Precedence { values: (value, *later), reader: Some(reader), sign: Sign::Overwritten };
+                self.edges.entry((writer, reader, grouped.keys[cell])).or_insert(why);
+            }
+        }
+    }
+
     fn add_edges(&mut self, key: &Key<'_>) -> Result<(), Exhausted> {
         let is_committed = &self.is_committed;
         // Returns the committed writes of an order, as (value, row).
@@ -201,8 +260,8 @@ impl<'a> Checker<'a> {
             known.filter(|(_, row)| is_committed[*row as usize]).collect()
         };
         let edges = &mut self.edges;
-        let mut add = |earlier: (u32, u32), later: (u32, u32), reader: Option<u32>, is_missing: bool| {
-            let why = Precedence { values: (earlier.0, later.0), reader, is_missing };
+        let mut add = |earlier: (u32, u32), later: (u32, u32), reader: Option<u32>, sign: Sign| {
+            let why = Precedence { values: (earlier.0, later.0), reader, sign };
             edges.entry((earlier.1, later.1, key.id)).or_insert(why);
         };
         let (mut longest, mut longest_reader, mut diverges) = (Vec::new(), None, false);
@@ -212,7 +271,7 @@ impl<'a> Checker<'a> {
             let common = order.iter().zip(&longest).take_while(|(one, other)| one == other).count();
             diverges |= common < order.len().min(longest.len());
             for pair in order[common.saturating_sub(1)..].windows(2) {
-                add(pair[0], pair[1], *reader, false);
+                add(pair[0], pair[1], *reader, Sign::Listed);
             }
             if order.len() > longest.len() {
                 (longest, longest_reader) = (order, *reader);
@@ -222,7 +281,7 @@ impl<'a> Checker<'a> {
             let present: IndexSet<u32, FxBuildHasher> = longest.iter().map(|it| it.0).collect();
             let missing: Vec<u32> = key.writers.keys().copied().filter(|it| !present.contains(it)).collect();
             for later in writes(&missing) {
-                add(*last, later, longest_reader, true);
+                add(*last, later, longest_reader, Sign::Missing);
             }
         }
         self.meter.afford(EDGE_BYTES * self.edges.len() as u64)
@@ -235,7 +294,11 @@ impl<'a> Checker<'a> {
         let mut edges = Vec::with_capacity(cycle.len());
         for link in cycle {
             let [from, to] = [link.from, link.to].map(|it| committed.rows[it as usize]);
-            let Precedence { values, reader, is_missing } = self.edges[&(from, to, link.key)];
+            if link.kind != Dependency::WriteWrite {
+                edges.push(order_edge(history, from, to, link.kind));
+                continue;
+            }
+            let Precedence { values, reader, sign } = self.edges[&(from, to, link.key)];
             let key = history.show(link.key);
             let source = match reader {
                 Some(row) => {
@@ -246,10 +309,13 @@ impl<'a> Checker<'a> {
             };
             let [earlier, later] = [(from, values.0), (to, values.1)]
                 .map(|(row, value)| format!("{}'s {}", history.transaction_name(row), history.show(value)));
-            let why = format!(
-                "{source} with {earlier} {} {later}",
-                if is_missing { "but without" } else { "before" }
-            );
+            let why = match sign {
+                Sign::Listed => format!("{source} with {earlier} before {later}"),
+                Sign::Missing => format!("{source} with {earlier} but without {later}"),
+                Sign::Overwritten => {
+                    format!("{source} with {earlier}, and then overwrites it with {}", history.show(values.1))
+                }
+            };
             edges.push(Edge { from, to, kind: link.kind.name().to_owned(), why });
         }
         let reason = format!("{}.", describe_cycle(cycle, &edges));

@@ -16,7 +16,7 @@ use super::txns::Txns;
 use super::weak::reads_from;
 use super::{CheckResult, check_fixed_sources, events_of};
 use crate::consistency::history::{Access, History};
-use crate::consistency::{Flaw, Model};
+use crate::consistency::{Criterion, Flaw, Model};
 
 /// Reads of one value that must all have the same source.
 struct Group {
@@ -32,16 +32,21 @@ struct Group {
 pub(super) fn check(
     history: &History,
     from: ReadsFrom,
-    model: Model,
+    model: Criterion,
     chains: Chains<'_>,
     meter: &mut Meter<'_>,
 ) -> Result<CheckResult, Exhausted> {
     /// Maximum number of assignments to try for the stronger, causal level before checking the requested one.
     const MAX_CAUSAL_TRIES: usize = 100;
-    if Isolation::of(model) < Isolation::Causal {
-        // Most histories are causally consistent, and that level leaves far fewer candidates, so try it
-        // first.
-        let (causal, sessions) = (Model::TransactionalCausal, Chains::Sessions);
+    if model.isolation() < Isolation::Causal {
+        // Most histories satisfy a level that implies both this one and causal consistency. It leaves far
+        // fewer candidates, so try it first.
+        let causal = match model.visibility() {
+            _ if model.keeps_real_time() => Criterion::StrongSnapshotIsolation,
+            Some(_) => Model::StrongSessionSnapshotIsolation.into(),
+            None => Model::TransactionalCausal.into(),
+        };
+        let sessions = Chains::Sessions;
         let stronger = check_within(history, from.clone(), causal, sessions, MAX_CAUSAL_TRIES, meter);
         if let Ok(holds @ CheckResult::Holds(_)) = stronger {
             return Ok(holds);
@@ -53,7 +58,7 @@ pub(super) fn check(
 fn check_within(
     history: &History,
     mut from: ReadsFrom,
-    model: Model,
+    model: Criterion,
     chains: Chains<'_>,
     tries: usize,
     meter: &mut Meter<'_>,
@@ -93,12 +98,12 @@ fn ambiguous_rows(from: &ReadsFrom) -> Vec<u32> {
 fn prune_all(
     history: &History,
     from: &mut ReadsFrom,
-    model: Model,
+    model: Criterion,
     chains: Chains<'_>,
     groups: &mut Vec<Group>,
     meter: &mut Meter<'_>,
 ) -> Result<(), Exhausted> {
-    if Isolation::of(model) < Isolation::Causal {
+    if model.isolation() < Isolation::Causal {
         return Ok(());
     }
     loop {
@@ -124,7 +129,7 @@ fn prune_all(
 fn search_sources(
     history: &History,
     from: &mut ReadsFrom,
-    model: Model,
+    model: Criterion,
     chains: Chains<'_>,
     groups: &mut [Group],
     tries: usize,
@@ -198,7 +203,7 @@ fn involved(flaw: &Flaw, groups: &[Group]) -> Vec<usize> {
 
 /// Groups the ambiguous reads. At read atomic and above, a transaction's reads of the same key and value
 /// share one source.
-fn groups(history: &History, from: &mut ReadsFrom, model: Model) -> Vec<Group> {
+fn groups(history: &History, from: &mut ReadsFrom, model: Criterion) -> Vec<Group> {
     let value = |read: u32| match history.accesses.access[read as usize] {
         Access::Read(value) if !history.is_initial(value) => value,
         _ => 0,
@@ -216,7 +221,7 @@ fn groups(history: &History, from: &mut ReadsFrom, model: Model) -> Vec<Group> {
                 && history.accesses.key[read as usize] == history.accesses.key[access as usize]
         };
         let known =
-            groups[of_row..].iter_mut().find(same).filter(|_| Isolation::of(model) >= Isolation::ReadAtomic);
+            groups[of_row..].iter_mut().find(same).filter(|_| model.isolation() >= Isolation::ReadAtomic);
         match known {
             Some(group) => group.reads.push(access),
             None => groups.push(Group { reads: vec![access], candidates, tried: 0, blamed: vec![] }),

@@ -343,7 +343,7 @@ fn adya_name(clauses: &[Clause]) -> String {
 pub(super) fn refuted(
     history: &History,
     events: &Events<'_>,
-    model: consistency::Model,
+    model: consistency::Criterion,
     outcome: &Outcome,
 ) -> Flaw {
     let culprits: Vec<u32> = outcome.core.iter().map(|txn| events.txns.row[*txn as usize]).collect();

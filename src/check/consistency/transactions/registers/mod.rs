@@ -7,6 +7,7 @@
 //! | `choices.rs` | searches over the sources of reads that match several writes |
 //! | `txns.rs` | stores the committed transactions as dense arrays |
 //! | `weak.rs` | checks read committed to transactional causal by the minimal commit order |
+//! | `visible.rs` | adds the search for the levels from cursor stability to consistent view |
 //! | `events.rs` | models the other levels as orders of events, with inference rules |
 //! | `saturate.rs` | applies the inference rules up to a fixed point |
 //! | `search.rs` | decides the orderings that saturation leaves open |
@@ -22,10 +23,10 @@ use self::saturate::Saturation;
 use self::search::Search;
 use self::txns::Txns;
 use self::weak::Saturated;
-use super::isolation::{Isolation, keeps_sessions};
+use super::isolation::Isolation;
 use super::{Exhausted, Meter};
 use crate::consistency::history::{History, NEVER};
-use crate::consistency::{Budget, Error, Flaw, Model, Verdict, Witness};
+use crate::consistency::{Budget, Criterion, Error, Flaw, Model, Verdict, Witness};
 
 mod chains;
 mod choices;
@@ -38,6 +39,7 @@ mod search;
 #[cfg(test)]
 mod tests;
 mod txns;
+mod visible;
 mod weak;
 
 /// The result of a check with one choice of the reads-from relation.
@@ -57,29 +59,39 @@ const MAX_ROUNDS: usize = 32;
 /// # Errors
 /// Returns [`Error::BadOperation`] for an access to a list.
 pub fn check(history: &History, model: Model, budget: &Budget<'_>) -> Result<Verdict, Error> {
-    if model == Model::ReadUncommitted {
-        return super::lists::check(history, model, budget); // Dirty reads have no reads-from relation.
+    check_level(history, model.into(), budget)
+}
+
+/// Like [`check`], for any isolation level. The model of the verdict is the base of the level.
+pub(super) fn check_level(
+    history: &History,
+    model: Criterion,
+    budget: &Budget<'_>,
+) -> Result<Verdict, Error> {
+    if model.isolation() == Isolation::ReadUncommitted {
+        return super::lists::check_level(history, model, budget); // Dirty reads have no reads-from relation.
     }
     let algorithm = algorithm(model);
     let mut meter = Meter::new(budget);
     let result = match reads_from::resolve(history) {
         Err(Stop::Error(error)) => return Err(error),
         Err(Stop::Flaw(flaw)) => Ok(CheckResult::Fails(flaw, None)),
-        Ok(from) if keeps_sessions(model) => {
+        Ok(from) if model.keeps_sessions() => {
             check_any_sources(history, &from, model, Chains::Sessions, &mut meter)
         }
         Ok(from) => without_sessions(history, &from, model, &mut meter),
     };
     let verdict = match result {
-        Ok(CheckResult::Holds(order)) => Verdict::holds(model, algorithm, Witness::Order(order)),
-        Ok(CheckResult::Fails(flaw, _)) => Verdict::fails(model, algorithm, *flaw),
-        Err(Exhausted) => Verdict::unknown(model, algorithm),
+        Ok(CheckResult::Holds(order)) => Verdict::holds(model.base(), algorithm, Witness::Order(order)),
+        Ok(CheckResult::Fails(flaw, _)) => Verdict::fails(model.base(), algorithm, *flaw),
+        Err(Exhausted) => Verdict::unknown(model.base(), algorithm),
     };
     Ok(verdict.after(meter.spent()))
 }
 
-fn algorithm(model: Model) -> &'static str {
-    match Isolation::of(model) {
+fn algorithm(model: Criterion) -> &'static str {
+    match model.isolation() {
+        _ if model.visibility().is_some() => "sweep through a commit order, search with backjumping",
         weak if weak < Isolation::Prefix => "least commit order (AWDIT, Moldrup-Pavlogiannis 2025)",
         _ => "saturation by vector clocks, search with backjumping",
     }
@@ -90,7 +102,7 @@ fn algorithm(model: Model) -> &'static str {
 fn check_any_sources(
     history: &History,
     from: &ReadsFrom,
-    model: Model,
+    model: Criterion,
     chains: Chains<'_>,
     meter: &mut Meter<'_>,
 ) -> Result<CheckResult, Exhausted> {
@@ -109,10 +121,10 @@ fn check_any_sources(
 fn without_sessions(
     history: &History,
     from: &ReadsFrom,
-    model: Model,
+    model: Criterion,
     meter: &mut Meter<'_>,
 ) -> Result<CheckResult, Exhausted> {
-    if Isolation::of(model) < Isolation::Causal {
+    if model.isolation() < Isolation::Causal {
         return check_any_sources(history, from, model, Chains::Alone, meter);
     }
     let mut loose = vec![false; history.len()];
@@ -141,7 +153,7 @@ fn without_sessions(
 fn fails_alone(
     history: &History,
     from: &ReadsFrom,
-    model: Model,
+    model: Criterion,
     flaw: &Flaw,
     meter: &mut Meter<'_>,
 ) -> bool {
@@ -160,7 +172,7 @@ fn fails_alone(
 fn check_fixed_sources(
     history: &History,
     from: &ReadsFrom,
-    model: Model,
+    model: Criterion,
     chains: Chains<'_>,
     meter: &mut Meter<'_>,
 ) -> Result<CheckResult, Exhausted> {
@@ -168,7 +180,10 @@ fn check_fixed_sources(
     if let Some(shape) = shape(model) {
         return strong_level(history, &txns, shape, model, meter);
     }
-    let saturated = match Isolation::of(model) {
+    if model.keeps_real_time() {
+        return in_real_time(history, &txns, meter);
+    }
+    let saturated = match model.isolation() {
         Isolation::ReadCommitted => weak::read_committed(&txns),
         Isolation::MonotonicAtomicView => weak::monotonic(&txns),
         Isolation::ReadAtomic => weak::read_atomic(&txns),
@@ -177,12 +192,32 @@ fn check_fixed_sources(
             weak::causal(&txns)
         }
     };
-    weak_level(history, &txns, saturated, meter)
+    match (weak_level(history, &txns, saturated, meter)?, model.visibility()) {
+        (CheckResult::Holds(_), Some(visibility)) => visible::check(history, &txns, visibility, meter),
+        (result, _) => Ok(result),
+    }
+}
+
+/// Checks read committed with real-time order: the `wr`, session and real-time edges must form no cycle.
+fn in_real_time(history: &History, txns: &Txns, meter: &mut Meter<'_>) -> Result<CheckResult, Exhausted> {
+    let (mut events, mut edges) = (Events::new(txns, Shape::Whole), weak::reads_from(txns));
+    events.add_real_time(history, &mut edges);
+    meter.spend(edges.len() as u64)?;
+    Ok(sorted(history, &events, &edges))
+}
+
+/// Returns the commit order that `edges` allow, or explains one of their cycles.
+fn sorted(history: &History, events: &Events<'_>, edges: &[graph::Edge]) -> CheckResult {
+    let links = graph::Links::new(events.len(), edges);
+    match (graph::Graph { chain: &events.chain, edges, links: &links }).sort() {
+        Ok(order) => CheckResult::Holds(commits(events, &order)),
+        Err(cycle) => failure(flaw::explain_cycle(history, events, edges, &cycle)),
+    }
 }
 
 /// Returns the event layout of a level that needs a version order, or `None` for the weak levels.
-fn shape(model: Model) -> Option<Shape> {
-    match Isolation::of(model) {
+fn shape(model: Criterion) -> Option<Shape> {
+    match model.isolation() {
         Isolation::Prefix => Some(Shape::Prefix),
         Isolation::Snapshot => Some(Shape::Snapshot),
         Isolation::Serializable => Some(Shape::Whole),
@@ -195,11 +230,11 @@ fn events_of<'a>(
     history: &History,
     txns: &'a Txns,
     shape: Shape,
-    model: Model,
+    model: Criterion,
 ) -> (Events<'a>, Vec<graph::Edge>) {
     let mut events = Events::new(txns, shape);
     let mut known = events.known();
-    if model == Model::StrictSerializable {
+    if model.keeps_real_time() {
         events.add_real_time(history, &mut known);
     }
     (events, known)
@@ -225,7 +260,7 @@ fn strong_level(
     history: &History,
     txns: &Txns,
     shape: Shape,
-    model: Model,
+    model: Criterion,
     meter: &mut Meter<'_>,
 ) -> Result<CheckResult, Exhausted> {
     let (events, known) = events_of(history, txns, shape, model);
@@ -240,12 +275,7 @@ fn strong_level(
     if !outcome.found {
         return Ok(failure((flaw::refuted(history, &events, model, &outcome), None)));
     }
-    let links = graph::Links::new(events.len(), &search.edges);
-    let graph = graph::Graph { chain: &events.chain, edges: &search.edges, links: &links };
-    match graph.sort() {
-        Ok(order) => Ok(CheckResult::Holds(commits(&events, &order))),
-        Err(cycle) => Ok(failure(flaw::explain_cycle(history, &events, &search.edges, &cycle))),
-    }
+    Ok(sorted(history, &events, &search.edges))
 }
 
 fn failure((flaw, after): (Flaw, Option<Vec<u32>>)) -> CheckResult {
