@@ -150,8 +150,12 @@ fn eventual(history: &History, object: &Object, final_reads: &mut u64) -> Option
             last.push(read);
         }
     }
-    last.retain(|it| end.is_none_or(|end| history.invoked[it.row as usize] > end));
-    last.retain(|it| it.covers.intersection(&opaque).count() == 0);
+    let is_late = |row: &u32| end.is_none_or(|end| history.invoked[*row as usize] > end);
+    last.retain(|it| is_late(&it.row) && it.covers.intersection(&opaque).count() == 0);
+    let late: Vec<u32> = object.reads.iter().map(|read| read.row).filter(is_late).collect();
+    let last_rows: Vec<u32> = last.iter().map(|read| read.row).collect();
+    let kept = super::eventual::without_early_stops(history, &last_rows, &late, |row| client(history, row));
+    last.retain(|read| kept.contains(&read.row));
     *final_reads += last.len() as u64;
     // Each write that some final read certainly covers must be possibly covered by every final read.
     let nothing = Bits::none(object.writes.len());

@@ -224,7 +224,16 @@ fn definition(ops: &[Op], model: Model) -> bool {
             };
             let sure =
                 |it: &Op| covers(ops, it).into_iter().filter(|at| ops[*at].end != NEVER).collect::<Vec<_>>();
-            let mut finals = of().filter(last).filter(|it| it.begin > end).map(sure);
+            let late = |process| {
+                of().filter(move |op| op.wrote.is_none() && op.begin > end && op.process == process)
+            };
+            let stopped_early = |read: &Op| {
+                of().any(|other| {
+                    let after = late(other.process).filter(|later| read.end < later.begin).count();
+                    2 * after > late(other.process).count() && after > late(read.process).count()
+                })
+            };
+            let mut finals = of().filter(last).filter(|it| it.begin > end && !stopped_early(it)).map(sure);
             finals.next().is_none_or(|first| finals.all(|it| it == first))
         }),
     }
