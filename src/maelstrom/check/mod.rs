@@ -14,6 +14,7 @@ mod counters;
 mod echo;
 mod kafka;
 mod lin_kv;
+mod replicated;
 mod report;
 mod run;
 mod sessions;

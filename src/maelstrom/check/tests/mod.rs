@@ -48,9 +48,12 @@ impl Test {
             _ => (Outcome::Ok, Some(json!({"type": ok, field: parse(result)}))),
         };
         let event = 2 * self.records.len() as u64 + 1;
+        // A process makes only one final read.
+        let has_ended =
+            |last: &Record| last.outcome == Outcome::Info || last.is_final && last.request["type"] == "read";
         self.records.push(Record {
             client: 0,
-            process: self.records.last().map_or(0, |it| it.process + u64::from(it.outcome == Outcome::Info)),
+            process: self.records.last().map_or(0, |last| last.process + u64::from(has_ended(last))),
             node: 0,
             request,
             response,

@@ -45,6 +45,7 @@ fn lost_elements_and_stable_latencies_match_their_definitions() {
         overlap(&mut test, rng);
         let (reads, adds): (Vec<_>, Vec<_>) =
             test.records.iter().partition(|it| it.request["type"] == "read");
+        let last_add = adds.iter().filter(|add| add.outcome == Outcome::Ok).map(|add| add.events.1).max();
         let (mut lost, mut latencies) = (vec![], vec![]);
         for add in adds {
             let element = &add.request["element"];
@@ -52,7 +53,7 @@ fn lost_elements_and_stable_latencies_match_their_definitions() {
             let (mut present, absent): (Vec<_>, Vec<_>) = reads.iter().copied().partition(has);
             present.extend((add.outcome == Outcome::Ok).then_some(add));
             let Some(known) = present.iter().map(|it| it.events.1).min() else { continue };
-            if absent.iter().any(|read| read.is_final && read.events.0 > known) {
+            if absent.iter().any(|read| read.is_final && read.events.0 > known.max(last_add.unwrap_or(0))) {
                 lost.push(element);
             } else if reads.last().is_some_and(has) {
                 latencies.push(absent.last().map_or(0, |read| read.events.0.saturating_sub(known)));
