@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 use std::error::Error;
 use std::sync::LazyLock;
 
-use distlab_check::consistency::checker::{self, Objects};
+use distlab_check::consistency::checker::Objects;
 use distlab_check::consistency::history::{Access, Builder, Malformed, NULL};
 use distlab_check::consistency::transactions::isolation::Isolation;
-use distlab_check::consistency::{Budget, History, Model, Spec};
+use distlab_check::consistency::{Budget, Criterion, History, Spec};
 use distlab_sim::{Invalid, Outcome};
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::json;
@@ -28,10 +28,10 @@ const BASE_STEPS: u64 = 500_000_000;
 const STEPS_PER_ACCESS: u64 = 10_000;
 
 /// Returns the requested isolation levels.
-pub(super) fn models(options: &Options) -> Result<BTreeSet<Model>, Invalid> {
+pub(super) fn models(options: &Options) -> Result<BTreeSet<Criterion>, Invalid> {
     static ALLOWED: LazyLock<String> = LazyLock::new(|| {
         let names: Vec<_> =
-            Model::ALL.into_iter().filter(|it| it.is_transactional()).map(Model::name).collect();
+            Criterion::all().filter(|it| it.is_transactional()).map(Criterion::name).collect();
         format!("one or more of {}", names.join(", "))
     });
     let invalid = |value: &str| Invalid::new("consistency_models", value, ALLOWED.as_str());
@@ -39,7 +39,7 @@ pub(super) fn models(options: &Options) -> Result<BTreeSet<Model>, Invalid> {
         return Err(invalid("[]"));
     }
     let parse = |name: &String| {
-        Model::parse(name).filter(|it| it.is_transactional()).ok_or_else(|| invalid(&format!("{name:?}")))
+        Criterion::parse(name).filter(|it| it.is_transactional()).ok_or_else(|| invalid(&format!("{name:?}")))
     };
     options.consistency_models.iter().map(parse).collect()
 }
@@ -56,7 +56,7 @@ fn check_levels(run: &Run<'_>, report: &mut Report) -> Result<(), Box<dyn Error>
     let (models, whole) = (models(run.options)?, build(run)?);
     report.tolerated.extend(altered_transaction(run));
     let (missed, unwritten) = suspect_reads(&whole);
-    let requires_own_writes = |model: &Model| Isolation::of(*model) >= Isolation::ReadAtomic;
+    let requires_own_writes = |model: &Criterion| Isolation::of(model.base()) >= Isolation::ReadAtomic;
     if !models.iter().any(requires_own_writes) {
         report.tolerated.extend(explain_reads(
             run,
@@ -173,32 +173,21 @@ fn explain_reads(
 fn check_level(
     run: &Run<'_>,
     history: &History,
-    model: Model,
+    model: Criterion,
 ) -> Result<Option<(String, Finding)>, Box<dyn Error>> {
     let has_registers = run.options.workload == Workload::TxnRwRegister;
-    let infers_write_order = has_registers && model == Model::ReadUncommitted;
     let merges_sessions = has_registers && sessions::should_merge(history, model);
-    let (history, checked) = if infers_write_order {
-        (&with_overwritten_reads(history), Model::ReadCommitted)
-    } else if merges_sessions {
-        (&sessions::merge(history, run.records)?, model)
-    } else {
-        (history, model)
-    };
+    let history = if merges_sessions { &sessions::merge(history, run.records)? } else { history };
     let states = BASE_STEPS + STEPS_PER_ACCESS * history.accesses.key.len() as u64;
     let (budget, mut objects) = (Budget { states, ..Budget::default() }, Objects::Spec(Spec::Kv));
-    let verdict = checker::check(history, checked, &mut objects, &budget)?;
+    let verdict = model.check(history, &mut objects, &budget)?;
     verdict.ok.ok_or("the search exceeded its budget; lower the rate, the concurrency or the time limit")?;
     let Some(mut flaw) = verdict.flaw else { return Ok(None) };
     let mut shrunk = None;
     // Shrinking removes elements from the lists that were read, so a short explanation is clearer without it.
     if flaw.culprits.len() > MAX_LISTED {
-        let outcome = checker::check_and_shrink(history, checked, &mut objects, &budget)?;
-        (flaw, shrunk) = (outcome.verdict.flaw.unwrap_or(flaw), outcome.counterexample);
-    }
-    if infers_write_order {
-        flaw.anomaly = "G0".into();
-        flaw.reason += " Each overwrites the value that it read, so the writes form a cycle.";
+        let outcome = model.check_and_shrink(history, &mut objects, &budget)?;
+        (flaw, shrunk) = (outcome.flaw.unwrap_or(flaw), outcome.counterexample);
     }
     if merges_sessions && flaw.culprits.iter().any(|row| run.records[*row as usize].outcome == Outcome::Info)
     {
@@ -211,32 +200,4 @@ fn check_level(
     let text = format!("The history violates {model} ({}).\n{}", flaw.anomaly, reason_of(&flaw));
     let blamed: Vec<_> = flaw.culprits.iter().map(|row| *row as usize).collect();
     Ok(Some((flaw.anomaly, run.labeled_finding(text, &blamed, &label))))
-}
-
-/// Keeps only the reads of another committed transaction's final write to a register that the reader then
-/// overwrites.
-///
-/// Such a read shows the order of the two writes (Elle's `wfr-keys?`). The result therefore violates read
-/// committed exactly if these orders form a write cycle (G0).
-fn with_overwritten_reads(history: &History) -> History {
-    let accesses = &history.accesses;
-    let (mut writers, mut reads) = (FxHashMap::default(), FxHashMap::default());
-    for row in (0..history.len()).filter(|row| history.status[*row] == Outcome::Ok) {
-        let mut written_later = FxHashSet::default();
-        for at in accesses.range(row).rev() {
-            let key = accesses.key[at];
-            match accesses.access[at] {
-                Access::Write(value) if written_later.insert(key) => writers.insert((key, value), row),
-                Access::Read(_) if written_later.contains(&key) => reads.insert(at, row),
-                _ => None,
-            };
-        }
-    }
-    select(history, &|at| match accesses.access[at] {
-        Access::Read(value) => reads
-            .get(&at)
-            .zip(writers.get(&(accesses.key[at], value)))
-            .is_some_and(|(reader, writer)| reader != writer),
-        _ => true,
-    })
 }
