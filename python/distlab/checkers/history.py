@@ -103,7 +103,8 @@ class History(Savable):
         - ``invoked_ns, completed_ns``: exact times that a float would round, such as nanoseconds since 1970;
         - ``initial``: the initial value, repeated in every row;
         - ``question``: whether an operation is a read-only query to a state machine;
-        - ``past``: whether it reads a past snapshot, which ``strict-serializable`` does not check;
+        - ``past``: whether it reads a past snapshot, which ``strict-serializable`` and ``strong-snapshot-isolation`` do
+          not check;
         - ``stamp``: the timestamps of transactions in nanoseconds;
         - ``word``: the original name of each ``kind``, such as ``"get"`` for ``"read"``.
     initial : object
@@ -711,6 +712,7 @@ class History(Savable):
 
         ``serializable`` and the other plain isolation levels do not restrict the order of the transactions of one
         process. ``strong-session-serializable`` does, and ``strict-serializable`` also requires real-time order.
+        ``set-full`` and ``bank`` are the checkers of Jepsen's tests of those names.
         """
         from .verdict import check
 

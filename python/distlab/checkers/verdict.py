@@ -53,8 +53,18 @@ MODELS = (
     "strong-session-read-committed",
     "read-committed",
     "read-uncommitted",
+    "strong-snapshot-isolation",
+    "parallel-snapshot-isolation",
+    "forward-consistent-view",
+    "consistent-view",
+    "update-atomic",
+    "monotonic-view",
+    "cursor-stability",
+    "strong-read-committed",
+    "strong-read-uncommitted",
+    "strong-session-read-uncommitted",
 )
-"""The names of all consistency models. See :func:`check` for the isolation levels.
+"""The names of all consistency models. See :func:`check` for the isolation levels, and for ``set-full`` and ``bank``.
 
 Synonyms are accepted too, such as ``fifo`` for ``pram``, ``si`` for ``snapshot-isolation`` and ``pl-3`` for
 ``serializable``. Case and separators do not matter: ``"Snapshot Isolation"`` is ``snapshot-isolation``.
@@ -95,6 +105,7 @@ class Verdict(Savable):
     reason : str
         If not ok, an explanation of the violation in ``counterexample``, or in the whole history if there is none. A
         transaction is named after its process; ``c3#2`` is the second of several transactions of ``c3``.
+        For ``set-full`` it also counts the elements of a pass, and for an unknown result it may give the cause.
     anomaly : str
         If not ok, the name of the anomaly, such as ``"stale read"``, ``"G1a"`` or ``"G-single"``.
     witness : list of Operation, dict of str to list of Operation, or None
@@ -168,7 +179,8 @@ class Verdict(Savable):
             If a limit of time, memory or states was reached before the result was known.
         """
         if self.ok is None:
-            raise BudgetExceeded("check", f"{self!r}: raise the limit with time_limit=, states= or memory=")
+            hint = "" if self.reason else ": raise the limit with time_limit=, states= or memory="
+            raise BudgetExceeded("check", f"{self!r}{hint}")
         if not self.ok:
             if (run := self.history._run_record) is None:
                 raise ConsistencyViolation(self)
@@ -196,7 +208,7 @@ class Verdict(Savable):
     def _headline(self) -> str:
         """The model and the result; for a result that is neither a pass nor a violation, also the cause."""
         if self.ok is None:
-            return f"{self.model} unknown: the checker gave up"
+            return f"{self.model} unknown" + ("" if self.reason else ": the checker gave up")
         return f"{self.model} {self._outcome}" + (f": {self.vacuous}" if self.vacuous else "")
 
     def __repr__(self) -> str:
@@ -248,7 +260,12 @@ def check(
     history : History
         The history to check.
     model : str
-        One of :data:`MODELS`.
+        One of :data:`MODELS`, or the invariant of one of Jepsen's tests:
+
+        - ``"set-full"``: the last read of a grow-only set has every element that was acknowledged or read before it;
+        - ``"bank"``: every read of all accounts has the same total, and no balance is null or negative. ``initial``
+          gives the balances or only their total; by default the first read does. ``"bank-negative-balances"`` allows
+          overdrafts.
     spec : str or object, optional
         For ``linearizable`` and ``sequential``, the sequential specification of the objects. One of:
 
@@ -308,7 +325,7 @@ def check(
     one process. From weak to strong:
 
     - ``read-uncommitted``: no cycle of writes (G0, Adya's PL-1). Reads may return any value that was written. A cycle
-      shows only in lists, or with ``versions``.
+      shows in lists, with ``versions``, or in transactions that read a register and then write it.
     - ``read-committed``: also, no aborted reads, intermediate reads or circular information flow (Adya's PL-2).
     - ``monotonic-atomic-view``: also, once a transaction has seen one write of another transaction, it sees all of
       them from then on. (Biswas and Enea, and the checkers based on their work, call this read committed.)
@@ -324,7 +341,16 @@ def check(
     The prefix ``strong-session-`` adds session order: a transaction sees the earlier ones of its process, and commits
     after them. ``transactional-causal`` is ``causal-cerone`` with session order, which most definitions of causal
     consistency include. ``strict-serializable`` adds real-time order: a transaction that was invoked after another one
-    had completed comes after it.
+    had completed comes after it. So does the prefix ``strong-``, as in ``strong-snapshot-isolation``.
+
+    These levels lie between ``read-committed`` and ``snapshot-isolation``. :func:`classify` leaves them out, as it does
+    the ``strong-`` levels and ``strong-session-read-uncommitted``.
+
+    - ``cursor-stability``: no other transaction writes a key between a transaction's read and its write of that key.
+    - ``monotonic-view``: a read sees all transactions on which the earlier accesses of its transaction depend.
+    - ``update-atomic``: ``read-atomic``, and of two transactions that write the same key, one sees the other.
+    - ``consistent-view``, ``forward-consistent-view`` and ``parallel-snapshot-isolation``, which have the same verdict:
+      no cycle with exactly one anti-dependency (G-single). Long forks are allowed.
 
     ``Verdict.algorithm`` names the algorithm that was used. For n operations of k processes, these are:
 
@@ -359,7 +385,7 @@ def check(
     if history._missing_data:
         raise ParameterError("history", history, "a history of all operations", f"it lacks {history._missing_data}")
     model = _core.History.model_name(model)
-    if model == "strict-serializable":
+    if model in ("strict-serializable", "strong-snapshot-isolation"):
         history = history._without_past_reads()
     began = time.perf_counter()
     if spec is None and initial is None and versions is None and model in SERIAL:
@@ -405,7 +431,7 @@ def _vacuity(verdict: Verdict, own_spec: bool) -> str | None:
         return "only writes succeeded, and no read"
     if verdict.model == "eventual" and not verdict.states:
         return "no key was read after its last write had completed"
-    return None
+    return verdict.vacuous
 
 
 def _budget(time_limit: Any, states: Any, memory: Any) -> tuple[float | None, int | None, int]:
@@ -437,8 +463,13 @@ class _SpecAdapter:
 _WITH_SPEC = ("linearizable", "sequential")
 """The models that accept any sequential specification."""
 
-_CONVERGENT = ("counter", "set")
-"""The specifications that ``eventual`` accepts."""
+_SPECS_OF = {
+    "eventual": ("counter", "set"),
+    "set-full": ("set",),
+    "bank": ("bank",),
+    "bank-negative-balances": ("bank",),
+}
+"""The built-in specifications that other models accept."""
 
 _SIBLING_MODELS = (
     "linearizable",
@@ -470,7 +501,7 @@ def _is_one_of(spec: Any, *names: str) -> bool:
 
 def _takes_spec(model: str, spec: Any) -> bool:
     """Return whether the verdict of ``model`` depends on ``spec``. Synonyms must already be resolved in both."""
-    return model in _WITH_SPEC or _is_one_of(spec, "siblings", *(_CONVERGENT if model == "eventual" else ()))
+    return model in _WITH_SPEC or _is_one_of(spec, "siblings", *_SPECS_OF.get(model, ()))
 
 
 def _resolve_spec(spec: Any, history: History, model: str) -> Any:
@@ -528,6 +559,7 @@ def _verdict(history: History, read: History, raw: Mapping[str, Any], seconds: f
         rows=tuple(raw["rows"]),
         culprits=tuple(raw["culprits"]),
         edges=tuple(raw["cycle"]),
+        vacuous=raw["vacuous"],
     )
 
 

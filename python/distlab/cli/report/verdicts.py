@@ -31,7 +31,7 @@ def explain(verdict: Verdict) -> tuple[str, str]:
     if verdict.vacuous:
         return headline, f"nothing to check: {verdict.vacuous}"
     if verdict.ok is None:
-        return headline, f"{verdict.reason or 'the checker gave up'} (see --time-limit, --states and --memory)"
+        return headline, verdict.reason or "the checker gave up (see --time-limit, --states and --memory)"
     return headline + (f" ({verdict.anomaly})" if verdict.anomaly else ""), verdict.reason
 
 
