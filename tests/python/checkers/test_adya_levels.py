@@ -6,7 +6,7 @@ import random
 from collections import Counter
 from collections.abc import Iterator
 from graphlib import CycleError, TopologicalSorter
-from itertools import pairwise, permutations, product
+from itertools import combinations, pairwise, permutations, product
 from typing import Any, NamedTuple
 
 import pytest
@@ -75,6 +75,16 @@ def is_free_of_g0(order: tuple[Txn, ...], key: str, shown: list[list[int]], *, l
     return all(position[one] <= position[other] for one, other in pairs)
 
 
+def writes_follow_reads(order: tuple[Txn, ...]) -> bool:
+    """Return whether a transaction that reads a register and then writes it comes after the one that it read from."""
+    return not any(
+        function == "r" and reader.status == "ok" and Txn("ok", reader.accesses[at:]).writes(key)
+        for reader, later in combinations(order, 2)
+        for at, (function, key, value) in enumerate(reader.accesses)
+        if later.writes(key)[-1:] == [value]
+    )
+
+
 def read_uncommitted_orders(txns: list[Txn], given: dict[str, list[int]], *, lists: bool) -> list[tuple[Txn, ...]]:
     for key in KEYS:
         written = Counter(value for txn in txns for value in txn.writes(key))
@@ -91,7 +101,14 @@ def read_uncommitted_orders(txns: list[Txn], given: dict[str, list[int]], *, lis
         order
         for order in permutations(committed)
         if all(is_free_of_g0(order, key, shown[key], lists=lists) for key in KEYS)
+        and (lists or given or writes_follow_reads(order))
     ]
+
+
+def respects_real_time(txns: list[Txn], order: tuple[Txn, ...]) -> bool:
+    """Return whether no transaction comes after one that was invoked when it had completed."""
+    rows = [next(row for row, txn in enumerate(txns) if txn is committed) for committed in order]
+    return all(one < other or txns[other].status != "ok" for one, other in combinations(rows, 2))
 
 
 @pytest.mark.parametrize(("lists", "with_versions"), [(True, False), (True, True), (False, False), (False, True)])
@@ -109,8 +126,10 @@ def test_read_uncommitted_agrees_with_its_definition(lists: bool, with_versions:
             assert verdict.counterexample.check("read-uncommitted", versions=versions).anomaly == verdict.anomaly, seed
             assert history.check("read-committed", versions=versions, shrink=False).ok is False, seed
         found[verdict.anomaly] += 1
+        in_time = any(respects_real_time(txns, order) for order in orders)
+        assert history.check("strong-read-uncommitted", versions=versions, shrink=False).ok is in_time, seed
     assert found[""] > 50 and found["thin-air read"] > 0, found
-    assert found["G0"] > 2 if lists or with_versions else "G0" not in found, found
+    assert found["G0"] > 2 or not (lists or with_versions), found
 
 
 def dependencies(txns: list[Txn], orders: dict[str, tuple[int, ...]], *, lists: bool) -> set[tuple[int, int]] | None:
@@ -173,6 +192,8 @@ def test_repeatable_read_agrees_with_its_definition(lists: bool) -> None:
         "[W(x,1)]! | [R(x,1)]",
         "[W(x,1) W(x,2)] | [R(x,1)]",
         "[W(x,1) R(y,1)] | [W(y,1) R(x,1)]",
+        "[W(x,1) R(y,1) W(y,2)] | [W(y,1) R(x,1) W(x,2) W(y,3)]",
+        "[W(x,1) R(y,1) W(y,2)] | [W(y,1) R(x,1) W(x,2)] | [W(y,1)]!",
         "[append(x,1)]! | [append(x,2)] | [R(x,[1 2])] | [R(x,[2])]",
         "[append(x,1) append(x,2)] | [R(x,[1])]",
         "[append(x,1)] | [append(x,2)] | [R(x,[1])] | [R(x,[2])]",
@@ -190,6 +211,7 @@ def test_dirty_reads_violate_read_committed_but_not_read_uncommitted(text: str) 
         (DIRTY_WRITE, None, "C3 reads y with C2's 2 before C1's 1"),
         ("[append(x,1) append(x,3)] | [append(x,2)] | [R(x,[1 2 3])]", None, "C2's 2 before C1's 3"),
         (DIRTY_WRITE.replace("[2 1]", "[2]"), None, "C2's 2 but without C1's 1"),
+        ("[W(x,1) R(y,1) W(y,2)] | [W(y,1) R(x,1) W(x,2)]", None, "C1 reads y with C2's 1, and then overwrites it"),
         ("[W(x,1) W(y,1)] | [W(x,2) W(y,2)]", {"x": [1, 2], "y": [2, 1]}, "the version order of x is given"),
     ],
 )

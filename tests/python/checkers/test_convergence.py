@@ -48,6 +48,9 @@ def test_a_broadcast_is_the_add_of_a_set(add: str, model: str, spec: Any) -> Non
         ("add(s,1) R(s,[1 7])", "C1 reads the element 7, which was never added."),
         ("add(s,1)! R(s,[1])", "C1 reads the element 1, but every add of it failed."),
         ("add(s,1) R(s,[1]) | add(s,2) R(s,[1 2])", "the final read of s by C1 lacks 2, which C2 added."),
+        ("R(s,[1]) add(s,1) R(s,[1])", "C1 reads the element 1 before any add of it"),
+        ("add(s,1) R(s,[1 1])", "C1 reads the element 1 more than once in one response."),
+        ("add(s,1) R(s,[1]) add(s,2) R(s,[2]) add(s,3)", "The element 1 vanished: C1 had read it, but its last read"),
         ("add(s,1)? | R(s,[1]) R(s,[])", "lacks 1, which C2 had read before."),
         ("add(s,1) contains(s,1)=false contains(s,2)=false", "lacks 1, which C1 added."),
         ("add(s,1) R(s,[1]) | remove(s,1) R(s,[])", "by C1 finds 1, but the final read of s by C2 does not."),
@@ -66,6 +69,33 @@ def test_the_read_before_an_operation_without_success_is_not_final(end: tuple[An
     assert log((0, "add", 2), (1, "read", 0), (1, *end), (0, "read", 2)).check("eventual").ok is True
 
 
+@pytest.mark.parametrize(
+    ("update", "stale", "fresh", "spec"),
+    [("add", "[]", "[1]", None), ("add", 0, 1, None), ("write", "nil", 1, None), ("write", "[]", "[1]", "siblings")],
+)
+@pytest.mark.parametrize(
+    ("readers", "ok"),
+    [("SFF", True), ("FSFFF", True), ("SF", False), ("SSFF", False), ("SFSFSFSFF", False), ("FFFSFF", False)],
+)
+def test_a_client_that_stops_early_has_no_final_read(
+    update: str, stale: Any, fresh: Any, spec: Any, readers: str, ok: bool
+) -> None:
+    reads = [(1, "read", stale) if reader == "S" else (2, "read", fresh) for reader in readers]
+    verdict = log((0, update, 1), *reads).check("eventual", spec)
+    assert (verdict.ok, verdict.vacuous) == (ok, None)
+
+
+def test_an_element_that_may_be_lost_or_may_lag_is_not_a_pass() -> None:
+    verdict = log((0, "add", 1), (0, "read", "[1]"), (1, "read", "[]"), (0, "add", 2)).check("eventual")
+    assert verdict.ok is None and "lacks 1, which 0 had added before" in verdict.reason
+    with pytest.raises(dl.BudgetExceeded, match=r"set-full counts it as lost\. \[[^]]*\]>$"):
+        verdict.raise_if_bad()
+
+
+def test_a_set_has_each_element_once_in_every_model() -> None:
+    assert not any(verdict.ok for verdict in dl.History.parse("add(s,1) R(s,[1 1])").classify().values())
+
+
 def test_the_counterexample_does_not_blame_a_read_that_may_lag() -> None:
     verdict = log((0, "add", 2), (1, "read", 0), (1, "read", 2), (0, "read", 1)).check("eventual")
     assert (verdict.culprits, verdict.rows) == ((3,), (0, 3))
@@ -80,6 +110,9 @@ def test_the_initial_state_counts() -> None:
 def test_a_check_without_a_final_read_is_vacuous() -> None:
     with pytest.warns(dl.VacuousWarning, match="after its last write"):
         log((1, "read", 0), (0, "add", 2)).check("eventual")
+    for add, read in [(("add", 0), 0), (("broadcast", 1, "info"), "[]")]:
+        with pytest.warns(dl.VacuousWarning, match="nothing is known to have been added"):
+            log((0, *add), (1, "read", read)).check("eventual")
     with pytest.warns(dl.VacuousWarning, match="only writes"):
         log((0, "broadcast", 2), (0, "read", "nil", "fail")).check("linearizable")
 
@@ -134,30 +167,56 @@ def random_operations(rng: random.Random, spec: str) -> list[Operation]:
     return ops
 
 
-def converges(ops: list[Operation], spec: str) -> bool:
+def final_reads(ops: list[Operation]) -> list[Operation]:
+    done = [op for op in ops if op.kind != "read" and op.status == "ok"]
+    reads = [op for op in ops if op.kind == "read" and op.status == "ok"]
+    late = [op for op in reads if all(update.completed < op.invoked for update in done)]
+    counts = Counter(op.process for op in late)
+    last = [op for op in {op.process: op for op in ops}.values() if op in late]
+
+    def outlasts(other: Operation, op: Operation) -> bool:
+        after = sum(read.process == other.process and op.completed < read.invoked for read in late)
+        return after > counts[other.process] / 2 and after > counts[op.process]
+
+    return [op for op in last if not any(outlasts(other, op) for other in last)]
+
+
+def converges(ops: list[Operation], spec: str) -> bool | None:
     done, unknown = ([op for op in ops if op.kind != "read" and op.status == it] for it in ("ok", "info"))
     reads = [op for op in ops if op.kind == "read" and op.status == "ok"]
-    last = {op.process: op for op in ops}.values()
-    finals = [op for op in last if op in reads and all(it.completed < op.invoked for it in done)]
+    finals = final_reads(ops)
     if spec == "counter":
         subsets = [it for count in range(len(unknown) + 1) for it in combinations(unknown, count)]
         return all(any(op.result == sum(it.argument for it in (*done, *more)) for more in subsets) for op in finals)
-    added, removed = ({op.argument for op in done + unknown if op.kind == it} for it in ("add", "remove"))
+    removed = {op.argument for op in done + unknown if op.kind == "remove"}
     settled = removed - {op.argument for op in unknown}
     for op in finals:
         required = {it.argument for it in done}.union(*(it.result for it in reads if it.completed < op.invoked))
         if required - removed - set(op.result) or settled & (set(op.result) ^ set(finals[0].result)):
             return False
-    return all(set(op.result) <= added for op in reads)
+    for op in reads:
+        if set(op.result) - {it.argument for it in done + unknown if it.kind == "add" and it.invoked < op.completed}:
+            return False
+    if finals or not reads:
+        return True
+    last_present = {element: op for op in sorted(reads, key=lambda op: op.invoked) for element in op.result}
+    for earlier, later in combinations(reads, 2):
+        gone = set(earlier.result) - removed if earlier.process == later.process else ()
+        if any(last_present[element].completed < later.invoked for element in gone):
+            return False
+    last = max(reads, key=lambda op: op.invoked)
+    known = [op.result or [op.argument] for op in reads + done if op.completed < last.invoked and op.result != []]
+    return None if set().union(*known) - removed - set(last.result) else True
 
 
 @pytest.mark.parametrize("spec", ["counter", "set"])
 def test_verdicts_agree_with_the_definition_and_follow_from_linearizability(spec: str) -> None:
-    found: Counter[tuple[bool | None, bool]] = Counter()
+    found: Counter[tuple[bool | None, bool | None]] = Counter()
     for seed in range(scaled(200, 10_000)):
         ops = random_operations(random.Random(seed), spec)
         history, expected = dl.History.from_ops(ops), converges(ops, spec)
         with quietly():
             assert history.check("eventual", spec, shrink=False).ok is expected, seed
             found[history.check("linearizable", spec, shrink=False).ok, expected] += 1
-    assert found[True, False] == 0 and min(found[True, True], found[False, True], found[False, False]) > 5, found
+    assert found[True, False] == found[True, None] == 0, found
+    assert min(found[True, True], found[False, True], found[False, False]) > 5, found

@@ -53,7 +53,7 @@ def test_every_spelling_refuses_a_specification_that_it_would_ignore(name: str) 
         dl.History.parse("W(x,1) R(x,1)").check(name, "queue")
 
 
-@pytest.mark.parametrize("name", ["PL-2+", "consistency", "", "strict"])
+@pytest.mark.parametrize("name", ["PL-3U", "consistency", "", "strict"])
 def test_a_name_that_only_resembles_a_model_is_refused(name: str) -> None:
     with pytest.raises(dl.ParameterError, match="one of linearizable"):
         dl.History.parse("W(x,1) R(x,1)").check(name)
