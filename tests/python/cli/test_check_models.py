@@ -68,6 +68,7 @@ def test_check_agrees_with_the_test_that_recorded_the_history(workload, program,
     flags = "--node-count 3 --time-limit 2 --rate 100 --recovery 2 --clock virtual --seed 1"
     flags += "" if model == "eventual" else f" --consistency-models {model}"
     flags += " --nemesis partition --nemesis-interval 0.5" if workload in ("g-set", "broadcast") else ""
+    flags += " --latency 500 --key-count 2" if workload == "txn-rw-register" else ""
     binary = CASE_FILES / "processes" / f"{program}.py"
     assert main(["test", "-w", workload, "--bin", str(binary), *flags.split()]) == status
     assert main(["check", "store/latest", "--model", model, "--no-report"]) == status
