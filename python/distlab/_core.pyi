@@ -1149,7 +1149,7 @@ class GoRun:
 
     @staticmethod
     def of_text(
-        text: str, shared_loops: bool, settings: Mapping[str, Any]
+        text: str, minor_version: int, settings: Mapping[str, Any]
     ) -> tuple[GoRun, list[tuple[int, int, str]]]: ...
     @staticmethod
     def of_function(main: Callable[[Go], Any], settings: Mapping[str, Any]) -> GoRun: ...

@@ -30,6 +30,7 @@ __all__ = ["Goroutines", "Printed", "must_not_hang"]
 Program = str | Callable[[Go], Any]
 Timing = Literal["asynchronous", "synchronous"]
 
+_NEWEST_MINOR_VERSION = 26
 _TIMINGS = ("asynchronous", "synchronous")
 _COSTS = ("goroutine", "thread", "step")
 _UNTRACKED = (
@@ -78,7 +79,9 @@ class Goroutines:
     races : bool
         Whether to detect data races.
     go_version : str
-        The version of Go. Before ``"1.22"``, all iterations of a loop share one loop variable.
+        The version of Go, as the ``go`` line of a ``go.mod`` file names it. Before ``"1.22"``, all iterations of a loop
+        share one loop variable. Before ``"1.23"``, ``Stop`` and ``Reset`` leave a stale value in the channel of a timer
+        or ticker.
 
     Raises
     ------
@@ -139,7 +142,7 @@ class Goroutines:
         order: Literal["go", "notes"] = "go",
         costs: Mapping[str, Duration] | None = None,
         races: bool = True,
-        go_version: str = "1.22",
+        go_version: str = "1.26",
     ) -> None:
         settings = {
             "processors": count(processors, "processors", most=256),
@@ -155,9 +158,9 @@ class Goroutines:
         self._warnings: list[str] = []
         self._program = program
         if isinstance(program, str):
-            shared = _minor_version(go_version) < 22
+            minor_version = _minor_version(go_version)
             given = text(program, "program", "Go source, or a generator function main(go)")
-            self._run, found = GoRun.of_text(given, shared, settings)
+            self._run, found = GoRun.of_text(given, minor_version, settings)
             self._warnings = [f"line {line}, column {column}: {problem}" for line, column, problem in found]
         elif callable(program):
             self._run = GoRun.of_function(program, settings)
@@ -621,9 +624,9 @@ def _costs(costs: Mapping[str, Duration] | None) -> dict[str, int]:
 def _minor_version(version: Any) -> int:
     """Return the minor number of a Go version such as ``"1.21"``."""
     major, _, minor = str(version).partition(".")
-    if not isinstance(version, str) or major != "1" or not minor.split(".")[0].isdigit():
+    if not isinstance(version, str) or major != "1" or not minor.split(".")[0].isdecimal():
         raise ParameterError("go_version", version, 'a version of Go, such as "1.21"')
-    return int(minor.split(".")[0])
+    return min(int(minor.split(".")[0]), _NEWEST_MINOR_VERSION)
 
 
 def _pickled(cls: type[Goroutines], saved: Any) -> Goroutines:

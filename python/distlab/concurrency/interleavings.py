@@ -24,6 +24,8 @@ __all__ = ["Interleaving", "Interleavings", "Samples", "Step"]
 _MAX_SHOWN_STEPS = 40
 """The maximum number of steps that the text of an interleaving shows."""
 
+# The start of the omission that concerns only the output: every interleaving has been explored.
+_OTHER_TIMES = "run() prints other times"
 _WITHOUT_STEPS = {0: "the program has already ended", 1: "the only step is the return of the main function"}
 """Maps a program's number of steps to the reason why exploring it is vacuous."""
 
@@ -243,6 +245,8 @@ class Interleavings(_Findings):
             advice = "raise preemptions= or omit it, or use sample()"
             raise BudgetExceeded("preemptions", f"{self!r}: no interleaving ends, so the program may hang: {advice}")
         if self.stopped is None:
+            return
+        if self.stopped == "omission" and all(reason.startswith(_OTHER_TIMES) for reason in self.omitted):
             return
         advice = "raise the limit with max_depth=, max_states=, memory= or time_limit=, or use sample()"
         if self.stopped == "omission":

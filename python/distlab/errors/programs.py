@@ -32,10 +32,10 @@ class ProgramError(DistlabError, ValueError):
     --------
     >>> import distlab as dl
     >>> try:
-    ...     dl.Goroutines("func main() { x = 1 }")
+    ...     dl.Goroutines("func main() { close(1) }")
     ... except dl.ProgramError as error:
     ...     print(error)
-    line 1, column 15: undefined: x
+    line 1, column 21: invalid operation: cannot close non-channel 1 (constant of type untyped int)
     """
 
     __module__ = "distlab"

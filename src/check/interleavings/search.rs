@@ -8,9 +8,9 @@ use std::cell::Cell;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use distlab_go::runtime::{Error, Host, NoHost, Omission, Program, Reduction, State, Step};
+use distlab_go::runtime::{Error, Host, NoHost, Omission, Program, Reduction, Run, State, Step};
 
-use super::findings::{FindingLists, Findings};
+use super::findings::{FindingLists, Findings, Outcome};
 use super::graph::Graph;
 use super::model::{Goroutines, Pass, locked};
 use super::sample::Scheduler;
@@ -30,6 +30,16 @@ const MAX_WALKS: u64 = 1_000;
 const MAX_CHECKED_EXITS: usize = 500;
 const ENDLESS: Omission =
     Omission { line: 0, reason: "the search stopped at a hang, because a loop keeps reaching new states" };
+/// The Python package recognizes this reason by its first words, because it cannot hide a hang.
+const OTHER_TIMES: Omission = Omission {
+    line: 0,
+    reason: "run() prints other times than any outcome: the search takes each random sleep as short as it can be, \
+        and goroutines neither busy-wait for time to pass nor wait for a processor",
+};
+const OTHER_ENDING: Omission =
+    Omission { line: 0, reason: "run() ends in a way that no outcome does, because it sees other times" };
+/// Number of steps for which a run is followed to compare its outcome, unless the search has taken more.
+const COMPARED_STEPS: u64 = 100_000;
 
 /// The result of exploring a program.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,6 +56,31 @@ pub struct Explored {
     pub stopped: Option<Stopped>,
     /// The behavior that the search left out. If there is any, `stopped` is set.
     pub omitted: Vec<Omission>,
+}
+
+impl Explored {
+    /// Marks a complete search from the state of `run` as incomplete if it lacks the outcome that `run` reaches.
+    /// That can happen if the program observes the clock. `watch` is polled, and cancels by returning `false`.
+    pub fn compare_with(&mut self, run: &Run, watch: &mut dyn FnMut() -> bool) {
+        let outcomes = &self.shown.outcomes;
+        if self.stopped.is_some() || outcomes.iter().all(|(outcome, _)| outcome.ended == "livelock") {
+            return;
+        }
+        let mut is_cancelled = false;
+        let ending = run.timed_ending(COMPARED_STEPS.max(self.generated), &mut || {
+            is_cancelled |= !watch();
+            !is_cancelled
+        });
+        if is_cancelled {
+            self.stopped = Some(Stopped::Cancelled);
+        } else if let Some(ordinary) = ending.as_ref().map(Outcome::of)
+            && !outcomes.iter().any(|(outcome, _)| *outcome == ordinary)
+        {
+            let ends_alike = outcomes.iter().any(|(outcome, _)| outcome.ended == ordinary.ended);
+            self.omitted.push(if ends_alike { OTHER_TIMES } else { OTHER_ENDING });
+            self.stopped = Some(Stopped::Omitted);
+        }
+    }
 }
 
 /// A runtime error that aborted the search.
@@ -95,14 +130,16 @@ pub(super) fn explore_in_passes<'a>(
         prints_forever: AtomicBool::new(false),
     };
     // States count as equal if their clocks differ only beyond the horizon, so a longer one voids the search.
-    let (horizon, cancelled) = (Cell::new(start.horizon()), Cell::new(false));
+    // So does a higher precision.
+    let abstraction = || (start.horizon(), start.precision());
+    let (searched, cancelled) = (Cell::new(abstraction()), Cell::new(false));
     let watch = &mut |it: &Progress| {
         cancelled.set(cancelled.get() || !watch(it));
-        !cancelled.get() && start.horizon() == horizon.get()
+        !cancelled.get() && abstraction() == searched.get()
     };
     let mut search = Search { model, watch, progress: Progress::default(), deepest: Vec::new() };
     let mut stopped = search.all_passes(options, first_states)?;
-    while horizon.replace(start.horizon()) != start.horizon() {
+    while searched.replace(abstraction()) != abstraction() {
         if cancelled.get() {
             stopped = Some(Stopped::Cancelled);
             break;

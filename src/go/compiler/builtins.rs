@@ -91,10 +91,7 @@ impl Compiler<'_> {
         let begin = self.builder.len();
         let value = self.expr(it)?;
         if let Some((count, _)) = self.types.array(value.of) {
-            // Go does not evaluate an array whose length it knows, unless the expression has calls.
-            if !it.has_calls {
-                self.builder.truncate(begin);
-            }
+            self.discard_array(&value, it, begin)?;
             return Ok(Value::constant(INT, Constant::int(count)));
         }
         if let (Some(Constant::Text(text)), "len") = (value.as_constant(), name) {

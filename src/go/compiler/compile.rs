@@ -29,6 +29,15 @@ const MAX_TYPES: usize = 30_000;
 /// Maximum number of instructions in all functions. Each instantiation of a generic function adds its own.
 const MAX_INSTRUCTIONS: usize = 1 << 21;
 
+/// The behavior of older versions of Go that a program gets.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Dialect {
+    /// Whether all iterations of a loop in the user's text share its variables, as before Go 1.22.
+    pub(crate) shared_loops: bool,
+    /// Whether the channel of a timer is an ordinary buffered channel, as before Go 1.23.
+    pub(crate) buffered_timers: bool,
+}
+
 /// The state of a compilation.
 pub(crate) struct Compiler<'a> {
     pub(crate) source: &'a Source,
@@ -60,8 +69,7 @@ pub(crate) struct Compiler<'a> {
     pub(crate) builder: Builder,
     /// The values of calls that were compiled ahead of their expression, by the address of their syntax node.
     pub(crate) hoisted: SortedMap<usize, Value>,
-    /// Whether all iterations of a loop in the user's text share its variables, as before Go 1.22.
-    pub(crate) shared_loops: bool,
+    pub(crate) dialect: Dialect,
     /// Problems that Go would reject, but whose intent is clear.
     warnings: SortedSet<(u32, String)>,
     /// The library packages that the user's text uses without importing them.
@@ -76,9 +84,9 @@ pub(crate) struct Compiler<'a> {
 pub(crate) fn compile(
     text: &str,
     source: &Source,
-    shared_loops: bool,
+    dialect: Dialect,
 ) -> CompileResult<(Program, Vec<CompileError>)> {
-    let mut compiler = Compiler::new(text, source, shared_loops);
+    let mut compiler = Compiler::new(text, source, dialect);
     compiler.file()?;
     let Compiler { mut program, types, warnings, .. } = compiler;
     program.types = types.for_program();
@@ -86,7 +94,7 @@ pub(crate) fn compile(
 }
 
 impl<'a> Compiler<'a> {
-    pub(crate) fn new(text: &str, source: &'a Source, shared_loops: bool) -> Self {
+    pub(crate) fn new(text: &str, source: &'a Source, dialect: Dialect) -> Self {
         Self {
             source,
             lines: text.match_indices('\n').map(|(at, _)| at as u32).collect(),
@@ -108,7 +116,7 @@ impl<'a> Compiler<'a> {
             depth: 0,
             builder: Builder::default(),
             hoisted: SortedMap::new(),
-            shared_loops,
+            dialect,
             warnings: SortedSet::new(),
             assumed_imports: SortedSet::new(),
             next_name: None,
@@ -124,11 +132,13 @@ impl<'a> Compiler<'a> {
         self.package(MAIN)?;
         self.use_all(self.source)?;
         let main = self.main_function()?;
-        let Symbol::Type(of) = self.library_symbol(BUILTIN, "runtimeError")? else {
-            unreachable!("runtimeError is a type");
-        };
-        self.tables.add_dynamic_type(of);
-        self.program.runtime_error = Some(of);
+        for name in ["errorString", "plainError", "boundsError", "TypeAssertionError", "PanicNilError"] {
+            let Symbol::Type(of) = self.library_symbol(BUILTIN, name)? else {
+                unreachable!("{name} is a type")
+            };
+            self.tables.add_dynamic_type(of);
+            self.program.runtime_error.get_or_insert(of);
+        }
         self.compile_queue()?;
         self.emit_entry_point(main)?;
         self.warn_unused();

@@ -62,8 +62,8 @@ impl Compiler<'_> {
     fn convert(&mut self, value: &Value, to: Ty) -> CompileResult<Option<Value>> {
         let forms = [value.of, to].map(|it| self.types.form(default_type(it)).clone());
         let pointees = [value.of, to].map(|it| self.types.pointee(it).map(|it| self.types.form(it)));
-        if forms[0] == forms[1]
-            || pointees[0].is_some() && pointees[0] == pointees[1]
+        if self.types.same_without_tags(&forms[0], &forms[1])
+            || matches!(pointees, [Some(from), Some(into)] if self.types.same_without_tags(from, into))
             || self.is_assignable(value.of, to)
         {
             return Ok(Some(Value { of: to, ..value.clone() }));

@@ -138,8 +138,9 @@ impl<'a> Compiler<'a> {
             Symbol::Function(id) => Term::Function(id, None),
             Symbol::GenericFunction(function) => Term::Generic(function, Vec::new()),
             Symbol::BuiltIn(name) => Term::BuiltIn(name),
-            Symbol::Package(_) => {
-                return error(it.at, format!("use of package {} without selector", show(it)));
+            Symbol::Package(path) => {
+                let hint = self.assumed_package_hint(path);
+                return error(it.at, format!("use of package {} without selector{hint}", show(it)));
             }
             Symbol::Type(_) | Symbol::GenericType(_) => unreachable!("the caller handles types"),
         })

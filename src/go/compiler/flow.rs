@@ -72,7 +72,7 @@ impl Compiler<'_> {
 
     /// Returns `true` if all iterations of the loop at this offset share its variables.
     pub(crate) fn shares_loop_variables(&self, at: u32) -> bool {
-        self.shared_loops && !in_library(at)
+        self.dialect.shared_loops && !in_library(at)
     }
 
     /// Compiles a loop. The condition is placed at the end, so each iteration needs only one jump.

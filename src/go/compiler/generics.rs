@@ -166,14 +166,13 @@ impl<'a> Compiler<'a> {
     ) -> CompileResult {
         for (parameter, (_, of)) in parameters.iter().zip(&bindings) {
             let Some(name) = &parameter.name else { continue };
-            let element = [Parameter { name: None, of: parameter.of.clone() }];
+            let element = [Parameter::new(None, parameter.of.clone())];
             let constraint =
                 self.within(name, bindings.clone(), |compiler| compiler.interface_type(&element))?;
             if !self.satisfies(*of, &constraint, at)? {
-                return error(
-                    at,
-                    format!("{} does not satisfy {}", self.types.name(*of), show(&parameter.of)),
-                );
+                let reason = self.missing_method(*of, &constraint)?.map(|reason| format!(" ({reason})"));
+                let (name, wanted) = (self.types.name(*of), show(&parameter.of));
+                return error(at, format!("{name} does not satisfy {wanted}{}", reason.unwrap_or_default()));
             }
         }
         Ok(())

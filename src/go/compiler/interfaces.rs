@@ -54,7 +54,7 @@ impl Compiler<'_> {
                 _ if self.is_library_type(self.types.pointee(of).unwrap_or(of)) => {
                     format!("method {name} is missing or not supported")
                 }
-                _ => format!("missing method {name}"),
+                _ => format!("missing method {name}{}", self.other_file_hint(of)),
             }));
         }
         Ok(None)

@@ -71,6 +71,9 @@ impl Compiler<'_> {
     /// Emits the instruction that implements a function. Returns `None` if the function has to be called.
     pub(crate) fn inline(&mut self, id: FunctionId, arguments: &[Value]) -> CompileResult<Option<Value>> {
         let Some((package, name)) = self.intrinsic_name(id) else { return Ok(None) };
+        if package == "time" && name.ends_with(".keepStale") && !self.dialect.buffered_timers {
+            return Ok(Some(Value::nothing()));
+        }
         let Some(probe) = instruction(package, &name, NO_REG, [NO_REG; 3]) else { return Ok(None) };
         let mut regs = [NO_REG; 3];
         for (reg, value) in regs.iter_mut().zip(arguments) {

@@ -63,6 +63,9 @@ packages! {
 pub(crate) const MAIN: &str = "";
 /// The package of the functions that generated code calls. Programs cannot import it.
 pub(crate) const BUILTIN: &str = "builtin";
+/// The end of each error message whose cause may be a declaration in another file of the user's package.
+pub(crate) const ONE_FILE: &str =
+    "; only one file is compiled, so copy into it what the package's other files declare";
 /// Number of bits in an offset within one file.
 const FILE_BITS: u32 = 20;
 /// The offset of generated code, which belongs to no file.
@@ -130,7 +133,8 @@ pub(crate) fn package_name(path: &str) -> &str {
 /// Returns the error message for an unsupported package.
 pub(crate) fn unknown_package(path: &str) -> String {
     let known: Vec<&str> = paths().into_iter().filter(|it| *it != BUILTIN).collect();
-    format!("package {path} is not supported; supported packages: {}", known.join(", "))
+    let own = "only one file is compiled, so copy into it the code of a package of your own";
+    format!("package {path} is not supported; supported packages: {}; {own}", known.join(", "))
 }
 
 /// Returns the error message for a name that is not declared. Go may know it all the same.
@@ -144,7 +148,7 @@ pub(crate) fn undefined(name: &str) -> String {
             format!("{name}: complex numbers are not supported")
         }
         _ if PACKAGES.contains(&name) => unknown_package(name),
-        _ => format!("undefined: {name}"),
+        _ => format!("undefined: {name}{ONE_FILE}"),
     }
 }
 

@@ -66,6 +66,7 @@ pub use diagnostic::Diagnostic;
 #[doc(hidden)]
 pub use {Compiled as Made, Diagnostic as Problem, MAX_SOURCE_BYTES as LONGEST};
 
+use self::compile::Dialect;
 use crate::runtime::Program;
 
 /// Maximum length of a source text, in bytes.
@@ -93,6 +94,19 @@ pub struct Compiled {
 /// # Errors
 /// If the source is not valid Go, uses an unsupported feature, or is longer than `MAX_SOURCE_BYTES`.
 pub fn compile(text: &str, options: &Options) -> Result<Compiled, Diagnostic> {
+    compile_dialect(text, Dialect { shared_loops: options.shared_loops, buffered_timers: false })
+}
+
+/// Compiles Go source as in a module whose `go.mod` names the version `1.minor`. Before 1.22, all iterations of
+/// a loop share its variables. Before 1.23, `Stop` and `Reset` leave a stale value in a timer's channel.
+///
+/// # Errors
+/// As for [`compile()`].
+pub fn compile_for_version(text: &str, minor: u32) -> Result<Compiled, Diagnostic> {
+    compile_dialect(text, Dialect { shared_loops: minor < 22, buffered_timers: minor < 23 })
+}
+
+fn compile_dialect(text: &str, mut dialect: Dialect) -> Result<Compiled, Diagnostic> {
     if text.len() > MAX_SOURCE_BYTES {
         return Err(Diagnostic {
             line: 1,
@@ -100,11 +114,18 @@ pub fn compile(text: &str, options: &Options) -> Result<Compiled, Diagnostic> {
             message: format!("the source is longer than {MAX_SOURCE_BYTES} bytes"),
         });
     }
-    let shared_loops = options.shared_loops || targets_go_before_1_22(text);
-    let compiled = library::Source::parse(text, 0).and_then(|it| compile::compile(text, &it, shared_loops));
+    dialect.shared_loops |= targets_go_before_1_22(text);
+    dialect.buffered_timers = requests_buffered_timers(text).unwrap_or(dialect.buffered_timers);
+    let compiled = library::Source::parse(text, 0).and_then(|it| compile::compile(text, &it, dialect));
     let (program, warnings) = compiled.map_err(|it| library::blame(it).in_text(text))?;
     let warnings = warnings.into_iter().map(|it| it.in_text(text)).collect();
     Ok(Compiled { program, warnings })
+}
+
+/// Returns the choice of a `//go:debug asynctimerchan=` line, which overrides the version as it does in Go.
+fn requests_buffered_timers(text: &str) -> Option<bool> {
+    let setting = text.lines().find_map(|line| line.trim().strip_prefix("//go:debug asynctimerchan="))?;
+    Some(setting != "0")
 }
 
 /// Returns `true` if a `//go:build` line selects a Go version before 1.22.

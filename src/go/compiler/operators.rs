@@ -2,6 +2,8 @@
 use super::compile::Compiler;
 use super::constant::{Constant, comparison};
 use super::diagnostic::{CompileResult, error};
+use super::expr::Term;
+use super::places::Place;
 use super::syntax::{Expr, Kind, show};
 use super::types::{BOOL, Form, INT, NIL, Ty, UINT64, UNTYPED_BOOL, UNTYPED_FLOAT, UNTYPED_INT};
 use super::value::{Operand, Value};
@@ -59,6 +61,9 @@ impl Compiler<'_> {
             return self.pointer_to_new(&value);
         }
         let term = self.term(of)?;
+        if let (Kind::Star(_), Term::Place(Place::Box(pointer, _))) = (&of.ungrouped().kind, &term) {
+            self.check_not_nil(*pointer)?;
+        }
         self.pointer_to(&term)?.map_or_else(
             || error(of.at, format!("invalid operation: cannot take address of {}", show(of))),
             Ok,

@@ -27,7 +27,7 @@ impl Parser {
         let (parameters, variadic) = self.parameters()?;
         let results = match self.peek() {
             Token::Operator("(") => self.parameters()?.0,
-            token if begins_type(token) => vec![Parameter { name: None, of: self.type_expr()? }],
+            token if begins_type(token) => vec![Parameter::new(None, self.type_expr()?)],
             _ => Vec::new(),
         };
         Ok(Signature { parameters, results, variadic })
@@ -108,7 +108,7 @@ impl Parser {
         let mut shared = None;
         for Entry { first, second } in entries.into_iter().rev() {
             if !named {
-                found.extend(first.or(second.map(|it| it.0)).map(|of| Parameter { name: None, of }));
+                found.extend(first.or(second.map(|it| it.0)).map(|of| Parameter::new(None, of)));
                 continue;
             }
             let repeats = second.is_none();
@@ -117,7 +117,7 @@ impl Parser {
                 return error(self.at(), "syntax error: mixed named and unnamed parameters");
             };
             self.repeat(if repeats { *size } else { 0 })?;
-            found.push(Parameter { name: Some(Name { at, text }), of: of.clone() });
+            found.push(Parameter::new(Some(Name { at, text }), of.clone()));
         }
         found.reverse();
         Ok(found)
@@ -217,19 +217,22 @@ impl Parser {
             let second = if self.eat(",") { None } else { self.entry_type(true, Self::type_expr)? };
             entries.push(Entry { first, second });
         }
-        if let Token::Literal(Literal::Text(_)) = self.peek() {
-            self.next(); // only reflection reads field tags
+        let mut fields = self.group(entries)?;
+        if let Token::Literal(Literal::Text(tag)) = self.peek() {
+            let tag = (!tag.is_empty()).then(|| tag.clone());
+            fields.iter_mut().for_each(|field| field.tag.clone_from(&tag));
+            self.next();
         }
-        self.group(entries)
+        Ok(fields)
     }
 
     fn interface_element(&mut self) -> CompileResult<Vec<Parameter>> {
         if !matches!((self.peek(), self.peek_second()), (Token::Name(_), Token::Operator("("))) {
-            return Ok(vec![Parameter { name: None, of: self.union()? }]);
+            return Ok(vec![Parameter::new(None, self.union()?)]);
         }
         let name = self.name()?;
         let of = Expr::new(name.at, Kind::FunctionType(Box::new(self.signature()?)))?;
-        Ok(vec![Parameter { name: Some(name), of }])
+        Ok(vec![Parameter::new(Some(name), of)])
     }
 
     /// Parses a type, or a union such as `~int | string`.

@@ -67,6 +67,27 @@ impl<'a> Compiler<'a> {
         Ok(self.pointed(reg, to))
     }
 
+    /// Emits code that panics if `pointer` is nil. The location of a boxed value is its pointer, so `*pointer`
+    /// alone checks nothing.
+    pub(crate) fn check_not_nil(&mut self, pointer: Reg) -> CompileResult {
+        let jump = self.builder.jump(Instr::JumpIf { is: pointer, to: 0 });
+        self.emit_reg(INT, |to| Instr::Load { to, from: pointer, place: 0 })?;
+        self.builder.patch_here([jump]);
+        Ok(())
+    }
+
+    /// Completes an array or array pointer of which only the length is needed. Go evaluates it only if the
+    /// expression has calls. Its code starts at instruction `begin`.
+    pub(crate) fn discard_array(&mut self, array: &Value, expr: &Expr, begin: usize) -> CompileResult {
+        if !expr.has_calls {
+            self.builder.truncate(begin);
+        } else if matches!(expr.ungrouped().kind, Kind::Star(_)) && self.types.is_box(array.of) {
+            let pointer = self.reg(array)?;
+            self.check_not_nil(pointer)?;
+        }
+        Ok(())
+    }
+
     /// Returns the location of field number `place` of the struct in `from`.
     pub(crate) fn field(&mut self, from: Reg, place: u16, of: Ty) -> CompileResult<Place> {
         if !self.types.is_box(of) {

@@ -86,9 +86,7 @@ impl Compiler<'_> {
         let mut value = self.expr(over)?;
         if self.types.array(value.of).is_some() && !needs_values {
             // Only the length is needed, so the array is neither read nor copied.
-            if !over.has_calls {
-                self.builder.truncate(begin);
-            }
+            self.discard_array(&value, over, begin)?;
             return Ok(Value::constant(value.of, Constant::Nil));
         }
         // In `for i = range 10`, the constant takes the type of `i`.

@@ -182,22 +182,32 @@ impl<'a> Compiler<'a> {
                 }
             }
         }
+        let hint = self.assumed_package_hint(path);
         let known: Vec<&str> =
             self.package(path)?.members.keys().map(|it| &**it).filter(|it| is_exported(it)).collect();
         let problem = if is_exported(&name.text) { "is not supported" } else { "is undefined" };
         error(
             name.at,
             format!(
-                "{package}.{} {problem}; supported members of {package}: {}",
+                "{package}.{} {problem}{hint}; supported members of {package}: {}",
                 name.text,
                 known.join(", ")
             ),
         )
     }
 
+    fn imports(&self, path: &str) -> bool {
+        self.source.file.imports.iter().any(|import| &*import.2 == path)
+    }
+
+    /// Returns the end of the message about a wrong use of a package. If a whole file does not import it, the
+    /// name may belong to a declaration in another file.
+    pub(crate) fn assumed_package_hint(&self, path: &str) -> &'static str {
+        if self.source.file.package.is_some() && !self.imports(path) { library::ONE_FILE } else { "" }
+    }
+
     fn assume_import(&mut self, path: &'static str, at: u32) {
-        let imported = self.source.file.imports.iter().any(|it| &*it.2 == path);
-        if !in_library(at) && !imported && path != "lab" && self.assumed_imports.insert(path) {
+        if !in_library(at) && !self.imports(path) && path != "lab" && self.assumed_imports.insert(path) {
             self.warn(at, &format!("undefined: {}: assuming import {path:?}", package_name(path)));
         }
     }

@@ -7,7 +7,7 @@ use super::compile::Compiler;
 use super::diagnostic::{CompileResult, error};
 use super::expr::Term;
 use super::functions::FunctionId;
-use super::library::{in_library, package_of};
+use super::library::{ONE_FILE, in_library, package_of};
 use super::places::Place;
 use super::syntax::{Expr, Function, Name, is_exported, show};
 use super::types::{Form, Ty};
@@ -41,6 +41,18 @@ impl<'a> Compiler<'a> {
 
     pub(crate) fn is_library_type(&self, of: Ty) -> bool {
         self.named.origins.get(&of).is_some_and(|it| in_library(it.0.name.at))
+    }
+
+    /// Returns the end of the message about a method that the type lacks. It is empty unless another file of
+    /// the package could declare the method, on this type or on an embedded one.
+    pub(crate) fn other_file_hint(&self, of: Ty) -> &'static str {
+        let base = self.base_type(of);
+        let may_have_methods = match self.types.form(base) {
+            Form::Interface(_) => false,
+            Form::Struct(fields) if fields.iter().any(|field| field.embedded) => true,
+            _ => self.named.origins.contains_key(&base),
+        };
+        if may_have_methods && !self.is_library_type(base) { ONE_FILE } else { "" }
     }
 
     /// Returns the type whose fields and methods can be selected in a value of type `of`.
@@ -181,7 +193,10 @@ impl<'a> Compiler<'a> {
                             "{shown}.{text} undefined (type {kind} has no field or method {text}; supported methods: {known})"
                         ),
                         (false, _) => {
-                            format!("{shown}.{text} undefined (type {kind} has no field or method {text})")
+                            let hint = self.other_file_hint(base);
+                            format!(
+                                "{shown}.{text} undefined (type {kind} has no field or method {text}){hint}"
+                            )
                         }
                     },
                 )

@@ -7,7 +7,7 @@ use distlab_sim::{SortedMap, SortedSet};
 use super::compile::Compiler;
 use super::constant::Constant;
 use super::diagnostic::{CompileResult, error};
-use super::library::{GENERATED, MAIN, in_library};
+use super::library::{GENERATED, MAIN, ONE_FILE, in_library};
 use super::scope::Symbol;
 use super::syntax::{Declaration, Function, Name, Variables};
 use super::types::{Form, Signature, TEXT, Ty};
@@ -149,7 +149,7 @@ impl<'a> Compiler<'a> {
         };
         let tests: Vec<&Function> = self.plain_functions().filter(is_test).collect();
         let Some(last) = tests.last() else {
-            return error(0, "function main is undeclared in the main package");
+            return error(0, format!("function main is undeclared in the main package{ONE_FILE}"));
         };
         let number = self.new_function();
         self.build(number, "main", GENERATED, |compiler| compiler.emit_tests(&tests))?;

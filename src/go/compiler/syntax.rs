@@ -82,6 +82,8 @@ pub(crate) struct Signature {
 pub(crate) struct Parameter {
     pub(crate) name: Option<Name>,
     pub(crate) of: Expr,
+    /// The tag of a struct field, unless it is empty.
+    pub(crate) tag: Option<Arc<[u8]>>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -317,6 +319,10 @@ impl Declaration {
 }
 
 impl Parameter {
+    pub(crate) const fn new(name: Option<Name>, of: Expr) -> Self {
+        Self { name, of, tag: None }
+    }
+
     /// Returns the parts of a receiver's type `*Name[T, U]`: whether it is a pointer, the name, and the type
     /// parameters.
     pub(crate) fn receiver_type(&self) -> (bool, &Expr, &[Expr]) {

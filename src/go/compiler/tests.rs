@@ -290,7 +290,7 @@ fn invalid_source_is_reported_with_its_position() {
     assert!(
         unknown.starts_with("line 3, column 5: fmt.Scanner is not supported; supported members of fmt: ")
     );
-    assert!(main("undefined()").ends_with("undefined: undefined"));
+    assert!(main("undefined()").contains("undefined: undefined; only one file is compiled"));
     assert!(main("x := 2i").ends_with("complex numbers are not supported"));
     assert!(main("json.Marshal(5)").contains("package json is not supported; supported packages: bufio, "));
     assert!(main("x := 1 / 0").contains("division by zero"));

@@ -116,6 +116,9 @@ impl<'a> Compiler<'a> {
                     Some(Symbol::GenericType(_)) => {
                         error(it.at, format!("cannot use generic type {} without instantiation", show(it)))
                     }
+                    Some(Symbol::Package(path)) => {
+                        error(it.at, format!("{} is not a type{}", show(it), self.assumed_package_hint(path)))
+                    }
                     _ => error(it.at, format!("{} is not a type", show(it))),
                 };
             }
@@ -164,14 +167,15 @@ impl<'a> Compiler<'a> {
                 return error(field.of.at, format!("a struct has more than {MAX_FIELDS} fields"));
             }
             let (of, hidden) = (self.type_of(&field.of)?, in_library(field.of.at) && !is_exported(name));
-            found.push(Field { name: Arc::clone(name), of, embedded: field.name.is_none(), hidden });
+            let (embedded, tag) = (field.name.is_none(), field.tag.clone());
+            found.push(Field { name: Arc::clone(name), of, embedded, hidden, tag });
         }
         Ok(Form::Struct(found))
     }
 
     pub(crate) fn interface_type(&mut self, elements: &[Parameter]) -> CompileResult<Interface> {
         let (mut found, mut names) = (Interface::default(), SortedSet::new());
-        for Parameter { name, of } in elements {
+        for Parameter { name, of, .. } in elements {
             if let Some(name) = name {
                 if !names.insert(&name.text) {
                     return error(name.at, format!("duplicate method {}", name.text));
@@ -267,6 +271,7 @@ impl<'a> Compiler<'a> {
         let full = list(arguments.iter().map(|it| self.types.full_name(*it)).collect());
         let (library, text) = (in_library(name.at), &name.text);
         let package = match package_name(package_of(name.at)) {
+            "builtin" if is_exported(text) => "*runtime", // Go panics with pointers to these types
             "builtin" => "runtime",
             package if library => package,
             _ => self.source.file.package.as_deref().unwrap_or("main"),

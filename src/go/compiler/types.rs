@@ -1,7 +1,7 @@
 //! The type table. A type is an index into it, and identical unnamed types share one index.
 use std::sync::Arc;
 
-use distlab_sim::SortedMap;
+use distlab_sim::{SortedMap, SortedSet};
 
 use crate::runtime::{self, Kind, Shape};
 
@@ -67,6 +67,8 @@ pub(crate) struct Field {
     pub(crate) embedded: bool,
     /// Whether this is an unexported field of a library type.
     pub(crate) hidden: bool,
+    /// The field's tag, unless it is empty. It is a part of the struct's identity.
+    pub(crate) tag: Option<Arc<[u8]>>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -145,6 +147,28 @@ pub(crate) const fn default_type(of: Ty) -> Ty {
         UNTYPED_BOOL => BOOL,
         _ => of,
     }
+}
+
+/// Splits a form into the types within it, and its outline: the form without those types and without tags.
+fn outline_of(form: &Form) -> (Form, Vec<Ty>) {
+    let (mut outline, mut parts) = (form.clone(), Vec::new());
+    let mut take = |of: &mut Ty| parts.push(std::mem::take(of));
+    match &mut outline {
+        Form::Struct(fields) => {
+            for field in fields {
+                field.tag = None;
+                take(&mut field.of);
+            }
+        }
+        Form::Array(_, of) | Form::Slice(of) | Form::Pointer(of) | Form::Channel(_, _, of) => take(of),
+        Form::Map(key, value) => [key, value].into_iter().for_each(take),
+        Form::Function(signature) => {
+            signature.parameters.iter_mut().chain(&mut signature.results).for_each(take)
+        }
+        Form::Interface(interface) => interface.methods.iter_mut().for_each(|method| take(&mut method.1)),
+        _ => {}
+    }
+    (outline, parts)
 }
 
 /// All types of a program.
@@ -243,9 +267,10 @@ impl Types {
             Form::Channel(_, _, of) => format!("<-chan {}", name(of)),
             Form::Map(key, value) => format!("map[{}]{}", name(key), name(value)),
             Form::Struct(fields) => {
-                let field = |it: &Field| match it.embedded {
-                    true => name(&it.of).to_owned(),
-                    false => format!("{} {}", it.name, name(&it.of)),
+                let field = |field: &Field| {
+                    let tag = field.tag.as_ref().map(|tag| format!(" {:?}", String::from_utf8_lossy(tag)));
+                    let label = if field.embedded { String::new() } else { format!("{} ", field.name) };
+                    format!("{label}{}{}", name(&field.of), tag.unwrap_or_default())
                 };
                 braces("struct", fields.iter().map(field).collect())
             }
@@ -276,6 +301,26 @@ impl Types {
     }
 
     // --- predicates -----------------------------------------------------------------------------------
+
+    /// Returns `true` if two underlying types are identical when struct tags are ignored, as in a conversion.
+    pub(crate) fn same_without_tags(&self, one: &Form, other: &Form) -> bool {
+        // Nested aliases can reach one pair of types exponentially often, so each is compared once.
+        let (mut open, mut seen) = (vec![(one, other)], SortedSet::new());
+        while let Some((one, other)) = open.pop() {
+            let ((outline, parts), (other_outline, other_parts)) = (outline_of(one), outline_of(other));
+            if outline != other_outline {
+                return false;
+            }
+            for (a, b) in parts.into_iter().zip(other_parts).filter(|(a, b)| a != b && seen.insert((*a, *b)))
+            {
+                if self.is_named(a) || self.is_named(b) {
+                    return false;
+                }
+                open.push((self.form(a), self.form(b)));
+            }
+        }
+        true
+    }
 
     /// Returns `true` for boxed types. A variable of such a type is a heap object with a fixed address, and
     /// assignment copies its contents.

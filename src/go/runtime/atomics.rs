@@ -30,7 +30,7 @@ impl Machine {
             Atomic::CompareAndSwap if old == regs[with] => {
                 self.atomic_update(cx, at, regs[with + 1]).map(|()| 1)?
             }
-            Atomic::CompareAndSwap => self.atomic_load(cx, at).map(|_| 0)?,
+            Atomic::CompareAndSwap => self.failed_swap(cx, at).map(|()| 0)?,
         };
         put(regs, to, result);
         Ok(())
@@ -76,6 +76,12 @@ impl Machine {
     pub(super) fn atomic_update(&mut self, cx: Context, at: Word, word: Word) -> ExecResult {
         self.acquire_at(cx, at);
         self.atomic_store(cx, at, word)
+    }
+
+    /// Records a compare-and-swap that has failed. Go's race detector counts it as a write.
+    pub(super) fn failed_swap(&mut self, cx: Context, at: Word) -> ExecResult {
+        self.acquire_at(cx, at);
+        self.record_atomic_access(cx, at, AccessKind::Write)
     }
 
     fn acquire_at(&mut self, cx: Context, at: Word) {

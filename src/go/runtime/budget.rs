@@ -88,10 +88,10 @@ fn attached_words(object: &Object) -> usize {
             let clocks = it.sent.iter().chain(&it.taken).chain([&it.closing]);
             it.buffer.capacity() + clocks.map(Clock::words).sum::<usize>()
         }
-        Object::Mutex(it) => it.1.clock.words(),
-        Object::RwMutex(it) => it.1.written.words() + it.1.read.words(),
+        Object::Mutex(it) => it.1.clock.words() + it.1.shadow.words(),
+        Object::RwMutex(it) => it.1.written.words() + it.1.read.words() + it.1.writers.shadow.words(),
         Object::WaitGroup(it) => it.1.clock.words(),
-        Object::Once(it) => it.1.mutex.clock.words(),
+        Object::Once(it) => it.1.mutex.clock.words() + it.1.mutex.shadow.words(),
         Object::Closure(it) => it.captured.len(),
         _ => 0,
     }

@@ -155,10 +155,12 @@ impl Machine {
         matches!(self.chance, ChoiceSource::Drawn(_))
     }
 
-    /// Returns `len` and `cap` of a channel. Both are 0 for a timer's channel, as in Go.
+    /// Returns `len` and `cap` of a channel. Both are 0 for a timer's channel, as in Go 1.23 and later.
     pub(super) fn channel_sizes(&self, word: Word) -> (Word, Word) {
         match self.heap.get(word) {
-            Object::Channel(it) if !it.timer => (it.buffer.len() as Word, it.capacity.into()),
+            Object::Channel(it) if !it.timer || it.keeps_stale => {
+                (it.buffer.len() as Word, it.capacity.into())
+            }
             _ => (0, 0),
         }
     }

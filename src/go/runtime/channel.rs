@@ -26,6 +26,9 @@ pub(super) struct Channel {
     /// Whether this is a timer's channel. Such a channel buffers one value, although `len` and `cap` report
     /// 0.
     pub(super) timer: bool,
+    /// Whether it belongs to a timer of Go before 1.23, which treats it as an ordinary buffered channel.
+    #[serde(default)]
+    pub(super) keeps_stale: bool,
     pub(super) receivers: VecDeque<Waiter>,
     pub(super) senders: VecDeque<Waiter>,
     /// Race detector state. A send counts as a read and a close as a write, so a race between the two is
@@ -66,6 +69,7 @@ impl Channel {
             buffer: VecDeque::new(),
             closed: false,
             timer: false,
+            keeps_stale: false,
             receivers: VecDeque::new(),
             senders: VecDeque::new(),
             shadow: Shadow::default(),

@@ -12,6 +12,7 @@ use super::instr::{Atomic, Binary, Instr, Reg};
 use super::interval::{Interval, single};
 use super::machine::{ChoiceSource, Context, Machine, Registers};
 use super::native::{Native, time};
+use super::precision::Detail;
 use super::program::{Program, Shape, TypeId};
 use super::state::MAX_CHOICES;
 use super::symbols::{Node, Symbols, is_symbol};
@@ -199,6 +200,10 @@ impl Machine {
 
     /// Returns the value of a symbol that an instruction depends on, or `None` if it must wait for a choice.
     fn resolve(&mut self, symbol: Word, instr: Instr) -> Option<Word> {
+        let is_time = |part: &(Word, Node)| matches!(part.1, Node::Elapsed { .. });
+        if displays(instr) && self.symbols.subexpressions(symbol).iter().any(is_time) {
+            self.precision.require(Detail::ExactTimes);
+        }
         loop {
             match self.symbols.decide(symbol, displays(instr)) {
                 Ok(value) => return Some(value),
@@ -317,7 +322,10 @@ impl Machine {
         match instr {
             Copy { .. } | Store { .. } | StoreLast { .. } | Any { .. } | Send { .. } | Select { .. } => None,
             Atomic { op: self::Atomic::Load | self::Atomic::Store | self::Atomic::Swap, .. } => None,
-            Native { op: self::Native::Time(time::Op::IsSymbolic | time::Op::IsFromClock), .. } => None,
+            Native {
+                op: self::Native::Time(time::Op::IsSymbolic | time::Op::IsFromClock | time::Op::InUnits),
+                ..
+            } => None,
             Native { op: self::Native::Sort(_) | self::Native::Sync(_), .. } => any_operand(&direct),
             StoreAt { index, .. } | StoreItem { index, .. } => direct(index),
             MapSet { map, key, .. } | MapGet { map, key, .. } | MapDelete { map, key } => {

@@ -38,6 +38,16 @@ impl Machine {
 
     /// Returns the nanoseconds since the start of the program. In asynchronous model checking it is a symbol.
     pub(super) fn read_clock(&mut self) -> Word {
+        self.read_clock_with(Zone::read)
+    }
+
+    /// Like [`Self::read_clock`], for a reading of goroutine `me` that is not a step.
+    pub(super) fn read_clock_locally(&mut self, me: u32) -> Word {
+        let number = self.goroutines[me as usize].number;
+        self.read_clock_with(|zone| zone.read_after_sleep(number))
+    }
+
+    fn read_clock_with(&mut self, read: impl FnOnce(&mut Zone) -> usize) -> Word {
         let Some(zone) = &mut self.symbols.zone else { return self.now as Word };
         if zone.readings.len() > MAX_READINGS {
             let earliest = zone.present.0[START];
@@ -46,7 +56,7 @@ impl Machine {
             );
             return earliest;
         }
-        let later = zone.read();
+        let later = read(zone);
         self.symbols.add(Node::Elapsed { later, earlier: START, plus: 0 })
     }
 

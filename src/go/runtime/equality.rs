@@ -11,6 +11,7 @@ use super::bytes::Bytes;
 use super::heap::{Form, Object};
 use super::machine::{Context, ExecResult, Machine};
 use super::program::{Program, Shape, TypeId};
+use super::races::AccessKind;
 use super::word::{NIL, Word};
 
 /// A key of a map.
@@ -134,6 +135,8 @@ impl Machine {
         let of = cells.type_at(cx.program, cursor.at);
         if cursor.mutable && !cx.program.shape(of).is_box() {
             self.load(cx, cursor.object, cursor.at)?;
+        } else if cursor.mutable {
+            self.record_lock_value_access(cx, word, AccessKind::Read);
         }
         cursor.at += 1;
         self.heap.spend(1);
@@ -157,7 +160,10 @@ impl Machine {
     /// Returns whether two structs, arrays or locks are equal.
     pub(super) fn same_boxes(&mut self, cx: Context, a: Word, b: Word) -> ExecResult<bool> {
         match self.lock_state(a) {
-            Some(state) => Ok(Some(state) == self.lock_state(b)),
+            Some(state) => {
+                [a, b].into_iter().for_each(|lock| self.record_lock_value_access(cx, lock, AccessKind::Read));
+                Ok(Some(state) == self.lock_state(b))
+            }
             None => self.same_parts(cx, [a, b].map(|object| Cursor { object, at: 0, mutable: true })),
         }
     }

@@ -21,13 +21,14 @@ impl Machine {
     pub(super) fn is_visible(&self, program: &Program, regs: &Registers, instr: Instr) -> bool {
         use Instr::*;
         let shared = |it: Reg| self.has_company() && self.is_shared(regs[it]);
+        let shared_value = |box_reg: Reg| self.has_company() && self.has_shared_part(program, regs[box_reg]);
         match instr {
-            Load { from, .. } | LoadAt { from, .. } | LoadItem { from, .. } | Clone { from, .. } => {
-                shared(from)
-            }
+            Load { from, .. } | LoadAt { from, .. } | LoadItem { from, .. } => shared(from),
+            Clone { from, .. } => shared_value(from),
+            Assign { into, from } => shared_value(into) || shared_value(from),
             Store { into, .. } | StoreAt { into, .. } | StoreItem { into, .. } => shared(into),
-            Assign { into, from } | CopyItems { into, from, .. } => shared(into) || shared(from),
-            Same { a, b, .. } => shared(a) || shared(b),
+            CopyItems { into, from, .. } => shared(into) || shared(from),
+            Same { a, b, .. } => shared_value(a) || shared_value(b),
             Grow { slice, .. } | StoreLast { slice, .. } | AssignLast { slice, .. } => shared(slice),
             AppendAll { slice, other, .. } => shared(slice) || shared(other),
             MapGet { map, .. }
@@ -305,7 +306,7 @@ impl Machine {
             Instr::Random { to, below } if regs[below] > 0 => {
                 regs[to] = self.choose(regs[below] as u64) as Word
             }
-            Instr::Random { .. } => return Err(self.panic("invalid argument to Intn")),
+            Instr::Random { .. } => return Err(self.library_panic("invalid argument to Intn")),
             _ => self.execute_string(cx, regs, instr)?,
         }
         Ok(())

@@ -20,6 +20,7 @@ use super::goroutine::{Goroutine, Status};
 use super::heap::{Cells, Form, Key, Map, Object};
 use super::lock::{Mutex, Semaphore};
 use super::machine::{Machine, Mode};
+use super::precision::Detail;
 use super::program::{Kind, Program};
 use super::races::{Access, Clock, Shadow};
 use super::state::State;
@@ -51,6 +52,7 @@ impl State {
         }
         hasher.goroutines();
         hasher.reachable();
+        hasher.exact_clock();
         hasher.clock();
         hasher.happens_before();
         hasher.hash.finish()
@@ -148,6 +150,22 @@ impl<'a> StateHasher<'a> {
         self.readings.iter().position(|it| *it == reading).map_or(0, |it| it + 1)
     }
 
+    /// Returns the next step of each goroutine and the firing of each timer, in canonical order.
+    fn events(&self) -> Vec<Event> {
+        let mut goroutines = Vec::from_iter(self.machine.live_goroutines());
+        goroutines.sort_by_key(|it| self.ranks[it.0 as usize]);
+        let timers = self.machine.timers.set.keys().map(|it| Event::Timer(it.1));
+        goroutines.iter().map(|it| Event::Step(it.1.number)).chain(timers).collect()
+    }
+
+    /// Hashes the earliest time of all readings and events, if the schedule is punctual.
+    fn exact_clock(&mut self) {
+        let Some(zone) = self.machine.punctual_zone() else { return };
+        self.hash.write_i64(zone.present.0[START]);
+        self.readings.iter().for_each(|reading| self.hash.write_i64(zone.earliest(*reading)));
+        self.events().into_iter().for_each(|event| self.hash.write_i64(zone.due(event)));
+    }
+
     /// Hashes the constraints on the clock, as far as a comparison can tell them apart.
     fn clock(&mut self) {
         let symbols = &self.machine.symbols;
@@ -157,10 +175,7 @@ impl<'a> StateHasher<'a> {
         };
         let mut readings = std::mem::take(&mut self.readings);
         readings.extend(symbols.horizon.iter().filter(|it| it.includes_start()).map(|_| START));
-        let mut goroutines = Vec::from_iter(self.machine.live_goroutines());
-        goroutines.sort_by_key(|it| self.ranks[it.0 as usize]);
-        let timers = self.machine.timers.set.keys().map(|it| Event::Timer(it.1));
-        let events = goroutines.iter().map(|it| Event::Step(it.1.number)).chain(timers);
+        let events = self.events();
         let mut write = |moment: &Moment, floor: &Moment| {
             for it in &readings {
                 self.hash.write_i64(moment.0[*it].max(floor.0[*it]).clamp(-horizon - 1, horizon + 1));
@@ -245,7 +260,7 @@ impl<'a> StateHasher<'a> {
             }
             match timer {
                 Timer::Wake(goroutine) => self.goroutine_rank(*goroutine),
-                Timer::Send { channel, every, clock } => {
+                Timer::Send { channel, every, clock, .. } => {
                     self.hash.write_u64(every.unwrap_or(0));
                     self.reference(*channel);
                     self.clocks.push(clock);
@@ -417,6 +432,9 @@ impl<'a> StateHasher<'a> {
     fn mutex(&mut self, it: &'a Mutex) {
         self.owner(it.owner);
         self.clocks.push(&it.clock);
+        if self.machine.precision.has(Detail::LockAccesses) {
+            self.shadow(&it.shadow);
+        }
     }
 
     fn semaphore(&mut self, it: &Semaphore) {

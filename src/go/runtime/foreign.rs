@@ -289,6 +289,7 @@ impl Machine {
     pub(super) fn abort_foreign(&mut self) -> Stop {
         Stop::Aborts(Box::new(match self.trouble.take().expect("a failed instruction records its reason") {
             Failure::Panic(text, _) => Abort::Panic(text),
+            Failure::LibraryPanic(text) => Abort::Panic(text.into()),
             Failure::Fatal(text) => Abort::Fatal(text),
             Failure::Limit(what, most) => Abort::Limit(what, most),
             Failure::Unsupported(what) => Abort::Unsupported(what, 0),

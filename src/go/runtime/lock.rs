@@ -108,6 +108,12 @@ pub(super) struct Mutex {
     pub(super) semaphore: Semaphore,
     /// The vector clock of the last unlock.
     pub(super) clock: Clock,
+    /// Race detector state of the mutex itself, or of the `RwMutex` or `Once` that contains it.
+    #[serde(default)]
+    pub(super) shadow: Shadow,
+    /// Whether it may be reachable from more than one goroutine.
+    #[serde(default)]
+    pub(super) shared: bool,
 }
 
 impl Mutex {
@@ -335,6 +341,9 @@ pub(super) struct WaitGroup {
     pub(super) clock: Clock,
     /// Race detector state, which checks that the first `Add` happens before the first `Wait`.
     pub(super) shadow: Shadow,
+    /// Whether it may be reachable from more than one goroutine.
+    #[serde(default)]
+    pub(super) shared: bool,
 }
 
 const NEGATIVE: Misuse = "sync: negative WaitGroup counter";

@@ -10,6 +10,7 @@ use super::heap::Object;
 use super::instr::Reg;
 use super::interpret::{Flow, Stop};
 use super::lock::{Misuse, Wakeup};
+use super::lock_races::LockAccess;
 use super::machine::{Context, ExecResult, Failure, Machine, Mode, Registers};
 use super::races::AccessKind;
 use super::word::Word;
@@ -22,6 +23,16 @@ pub(super) enum LockMode {
     Writer,
 }
 
+impl LockMode {
+    /// Returns the access that locking or unlocking makes to the lock itself.
+    const fn access(self) -> LockAccess {
+        match self {
+            Self::Mutex => LockAccess::Atomic(AccessKind::Write),
+            Self::Reader | Self::Writer => LockAccess::Plain(AccessKind::Read),
+        }
+    }
+}
+
 impl Machine {
     pub(super) fn explores(&self) -> bool {
         self.mode != Mode::Runs
@@ -29,6 +40,7 @@ impl Machine {
 
     /// Acquires the lock `word` in the given mode, or blocks.
     pub(super) fn lock(&mut self, cx: Context, word: Word, mode: LockMode) -> ExecResult<Flow> {
+        self.record_lock_operation(cx, word, mode.access());
         let (me, now, explores) = (cx.me, self.now, self.explores());
         let goroutine = &mut self.goroutines[me as usize];
         let attempt = &mut goroutine.attempt;
@@ -84,11 +96,14 @@ impl Machine {
         };
         if free {
             self.lock(cx, word, mode)?;
+        } else if mode != LockMode::Mutex {
+            self.record_lock_operation(cx, word, mode.access());
         }
         Ok(free.into())
     }
 
     pub(super) fn unlock(&mut self, cx: Context, word: Word, mode: LockMode) -> ExecResult<Flow> {
+        self.record_lock_operation(cx, word, mode.access());
         let (me, explores) = (cx.me, self.explores());
         let clock = &self.goroutines[me as usize].clock;
         let mut owner = me;
@@ -159,7 +174,7 @@ impl Machine {
     pub(super) fn group_add(&mut self, cx: Context, word: Word, by: Word) -> ExecResult<Flow> {
         let by = by.clamp(i32::MIN.into(), i32::MAX.into()) as i32;
         if self.group(word).is_some_and(|it| it.begins(by)) {
-            self.record_group_access(cx, word, AccessKind::Read);
+            self.record_lock_access(cx, word, LockAccess::Plain(AccessKind::Read));
         }
         let Object::WaitGroup(it) = self.heap.get_mut(word) else { return Err(self.nil_pointer()) };
         if by < 0 {
@@ -167,14 +182,14 @@ impl Machine {
         }
         let woken = it.1.add(by);
         self.tick(cx.me);
-        let woken = woken.map_err(|text| self.panic(text))?;
+        let woken = woken.map_err(|text| self.library_panic(text))?;
         Ok(self.wake_all(&woken))
     }
 
     pub(super) fn group_wait(&mut self, cx: Context, word: Word) -> ExecResult<Flow> {
         let fresh = !self.goroutines[cx.me as usize].attempt.waits;
         if fresh && self.group(word).is_some_and(|it| it.is_first_wait()) {
-            self.record_group_access(cx, word, AccessKind::Write);
+            self.record_lock_access(cx, word, LockAccess::Plain(AccessKind::Write));
         }
         let goroutine = &mut self.goroutines[cx.me as usize];
         let Object::WaitGroup(it) = self.heap.get_mut(word) else { return Err(self.nil_pointer()) };
@@ -185,7 +200,7 @@ impl Machine {
                 self.wait(cx.me, Waits::Group(word));
                 return Ok(Flow::Again);
             }
-            Err(text) => return Err(self.panic(text)),
+            Err(text) => return Err(self.library_panic(text)),
         }
         Ok(Flow::Next)
     }
@@ -194,16 +209,6 @@ impl Machine {
         match self.heap.get(word) {
             Object::WaitGroup(it) => Some(&it.1),
             _ => None,
-        }
-    }
-
-    fn record_group_access(&mut self, cx: Context, word: Word, manner: AccessKind) {
-        let goroutine = &self.goroutines[cx.me as usize];
-        let (true, Some(place)) = (self.races.on, goroutine.place) else { return };
-        let Object::WaitGroup(it) = self.heap.get_mut(word) else { return };
-        let now = self.races.access(&goroutine.clock, place, goroutine.number, cx.location);
-        if let Some(earlier) = it.1.shadow.access(now, manner, &goroutine.clock) {
-            self.report_race(cx.program, word, earlier, (now, manner));
         }
     }
 
@@ -216,6 +221,9 @@ impl Machine {
         (to, word): (Reg, Word),
     ) -> ExecResult<Flow> {
         let (me, now, explores) = (cx.me, self.now, self.explores());
+        if matches!(self.heap.get(word), Object::Once(named) if !named.1.done) {
+            self.record_lock_operation(cx, word, LockMode::Mutex.access());
+        }
         let goroutine = &mut self.goroutines[me as usize];
         let Object::Once(it) = self.heap.get_mut(word) else { return Err(self.nil_pointer()) };
         let it = &mut it.1;
@@ -239,11 +247,13 @@ impl Machine {
             let woken = it.mutex.unlock().expect("this goroutine holds the mutex");
             return Ok(self.wake_all(woken.as_slice()));
         }
+        self.record_lock_operation(cx, word, LockAccess::Atomic(AccessKind::Read));
         Ok(Flow::Next)
     }
 
     /// Marks a `sync.Once` as done, and wakes the next goroutine that is blocked on it.
     pub(super) fn finish_once(&mut self, cx: Context, word: Word) -> ExecResult<Flow> {
+        self.record_lock_operation(cx, word, LockMode::Mutex.access());
         let clock = &self.goroutines[cx.me as usize].clock;
         let Object::Once(it) = self.heap.get_mut(word) else { return Err(self.nil_pointer()) };
         it.1.done = true;

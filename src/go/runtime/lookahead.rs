@@ -12,6 +12,7 @@ use super::foreign::{Host, NoHost};
 use super::goroutine::{Goroutine, Status, Waits};
 use super::instr::Instr;
 use super::machine::{Machine, Mode};
+use super::precision::Precision;
 use super::program::Program;
 use super::run::{End, Error, Run};
 use super::state::{State, Step};
@@ -207,6 +208,7 @@ impl State {
     fn prepare_for_search(&mut self) {
         (self.machine.output, self.machine.order, self.machine.deadlocks) = Default::default();
         self.machine.races.on = false;
+        self.machine.precision = Precision::default();
         self.max_rounds = MAX_ROUNDS_PER_STEP;
         self.outlive_main();
     }

@@ -17,6 +17,7 @@ use super::heap::{Heap, Object};
 use super::instr::Reg;
 use super::native::Section;
 use super::output::Output;
+use super::precision::Precision;
 use super::probe::Probe;
 use super::program::Program;
 use super::races::{Clock, Races};
@@ -73,6 +74,9 @@ pub(super) struct Machine {
     /// The random numbers and clock readings whose value is open. Only model checking has any.
     #[serde(skip)]
     pub(super) symbols: Symbols,
+    /// The parts of a state that the search must tell apart. Only model checking has any.
+    #[serde(skip)]
+    pub(super) precision: Precision,
     /// Whether the current step of model checking has a choice that it has not used yet.
     #[serde(skip)]
     pub(super) choosing: bool,
@@ -127,6 +131,8 @@ pub(super) enum ChoiceSource {
 pub(super) enum Failure {
     /// A panic: the message of a runtime error and nil, or else its value of type `any`.
     Panic(Arc<str>, Word),
+    /// A panic of a library function that is an instruction. Its value is this string.
+    LibraryPanic(&'static str),
     /// A fatal error, which cannot be recovered from.
     Fatal(Arc<str>),
     /// The goroutine called `runtime.Goexit`.
@@ -210,6 +216,7 @@ impl Machine {
             handed: SmallVec::new(),
             section: None,
             symbols: Symbols::default(),
+            precision: Precision::default(),
             choosing: false,
             probe: None,
             trouble: None,
@@ -347,6 +354,12 @@ impl Machine {
     #[cold]
     pub(super) fn panic(&mut self, text: impl Into<Arc<str>>) -> Failed {
         self.fail(Failure::Panic(text.into(), NIL))
+    }
+
+    /// Fails the current instruction as `panic(text)` in Go's library does.
+    #[cold]
+    pub(super) fn library_panic(&mut self, text: &'static str) -> Failed {
+        self.fail(Failure::LibraryPanic(text))
     }
 
     /// Stops the simulation with the error "`what` is not supported".

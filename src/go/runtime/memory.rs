@@ -96,7 +96,10 @@ impl Machine {
                     continue;
                 }
                 Object::Slice(_) | Object::Closure(_) | Object::Any(..) => {}
-                _ => continue,
+                other => {
+                    other.lock_memory().into_iter().for_each(|(_, shared)| *shared = true);
+                    continue;
+                }
             }
             self.heap.get(word).references(program, &mut |it| worklist.push(it));
         }
@@ -108,7 +111,7 @@ impl Machine {
             Object::Cells(it) => it.shared && !it.internal,
             Object::Map(it) => it.shared,
             Object::Slice(it) => self.is_shared(it.array),
-            _ => false,
+            other => other.is_shared_lock(),
         }
     }
 
@@ -302,6 +305,7 @@ impl Machine {
         let Some(name) = self.heap.get(from).name() else { return Err(self.nil_pointer()) };
         let Object::Cells(cells) = self.heap.get(from) else {
             let copy = self.copied_lock(from, name).ok_or_else(|| self.nil_pointer())?;
+            self.record_lock_value_access(cx, from, AccessKind::Read);
             return Ok(self.heap.add(copy));
         };
         let (form, of, words, name) = (cells.form, cells.of, cells.words.len(), Name { within: NIL, ..name });
@@ -317,7 +321,10 @@ impl Machine {
     pub(super) fn assign(&mut self, cx: Context, into: Word, from: Word) -> ExecResult {
         let Object::Cells(cells) = self.heap.get(from) else {
             let copy = self.heap.get(into).name().and_then(|name| self.copied_lock(from, name));
-            *self.heap.get_mut(into) = copy.ok_or_else(|| self.nil_pointer())?;
+            let copy = copy.ok_or_else(|| self.nil_pointer())?;
+            self.record_lock_value_access(cx, from, AccessKind::Read);
+            self.record_lock_value_access(cx, into, AccessKind::Write);
+            self.heap.get_mut(into).overwrite_lock(copy);
             return Ok(());
         };
         for at in 0..cells.words.len() {

@@ -17,10 +17,11 @@
 //! | `memory`, `slices`, `text` | variables, arrays, slices, maps and strings |
 //! | `bytes`, `interfaces`, `equality` | contents of strings; interface values; comparisons and map keys |
 //! | `channel`, `channel_ops`; `lock`, `lock_ops`; `timer` | channels; locks; timers |
-//! | `races`, `deadlock` | detection of data races, deadlocks and goroutine leaks |
+//! | `races`, `lock_races`, `deadlock` | detection of data races, deadlocks and goroutine leaks |
 //! | `run`, `time`, `kernel`, `timeline`, `inspect` | the scheduler and the record of one run |
 //! | `busy`, `probe` | busy-waiting in a run |
 //! | `state`, `fingerprint`, `spin`, `omission`, `reduction`, `replay` | model checking |
+//! | `precision`, `punctual` | details that its states include only for programs that need them |
 //! | `lookahead`, `counters` | bounded searches that prove hangs and leaks |
 //! | `symbols`, `interval`, `zone`, `clock`, `choices`, `map_order`, `tidy` | its choices |
 //! | `threads` | scheduling of tasks on cores, without a program |
@@ -51,6 +52,7 @@ mod interval;
 mod kernel;
 mod lock;
 mod lock_ops;
+mod lock_races;
 mod lookahead;
 mod machine;
 mod map_order;
@@ -60,8 +62,10 @@ mod old_names;
 mod omission;
 mod output;
 mod panics;
+mod precision;
 mod probe;
 mod program;
+mod punctual;
 mod races;
 mod reduction;
 mod replay;

@@ -14,6 +14,8 @@ use super::machine::{Context, Failed, Failure, Machine, NIL_POINTER, enter};
 use super::program::{Program, Shape};
 use super::word::{NIL, Word};
 
+const NIL_PANIC: &str = "panic called with nil argument";
+
 /// A panic or `Goexit` that is unwinding the stack.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Panic {
@@ -41,6 +43,20 @@ pub(super) enum Printing {
 impl Panic {
     fn is_goexit(&self) -> bool {
         self.value == NIL
+    }
+}
+
+/// Returns the name of the type that the run-time error with this message has in Go. `library/builtin`
+/// declares these types.
+fn runtime_error_type(message: &str) -> &'static str {
+    match message.strip_prefix("runtime error: ") {
+        Some(rest) if rest.starts_with("index out") || rest.starts_with("slice bounds") => {
+            "runtime.boundsError"
+        }
+        Some(_) => "runtime.errorString",
+        None if message.starts_with("interface conversion") => "*runtime.TypeAssertionError",
+        None if message == NIL_PANIC => "*runtime.PanicNilError",
+        None => "runtime.plainError",
     }
 }
 
@@ -85,7 +101,7 @@ impl Machine {
     /// Implements `panic(value)`.
     pub(super) fn raise(&mut self, value: Word) -> Failed {
         if value == NIL {
-            return self.panic("panic called with nil argument");
+            return self.panic(NIL_PANIC);
         }
         self.fail(Failure::Panic(Arc::default(), value))
     }
@@ -119,6 +135,7 @@ impl Machine {
                 self.goroutines[me as usize].deferred.pop();
                 self.runtime_panic(program, NIL_POINTER.into())
             }
+            Failure::LibraryPanic(text) => self.text_panic(program, text.into(), "string"),
             Failure::Panic(text, NIL) => self.runtime_panic(program, text),
             Failure::Panic(_, value) => match self.known_panic_text(program, value) {
                 Some(text) => Panic { text: text.into(), value, ..Panic::default() },
@@ -131,8 +148,16 @@ impl Machine {
     }
 
     fn runtime_panic(&mut self, program: &Program, text: Arc<str>) -> Panic {
+        let type_name = runtime_error_type(&text);
+        self.text_panic(program, text, type_name)
+    }
+
+    /// Returns a panic whose value is `text`, as a value of the named string type. A program from an older
+    /// save may lack that type, and then has one type for all run-time errors.
+    fn text_panic(&mut self, program: &Program, text: Arc<str>, type_name: &str) -> Panic {
         let message = self.new_text(&*text);
-        let error = match program.runtime_error {
+        let named = program.types.iter().position(|of| &*of.name == type_name && of.shape == Shape::Text);
+        let error = match named.map(|of| of as u32).or(program.runtime_error) {
             Some(of) => Object::Any(of, message),
             None => {
                 // Only programs of save format 2 have `Shape::Error`.

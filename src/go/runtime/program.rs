@@ -40,7 +40,8 @@ pub struct Program {
     /// requires, or those of a type whose values are stored in interfaces. Empty in save format 2.
     #[serde(default)]
     pub methods: Vec<Vec<Method>>,
-    /// The string type that run-time errors have as panic values. It implements `runtime.Error`.
+    /// The string type that run-time errors have as panic values, unless the program has a more specific one.
+    /// It implements `runtime.Error`.
     #[serde(default)]
     pub runtime_error: Option<TypeId>,
     /// The function `func(value any) string` that returns the text of an unrecovered panic, by calling the
@@ -380,7 +381,22 @@ impl Program {
             function.inspects_time = function.name.starts_with("(time.Time).");
             first += function.code.len() as u32;
         }
+        let reads_ticks = self.reads_values_of_timers();
+        self.functions.iter_mut().take(1).for_each(|entry| entry.reads_time |= reads_ticks);
         self
+    }
+
+    /// Returns `true` if the program has a timer with a channel, and its own code may inspect or print a time.
+    fn reads_values_of_timers(&self) -> bool {
+        let has_timer =
+            |function: &Function| function.code.iter().any(|instr| matches!(instr, Instr::SetTimer { .. }));
+        let inspects = |instr: &Instr| match *instr {
+            Instr::Call { function } => self.functions[function as usize].inspects_time,
+            Instr::Any { of, .. } => &*self.types[usize::from(of)].name == "time.Time",
+            _ => false,
+        };
+        self.functions.iter().any(has_timer)
+            && self.functions.iter().any(|function| !function.library && function.code.iter().any(inspects))
     }
 
     /// Returns the function name and source line for a program-wide instruction index.
@@ -394,7 +410,7 @@ impl Program {
         }
     }
 
-    /// Returns `true` if the program contains an instruction that reads the clock.
+    /// Returns `true` if the program reads the clock, or the time that a timer sends.
     pub(super) fn reads_time(&self) -> bool {
         self.functions.iter().any(|it| it.reads_time)
     }

@@ -7,6 +7,7 @@
 
 use super::heap::Object;
 use super::instr::Instr;
+use super::precision::Detail;
 use super::program::Program;
 use super::state::{State, Step};
 
@@ -25,6 +26,8 @@ impl Reduction {
         // The local instructions that follow a step must not communicate with other goroutines.
         let times = if start.is_synchronous() { program.reads_time() } else { start.horizon().is_some() };
         let observes = times || has(|it| matches!(it, Goroutines { .. } | Processors { .. }));
+        // Go's race detector ignores some conflicts between a lock operation and a copy of the lock.
+        let observes = observes || start.machine.precision.has(Detail::LockAccesses);
         let races = &start.machine.races;
         let unlocks = !has(|it| matches!(it, TryLock { .. } | TryReadLock { .. } | TryWriteLock { .. }));
         (races.on && races.found.is_empty() && !observes && !program.is_foreign()).then_some(Self { unlocks })
@@ -46,6 +49,7 @@ impl Reduction {
         let mut ready = machine.live_goroutines().map(|it| it.1).filter(|it| it.is_ready());
         let found = ready.find(|goroutine| match machine.next_instr(program, goroutine) {
             _ if machine.awaited_split(program, goroutine).is_some() => false,
+            _ if machine.is_asleep(goroutine.number) => false,
             Some((Load { .. } | LoadAt { .. } | LoadItem { .. } | Clone { .. } | Same { .. }, _)) => true,
             Some((
                 Store { .. } | StoreAt { .. } | StoreItem { .. } | Assign { .. } | CopyItems { .. },

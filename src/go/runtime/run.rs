@@ -211,6 +211,10 @@ pub struct Run {
     pub(super) trail: Fingerprint,
     #[serde(default)]
     pub(super) spinning: Spinning,
+    /// Whether timers can expire together. A run that release 0.3.0 or earlier saved continues as it would have
+    /// there, with one timer at a time.
+    #[serde(default)]
+    pub(super) batches_timers: bool,
 }
 
 /// A processor (a P in Go's runtime): the scheduling context that runs one goroutine at a time.
@@ -228,6 +232,9 @@ pub(super) struct Processor {
     pub(super) began: (Time, u64),
     /// Number of consecutive failed attempts to steal work.
     pub(super) looks: u8,
+    /// Number of goroutines at the front of `queue` that run before the next timer of this instant fires.
+    #[serde(default)]
+    pub(super) displaced: usize,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -296,6 +303,7 @@ impl Run {
             timeline: Timeline::default(),
             trail: Fingerprint::new(settings.seed),
             spinning: Spinning::default(),
+            batches_timers: true,
             settings,
         };
         run.resize();
@@ -620,8 +628,8 @@ impl Run {
     /// no work.
     fn find_runnable(&mut self, index: u32) -> Result<Option<State>, Error> {
         let at = index as usize;
-        if self.processors.len() == 1 && !self.machine.timers.set.is_empty() {
-            self.fire_next_timer(index)?;
+        if !self.machine.timers.set.is_empty() {
+            self.fire_expired_timers(index)?;
         }
         let processor = &mut self.processors[at];
         let mut inherits = false;
@@ -633,7 +641,11 @@ impl Run {
             found = processor.next.take();
             inherits = found.is_some();
         }
-        let found = match found.or_else(|| processor.queue.pop_front()) {
+        if found.is_none() {
+            found = processor.queue.pop_front();
+            processor.displaced = processor.displaced.saturating_sub(1);
+        }
+        let found = match found {
             Some(it) => Some(it),
             None if self.settings.order == Order::Go => {
                 // If the head of the global queue was just preempted, goroutines queued at other processors
@@ -704,7 +716,7 @@ impl Run {
                 return Some(me);
             }
         }
-        self.processors[at].looks += 1;
+        self.processors[at].looks = self.processors[at].looks.saturating_add(1);
         None
     }
 

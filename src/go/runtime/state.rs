@@ -16,6 +16,7 @@ use super::lock_ops::LockMode;
 use super::machine::{ChoiceSource, Machine, Mode, Registers};
 use super::map_order::Orders;
 use super::omission::Omission;
+use super::precision::Precision;
 use super::program::Program;
 use super::races::Race;
 use super::run::{End, Error, Run};
@@ -85,6 +86,7 @@ impl State {
         machine.chance = ChoiceSource::Given(0);
         machine.woken.clear();
         machine.probe = None;
+        machine.precision = Precision::for_search();
         machine.enter_exploration(&run.program, synchronous);
         Self { machine, end: run.end.clone(), max_rounds: MAX_ROUNDS_PER_STEP, spinning: Vec::new() }
     }
@@ -129,6 +131,7 @@ impl State {
             // Only ticks that will be dropped are left, so advance time to the next one.
             steps.extend(timers.keys().next().map(|it| Step::Timer(it.1)));
         }
+        self.add_dropped_ticks(&mut steps);
         Ok(steps)
     }
 
@@ -141,6 +144,7 @@ impl State {
     /// If the step is not among [`Self::steps`].
     pub fn apply(&mut self, program: &Program, host: &mut dyn Host, step: Step) -> Result<Found, Error> {
         let mut line = 0;
+        let deadline = self.machine.punctual_zone().and_then(|_| self.deadline(&self.steps(program).ok()?));
         match step {
             Step::Go(number, choice) => {
                 let me = self
@@ -164,6 +168,9 @@ impl State {
             }
         }
         self.settle(program, host)?;
+        if let Some(deadline) = deadline {
+            self.machine.check_punctuality(deadline);
+        }
         if let Step::Go(number, _) = step {
             let me = self.machine.live_goroutines().find(|(_, it)| it.number == number).map(|it| it.0);
             me.into_iter().for_each(|it| self.machine.detect_deadlock(program, it));
@@ -209,9 +216,11 @@ impl State {
         if is_random { Step::Go(number, seed.max(MAX_CHOICES as u32)) } else { step }
     }
 
-    /// Returns `true` if `step` is among the enabled `steps`, or is a randomized form of one.
+    /// Returns `true` if `step` is among the enabled `steps`, is a randomized form of one, or drops a tick.
     pub fn allows(&self, program: &Program, steps: &[Step], step: Step) -> bool {
+        let is_pending = |number| self.machine.timers.set.keys().any(|key| key.1 == number);
         steps.contains(&step)
+            || matches!(step, Step::Timer(number) if self.machine.is_asynchronous() && is_pending(number))
             || matches!(step, Step::Go(number, seed)
                 if steps.contains(&Step::Go(number, 0)) && self.randomized(program, Step::Go(number, 0), seed) == step)
     }
@@ -382,9 +391,9 @@ impl Machine {
     }
 
     /// Returns `true` if firing the timer changes anything. A tick is dropped if the channel's buffer is
-    /// full.
-    fn has_effect(&self, timer: &Timer) -> bool {
-        let Timer::Send { channel, .. } = timer else { return true };
+    /// full. So is the value of a timer, but that timer is then no longer pending.
+    pub(super) fn has_effect(&self, timer: &Timer) -> bool {
+        let Timer::Send { channel, every: Some(_), .. } = timer else { return true };
         match self.heap.get(*channel) {
             Object::Channel(it) => it.buffer.is_empty(),
             _ => false,
@@ -425,6 +434,7 @@ impl Machine {
     /// their numbers.
     pub(super) fn leave_exploration(&mut self, program: &Program) {
         self.remove_symbols();
+        self.precision = Precision::default();
         self.heap.clear_wait_queues();
         self.woken.clear();
         for index in 0..self.goroutines.len() {

@@ -34,6 +34,8 @@ pub(super) enum Node {
     Sum(Word, Word),
     Binary(Binary, Word, Word),
     Unary(Unary, Word),
+    /// A duration as a float, in a unit that is a positive number of nanoseconds.
+    InUnits(Word, Word),
 }
 
 /// The longest duration with which any state of a search has compared the clock; -1 if there is none. States
@@ -92,6 +94,11 @@ pub(super) fn index_of(symbol: Word) -> usize {
     (symbol & ((1 << INDEX_BITS) - 1)) as usize
 }
 
+/// Returns the bits of `duration / unit`, rounded as `Duration.Seconds` rounds it. This is monotonic.
+fn in_units(duration: Word, unit: Word) -> Word {
+    ((duration / unit) as f64 + (duration % unit) as f64 / unit as f64).to_bits() as Word
+}
+
 impl Node {
     /// Returns the node with `map` applied to its operands.
     pub(super) fn map(self, mut map: impl FnMut(Word) -> Word) -> Self {
@@ -99,6 +106,7 @@ impl Node {
             Self::Sum(a, b) => Self::Sum(map(a), map(b)),
             Self::Binary(op, a, b) => Self::Binary(op, map(a), map(b)),
             Self::Unary(op, a) => Self::Unary(op, map(a)),
+            Self::InUnits(duration, unit) => Self::InUnits(map(duration), unit),
             leaf => leaf,
         }
     }
@@ -107,7 +115,7 @@ impl Node {
     pub(super) fn operands(self) -> [Word; 2] {
         match self {
             Self::Sum(a, b) | Self::Binary(_, a, b) => [a, b],
-            Self::Unary(_, a) => [a, 0],
+            Self::Unary(_, a) | Self::InUnits(a, _) => [a, 0],
             _ => [0, 0],
         }
     }
@@ -210,6 +218,9 @@ impl Symbols {
             Node::Sum(a, b) => interval::of_sum(bounds(a), bounds(b)),
             Node::Binary(op, a, b) => interval::of_binary(op, bounds(a), bounds(b)),
             Node::Unary(op, a) => interval::of_unary(op, bounds(a)),
+            Node::InUnits(duration, unit) => {
+                bounds(duration).map(|(low, high)| (in_units(low, unit), in_units(high, unit)))
+            }
             _ => leaf(word, node),
         }
     }
@@ -226,6 +237,7 @@ impl Symbols {
             Some(Node::Sum(a, b)) => a.wrapping_add(b),
             Some(Node::Binary(op, a, b)) => binary(op, a, b).unwrap_or_default(),
             Some(Node::Unary(op, a)) => unary(op, a),
+            Some(Node::InUnits(duration, unit)) => in_units(duration, unit),
         }
     }
 

@@ -144,9 +144,36 @@ impl Run {
         }
     }
 
-    /// Fires the first timer, if it is due. Timers with equal deadlines fire one at a time, as if their
-    /// deadlines differed slightly.
-    pub(super) fn fire_next_timer(&mut self, processor: u32) -> Result<(), Error> {
+    /// Fires the timers that Go's only processor would find expired in one check: those that are overdue, or
+    /// else those that were set at the same instant for the present one. Each displaces the goroutine of the
+    /// previous one from the `next` slot, so the goroutine of the last timer runs first.
+    ///
+    /// A timer with the same deadline that was set later is a little later in Go, because sleeps overrun. It
+    /// fires when the displaced goroutines have run.
+    pub(super) fn fire_expired_timers(&mut self, index: u32) -> Result<(), Error> {
+        let now = self.machine.now;
+        // With several processors, `advance_to` has fired all timers but those without a duration.
+        if !self.batches_timers || self.processors.len() > 1 {
+            return self.fire_next_timer(index);
+        }
+        let Some(first) = self.machine.first_timer_span() else { return Ok(()) };
+        let processor = &self.processors[0];
+        if first.0 > now || first.0 == now && processor.displaced.min(processor.queue.len()) > 0 {
+            return Ok(());
+        }
+        let mut fired = 0;
+        while self.machine.first_timer_span().is_some_and(|span| span.0 < now || span == first) {
+            self.fire_next_timer(0)?;
+            fired += 1;
+        }
+        if fired > 1 {
+            self.processors[0].displaced = self.processors[0].queue.len();
+        }
+        Ok(())
+    }
+
+    /// Fires the first timer, if it is due.
+    fn fire_next_timer(&mut self, processor: u32) -> Result<(), Error> {
         let now = self.machine.now;
         let Some((key, _)) = self.machine.timers.set.first_key_value() else { return Ok(()) };
         let key = *key;

@@ -30,9 +30,23 @@ pub(super) enum Timer {
     /// Wakes the goroutine with this index.
     Wake(u32),
     /// Sends the time on a channel unless its buffer is full. A ticker repeats this with the period `every`.
-    Send { channel: Word, every: Option<Time>, clock: Clock },
+    Send {
+        channel: Word,
+        every: Option<Time>,
+        clock: Clock,
+        /// The time at which the program set the timer.
+        #[serde(default)]
+        since: Time,
+    },
     /// Calls a function in a new goroutine.
-    Call { function: Word, parent: u32, location: u32, clock: Clock },
+    Call {
+        function: Word,
+        parent: u32,
+        location: u32,
+        clock: Clock,
+        #[serde(default)]
+        since: Time,
+    },
 }
 
 /// Offsets of the fields in a `time.Timer` or `time.Ticker` struct. Only a timer has a function.
@@ -108,7 +122,7 @@ impl Machine {
     /// Starts a `time.Timer`, or a `time.Ticker` if `every` is set.
     pub(super) fn set_timer(&mut self, cx: Context, timer: Word, duration: Word, every: bool) -> ExecResult {
         if every && duration <= 0 {
-            return Err(self.panic("non-positive interval for NewTicker"));
+            return Err(self.library_panic("non-positive interval for NewTicker"));
         }
         let channel = self.inner(timer, CHANNEL)?;
         if let Object::Channel(it) = self.heap.get_mut(channel) {
@@ -116,7 +130,26 @@ impl Machine {
         }
         let clock = self.goroutines[cx.me as usize].clock.clone();
         let every = every.then_some(self.shortest(duration) as Time);
-        self.arm(cx, timer, duration, Timer::Send { channel, every, clock })
+        self.arm(cx, timer, duration, Timer::Send { channel, every, clock, since: self.now })
+    }
+
+    /// Gives a new timer or ticker the behavior of Go before 1.23.
+    pub(super) fn keep_stale_values(&mut self, timer: Word) {
+        if let Ok(channel) = self.inner(timer, CHANNEL)
+            && let Object::Channel(channel) = self.heap.get_mut(channel)
+        {
+            channel.keeps_stale = true;
+        }
+    }
+
+    /// Returns the deadline of the first timer, and the time at which the program set it.
+    pub(super) fn first_timer_span(&self) -> Option<(Time, Time)> {
+        let ((due, _), timer) = self.timers.set.first_key_value()?;
+        let since = match timer {
+            Timer::Wake(goroutine) => self.goroutines[*goroutine as usize].since,
+            Timer::Send { since, .. } | Timer::Call { since, .. } => *since,
+        };
+        Some((*due, since))
     }
 
     pub(super) fn call_after(
@@ -132,7 +165,8 @@ impl Machine {
         self.share(cx.program, function);
         let goroutine = &self.goroutines[cx.me as usize];
         let (parent, clock) = (goroutine.number, goroutine.clock.clone());
-        self.arm(cx, timer, duration, Timer::Call { function, parent, location: cx.location, clock })
+        let (location, since) = (cx.location, self.now);
+        self.arm(cx, timer, duration, Timer::Call { function, parent, location, clock, since })
     }
 
     fn arm(&mut self, cx: Context, timer: Word, duration: Word, what: Timer) -> ExecResult {
@@ -149,7 +183,7 @@ impl Machine {
     }
 
     /// Stops a timer, and discards any value still in its channel. Returns `true` if it was pending or its
-    /// value had not been received, as in Go 1.23 and later.
+    /// value had not been received. A timer of Go before 1.23 keeps the value, and only tells if it was pending.
     pub(super) fn stop_timer(&mut self, timer: Word) -> ExecResult<bool> {
         self.cancel(timer, "Stop").map(|(pending, unread)| pending.is_some() || unread)
     }
@@ -160,12 +194,15 @@ impl Machine {
         if number == 0 {
             return match (self.inner_function(timer), method) {
                 (None, "Stop") => Ok((None, false)),
-                (None, _) => Err(self.panic("time: Reset called on uninitialized Ticker")),
-                (Some(_), _) => Err(self.panic(format!("time: {method} called on uninitialized Timer"))),
+                (None, _) => Err(self.library_panic("time: Reset called on uninitialized Ticker")),
+                (Some(_), "Stop") => Err(self.library_panic("time: Stop called on uninitialized Timer")),
+                (Some(_), _) => Err(self.library_panic("time: Reset called on uninitialized Timer")),
             };
         }
         let mut unread = false;
-        if let Object::Channel(it) = self.heap.get_mut(channel) {
+        if let Object::Channel(it) = self.heap.get_mut(channel)
+            && !it.keeps_stale
+        {
             unread = it.buffer.pop_front().is_some();
             it.sent.clear();
         }
@@ -213,7 +250,7 @@ impl Machine {
         let channel = self.inner(timer, CHANNEL)?;
         let ticks = self.is_ticker(cx.program, timer);
         if ticks && duration <= 0 {
-            return Err(self.panic("non-positive interval for Ticker.Reset"));
+            return Err(self.library_panic("non-positive interval for Ticker.Reset"));
         }
         let (pending, unread) = self.cancel(timer, "Reset")?;
         let function = match pending {
@@ -250,7 +287,7 @@ impl Machine {
         self.reach(Event::Timer(key.1), if let Timer::Send { every, .. } = timer { every } else { None });
         match timer {
             Timer::Wake(goroutine) => self.wake(goroutine),
-            Timer::Send { channel, every, clock } => {
+            Timer::Send { channel, every, clock, since } => {
                 let value = self.time_value(program, channel);
                 self.send_time(channel, value, &clock);
                 self.timers.stoppable.remove(&key.1);
@@ -258,10 +295,10 @@ impl Machine {
                     // A ticker keeps its number, so that it can still be stopped.
                     let due = key.0.max(self.now.saturating_sub(period)).saturating_add(period);
                     self.timers.stoppable.insert(key.1, due);
-                    self.timers.set.insert((due, key.1), Timer::Send { channel, every, clock });
+                    self.timers.set.insert((due, key.1), Timer::Send { channel, every, clock, since });
                 }
             }
-            Timer::Call { function, parent, location, clock } => {
+            Timer::Call { function, parent, location, clock, .. } => {
                 self.timers.stoppable.remove(&key.1);
                 self.start_closure(program, function, clock)?;
                 let birth = self.births.last_mut().expect("the goroutine has just been started");

@@ -33,6 +33,8 @@ pub(super) struct Zone {
     pub(super) readings: Vec<Moment>,
     pub(super) present: Moment,
     pub(super) pending: SortedMap<Event, Moment>,
+    /// Number of times that the clock has advanced; `None` if the schedule is not punctual (see `punctual.rs`).
+    pub(super) punctual_advances: Option<u32>,
 }
 
 fn sum(a: Word, b: Word) -> Word {
@@ -57,7 +59,12 @@ impl Moment {
 impl Zone {
     pub(super) fn new(now: Time) -> Self {
         let present = Moment(vec![now.min(MAX_ELAPSED as Time) as Word]);
-        Self { readings: vec![Moment(vec![0])], present, pending: SortedMap::new() }
+        Self {
+            readings: vec![Moment(vec![0])],
+            present,
+            pending: SortedMap::new(),
+            punctual_advances: Some(0),
+        }
     }
 
     fn moments(&mut self) -> impl Iterator<Item = &mut Moment> {
@@ -71,6 +78,25 @@ impl Zone {
         self.present.0[index] = 0;
         self.readings.push(self.present.clone());
         index
+    }
+
+    /// Like `read`, for a goroutine that has slept and not taken a step since. The present stays where it is,
+    /// because other goroutines may act before the sleep ends.
+    pub(super) fn read_after_sleep(&mut self, goroutine: u32) -> usize {
+        let mut moment = self.moment_of(goroutine);
+        if moment == self.present {
+            return self.read();
+        }
+        self.moments().for_each(|other| other.0.push(UNBOUNDED));
+        moment.0.push(0);
+        self.pending.insert(Event::Step(goroutine), moment.clone());
+        self.readings.push(moment);
+        self.readings.len() - 1
+    }
+
+    /// Returns the earliest time of an event, in nanoseconds since the start of the program.
+    pub(super) fn due(&self, event: Event) -> Word {
+        self.pending.get(&event).map_or(0, |moment| moment.0[START]).max(self.present.0[START])
     }
 
     /// Returns the moment that the goroutine with this number has reached.

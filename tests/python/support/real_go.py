@@ -19,7 +19,9 @@ ENVIRONMENT = {
     "GOWORK": "off",
     "CGO_ENABLED": "0",
     "TZ": "UTC",
+    "GORACE": "atexit_sleep_ms=0",
 }
+WITH_C = {"CGO_ENABLED": "1", "CC": os.environ.get("CC", "cc")}
 
 
 def find_go() -> str:
@@ -36,7 +38,7 @@ def find_go() -> str:
     return go
 
 
-def build(go: str, programs: dict[str, str], folder: Path) -> dict[str, Path]:
+def build(go: str, programs: dict[str, str], folder: Path, *, race: bool = False) -> dict[str, Path]:
     """Compile source texts with one command in an empty folder, and return the executable for each key."""
     packages = {key: re.sub(r"\W", "_", key) for key in programs}
     (folder / "go.mod").write_text(f"module programs\n\ngo 1.{OLDEST_MINOR_VERSION}\n", encoding="utf-8")
@@ -44,21 +46,22 @@ def build(go: str, programs: dict[str, str], folder: Path) -> dict[str, Path]:
         (folder / package).mkdir()
         (folder / package / "main.go").write_text(programs[key], encoding="utf-8")
     # Without optimization and inlining, large programs compile faster.
-    built = _run([go, "build", "-gcflags=-N -l", "-ldflags=-s -w", "-o", f"bin{os.sep}", "./..."], folder)
+    flags = ["-gcflags=-N -l", "-ldflags=-s -w", *(["-race"] if race else [])]
+    built = _run([go, "build", *flags, "-o", f"bin{os.sep}", "./..."], folder, WITH_C if race else {})
     assert built.returncode == 0, f"Go rejects a program in {folder}:\n{built.stdout}"
     return {key: folder / "bin" / package for key, package in packages.items()}
 
 
-def output_of(executable: Path) -> str:
+def output_of(executable: Path, *arguments: str) -> str:
     """Run a program, and return its standard output and standard error together."""
-    return _run([str(executable)], executable.parent).stdout
+    return _run([str(executable), *arguments], executable.parent).stdout
 
 
-def _run(command: list[str], folder: Path) -> subprocess.CompletedProcess[str]:
+def _run(command: list[str], folder: Path, variables: dict[str, str] | None = None) -> subprocess.CompletedProcess[str]:
     done = subprocess.run(
         command,
         cwd=folder,
-        env=os.environ | ENVIRONMENT,
+        env=os.environ | ENVIRONMENT | (variables or {}),
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,

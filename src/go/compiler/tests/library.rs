@@ -25,7 +25,7 @@ fn type_arguments(compiler: &mut Compiler, function: &Function) -> Vec<Ty> {
 fn compile_package(path: &'static str) -> CompileResult {
     let text = "package main";
     let main = Source::parse(text, 0)?;
-    let mut compiler = Compiler::new(text, &main, false);
+    let mut compiler = Compiler::new(text, &main, Default::default());
     compiler.package(path)?;
     for source in sources(path)? {
         compiler.use_all(source)?;

@@ -47,13 +47,21 @@ func (b *Reader) Reset(r io.Reader) {
 }
 
 // readSome repeats a read that returns neither bytes nor an error, at most tries times.
-func readSome(in io.Reader, p []byte, tries int) (int, error) {
+func readSome(read func([]byte) (int, error), p []byte, tries int) (int, error) {
 	for ; tries > 0; tries-- {
-		if n, err := in.Read(p); n > 0 || err != nil {
+		if n, err := read(p); n > 0 || err != nil {
 			return n, err
 		}
 	}
 	return 0, io.ErrNoProgress
+}
+
+func (b *Reader) read(p []byte) (int, error) {
+	n, err := b.in.Read(p)
+	if n < 0 {
+		panic(errors.New("bufio: reader returned negative count from Read"))
+	}
+	return n, err
 }
 
 // fill reads more bytes. It returns false if an error is pending or the buffer is full.
@@ -62,7 +70,7 @@ func (b *Reader) fill() bool {
 		return false
 	}
 	kept := copy(b.storage, b.unread)
-	n, err := readSome(b.in, b.storage[kept:], 100)
+	n, err := readSome(b.read, b.storage[kept:], 100)
 	b.unread, b.err = b.storage[:kept+n], err
 	return true
 }
@@ -127,12 +135,12 @@ func (b *Reader) Read(p []byte) (n int, err error) {
 		case len(p) == 0:
 			return 0, nil
 		case len(p) >= len(b.storage):
-			n, err = b.in.Read(p)
+			n, err = b.read(p)
 			b.remember(p[:n])
 			return n, err
 		}
 		b.unread = b.storage[:0]
-		if n, err = b.in.Read(b.storage); n == 0 {
+		if n, err = b.read(b.storage); n == 0 {
 			return 0, err
 		}
 		b.unread, b.err = b.storage[:n], err

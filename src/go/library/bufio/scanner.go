@@ -122,7 +122,7 @@ func (s *Scanner) fill() bool {
 	if room := cap(s.unread); room == kept || room < size-size/2 {
 		s.unread = append(s.storage[:0], s.unread...)
 	}
-	n, err := readSome(s.in, s.unread[kept:cap(s.unread)], 101)
+	n, err := readSome(s.in.Read, s.unread[kept:cap(s.unread)], 101)
 	s.unread, s.err = s.unread[:kept+n], err
 	return true
 }

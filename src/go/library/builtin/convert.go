@@ -37,13 +37,13 @@ func maxFloat(a, b float64) float64 {
 // checkArrayLength panics unless a slice is long enough for a conversion to an array.
 func checkArrayLength(have, want int) {
 	if have < want {
-		panic(runtimeError("runtime error: cannot convert slice with length " + strconv.Itoa(have) +
+		panic(boundsError("runtime error: cannot convert slice with length " + strconv.Itoa(have) +
 			" to array or pointer to array with length " + strconv.Itoa(want)))
 	}
 }
 
 // panicUnsignedIndex reports an index that is too large for an int.
 func panicUnsignedIndex(index uint64, length int) {
-	panic(runtimeError("runtime error: index out of range [" + strconv.FormatUint(index, 10) +
+	panic(boundsError("runtime error: index out of range [" + strconv.FormatUint(index, 10) +
 		"] with length " + strconv.Itoa(length)))
 }

@@ -153,6 +153,9 @@ func (b *Buffer) ReadFrom(r io.Reader) (n int64, err error) {
 	for err == nil {
 		buf, count := b.reserve(MinRead), 0
 		count, err = r.Read(buf[len(buf):cap(buf)])
+		if count < 0 {
+			panic(errors.New("bytes.Buffer: reader returned negative count from Read"))
+		}
 		b.buf = buf[:len(buf)+count]
 		n += int64(count)
 	}
@@ -165,7 +168,9 @@ func (b *Buffer) ReadFrom(r io.Reader) (n int64, err error) {
 func (b *Buffer) WriteTo(w io.Writer) (n int64, err error) {
 	count := 0
 	if unread := b.Bytes(); len(unread) > 0 {
-		count, err = w.Write(unread)
+		if count, err = w.Write(unread); count > len(unread) {
+			panic("bytes.Buffer.WriteTo: invalid Write count")
+		}
 	}
 	b.off, b.lastRead = b.off+count, 0
 	if err == nil && !b.exhausted() {

@@ -101,7 +101,9 @@ func (r *Reader) Seek(offset int64, whence int) (int64, error) {
 func (r *Reader) WriteTo(w io.Writer) (n int64, err error) {
 	rest, written := r.peek(r.Len()), 0
 	if len(rest) > 0 {
-		written, err = w.Write(rest)
+		if written, err = w.Write(rest); written > len(rest) {
+			panic("bytes.Reader.WriteTo: invalid Write count")
+		}
 	}
 	r.advance(written)
 	if err == nil && written < len(rest) {

@@ -101,7 +101,9 @@ func (r *Reader) Seek(offset int64, whence int) (int64, error) {
 func (r *Reader) WriteTo(w io.Writer) (n int64, err error) {
 	rest, written := r.peek(r.Len()), 0
 	if rest != "" {
-		written, err = io.WriteString(w, rest)
+		if written, err = io.WriteString(w, rest); written > len(rest) {
+			panic("strings.Reader.WriteTo: invalid WriteString count")
+		}
 	}
 	r.advance(written)
 	if err == nil && written < len(rest) {

@@ -7,6 +7,7 @@ type Cond struct {
 
 	self        *Cond // set on first use, to detect copies
 	first, last *waiter
+	checker     footprint
 }
 
 // A waiter is an entry in the FIFO queue of a Cond.
@@ -32,9 +33,13 @@ func (c *Cond) begin() {
 		_ = c.L // panics
 	}
 	beginStep()
+	if c.self == c {
+		return
+	}
+	c.checker.store()
 	if c.self == nil {
 		c.self = c
-	} else if c.self != c {
+	} else {
 		endStep()
 		panic("sync.Cond is copied")
 	}

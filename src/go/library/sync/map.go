@@ -5,6 +5,8 @@ package sync
 type Map struct {
 	entries map[any]*entry // includes deleted keys, because a read can observe a deletion
 	present []*entry
+	used    bool
+	root    footprint
 }
 
 type entry struct {
@@ -21,6 +23,12 @@ func (m *Map) begin(key any) *entry {
 	}
 	_ = map[any]bool{}[key]
 	beginStep()
+	if m.used {
+		m.root.load()
+	} else {
+		m.used = true
+		m.root.store()
+	}
 	return m.entries[key]
 }
 
@@ -142,6 +150,7 @@ func (m *Map) CompareAndDelete(key, old any) (deleted bool) {
 
 func (m *Map) Clear() {
 	m.begin(nil)
+	m.root.store()
 	for len(m.present) > 0 {
 		m.remove(m.present[0])
 	}

@@ -22,3 +22,10 @@ func (c *clock) release()
 
 // replace is like release, but discards the earlier releases.
 func (c *clock) replace()
+
+// A footprint stands for the words that Go's version of a type accesses atomically. Such an access races with a
+// copy or an assignment of the whole value. Use it in a section.
+type footprint nativeMutex
+
+func (f *footprint) load()
+func (f *footprint) store()

@@ -25,10 +25,12 @@ func (d Duration) Seconds() float64    { return d.in(Second) }
 func (d Duration) Minutes() float64    { return d.in(Minute) }
 func (d Duration) Hours() float64      { return d.in(Hour) }
 
+// inUnits is d.in(unit) as one operation, which model checking can compare with a bound because it is monotonic in d.
+func inUnits(d, unit Duration) float64
+
 func (d Duration) in(unit Duration) float64 {
 	if isSymbolic(int64(d)) {
-		// Model checking can compare this form with a bound, because it is monotonic in d.
-		return float64(d) / float64(unit)
+		return inUnits(d, unit)
 	}
 	return float64(d/unit) + float64(d%unit)/float64(unit)
 }

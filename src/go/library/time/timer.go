@@ -1,4 +1,4 @@
-// Sleeping, timers and tickers, with the semantics of Go 1.23 and later.
+// Sleeping, timers and tickers, with the semantics of the program's version of Go.
 
 package time
 
@@ -24,8 +24,14 @@ func (t *Timer) reset(d Duration) bool
 func (t *Ticker) stop() bool
 func (t *Ticker) reset(d Duration) bool
 
+// keepStale makes the channel an ordinary buffered one, as before Go 1.23: Stop and Reset leave its value, and len
+// and cap show it. For later versions, the compiler omits the call.
+func (t *Timer) keepStale()
+func (t *Ticker) keepStale()
+
 func NewTimer(d Duration) *Timer {
 	timer := &Timer{C: make(chan Time, 1)}
+	timer.keepStale()
 	startTimer(timer, d)
 	return timer
 }
@@ -33,9 +39,18 @@ func NewTimer(d Duration) *Timer {
 func After(d Duration) <-chan Time { return NewTimer(d).C }
 
 func AfterFunc(d Duration, f func()) *Timer {
+	if f == nil {
+		f = startNil
+	}
 	timer := &Timer{f: f}
 	startFunc(timer, d, f)
 	return timer
+}
+
+// startNil ends the program as Go does when a timer without a function fires.
+func startNil() {
+	var f func()
+	go f()
 }
 
 func (t *Timer) Stop() bool            { return t.stop() }
@@ -43,6 +58,7 @@ func (t *Timer) Reset(d Duration) bool { return t.reset(d) }
 
 func NewTicker(d Duration) *Ticker {
 	ticker := &Ticker{C: make(chan Time, 1)}
+	ticker.keepStale()
 	startTicker(ticker, d)
 	return ticker
 }

@@ -73,7 +73,7 @@ impl<'a> Printer<'a> {
         self.layout.text.extend_from_slice(text.as_ref());
     }
 
-    /// Notes a read of a map, or of `count` words from the reference `first` on.
+    /// Notes a read of a map or a lock, or of `count` words from the reference `first` on.
     pub(super) fn read(&mut self, first: Word, count: usize) {
         self.layout.reads_shared |= self.machine.is_shared(first);
         self.layout.work += count;
@@ -127,12 +127,12 @@ impl Machine {
             return Ok(());
         }
         for &(first, count) in &layout.reads {
-            if matches!(self.heap.get(first), Object::Map(_)) {
-                self.record_map_access(cx, first, AccessKind::Read);
-                continue;
+            match self.heap.get(first) {
+                Object::Map(_) => self.record_map_access(cx, first, AccessKind::Read),
+                Object::Cells(_) => (0..count)
+                    .try_for_each(|at| self.record_access(cx, first, place(first) + at, AccessKind::Read))?,
+                _ => self.record_lock_value_access(cx, first, AccessKind::Read),
             }
-            (0..count)
-                .try_for_each(|at| self.record_access(cx, first, place(first) + at, AccessKind::Read))?;
         }
         Ok(())
     }

@@ -138,7 +138,10 @@ impl<'a> Printer<'a> {
                     if self.program.shape(*to).is_box() { word } else { self.word(*to, word, position) };
                 self.value((*to, target), spec, position);
             }
-            Shape::Mutex | Shape::RwMutex | Shape::WaitGroup | Shape::Once => self.lock(value, spec),
+            Shape::Mutex | Shape::RwMutex | Shape::WaitGroup | Shape::Once => {
+                self.read_copy(word, position.frozen);
+                self.lock(value, spec);
+            }
             _ if self.scalar(value, spec) => {}
             _ => self.bad_verb(value, spec, position),
         }
@@ -189,9 +192,14 @@ impl<'a> Printer<'a> {
         true
     }
 
-    /// Notes the reads of copying a struct or array for a method.
+    /// Notes the reads of copying a struct, array or lock, as for a method.
     fn read_copy(&mut self, from: Word, frozen: bool) {
-        let Object::Cells(cells) = self.machine.heap.get(from) else { return };
+        let Object::Cells(cells) = self.machine.heap.get(from) else {
+            if !frozen {
+                self.read(from, 1);
+            }
+            return;
+        };
         self.layout.work += 8 * cells.words.len();
         for (at, word) in cells.words.iter().enumerate() {
             if self.program.shape(cells.type_at(self.program, at)).is_box() {

@@ -20,6 +20,7 @@ pub enum Op {
     ValueSwap,
     ValueReplace,
     TypesDiffer,
+    ValueFailSwap,
 }
 
 impl Machine {
@@ -53,13 +54,14 @@ impl Machine {
                 }
                 regs[3] = unchanged.into();
             }
+            Op::ValueFailSwap => self.failed_swap(cx, at)?,
             Op::TypesDiffer => regs[2] = self.types_differ(regs[0], regs[1]).into(),
         }
         Ok(Flow::Next)
     }
 
     pub(super) fn is_atomic_visible(&self, op: Op) -> bool {
-        op != Op::TypesDiffer && self.has_company()
+        !matches!(op, Op::TypesDiffer | Op::ValueFailSwap) && self.has_company()
     }
 
     fn types_differ(&self, a: Word, b: Word) -> bool {

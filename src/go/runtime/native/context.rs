@@ -4,7 +4,6 @@ use distlab_data::{Deserialize, Serialize};
 use crate::runtime::heap::Object;
 use crate::runtime::interpret::Flow;
 use crate::runtime::machine::{Context, ExecResult, Machine, Registers};
-use crate::runtime::zone::Event;
 
 /// A native function of the package `context`. Its Go declaration documents it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -26,10 +25,7 @@ impl Machine {
                 regs[1] = cx.program.incomparable(*of).is_none().into();
             }
             Op::StartTime if self.explores() && !cx.program.reads_time() => regs[0] = 0,
-            Op::StartTime => {
-                self.reach(Event::Step(self.goroutines[cx.me as usize].number), None);
-                regs[0] = self.read_clock();
-            }
+            Op::StartTime => regs[0] = self.read_clock_locally(cx.me),
         }
         Ok(Flow::Next)
     }

@@ -6,7 +6,9 @@ use crate::runtime::channel::{DISCARDED, Waiter};
 use crate::runtime::goroutine::Waits;
 use crate::runtime::heap::Object;
 use crate::runtime::interpret::{Flow, Stop};
+use crate::runtime::lock_races::LockAccess;
 use crate::runtime::machine::{Context, ExecResult, Machine, Registers};
+use crate::runtime::races::AccessKind;
 use crate::runtime::word::{NIL, Word};
 
 /// A native function of the package `sync`. Its Go declaration documents it.
@@ -20,6 +22,8 @@ pub enum Op {
     ClockReplace,
     CondPark,
     Unpark,
+    FootprintLoad,
+    FootprintStore,
 }
 
 /// An indivisible section of library code that the running goroutine is in. It is never interrupted, so it
@@ -47,6 +51,13 @@ impl Machine {
                     Op::ClockRelease => it.1.clock.join(&goroutine.clock),
                     _ => it.1.clock.clone_from(&goroutine.clock),
                 }
+            }
+            Op::FootprintLoad | Op::FootprintStore => {
+                let kind = if op == Op::FootprintLoad { AccessKind::Read } else { AccessKind::Write };
+                // These are the only accesses of a section that the race detector sees.
+                goroutine.place = self.section.and_then(|section| section.place);
+                self.record_lock_operation(cx, regs[0], LockAccess::Atomic(kind));
+                self.goroutines[cx.me as usize].place = None;
             }
             Op::CondPark => return Ok(self.park(cx.me, regs[0], regs[1])),
             Op::Unpark => self.unpark(regs[0]),

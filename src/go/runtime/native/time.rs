@@ -3,7 +3,7 @@ use distlab_data::{Deserialize, Serialize};
 
 use crate::runtime::interpret::Flow;
 use crate::runtime::machine::{Context, Machine, Registers};
-use crate::runtime::symbols::is_symbol;
+use crate::runtime::symbols::{Node, is_symbol};
 use crate::runtime::timer::START_UNIX_SECONDS;
 use crate::runtime::word::Word;
 
@@ -17,6 +17,9 @@ pub enum Op {
     Displayed,
     Bits,
     IsFromClock,
+    #[serde(alias = "TimerKeepStale", alias = "TickerKeepStale")]
+    KeepStale,
+    InUnits,
 }
 
 impl Machine {
@@ -24,6 +27,8 @@ impl Machine {
         match op {
             Op::IsSymbolic => regs[1] = is_symbol(regs[0]).into(),
             Op::Displayed => regs[1] = regs[0],
+            Op::KeepStale => self.keep_stale_values(regs[0]),
+            Op::InUnits => regs[2] = self.symbols.add(Node::InUnits(regs[0], regs[1])),
             Op::Bits => regs[0] = self.draw((Word::MIN, Word::MAX)),
             Op::IsFromClock => {
                 regs[1] = (is_symbol(regs[0]) || cx.program.reads_time() && self.is_timestamp(regs[0])).into()

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use distlab_check::explore::{Limits, Options, Progress, Stopped, Strategy};
-use distlab_check::interleavings::{FindingLists, Outcome, Scheduler, explore, sample, simplify};
+use distlab_check::interleavings::{Explored, FindingLists, Outcome, Scheduler, explore, sample, simplify};
 use distlab_data::{Deserialize, Serialize};
 use distlab_go::runtime::{Error, Host, NoHost, State, Step};
 use distlab_py_convert::bridge::to_python;
@@ -114,9 +114,15 @@ impl Inner {
                 guarded(None, || {
                     let start =
                         State::of(&self.run, &mut NoHost, request.synchronous).map_err(|it| (it, vec![]))?;
-                    let explored =
-                        explore(program, start, None, &options, interruptions, &mut should_continue);
-                    explored.map_err(|it| (it.error, it.steps))
+                    let mut explored =
+                        explore(program, start, None, &options, interruptions, &mut should_continue)
+                            .map_err(|it| (it.error, it.steps))?;
+                    if interruptions.is_none() {
+                        let Explored { distinct, generated, depth, .. } = explored;
+                        let progress = Progress { distinct, generated, depth, ..Progress::default() };
+                        explored.compare_with(&self.run, &mut || should_continue(&progress));
+                    }
+                    Ok(explored)
                 })
             }),
             Some(host) => guarded(None, || {

@@ -143,12 +143,11 @@ impl PyRun {
     fn of_text(
         py: Python<'_>,
         text: &str,
-        shared_loops: bool,
+        minor_version: u32,
         settings: &Bound<'_, PyAny>,
     ) -> PyResult<(Self, Vec<Warning>)> {
         let settings: Settings = from_python(settings, None, "")?;
-        let options = golang::Options { shared_loops };
-        let compiled = py.detach(|| guarded(None, || golang::compile(text, &options)))?;
+        let compiled = py.detach(|| guarded(None, || golang::compile_for_version(text, minor_version)))?;
         let compiled = compiled.map_err(|it| ProgramError::new_err((it.message, it.line, it.column)))?;
         let run = Run::new(Arc::new(compiled.program), settings).map_err(|it| from_invalid(py, &it))?;
         Ok((

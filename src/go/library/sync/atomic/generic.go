@@ -23,6 +23,7 @@ func (x *Pointer[T]) CompareAndSwap(old, new *T) (swapped bool) {
 	for {
 		loaded := x.v.Load()
 		if p, _ := loaded.(*T); p != old {
+			x.v.failSwap()
 			return false
 		}
 		if x.v.replace(loaded, new) {

@@ -15,6 +15,9 @@ func (v *Value) swap(val any) (old any, ok bool)
 // replace stores val if the Value has not been written since Load returned loaded.
 func (v *Value) replace(loaded, val any) (ok bool)
 
+// failSwap shows the race detector a compare-and-swap that has failed. It is part of the preceding Load.
+func (v *Value) failSwap()
+
 // typesDiffer reports whether a and b are both non-nil and have different dynamic types.
 func typesDiffer(a, b any) bool
 
