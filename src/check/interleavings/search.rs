@@ -33,8 +33,8 @@ const ENDLESS: Omission =
 /// The Python package recognizes this reason by its first words, because it cannot hide a hang.
 const OTHER_TIMES: Omission = Omission {
     line: 0,
-    reason: "run() prints other times than any outcome: the search takes each random sleep as short as it can be, \
-        and goroutines neither busy-wait for time to pass nor wait for a processor",
+    reason: "run() prints other times than any outcome: the search takes each random sleep as short as it \
+        can be, and goroutines neither busy-wait for time to pass nor wait for a processor",
 };
 const OTHER_ENDING: Omission =
     Omission { line: 0, reason: "run() ends in a way that no outcome does, because it sees other times" };

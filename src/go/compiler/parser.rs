@@ -220,8 +220,8 @@ impl Parser {
         if self.is(".") {
             return error(
                 self.at(),
-                "dot imports are not supported; write the package's name before its members, or copy a package of \
-                your own into this file, because only one file is compiled",
+                "dot imports are not supported; write the package's name before its members, or copy a \
+                package of your own into this file, because only one file is compiled",
             );
         }
         let name = if let Token::Name(_) = self.peek() { Some(self.name()?) } else { None };

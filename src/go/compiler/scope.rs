@@ -189,7 +189,7 @@ impl<'a> Compiler<'a> {
         error(
             name.at,
             format!(
-                "{package}.{} {problem}{hint}; supported members of {package}: {}",
+                "{package}.{} {problem}; supported members of {package}: {}{hint}",
                 name.text,
                 known.join(", ")
             ),
