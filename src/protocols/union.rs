@@ -171,6 +171,10 @@ macro_rules! protocols {
                     _ => {}
                 }
             }
+            fn on_crash(&self, cx: &mut Cx<'_, Self>, crash: distlab_sim::Crash) {
+                match self { $(Self::$Variant(node) =>
+                    cx.lift_through(disk::$module, wrap::$module, |cx| node.on_crash(cx, crash)),)* }
+            }
             fn is_background_timer(&self, timer: &AnyTimer) -> bool {
                 match (self, timer) {
                     $((Self::$Variant(node), AnyTimer::$Variant(timer)) => node.is_background_timer(timer),)*
@@ -190,6 +194,12 @@ macro_rules! protocols {
                 match (self, disk) {
                     $((Self::$Variant(node), AnyDisk::$Variant(disk)) => node.status(disk),)*
                     _ => Status::new(),
+                }
+            }
+            fn traced_role(&self, disk: &AnyDisk) -> Option<(std::sync::Arc<str>, i64)> {
+                match (self, disk) {
+                    $((Self::$Variant(node), AnyDisk::$Variant(disk)) => node.traced_role(disk),)*
+                    _ => None,
                 }
             }
             fn calls_out(&self) -> bool {
@@ -228,6 +238,26 @@ macro_rules! protocols {
                     });
                     $module::Node::describe(call, reply)
                 })* }
+            }
+            fn changed(msg: &AnyMsg, path: &str, value: &distlab_sim::Json) -> Result<AnyMsg, String> {
+                match msg { $(AnyMsg::$Variant(inner) => {
+                    // A path may name the protocol, as it may name any other variant.
+                    if path == stringify!($module) {
+                        return distlab_sim::lie::changed(msg, path, value);
+                    }
+                    let path = path.strip_prefix(concat!(stringify!($module), ".")).unwrap_or(path);
+                    $module::Node::changed(inner, path, value).map(AnyMsg::$Variant)
+                })* }
+            }
+            fn slight_lies(msg: &AnyMsg) -> Vec<AnyMsg> {
+                match msg { $(AnyMsg::$Variant(msg) =>
+                    $module::Node::slight_lies(msg).into_iter().map(AnyMsg::$Variant).collect(),)* }
+            }
+            fn slight_lie(msg: &AnyMsg, below: &mut dyn FnMut(u64) -> u64) -> Option<AnyMsg> {
+                match msg { $(AnyMsg::$Variant(msg) => $module::Node::slight_lie(msg, below).map(AnyMsg::$Variant),)* }
+            }
+            fn own_lie(number: u64, to: NodeId, msg: &AnyMsg) -> Option<AnyMsg> {
+                match msg { $(AnyMsg::$Variant(msg) => $module::Node::own_lie(number, to, msg).map(AnyMsg::$Variant),)* }
             }
             fn weight(msg: &AnyMsg) -> Option<u64> {
                 match msg { $(AnyMsg::$Variant(msg) => $module::Node::weight(msg),)* }

@@ -41,8 +41,8 @@ use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Cx, Effect, NodeId, OpId, Operation, Order, Outcome, Protocol, Reading, Request, RoleChanges, Span,
-    Status, TimeEstimate,
+    Crash, Cx, Effect, Json, NodeId, OpId, Operation, Order, Outcome, Protocol, Reading, Request,
+    RoleChanges, Span, Status, TimeEstimate, lie,
 };
 pub use global::{Flaw, Global};
 pub use message::{Algorithm, Id, Msg, Recorded};
@@ -322,6 +322,9 @@ impl<P: Protocol> Protocol for Snapshot<P> {
             cx.lift_through(|disk| disk, unrecorded, |cx| self.inner.on_message_after_kill(cx, from, msg));
         }
     }
+    fn on_crash(&self, cx: &mut Cx<'_, Self>, crash: Crash) {
+        cx.lift_through(|disk| disk, unrecorded, |cx| self.inner.on_crash(cx, crash));
+    }
     fn is_background_timer(&self, timer: &P::Timer) -> bool {
         self.inner.is_background_timer(timer)
     }
@@ -337,6 +340,18 @@ impl<P: Protocol> Protocol for Snapshot<P> {
     fn status(&self, disk: &P::Disk) -> Status {
         self.inner.status(disk)
     }
+    fn traced_role(&self, disk: &P::Disk) -> Option<(Arc<str>, i64)> {
+        self.inner.traced_role(disk)
+    }
+    fn calls_out(&self) -> bool {
+        self.inner.calls_out()
+    }
+    fn says(&self, msg: &Msg<P>) -> bool {
+        if let Msg::App(msg) | Msg::Red((msg, ..)) = msg { self.inner.says(msg) } else { true }
+    }
+    fn is_asked(&self, call: &P::Call) -> bool {
+        self.inner.is_asked(call)
+    }
     fn role_changes(&self) -> RoleChanges {
         self.inner.role_changes()
     }
@@ -348,6 +363,22 @@ impl<P: Protocol> Protocol for Snapshot<P> {
     }
     fn describe(call: &P::Call, reply: Option<&P::Reply>) -> Operation {
         P::describe(call, reply)
+    }
+    fn changed(msg: &Msg<P>, path: &str, value: &Json) -> Result<Msg<P>, String> {
+        let Msg::App(msg) = msg else { return lie::changed(msg, path, value) };
+        P::changed(msg, path, value).map(Msg::App)
+    }
+    fn slight_lies(msg: &Msg<P>) -> Vec<Msg<P>> {
+        let Msg::App(msg) = msg else { return lie::slight(msg) };
+        P::slight_lies(msg).into_iter().map(Msg::App).collect()
+    }
+    fn slight_lie(msg: &Msg<P>, below: &mut dyn FnMut(u64) -> u64) -> Option<Msg<P>> {
+        let Msg::App(msg) = msg else { return lie::one_slight(msg, below) };
+        P::slight_lie(msg, below).map(Msg::App)
+    }
+    fn own_lie(number: u64, to: NodeId, msg: &Msg<P>) -> Option<Msg<P>> {
+        let Msg::App(msg) = msg else { return None };
+        P::own_lie(number, to, msg).map(Msg::App)
     }
     fn weight(msg: &Msg<P>) -> Option<u64> {
         if let Msg::App(msg) = msg { P::weight(msg) } else { None }

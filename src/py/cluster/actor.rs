@@ -312,8 +312,10 @@ impl Protocol for Actor {
         }
     }
     fn on_crash(&self, cx: &mut Cx<'_, Self>, crash: distlab_sim::Crash) {
-        if let Self::Host(host) = self.core() {
-            host.on_crash(cx, crash);
+        match self.core() {
+            Self::Ours(node) => cx.lift_through(Disk::builtin, builtin, |cx| node.on_crash(cx, crash)),
+            Self::Host(host) => host.on_crash(cx, crash),
+            _ => {}
         }
     }
     fn on_message_after_kill(&self, cx: &mut Cx<'_, Self>, from: NodeId, msg: &Msg) {
@@ -401,20 +403,27 @@ impl Protocol for Actor {
     }
     fn changed(msg: &Msg, path: &str, value: &Json) -> Result<Msg, String> {
         match msg {
+            Msg::Ours(msg) => AnyNode::changed(msg, path, value).map(Msg::Ours),
             Msg::Theirs(msg) => lying::changed(msg, path, value).map(Msg::Theirs),
             _ => lie::changed(msg, path, value),
         }
     }
     fn slight_lies(msg: &Msg) -> Vec<Msg> {
         match msg {
+            Msg::Ours(msg) => AnyNode::slight_lies(msg).into_iter().map(Msg::Ours).collect(),
             Msg::Theirs(msg) => lying::slight(msg).into_iter().map(Msg::Theirs).collect(),
             _ => lie::slight(msg),
         }
     }
     fn slight_lie(msg: &Msg, below: &mut dyn FnMut(u64) -> u64) -> Option<Msg> {
-        let Msg::Theirs(_) = msg else { return lie::one_slight(msg, below) };
-        let mut all = Self::slight_lies(msg);
-        (!all.is_empty()).then(|| all.swap_remove(below(all.len() as u64) as usize))
+        match msg {
+            Msg::Ours(msg) => AnyNode::slight_lie(msg, below).map(Msg::Ours),
+            Msg::Theirs(_) => {
+                let mut all = Self::slight_lies(msg);
+                (!all.is_empty()).then(|| all.swap_remove(below(all.len() as u64) as usize))
+            }
+            _ => lie::one_slight(msg, below),
+        }
     }
     fn own_lie(number: u64, to: NodeId, msg: &Msg) -> Option<Msg> {
         lying::apply_function(number, to, msg)
