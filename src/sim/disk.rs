@@ -258,6 +258,16 @@ impl<P: Protocol> Disk<P> {
         (self.acknowledged, self.synced) = (self.written, self.written);
     }
 
+    /// Aborts the sync in progress if all writes that it covers have since been marked as durable. Returns `true`
+    /// if it did.
+    pub(super) fn abort_needless_sync(&mut self) -> bool {
+        let is_needless = self.syncing.is_some_and(|count| count <= self.synced);
+        if is_needless {
+            self.interrupt();
+        }
+        is_needless
+    }
+
     /// Iterates over the held messages and replies, oldest first.
     pub(super) fn held(&self) -> impl Iterator<Item = &HeldOutput<P>> {
         self.outbox.iter().map(|(_, held)| held)

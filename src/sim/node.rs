@@ -43,6 +43,9 @@ pub(super) struct Machine<P: Protocol> {
     /// Whether the node is down because only its process was killed. Its operating system then still runs.
     #[serde(default)]
     pub(super) killed: bool,
+    /// Whether the node was started while it was paused. It queues inputs, but has no state until it resumes.
+    #[serde(default)]
+    pub(super) starts_on_resume: bool,
     /// Whether the node's handlers run outside the world.
     #[serde(skip)]
     pub(super) external: bool,
@@ -131,6 +134,7 @@ impl<P: Protocol> Node<P> {
             first_start: None,
             down: false,
             killed: false,
+            starts_on_resume: false,
             external: false,
             always_reachable: false,
             remote: false,
@@ -155,17 +159,17 @@ impl<P: Protocol> Node<P> {
         self.machine.processor.rng = stream(Purpose::Service);
     }
 
-    /// Starts a new incarnation from the initial state.
-    pub(super) fn start_incarnation(&mut self) {
-        self.machine.incarnation += 1;
-        self.state = Some(self.spawned.clone());
+    /// Returns `true` if the node handles or queues its inputs, and `false` if they are lost.
+    #[inline]
+    pub(super) fn takes_inputs(&self) -> bool {
+        self.state.is_some() || self.machine.starts_on_resume
     }
 
     /// Discards all volatile state, as in a crash. Returns `false` if the node was not running.
     pub(super) fn go_down(&mut self, now: Time) -> bool {
         let machine = &mut self.machine;
         machine.down = true;
-        if self.state.take().is_none() {
+        if self.state.take().is_none() && !std::mem::take(&mut machine.starts_on_resume) {
             return false;
         }
         machine.timers = Timers::default();
@@ -204,9 +208,15 @@ impl<P: Protocol> Node<P> {
     pub fn disk(&self) -> &P::Disk {
         &self.content
     }
-    /// Returns `true` if the node is running. A paused node counts as running.
+    /// Returns `true` if the node is running. A paused node counts as running, unless it was started during
+    /// the pause: it then calls [`Protocol::on_start`], and is running, only when it resumes.
     pub fn is_up(&self) -> bool {
         self.state.is_some()
+    }
+    /// Returns `true` if the node is down because only its process was killed. Its operating system then
+    /// still [responds to messages](Protocol::on_message_after_kill).
+    pub fn is_killed(&self) -> bool {
+        self.machine.killed
     }
     /// Returns `true` if the node is paused.
     pub fn is_paused(&self) -> bool {

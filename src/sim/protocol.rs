@@ -147,7 +147,7 @@ pub trait Protocol: Data {
     fn on_message_after_kill(&self, _cx: &mut Cx<'_, Self>, _from: NodeId, _msg: &Self::Msg) {}
     /// Applies a crash to state that the node keeps outside the engine, such as real files. The disk already
     /// shows what has survived. `self` is the initial state if the node was down, and the limits of
-    /// [`on_kill`](Self::on_kill) apply. The model checker does not call this.
+    /// [`on_kill`](Self::on_kill) apply.
     fn on_crash(&self, _cx: &mut Cx<'_, Self>, _crash: Crash) {}
 
     /// Called after [`World::edit`](crate::World::edit) has changed the state or the disk, so that the node
@@ -168,13 +168,13 @@ pub trait Protocol: Data {
         RoleChanges::AtStart
     }
     /// Returns `true` if the node may [watch](Cx::watch) other nodes. The model checker then tracks
-    /// incarnation numbers.
+    /// subscriptions and crash notices.
     fn watches(&self) -> bool {
         false
     }
     /// Returns `true` if `timer` drives background activity: endless work that no operation waits for, such as
     /// keep-alive probes on an idle connection. It fires as time passes, but a run without a deadline does not
-    /// wait for it, and the model checker ignores it.
+    /// wait for it, and the model checker does not fire it.
     fn is_background_timer(&self, _timer: &Self::Timer) -> bool {
         false
     }
@@ -479,8 +479,8 @@ impl<'a, P: Protocol> Cx<'a, P> {
     }
 
     /// Returns this node's incarnation number: how many times it has started, including this time. The count
-    /// survives a disk wipe, so it can be used to build unique ids. The model checker never wipes disks, and
-    /// returns 0 unless nodes [watch](Protocol::watches) each other.
+    /// survives a disk wipe, so it can be used to build unique ids. A node that reads it has new states
+    /// after every restart, so model checking then needs a limit on crashes in order to end.
     pub fn boots(&self) -> u32 {
         self.backend.boots()
     }
@@ -510,7 +510,8 @@ impl<'a, P: Protocol> Cx<'a, P> {
     pub fn reply_at_once(&mut self, op: OpId, reply: P::Reply) {
         self.backend.reply(op, reply, Order::AtOnce);
     }
-    /// Arms `timer` to fire after `span` on this node's clock, replacing its previous deadline.
+    /// Arms `timer` to fire after `span` on this node's clock, replacing its previous deadline, even one that
+    /// has passed during a pause.
     pub fn arm(&mut self, timer: P::Timer, span: Span) {
         self.backend.arm(timer, span);
     }
@@ -530,7 +531,7 @@ impl<'a, P: Protocol> Cx<'a, P> {
     pub fn unwatch(&mut self, node: NodeId) {
         self.backend.emit(Effect::Watch(node, None));
     }
-    /// Cancels `timer` if it is armed.
+    /// Cancels `timer` if it is armed. It does not fire, even if its deadline has passed during a pause.
     pub fn disarm(&mut self, timer: P::Timer) {
         self.backend.disarm(timer);
     }

@@ -197,7 +197,11 @@ class FaultVerbs:
         return self._do("wipe", node=node)
 
     def pause(self, node: str) -> Self:
-        """Pause a node, as a long garbage collection does. Messages, calls and timers wait until it resumes."""
+        """Pause a node, as a long garbage collection does. Messages, calls and timers wait until it resumes.
+
+        A waiting timer does not fire if the node cancels or sets it again first. If a node is paused while it is down
+        and then recovers, it starts, and counts as up, only when it resumes.
+        """
         return self._do("pause", node=node)
 
     def resume(self, node: str) -> Self:

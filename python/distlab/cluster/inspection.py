@@ -27,6 +27,7 @@ from .node import Node
 __all__ = [
     "attributes_of",
     "facts_of",
+    "has_role_after_start",
     "has_status",
     "may_have_role",
     "refuse_suspended",
@@ -122,13 +123,18 @@ def status_of(node: object) -> dict[str, Any]:
 
 
 def may_have_role(node: object) -> bool:
+    """Return whether the trace may need the node's role. The node need not have started, so none of its code runs."""
+    return _has_role.get(type(node), True) or "role" in attributes_of(node)
+
+
+def has_role_after_start(node: object) -> bool:
     """Return whether the trace should read the node's role after each handler. Other nodes are spared that cost."""
     owner = type(node)
     if owner not in _has_role:
         codes = [it.__code__ for it in functions_of(owner).values()]
         is_named = hasattr(owner, "role") or hasattr(owner, "portrait") or any(map(_mentions_role, codes))
         _has_role[owner] = is_named or role_of(node) is not None
-    return _has_role[owner] or "role" in attributes_of(node)
+    return may_have_role(node)
 
 
 def _mentions_role(code: CodeType) -> bool:

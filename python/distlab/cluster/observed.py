@@ -50,7 +50,7 @@ class Observed(Journal):
         return self._world.names
 
     def up(self, node: str) -> bool:
-        """Return whether a node is up. A paused node counts as up."""
+        """Return whether a node is up. A paused node counts as up, unless it has yet to start."""
         return self._world.is_up(node)
 
     def status(self, node: str) -> dict[str, Any]:

@@ -209,7 +209,8 @@ impl FaultRun {
         for node in (0..world.nodes().len() as u32).map(NodeId) {
             if !world.node(node).is_up() {
                 world.apply(&Fault::Recover { node })?;
-            } else if world.node(node).is_paused() {
+            }
+            if world.node(node).is_paused() {
                 world.apply(&Fault::Resume { node })?;
             }
         }

@@ -262,6 +262,13 @@ impl Protocol for PyNode {
         if self.handlers.on_start {
             self.call_handler(cx, "on_start", |py, _, context| (context,).into_pyobject(py));
         }
+        if self.handlers.role && !fault::is_pending() {
+            static HAS_ROLE: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
+            let has_role = Python::attach(|py| {
+                HAS_ROLE.import(py, INSPECT, "has_role_after_start")?.call1((&self.object,))?.is_truthy()
+            });
+            self.handlers.role = has_role.map_err(|error| fault::store(None, error)).unwrap_or(false);
+        }
     }
 
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Plain) {

@@ -196,7 +196,7 @@ impl<P: Protocol> World<P> {
         let crash = if wipe { Crash::Wipe } else { Crash::PowerLoss { torn, corrupt } };
         let node = &mut self.nodes[id.index()];
         // A power loss after a process crash can still undo the writes that are not yet flushed.
-        if !node.is_up() && !wipe && !node.machine.disk.is_writing() {
+        if !node.takes_inputs() && !wipe && !node.machine.disk.is_writing() {
             self.go_down(id, crash);
             return Ok(());
         }
@@ -265,18 +265,12 @@ impl<P: Protocol> World<P> {
         machine.paused = false;
         self.core.node_load.levels(id, self.core.now).held = 0;
         for (index, input) in std::mem::take(&mut machine.waiting).into_iter().enumerate() {
-            let event = Event::Served {
-                node: id,
-                incarnation: machine.incarnation,
-                input: input.into(),
-                in_processor: false,
-            };
-            let number = self.core.queue.push(self.core.now, event);
+            let number = self.core.queue_delayed(id, machine.incarnation, input);
             if index == 0 && !self.manual {
                 machine.resumed = (self.core.now, number);
             }
         }
-        Ok(())
+        if std::mem::take(&mut machine.starts_on_resume) { self.run_start_handler(id) } else { Ok(()) }
     }
 
     fn set_cut(&mut self, from: NodeId, to: NodeId, oneway: bool, cut: bool) {

@@ -50,6 +50,18 @@ impl<P: Protocol> World<P> {
         (0..self.nodes.len() as u32).try_for_each(|id| self.check_invariants(NodeId(id), StepKind::Edited))
     }
 
+    /// Like [`watch`](Self::watch), but a running monitor keeps what it knows of earlier steps, and an earlier
+    /// violation is forgotten.
+    #[doc(hidden)]
+    pub fn watch_only(&mut self, which: Invariants) -> Result<(), Error> {
+        self.violation = None;
+        match &mut self.watch {
+            Some(watch) => watch.which = which,
+            None => self.watch(which)?,
+        }
+        Ok(())
+    }
+
     /// Stops checking invariants, and lets a world that was stopped by a violation continue.
     pub fn unwatch(&mut self) {
         (self.watch, self.violation, self.core.collecting) = (None, None, false);

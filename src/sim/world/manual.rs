@@ -108,11 +108,18 @@ impl<P: Protocol> World<P> {
     /// Returns [`Error::NotPending`] if no pending event has this id, [`Error::Invariant`] if an invariant is
     /// violated, and [`Error::Budget`] if a resource limit is exceeded.
     pub fn deliver(&mut self, id: u64) -> Result<(), Error> {
+        self.deliver_by(id, Time::MAX)
+    }
+
+    /// Like [`deliver`](Self::deliver), but time advances to `latest` at most.
+    #[doc(hidden)]
+    pub fn deliver_by(&mut self, id: u64, latest: Time) -> Result<(), Error> {
         let (at, event) = self.core.queue.remove(id).ok_or(Error::NotPending { id })?;
+        let at = at.min(latest);
         match event {
             Event::Timer { node, timer } => {
                 let timers = &mut self.nodes[node.index()].machine.timers;
-                let at = timers.due(&timer, id).map_or(at, |(at, _)| at);
+                let at = timers.due(&timer, id).map_or(at, |(at, _)| at.min(latest));
                 timers.forget(&timer, id);
                 self.core.now = self.core.now.max(at);
                 self.fire(node, &timer)
@@ -221,10 +228,9 @@ impl<P: Protocol> World<P> {
     pub fn fire(&mut self, node: NodeId, timer: &P::Timer) -> Result<(), Error> {
         self.check_node(node)?;
         self.ensure_up(node)?;
-        self.nodes[node.index()].machine.timers.disarm(timer);
-        let number = self.core.queue.number();
-        self.core.cause = number;
-        let fired = self.fire_now(node, timer.clone(), number);
+        self.cancel_timer(node, timer);
+        self.core.cause = self.core.queue.number();
+        let fired = self.dispatch(node, Input::Timer(timer.clone()));
         self.core.cause = 0;
         fired
     }
@@ -236,6 +242,7 @@ impl<P: Protocol> World<P> {
     pub fn arm(&mut self, id: NodeId, timer: P::Timer, span: Span) -> Result<(), Error> {
         self.check_node(id)?;
         self.ensure_up(id)?;
+        self.cancel_timer(id, &timer);
         let count = self.nodes.len() as u32;
         let machine = &mut self.nodes[id.index()].machine;
         Port { id, core: &mut self.core, machine, count, effects: 0 }.set_timer(timer, span);
@@ -249,7 +256,7 @@ impl<P: Protocol> World<P> {
     pub fn disarm(&mut self, id: NodeId, timer: &P::Timer) -> Result<(), Error> {
         self.check_node(id)?;
         self.ensure_up(id)?;
-        self.nodes[id.index()].machine.timers.disarm(timer);
+        self.cancel_timer(id, timer);
         Ok(())
     }
 
@@ -271,7 +278,7 @@ impl<P: Protocol> World<P> {
     }
 
     /// Turns off random message loss, duplication and service times, so that in manual mode only the caller
-    /// decides what happens. Messages and requests that are queued for a processor are put back in flight.
+    /// decides what happens. Messages, requests and crash notices that wait at a node are put back in flight.
     pub fn calm(&mut self) {
         let network = &mut self.core.links.network;
         (network.loss, network.duplicate) = Default::default();
@@ -281,6 +288,13 @@ impl<P: Protocol> World<P> {
             let processor = &mut node.machine.processor;
             (processor.free_at, processor.factor, processor.extra) = (0, 1.0, 0);
             processor.lasted.clear();
+            node.machine.resumed = (0, 0);
+        }
+        for index in 0..self.nodes.len() {
+            // A snapshot omits a sync that an edit has overtaken, so a replay must not wait for it.
+            if self.nodes[index].machine.disk.abort_needless_sync() {
+                self.settle_disk(NodeId(index as u32));
+            }
         }
         let served =
             |(_, id, event): (Time, u64, &Event<P>)| matches!(event, Event::Served { .. }).then_some(id);
@@ -301,6 +315,7 @@ impl<P: Protocol> World<P> {
                 Input::Message(from, msg) if from != node => Event::Arrive { from, to: node, msg, lasted: 0 },
                 Input::Message(_, msg) => Event::Loopback { node, incarnation, msg },
                 Input::Call(op, _) => Event::Call { node, op },
+                Input::Down(of, life) => Event::Notice { node, incarnation, of, life },
                 input => Event::Served { node, incarnation, input: input.into(), in_processor: false },
             };
             self.core.queue.push_numbered(at, id, event);

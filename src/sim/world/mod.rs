@@ -3,6 +3,7 @@
 //! Time is virtual, in integer nanoseconds. Events are ordered only by (time, sequence number), so runs are
 //! deterministic. Clone the world to fork a run, and serialize it to save a checkpoint.
 mod background;
+mod expired;
 mod external;
 mod faults;
 mod invariants;
@@ -204,6 +205,9 @@ struct Core<P: Protocol> {
     abandoned: SortedSet<OpId>,
     #[serde(default)]
     node_load: Recorder,
+    /// An index of the expired timers in `queue`. It is `None` after loading, until it is first needed.
+    #[serde(skip, default = "Option::default")]
+    expired: Option<expired::ExpiredTimers<P>>,
 }
 
 /// A deterministic discrete-event simulation of nodes that run protocol `P`.
@@ -262,6 +266,7 @@ impl<P: Protocol> World<P> {
             watchers: Watchers::default(),
             abandoned: SortedSet::new(),
             node_load: Recorder::default(),
+            expired: Some(SortedMap::new()),
         };
         let mut world = Self {
             seed,

@@ -77,6 +77,7 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
 
     fn disarm(&mut self, timer: P::Timer) {
         if self.admit_effect() {
+            self.core.withdraw_expired(self.id, &timer);
             self.machine.timers.disarm(&timer);
         }
     }
@@ -186,6 +187,7 @@ impl<P: Protocol> Port<'_, P> {
     }
 
     pub(super) fn set_timer(&mut self, timer: P::Timer, span: Span) {
+        self.core.withdraw_expired(self.id, &timer);
         let Machine { timers, clock, timer_rng, .. } = &mut *self.machine;
         let span = Span { min: span.min, max: span.max.max(span.min) };
         let armed = clock.counter_at(self.core.now);
@@ -199,6 +201,7 @@ impl<P: Protocol> Port<'_, P> {
     }
 
     fn work(&mut self, timer: P::Timer, Work::Disk(bytes): Work) {
+        self.core.withdraw_expired(self.id, &timer);
         let at = self.machine.disk.work(bytes, &self.core.disk_model, self.core.now);
         let number = self.core.queue.number();
         if self.machine.timers.arm_for_work(timer.clone(), at, number) {

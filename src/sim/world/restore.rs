@@ -114,7 +114,8 @@ impl<P: Protocol> World<P> {
             (node.content, node.state) = (disk, Some(state));
             let machine = &mut node.machine;
             (machine.timers, machine.first_start) = Default::default();
-            (machine.down, machine.paused) = (false, false);
+            (machine.down, machine.killed) = (false, false);
+            (machine.paused, machine.starts_on_resume) = (false, false);
             machine.waiting.clear();
             machine.processor.free_at = self.core.now;
             let id = NodeId(index as u32);

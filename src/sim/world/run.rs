@@ -4,7 +4,7 @@ use std::hash::Hash;
 
 use super::port::{Port, size_of_message};
 use super::transit::Route;
-use super::{Event, World};
+use super::{Core, Event, World};
 use crate::error::Error;
 use crate::fingerprint::HasherPair;
 use crate::label::label;
@@ -116,6 +116,9 @@ impl<P: Protocol> World<P> {
                 }
             }
             Event::Served { node, incarnation, input, in_processor } => {
+                if let Input::Timer(timer) = &*input {
+                    self.core.forget_expired(node, timer, number);
+                }
                 if self.is_current(node, incarnation) {
                     if in_processor {
                         self.core.node_load.leave_processor(node, self.core.now);
@@ -146,7 +149,7 @@ impl<P: Protocol> World<P> {
 
     pub(super) fn is_current(&self, node: NodeId, incarnation: u32) -> bool {
         let node = &self.nodes[node.index()];
-        node.is_up() && node.machine.incarnation == incarnation
+        node.takes_inputs() && node.machine.incarnation == incarnation
     }
 
     #[inline]
@@ -159,7 +162,7 @@ impl<P: Protocol> World<P> {
         lasted: Time,
     ) -> Result<(), Error> {
         let receiver = &self.nodes[to.index()];
-        let is_down = receiver.state.is_none();
+        let is_down = !receiver.takes_inputs();
         let lost = if self.core.links.blocked(from, to) {
             self.core.metrics.cut += 1;
             Some("cut")
@@ -201,14 +204,8 @@ impl<P: Protocol> World<P> {
                 self.core.queue.push_numbered(at, number, Event::Timer { node, timer });
                 Ok(false)
             }
-            Due::Now => self.fire_now(node, timer, number).map(|()| true),
+            Due::Now => self.dispatch(node, Input::Timer(timer)).map(|()| true),
         }
-    }
-
-    pub(super) fn fire_now(&mut self, node: NodeId, timer: P::Timer, number: u64) -> Result<(), Error> {
-        self.core.metrics.timers += 1;
-        self.core.record(RowKind::Timer, node, NO_NODE, number, || label(&timer));
-        self.dispatch(node, Input::Timer(timer))
     }
 
     /// Completes a disk sync, even if the process that requested it has crashed.
@@ -225,18 +222,51 @@ impl<P: Protocol> World<P> {
         Ok(())
     }
 
-    /// Starts a node. Returns `false` if it is already running or has crashed before its start.
+    /// Starts a node, or has it start when it resumes if it is paused. Returns `false` if it is already running
+    /// or has crashed before its start.
     pub(super) fn start(&mut self, id: NodeId) -> Result<bool, Error> {
         let node = &mut self.nodes[id.index()];
         node.machine.first_start = None;
-        if node.is_up() || node.machine.down {
+        if node.takes_inputs() || node.machine.down {
             return Ok(false);
         }
-        node.start_incarnation();
+        node.machine.incarnation += 1;
+        if node.machine.paused && !node.machine.remote {
+            node.machine.starts_on_resume = true;
+        } else {
+            self.run_start_handler(id)?;
+        }
+        Ok(true)
+    }
+
+    /// Returns `true` if a node is up and its start handler has run. Only a remote node can be up before that,
+    /// while its process boots.
+    #[doc(hidden)]
+    pub fn has_started(&self, id: NodeId) -> bool {
+        let node = &self.nodes[id.index()];
+        node.is_up() && (!node.machine.remote || self.remote_roles.contains_key(&id))
+    }
+
+    /// Converts a world that version 0.3.0 or earlier has saved, where a node that was started during a pause is
+    /// up although its start handler has not run.
+    #[doc(hidden)]
+    pub fn postpone_paused_starts(&mut self) {
+        for node in &mut self.nodes {
+            if matches!(node.machine.waiting.front(), Some(Input::Start)) {
+                node.machine.waiting.pop_front();
+                (node.state, node.machine.starts_on_resume) = (None, true);
+            }
+        }
+    }
+
+    /// Gives a node its initial state and calls its start handler, so that nothing sees the one without the
+    /// other.
+    pub(super) fn run_start_handler(&mut self, id: NodeId) -> Result<(), Error> {
+        let node = &mut self.nodes[id.index()];
+        node.state = Some(node.spawned.clone());
         self.record_start(id);
         self.core.summarize(RowKind::Start, id, 0, "start");
-        self.dispatch(id, Input::Start)?;
-        Ok(true)
+        self.dispatch(id, Input::Start)
     }
 
     pub(super) fn on_call_event(&mut self, node: NodeId, op: OpId) -> Result<(), Error> {
@@ -247,7 +277,7 @@ impl<P: Protocol> World<P> {
     /// Delivers a client request to its node.
     pub(super) fn deliver_call(&mut self, node: NodeId, op: OpId, call: P::Call) -> Result<(), Error> {
         self.core.record(RowKind::Call, node, NO_NODE, op.0, || label(&call));
-        if !self.nodes[node.index()].is_up() {
+        if !self.nodes[node.index()].takes_inputs() {
             self.core.metrics.unheard += 1;
             return Ok(());
         }
@@ -259,27 +289,26 @@ impl<P: Protocol> World<P> {
     pub(super) fn dispatch(&mut self, id: NodeId, input: Input<P>) -> Result<(), Error> {
         let count = self.nodes.len() as u32;
         let node = &mut self.nodes[id.index()];
-        let Some(state) = &mut node.state else { return Ok(()) };
-        if node.machine.paused && !node.machine.remote {
+        if node.machine.paused && !node.machine.remote && node.takes_inputs() {
             if matches!(input, Input::Call(..)) || matches!(input, Input::Message(from, _) if from != id) {
                 self.core.node_load.levels(id, self.core.now).held += 1;
             }
             node.machine.waiting.push_back(input);
             return Ok(());
         }
+        let Some(state) = &mut node.state else { return Ok(()) };
         let (resumed_at, backlog) = node.machine.resumed;
         if self.core.now == resumed_at
             && (1..backlog).contains(&self.core.cause)
             && !matches!(input, Input::Start)
         {
-            self.queue_behind_backlog(id, input);
+            // It is due at the instant of the resume, and must not overtake the inputs that the pause held.
+            self.core.queue_delayed(id, node.machine.incarnation, input);
             return Ok(());
         }
         self.core.metrics.events += 1;
         self.last_node = Some(id);
-        if let Input::Call(..) = input {
-            self.core.node_load.count_call(id, self.core.now);
-        }
+        self.core.count_input(id, &input);
         let mut both = HasherPair(self.fingerprint, node.fingerprint);
         (self.core.now, id, &input).hash(&mut both);
         HasherPair(self.fingerprint, node.fingerprint) = both;
@@ -320,15 +349,6 @@ impl<P: Protocol> World<P> {
         if self.watch.is_some() { self.check_invariants(id, StepKind::Handler) } else { Ok(()) }
     }
 
-    /// Re-queues an input that is due at the instant when its node resumes, so that it does not overtake the
-    /// inputs that were held during the pause.
-    #[cold]
-    fn queue_behind_backlog(&mut self, node: NodeId, input: Input<P>) {
-        let incarnation = self.nodes[node.index()].machine.incarnation;
-        let event = Event::Served { node, incarnation, input: input.into(), in_processor: false };
-        self.core.queue.push(self.core.now, event);
-    }
-
     /// Returns an error if the world has exceeded one of its resource limits.
     #[inline]
     fn check_limits(&mut self, id: NodeId, effects: u64, kind: &'static str) -> Result<(), Error> {
@@ -360,6 +380,22 @@ impl<P: Protocol> World<P> {
         }
         let events = std::mem::take(&mut self.at_this_instant);
         Error::Livelock { time, events, event, name }
+    }
+}
+
+impl<P: Protocol> Core<P> {
+    /// Counts an input that a node is about to handle. A timer is counted and traced only now, because it can be
+    /// cancelled while it waits.
+    #[inline(always)] // a part of `dispatch`, which a build for size would otherwise call
+    fn count_input(&mut self, node: NodeId, input: &Input<P>) {
+        match input {
+            Input::Call(..) => self.node_load.count_call(node, self.now),
+            Input::Timer(timer) => {
+                self.metrics.timers += 1;
+                self.record(RowKind::Timer, node, NO_NODE, self.cause, || label(timer));
+            }
+            _ => {}
+        }
     }
 }
 

@@ -56,7 +56,7 @@ def test_observing_does_not_change_a_run():
 
 # The run of a seed must not change by accident: a change here belongs in the release notes. The numbers were recorded
 # with an unoptimized build, and the tests run with an optimized one.
-COMMITTED = {0: 0x0E1DA09745D68825, 1: 0x1D17EEB241C8F60B, 2: 0x00BFB07F47531F5F}
+COMMITTED = {0: 0x3AA4B3D60A893AA5, 1: 0xD1C24425E4B27C56, 2: 0xA7F0C754629BFAC5}
 
 
 @pytest.mark.parametrize("seed", COMMITTED)

@@ -182,7 +182,7 @@ def test_cost_is_bounded(dl_seed):
 def test_random_faults(dl_seed):
     """Broadcast is reliable and causal under random faults. In half of the runs, a member also crashes."""
     cluster, rng = group(3 + dl_seed % 3, dl_seed, REORDERING), random.Random(dl_seed)
-    kinds = rng.sample(["partition", "oneway_cut", "isolate", "lossy", "duplicates"], 3)
+    kinds = rng.sample(["partition", "oneway_cut", "isolate", "lossy", "duplicates", "pause"], 3)
     cluster.nemesis(*(dl.Hazard(kind, every=("50ms", "300ms"), lasts=("50ms", "300ms")) for kind in kinds), until="1s")
     if dl_seed % 2:
         cluster.at(f"{rng.randrange(400, 1000)}ms").crash(rng.choice(cluster.nodes))

@@ -329,7 +329,7 @@ def test_random_faults(dl_seed):
     size = 3 + dl_seed % 3
     cluster = make(dl_seed, size, disk=dl.Disk(sync=("0.5ms", "2ms")))
     cluster.tolerance = dl.Tolerance(
-        hazards=("crash", "partition", "isolate", "oneway_cut", "lossy", "duplicates"),
+        hazards=("crash", "pause", "partition", "isolate", "oneway_cut", "lossy", "duplicates"),
         most_down=size,
         heals="9s",
         load={"rate": 40, "keys": 3},
