@@ -315,6 +315,9 @@ class World:
     def is_up(self, node: _Node) -> bool:
         """Return whether a node is running. A paused one counts as running."""
 
+    def has_started(self, node: str) -> bool:
+        """Return whether a node is up and has run ``on_start``, which a live node has not while its process boots."""
+
     def is_paused(self, node: _Node) -> bool:
         """Return whether a node is paused."""
 
@@ -569,8 +572,8 @@ class World:
     def begin_replay(self, calls: Sequence[tuple[_Node, Sequence[Any]]]) -> None:
         """Prepare to replay a counterexample: manual mode, a full trace, and these calls pending."""
 
-    def replay(self, step: Any, index: int) -> None:
-        """Replay one step of a counterexample. ``index`` is its position, starting at 0."""
+    def replay(self, step: Any, index: int, clock: str | None = None) -> None:
+        """Replay one step of a counterexample, at position ``index`` from 0. With ``"frozen"``, no time passes."""
 
     def save(self, notes: Any = None) -> bytes:
         """Return the whole world as bytes, together with ``notes``: any further data of the caller."""

@@ -6,14 +6,13 @@ import inspect
 import warnings
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from functools import partial, wraps
+from functools import wraps
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
 
 import pytest
 
 from .. import units
-from ..cluster.invariants import _predicates_in, selection
 from ..errors import PropertyViolation, VacuousWarning
 from .isolation import isolated
 
@@ -80,25 +79,11 @@ def model_check(cluster: Cluster, **options: Any) -> Exploration:
         As for :meth:`Cluster.explore`. Give ``max_states`` or ``walks``, since a solution's states may be unbounded.
         Every property in ``sometimes`` must be seen within that limit.
     """
-    messages: dict[str, str] = {}
-
-    def holds(name: str, predicate: Callable[[Any], object], view: Any) -> object:
-        try:
-            return predicate(view)
-        except AssertionError as error:  # it would end the search without a counterexample
-            messages.setdefault(name, str(error).partition("\n")[0])
-            return False
-
-    given = _predicates_in(selection(options.get("always") or {}, "always"))
-    guarded: dict[str, Any] = {"always": {name: partial(holds, name, it) for name, it in given.items()}}
     with _replayed_by(cluster, "{}(cluster, **{})", model_check, options):
         with warnings.catch_warnings(action="error", category=VacuousWarning):
-            found = cluster.explore(**options | guarded)
+            found = cluster.explore(**options)
         if found.violation is not None:
-            violation = PropertyViolation(found.violation.property, found.violation)
-            if message := messages.get(violation.property):
-                violation.add_note(message)
-            raise violation
+            raise PropertyViolation(found.violation.property, found.violation)
         if unseen := [it.name for it in found.properties if it.claim == "sometimes" and it.outcome != "seen"]:
             raise AssertionError(f"the model checker found no state in which this holds: {', '.join(unseen)}")
     return found

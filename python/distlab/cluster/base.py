@@ -615,6 +615,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         strict: bool = True,
         invariants: bool | Iterable[str] = False,
         always: Mapping[str, Callable[[Any], object]] | None = None,
+        clock: str = "refused",
     ) -> Self:
         """Return a copy that has replayed the steps of a counterexample, in manual mode and with a full trace.
 
@@ -630,6 +631,8 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
             The protocols' invariants to check after every step; none by default.
         always : mapping of str to callable
             Predicates that are called with the copy after every step, and must return True.
+        clock : {"refused", "frozen"}
+            The option that :meth:`explore` was given. With ``"frozen"``, no time passes during the steps.
 
         Raises
         ------
@@ -642,7 +645,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
 
         self._require_explorable()
         steps = units.listed(steps, "steps", "the steps of a counterexample")
-        return cast("Self", replay(self, steps, calls, units.flag(strict, "strict"), invariants, always or {}))
+        return cast("Self", replay(self, steps, calls, units.flag(strict, "strict"), invariants, always or {}, clock))
 
     # -- helpers --------------------------------------------------------------------------------------
 

@@ -45,7 +45,8 @@ def invariant(predicate: Predicate) -> Predicate:
     ----------
     predicate : callable
         A function without ``self`` that is given a :class:`View` of the whole cluster, and returns whether the
-        invariant holds. It must not change the nodes. ``view.node(name)`` is None while that node is down.
+        invariant holds. It may also fail an ``assert``, whose message is then reported. It must not change the nodes.
+        ``view.node(name)`` is None while that node is down.
 
     Examples
     --------

@@ -160,7 +160,9 @@ def plain_portrait(cluster: Cluster, node: str) -> Portrait:
 
 
 def _own_portrait(cluster: Cluster, node: str) -> Portrait | None:
-    """Return the result of a Python node's method ``portrait``; None if it has none, is built in, or is down."""
+    """Return the result of a Python node's method ``portrait``; None if it has none, is built in, or is not running."""
+    if not cluster._world.has_started(node):  # the process of a live node is up while it boots
+        return None
     try:
         own = getattr(cluster.node(node), "portrait", None)
     except ParameterError:  # a built-in node

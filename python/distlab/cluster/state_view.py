@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
+from functools import cached_property
 from typing import Any
 
 from .._core import World
 from ..checkers.history import History
+from ..exploring._node_state import NodeState
 
 __all__ = ["StateView"]
 
@@ -20,7 +23,13 @@ class StateView:
 
     def state(self, node: str) -> dict[str, Any]:
         state, disk = self._world.state(node)
-        return {"state": state, "disk": disk}
+        shown = NodeState(node) if node in self._python_nodes else {}
+        shown.update(state=state, disk=disk)
+        return shown
+
+    @cached_property
+    def _python_nodes(self) -> Collection[str]:
+        return self._world.python_nodes().keys()
 
     @property
     def messages(self) -> list[dict[str, Any]]:

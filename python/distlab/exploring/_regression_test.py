@@ -41,10 +41,11 @@ def _cluster_test(found: Counterexample, needed: Definitions) -> list[str]:
     is_built_in = found._predicate is None and found.property in found.system.invariants()
     claim = f"invariants=[{found.property!r}]" if is_built_in else _claim(found, needed)
     if found.claim == "always" and (found._options is None or _replay_fails(found)):
+        clock = ", clock='frozen'" if found.clock == "frozen" else ""
         check = [
             f"steps = {_pretty(map(needed.code, [*found.before, *found.actions]))}",
             f"calls = {needed.code(found.calls)}",
-            f"cluster.replay(steps, calls=calls, strict=False, {claim})",
+            f"cluster.replay(steps, calls=calls, strict=False{clock}, {claim})",
         ]
     else:
         check = _exploration_code(found, needed, "cluster", [claim] if is_built_in else [claim, "invariants=False"])

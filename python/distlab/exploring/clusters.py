@@ -28,6 +28,8 @@ _DEFAULTS: dict[str, Any] = {
     "clock": "refused",
 }
 
+_CLOCKS = ("refused", "frozen")
+
 _NEW_BY_OLD = {"liars": "byzantine", "mending": "eventual_repair"}
 """The old names of options, which the native module still uses."""
 
@@ -45,7 +47,7 @@ def setup(
     options = {**_DEFAULTS, **renamed(given, _NEW_BY_OLD)}
     keyword = {new: old for old, new in _NEW_BY_OLD.items() if old in given}  # errors name the caller's keyword
     units.choice(options["timing"], "timing", ("asynchronous", "synchronous"))
-    units.choice(options["clock"], "clock", ("refused", "frozen"))
+    units.choice(options["clock"], "clock", _CLOCKS)
     if options["partial_sends"] is not None:
         options["partial_sends"] = units.flag(options["partial_sends"], "partial_sends")
     if options["messages"] is not None:
@@ -87,8 +89,10 @@ def replay(
     strict: bool,
     invariants: bool | Iterable[str],
     always: Mapping[str, Callable[[Any], object]],
+    clock: str = "refused",
 ) -> Any:
     """Return a fork of a cluster that has replayed these steps: see :meth:`Cluster.replay`."""
+    units.choice(clock, "clock", _CLOCKS)
     if not isinstance(always, Mapping):
         raise ParameterTypeError("always", always, "a mapping of names to predicates of a cluster")
     for name, predicate in always.items():
@@ -103,7 +107,7 @@ def replay(
     for index, step in enumerate(steps):
         with fork._annotating_violations():
             try:
-                fork._world.replay(step, index)
+                fork._world.replay(step, index, clock)
             except StepImpossible:
                 if strict:
                     raise
@@ -112,13 +116,21 @@ def replay(
             fork._check_now()
         fork._steps.append(len(fork._world.trace()["kind"]))
         for name, predicate in always.items():
-            with quietly():
-                holds = predicate(fork)
-            if not holds:
-                raise PropertyViolation(name, _counterexample(cluster, name, steps[: index + 1], calls))
+            if (detail := _violation(predicate, fork)) is not None:
+                found = _counterexample(cluster, name, steps[: index + 1], detail=detail, calls=calls, clock=clock)
+                raise PropertyViolation(name, found)
     return fork
 
 
-def _counterexample(cluster: Explorable, name: str, steps: list[Any], calls: Any) -> Any:
+def _violation(predicate: Callable[[Any], object], cluster: Explorable) -> str | None:
+    """Return None if a predicate holds, and otherwise the message of its failed assertion, which may be empty."""
+    try:
+        with quietly():
+            return None if predicate(cluster) else ""
+    except AssertionError as error:
+        return str(error).partition("\n")[0]
+
+
+def _counterexample(cluster: Explorable, name: str, steps: list[Any], **attributes: Any) -> Counterexample:
     kinds = [next(iter(it)) if isinstance(it, Mapping) else str(it) for it in steps]
-    return Counterexample(cluster.fork(), name, "always", steps, kinds, [], calls=calls, replies=[])
+    return Counterexample(cluster.fork(), name, "always", steps, kinds, [], replies=[], **attributes)

@@ -9,7 +9,6 @@ import json
 import os
 import zlib
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -20,7 +19,7 @@ from .._core import decode, load_data, save_data
 from .._expect import INTEGER, LIST, NONE, PATH, TEXT, expect
 from .._saved import sealed, unsealed, write_whole
 from ..checkers.records import table
-from ..errors import InvariantViolation, ParameterError, ParameterTypeError, SaveFileError, StepImpossible
+from ..errors import ParameterError, ParameterTypeError, SaveFileError
 from ._regression_test import source
 from ._step_text import StepText
 from .explorable import is_cluster
@@ -56,12 +55,14 @@ class Counterexample:
         For an ``eventually`` property: the index of the state to which the last action leads back, forming a cycle that
         can repeat forever. If no action leads back, the system stays in the last state forever.
     detail : str
-        A description of the violation; empty if the property provides none.
+        A description of the violation, such as the message of a failed ``assert``; empty if the property provides none.
     before : list
         For a cluster whose nodes had not started yet: the steps by which they start, before the first state.
     replies : list of (int, str, object, object), or None
         For a cluster, the replies to calls: the number of the step (from 1), the node, the call and the reply. None for
         a file from a version that did not record replies; only the steps of such a file are printed.
+    clock : str
+        For a cluster, the option ``clock`` of the exploration. If it is ``"frozen"``, no time passes in a replay.
     system : object
         The explored system; for a cluster, a fork in the state in which the exploration began.
 
@@ -97,6 +98,7 @@ class Counterexample:
         before: Sequence[Any] = (),
         calls: Mapping[str, Sequence[Any]] | Sequence[tuple[str, Sequence[Any]]] | None = None,
         replies: Sequence[tuple[int, str, Any, Any]] | None = None,
+        clock: str = "refused",
     ) -> None:
         self.system = system
         self.property = name
@@ -109,6 +111,7 @@ class Counterexample:
         self.before = list(before)
         self.calls = {node: list(requests) for node, requests in dict(calls or {}).items()}
         self.replies = None if replies is None else list(replies)
+        self.clock = clock
         self._predicate = predicate
         self._options: Mapping[str, Any] | None = None  # the options of explore(); None after loading
 
@@ -131,18 +134,14 @@ class Counterexample:
             found["kinds"],
             found["states"],
             found["lasso"],
+            found["detail"],
             predicate=(predicates or {}).get(name),
             before=found["before"],
             calls=calls,
             replies=found["replies"],
+            clock=(options or {}).get("clock", "refused"),
         )
         made._options = options
-        if made._is_cluster and made._predicate is None and made.claim == "always":
-            with suppress(StepImpossible):
-                try:
-                    made._replay(len(made), invariants=[made.property])
-                except InvariantViolation as violation:
-                    made.detail = violation.detail
         return made
 
     def __len__(self) -> int:
@@ -175,10 +174,10 @@ class Counterexample:
         steps = f"{len(self.actions)} step{'s' if len(self.actions) != 1 else ''}"
         if self.claim == "deadlock":
             return f"deadlock: no action is possible after {steps}"
+        detail = f": {self.detail}" if self.detail else ""
         if self.claim == "eventually":
             loop = f"repeats from step {self.lasso}" if self.closes else "stays in the same state"
-            return f"{self.property} never holds: after {steps} the behavior {loop} forever"
-        detail = f": {self.detail}" if self.detail else ""
+            return f"{self.property} never holds: after {steps} the behavior {loop} forever{detail}"
         return f"{self.property} fails after {steps}{detail}"
 
     def __repr__(self) -> str:
@@ -237,7 +236,7 @@ class Counterexample:
         return self.states[: len(actions) + 1]
 
     def _replay(self, steps: int, **options: Any) -> Any:
-        return self.system.replay([*self.before, *self.actions[:steps]], calls=self.calls, **options)
+        return self.system.replay([*self.before, *self.actions[:steps]], calls=self.calls, clock=self.clock, **options)
 
     def _trace_by_steps(self) -> dict[str, Any]:
         cluster = self.replay()
@@ -274,7 +273,8 @@ class Counterexample:
         """Return the counterexample as data. It includes a cluster, but not a specification."""
         names = ("property", "claim", "kinds", "lasso", "detail", "actions", "before", "calls", "states", "replies")
         cluster = self.system.save() if self._is_cluster else None
-        return {**{name: getattr(self, name) for name in names}, "cluster": cluster}
+        clock = {"clock": self.clock} if self.clock == "frozen" else {}
+        return {**{name: getattr(self, name) for name in names}, **clock, "cluster": cluster}
 
     @classmethod
     def load(
@@ -328,7 +328,7 @@ class Counterexample:
         if self._is_cluster:
             own = dict.fromkeys(type(it) for it in self.system._world.python_nodes().values())
             return _opened, (save_data(_KIND, self._data()), None, [it for it in own if _importable(it)])
-        left_out = ("system", "property", "replies", "_predicate", "_options")
+        left_out = ("system", "property", "replies", "clock", "_predicate", "_options")
         known = {name: it for name, it in vars(self).items() if name not in left_out}
         return _pickled, (sealed("Counterexample", (self.system, {**known, "name": self.property})),)
 

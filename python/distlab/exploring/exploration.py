@@ -337,7 +337,8 @@ def explore(
         Properties that must hold in every state (safety), in at least one state (reachability), and at some time in
         every run (liveness). Predicates are called with a state of the specification, or with a :class:`View` of the
         cluster. ``eventually`` assumes weak fairness: an action that stays enabled forever is eventually taken, unless
-        it is a fault.
+        it is a fault. A predicate that fails an ``assert`` does not hold in that state, and the counterexample has
+        the assertion's message.
     faults : Budget, optional
         For a cluster: the maximum number of faults of each kind. By default there are no faults.
     max_depth, max_states : int, optional
@@ -388,6 +389,8 @@ def explore(
         If a specification breaks a rule: a state cannot be hashed, or an action changes a state.
     UnexplorableError
         If a cluster depends on something that cannot be explored: a clock, a running workload, scheduled faults.
+    InternalError
+        If the counterexample of a cluster does not replay in the simulator, as when a handler uses a global variable.
 
     Warns
     -----

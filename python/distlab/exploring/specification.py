@@ -199,7 +199,11 @@ class Spec:
 
     def _of_state(self, check: Callable[[Any], Any]) -> Iterator[tuple[str, str, Callable[[Any], object]]]:
         """Yield the properties of a method ``invariants(self, state)``, which returns a bool or a mapping to bools."""
-        result = check(self.initial()[0])
+        first = self.initial()[0]
+        try:
+            result = check(first)
+        except AssertionError:  # the search reports it, as the violation of one property
+            result = False
         if not isinstance(result, Mapping):
             yield "invariants", "always", check
             return
@@ -207,11 +211,14 @@ class Spec:
             yield str(name), "always", partial(_one_of, check, name)
 
     def holds(self, name: str, state: Any) -> bool:
-        """Return whether the property with this name holds in a state."""
+        """Return whether the property with this name holds in a state. It does not if it fails an ``assert``."""
         expect(TEXT, name=name)
         for known, _, predicate in self.claims():
             if known == name:
-                return bool(predicate(state))
+                try:
+                    return bool(predicate(state))
+                except AssertionError:
+                    return False
         raise ParameterError("name", name, "one of " + ", ".join(it[0] for it in self.claims()))
 
     def __repr__(self) -> str:

@@ -96,16 +96,35 @@ pub use report::{Counterexample, Failed, Graph, Level, Outcome, Progress, Report
 /// ```
 ///
 /// # Errors
-/// Returns the model's error, together with the path to the state where it occurred.
+/// Returns the model's error, together with the path to the state where it occurred, or with the
+/// counterexample that it could not [confirm](Model::confirm).
 ///
 /// # Panics
-/// Panics if [`Options::check`] rejects `options`.
+/// Panics if [`Options::check`] rejects `options`, and by default if the counterexample of a world does not
+/// replay in the simulator (see [`world::Checker::internal_error`]).
 pub fn explore<M: Model>(
     model: &M,
     options: &Options,
     watch: &mut dyn FnMut(&Progress) -> bool,
 ) -> Result<Report<M>, Failed<M>> {
-    explore_in_batches(model, options, Batch::default(), watch)
+    let mut is_cancelled = false;
+    loop {
+        let result = explore_in_batches(model, options, Batch::default(), &mut |progress| {
+            is_cancelled = is_cancelled || !watch(progress);
+            !is_cancelled && !model.needs_refinement()
+        });
+        if model.needs_refinement() {
+            model.refine();
+            continue;
+        }
+        let report = result?;
+        for found in &report.counterexamples {
+            let failed =
+                |error| Failed { error, states: found.states.clone(), actions: found.actions.clone() };
+            model.confirm(found).map_err(failed)?;
+        }
+        return Ok(report);
+    }
 }
 
 fn explore_in_batches<M: Model>(

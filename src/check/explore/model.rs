@@ -3,6 +3,8 @@ use std::fmt::Debug;
 
 use distlab_data::{Deserialize, Serialize};
 
+use super::report::Counterexample;
+
 /// A transition system: its initial states, the actions enabled in each state, and their successors.
 ///
 /// All methods must be pure: the same arguments give the same results, in the same order. The model checker
@@ -86,6 +88,29 @@ pub trait Model: Sync {
     /// # Errors
     /// Fails if the model cannot evaluate the property.
     fn holds(&self, property: usize, state: &Self::State) -> Result<bool, Self::Error>;
+
+    /// Returns `true` if the search has shown that the states omit something that affects their behavior. The
+    /// search is then abandoned, and begins again after [`refine`](Self::refine).
+    fn needs_refinement(&self) -> bool {
+        false
+    }
+
+    /// Adds to the states what [`needs_refinement`](Self::needs_refinement) has found missing. It is called
+    /// only between searches, and is the one method that may change the results of the others.
+    fn refine(&self) {}
+
+    /// Confirms a counterexample on the system that the model abstracts. It is called before the counterexample
+    /// is reported.
+    ///
+    /// # Errors
+    /// Fails if the system does not behave as the counterexample says.
+    fn confirm(&self, found: &Counterexample<Self>) -> Result<(), Self::Error>
+    where
+        Self: Sized,
+    {
+        let _ = found;
+        Ok(())
+    }
 
     /// Returns the approximate heap size of `state` in bytes, which counts against the memory limit.
     fn heap_bytes(&self, state: &Self::State) -> usize {

@@ -44,9 +44,9 @@ def assert_forks(hosts):
 
 def test_every_method_of_the_simulator_is_logged_refused_or_known_to_change_nothing():
     reading = """
-        cancel channels clocks cuts events fingerprint fingerprint_of has_node history invariants is_complete is_paused
-        is_up last_node metrics names node_count node_load object observe op outcomes pending plan python_nodes seed
-        snapshot state status timeline trace workload_schedule workloads
+        cancel channels clocks cuts events fingerprint fingerprint_of has_node has_started history invariants
+        is_complete is_paused is_up last_node metrics names node_count node_load object observe op outcomes pending plan
+        python_nodes seed snapshot state status timeline trace workload_schedule workloads
     """.split()  # noqa: SIM905
     unreachable = ["call_out", "explore", "fork", "load", "open", "replay", "restore", "save", "trials"]
     unreachable.append("run_until_empty")  # called only by run_job, which is logged

@@ -4,7 +4,7 @@ use distlab_sim::{NodeId, Protocol, label};
 use super::checker::Checker;
 use super::hash::digest;
 use super::kinds::Kind;
-use super::local::Phase;
+use super::local::{Local, Phase};
 use super::state::{ANSWERED, CUT, NOT_INVOKED, OPEN, Spent, ends, left};
 use super::tables::{NodeEvent, hash_at};
 use super::{Failure, Messages, Starts, Timing, WorldModel};
@@ -146,16 +146,22 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         self.tables.node(self.layout.local(words, node)).local.phase
     }
 
+    /// Returns `true` if `node` is down, and no operating system responds in its place.
+    pub(super) fn ignores_messages(&self, words: &[u32], node: NodeId) -> bool {
+        let local = &self.tables.node(self.layout.local(words, node)).local;
+        local.phase == Phase::Down && !local.killed
+    }
+
     fn add_deliveries(&self, words: &[u32], actions: Actions<'_>) -> Result<(), Failure<J::Error>> {
         for (at, link, msg) in self.deliverable(words) {
             let (from, to) = ends(link);
             let local = self.layout.local(words, to);
-            let phase = self.tables.node(local).local.phase;
+            let Local { phase, killed, .. } = self.tables.node(local).local;
             if phase == Phase::Waiting || self.is_cut(words, link) {
                 continue;
             }
             let label = self.tables.messages.get(msg).value.label;
-            if phase == Phase::Down {
+            if phase == Phase::Down && !killed {
                 actions.push(plain(Event::DeliverToCrashed { at }, Kind::DeliverToCrashed.of(label)));
             } else {
                 let event = Event::Deliver { at };
@@ -242,8 +248,8 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         }
         for (at, link, msg) in self.deliverable(words) {
             let (from, to) = ends(link);
-            if from == to || self.phase(words, to) == Phase::Down {
-                continue; // a message to a crashed node is lost anyway
+            if from == to || self.ignores_messages(words, to) {
+                continue; // the message is lost anyway
             }
             let label = self.tables.messages.get(msg).value.label;
             if self.is_cut(words, link) {
@@ -267,7 +273,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         }
         for (at, link, msg) in self.deliverable(words) {
             let (from, to) = ends(link);
-            if from == to || !self.byzantine[from.index()] || self.phase(words, to) == Phase::Down {
+            if from == to || !self.byzantine[from.index()] || self.ignores_messages(words, to) {
                 continue;
             }
             let kind = Kind::Lie.of(self.tables.messages.get(msg).value.label);

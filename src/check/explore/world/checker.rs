@@ -38,6 +38,15 @@ pub trait Checker<P: Protocol>: Sync {
     fn after_handler(&self) -> Result<(), Self::Error> {
         Ok(())
     }
+
+    /// Returns the error for a counterexample that does not replay in the simulator. Either a handler or a
+    /// property is not deterministic, or the model checker has a bug.
+    ///
+    /// # Panics
+    /// Panics with `detail` by default, because the error type may have no values.
+    fn internal_error(&self, detail: String) -> Self::Error {
+        panic!("{detail}")
+    }
 }
 
 impl<P: Protocol> Checker<P> for () {

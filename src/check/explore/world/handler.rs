@@ -3,10 +3,12 @@
 //!
 //! Effects are ordered as in the simulator (`sim/world/port.rs`, `sim/disk.rs`): a message or response that
 //! follows a write is held back until that write is durable.
+use std::cell::Cell;
 use std::collections::BTreeSet;
 
 use distlab_sim::{
-    Backend, Choice, Cx, Effect, Held, Input, NodeId, Order, Protocol, Reading, Span, Storage, Work,
+    Backend, Choice, Cx, Effect, Held, Input, NodeId, Order, Protocol, Reading, Span, Storage, SyncStatus,
+    Work,
 };
 
 use super::local::{self, Local};
@@ -16,6 +18,8 @@ use super::local::{self, Local};
 pub(super) struct Machine {
     /// The reading of the node's frozen clock.
     pub now: Reading,
+    /// The value of the node's frozen monotonic counter.
+    pub monotonic: Reading,
     /// Whether writes are durable as soon as they are made.
     pub instant_disk: bool,
     /// Whether messages and responses wait for preceding writes to become durable.
@@ -24,7 +28,7 @@ pub(super) struct Machine {
     pub most_effects: u64,
     /// Whether to record writes for the invariant monitor.
     pub keep_writes: bool,
-    /// The node's incarnation, or 0 if incarnations are not tracked.
+    /// The node's incarnation number.
     pub boots: u32,
 }
 
@@ -40,6 +44,7 @@ pub(super) struct HandlerRun<P: Protocol> {
     pub watched: Vec<NodeId>,
     pub effects: u64,
     pub clock_read: bool,
+    pub incarnation_read: bool,
 }
 
 struct Recorder<'a, P: Protocol> {
@@ -51,20 +56,65 @@ struct Recorder<'a, P: Protocol> {
     /// The timers armed by this handler, with their spans.
     armed: Vec<(P::Timer, Span)>,
     script: &'a [u32],
+    incarnation_read: Cell<bool>,
     run: HandlerRun<P>,
 }
 
 /// Runs the handler for `input`. The first random choices take the options in `script`, and all others take
-/// option 0.
+/// option 0. A message to a node that is down is for its operating system, which acts as `spawned`.
 pub(super) fn run<P: Protocol>(
     local: &mut Local<P>,
+    spawned: &P,
     machine: Machine,
     input: Input<P>,
     script: &[u32],
 ) -> HandlerRun<P> {
-    let mut state = local.state.take().expect("a handler runs only on a node that is up");
+    let Some(mut state) = local.state.take() else {
+        let Input::Message(from, msg) = input else { unreachable!("a node that is down gets only messages") };
+        return run_operating_system(local, machine, script, &|cx| {
+            spawned.on_message_after_kill(cx, from, &msg)
+        });
+    };
+    let run = record(local, machine, script, |cx| match input {
+        Input::Message(from, msg) => state.on_message(cx, from, msg),
+        Input::Timer(timer) => state.on_timer(cx, timer),
+        Input::Call(op, call) => state.on_call(cx, op, call),
+        Input::Start => state.on_start(cx),
+        Input::Down(node, incarnation) => state.on_down(cx, node, incarnation),
+    });
+    local.state = Some(state);
+    local.begin_sync();
+    run
+}
+
+/// Runs a handler of the operating system of a node that is down. It can only send to other nodes.
+pub(super) fn run_operating_system<P: Protocol>(
+    local: &mut Local<P>,
+    machine: Machine,
+    script: &[u32],
+    handler: &dyn Fn(&mut Cx<'_, P>),
+) -> HandlerRun<P> {
+    let node = local.node;
+    let sent = |effect: Effect<P>| matches!(effect, Effect::Send(to, ..) if to != node).then_some(effect);
+    record(local, machine, script, |cx| cx.lift_through::<P>(|disk| disk, sent, |cx| handler(cx)))
+}
+
+fn record<P: Protocol>(
+    local: &mut Local<P>,
+    machine: Machine,
+    script: &[u32],
+    handler: impl FnOnce(&mut Cx<'_, P>),
+) -> HandlerRun<P> {
     let (outputs, writes, choices, watched) = (vec![], vec![], vec![], vec![]);
-    let run = HandlerRun { outputs, writes, choices, watched, effects: 0, clock_read: false };
+    let run = HandlerRun {
+        outputs,
+        writes,
+        choices,
+        watched,
+        effects: 0,
+        clock_read: false,
+        incarnation_read: false,
+    };
     let mut recorder = Recorder {
         machine,
         unsynced: &mut local.unsynced,
@@ -73,21 +123,13 @@ pub(super) fn run<P: Protocol>(
         watches: &mut local.watches,
         armed: Vec::new(),
         script,
+        incarnation_read: Cell::new(false),
         run,
     };
     let mut cx = Cx::new(local.node, machine.now, &mut local.disk, &mut recorder);
-    match input {
-        Input::Message(from, msg) => state.on_message(&mut cx, from, msg),
-        Input::Timer(timer) => state.on_timer(&mut cx, timer),
-        Input::Call(op, call) => state.on_call(&mut cx, op, call),
-        Input::Start => state.on_start(&mut cx),
-        Input::Down(node, incarnation) => state.on_down(&mut cx, node, incarnation),
-    }
+    handler(&mut cx);
     let clock_read = cx.clock_was_read();
-    let run = recorder.run;
-    local.state = Some(state);
-    local.begin_sync();
-    HandlerRun { clock_read, ..run }
+    HandlerRun { clock_read, incarnation_read: recorder.incarnation_read.get(), ..recorder.run }
 }
 
 impl<P: Protocol> Recorder<'_, P> {
@@ -153,7 +195,19 @@ impl<P: Protocol> Backend<P> for Recorder<'_, P> {
         !self.machine.fsync || self.unsynced.is_empty()
     }
 
+    fn sync_status(&self) -> SyncStatus {
+        let Machine { fsync, instant_disk, .. } = self.machine;
+        let volatile = self.unsynced.len();
+        let waits = fsync && !(instant_disk && volatile == 0);
+        SyncStatus { waits, unacknowledged: if fsync { volatile } else { 0 }, volatile }
+    }
+
+    fn monotonic(&self) -> Reading {
+        self.machine.monotonic
+    }
+
     fn boots(&self) -> u32 {
+        self.incarnation_read.set(true);
         self.machine.boots
     }
 

@@ -2,7 +2,7 @@
 //! timers. It contains no timestamps or event ids, so that equivalent nodes compare equal.
 use std::collections::BTreeSet;
 
-use distlab_sim::{Held, NodeId, NodeSnapshot, Protocol, Span, Storage, Time};
+use distlab_sim::{Held, NodeId, NodeSnapshot, Protocol, Span, Storage, Time, World, WorldSnapshot};
 
 /// Maximum number of armed timers per node, so that a set of timers fits in a `u64`.
 pub(super) const MAX_TIMERS: usize = 64;
@@ -12,8 +12,10 @@ pub(super) const MAX_TIMERS: usize = 64;
 pub(super) struct Local<P: Protocol> {
     pub node: NodeId,
     pub phase: Phase,
-    /// Number of starts since the beginning of the search, if nodes watch each other. Otherwise it alternates
-    /// between 0 and 1, so that invariants can detect a restart while the state space stays finite.
+    /// Whether the node is down because its process was killed before the search. Its operating system then
+    /// responds to messages.
+    pub killed: bool,
+    /// Number of starts since the beginning of the search, or only its parity: see `incarnations.rs`.
     pub starts: u32,
     pub state: Option<P>,
     pub disk: P::Disk,
@@ -56,8 +58,23 @@ pub(super) struct Armed<T> {
 }
 
 impl<P: Protocol> Local<P> {
-    /// Converts a snapshot of a simulated node.
-    pub fn of(node: NodeId, moment: &NodeSnapshot<P>) -> Self {
+    /// Converts the nodes of a simulated world, given its snapshot.
+    pub fn all(world: &World<P>, snapshot: &WorldSnapshot<P>) -> Vec<Self> {
+        let convert = |(node, simulated)| {
+            let mut local = Self::of(node, simulated);
+            local.killed = world.node(node).is_killed();
+            let watches = snapshot.watching.iter().filter(|(watcher, _)| *watcher == node);
+            local.watches.extend(watches.map(|(_, of)| *of));
+            let notices = snapshot.notices.iter().filter(|(watcher, ..)| *watcher == node);
+            local.notices.extend(notices.map(|(_, of, incarnation)| (*of, *incarnation)));
+            local.notices.sort_unstable();
+            local.begin_sync(); // the simulator's sync may cover none of these writes, after an edit
+            local
+        };
+        (0..).map(NodeId).zip(&snapshot.nodes).map(convert).collect()
+    }
+
+    fn of(node: NodeId, moment: &NodeSnapshot<P>) -> Self {
         let phase = match (moment.unstarted, &moment.state) {
             (_, Some(_)) => Phase::Up,
             (true, None) => Phase::Waiting,
@@ -82,6 +99,7 @@ impl<P: Protocol> Local<P> {
         Self {
             node,
             phase,
+            killed: false,
             starts: 0,
             state: moment.state.clone(),
             disk: moment.disk.clone(),
@@ -94,11 +112,19 @@ impl<P: Protocol> Local<P> {
         }
     }
 
-    /// Removes the timers of background activity, which no operation waits for.
-    pub fn drop_background_timers(&mut self) {
-        let Some(state) = &self.state else { return };
-        while let Some(at) = self.timers.iter().position(|it| state.is_background_timer(&it.name)) {
-            remove(&mut self.timers, at);
+    /// Returns `true` if a timer drives background activity, which no operation waits for. It does not fire
+    /// while that is so, but stays armed, because the answer can change with the node's state.
+    fn is_background(&self, timer: &Armed<P::Timer>) -> bool {
+        self.state.as_ref().is_some_and(|state| state.is_background_timer(&timer.name))
+    }
+
+    /// Removes the order between background timers and all others, so that no timer waits for one.
+    pub fn unorder_background_timers(&mut self) {
+        for at in 0..self.timers.len() {
+            if self.is_background(&self.timers[at]) {
+                (self.timers[at].latest, self.timers[at].after) = (Time::MAX, 0);
+                self.timers.iter_mut().for_each(|other| other.after &= !bit(at));
+            }
         }
     }
 
@@ -144,12 +170,18 @@ impl<P: Protocol> Local<P> {
 
     /// Returns the indices of the timeouts that can fire next, because no other timer must precede them.
     pub fn due(&self) -> impl Iterator<Item = usize> {
-        self.timers.iter().enumerate().filter(|(_, it)| it.after == 0 && !it.work).map(|(at, _)| at)
+        self.foreground_timers().filter(|(_, it)| it.after == 0 && !it.work).map(|(at, _)| at)
     }
 
     /// Returns the indices of the timers that signal the completion of work.
     pub fn work(&self) -> impl Iterator<Item = usize> {
-        self.timers.iter().enumerate().filter(|(_, it)| it.work).map(|(at, _)| at)
+        let work = self.timers.iter().enumerate().filter(|(_, it)| it.work && !self.is_background(it));
+        work.map(|(at, _)| at)
+    }
+
+    /// Returns the timers that are not background activity, with their indices.
+    pub fn foreground_timers(&self) -> impl Iterator<Item = (usize, &Armed<P::Timer>)> {
+        self.timers.iter().enumerate().filter(|(_, timer)| !self.is_background(timer))
     }
 }
 

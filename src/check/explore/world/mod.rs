@@ -10,14 +10,17 @@
 //! A state is a short array of integers (`state.rs`). Node states, messages and responses are interned
 //! (`intern.rs`), and the result of each input to each node state is memoized (`tables.rs`, `outcomes.rs`).
 //! `actions.rs` lists the enabled actions, and `next.rs` computes their successors. A path is reported as a
-//! list of [`Step`]s, which `replay.rs` executes in the simulator.
+//! list of [`Step`]s, which `replay.rs` executes in the simulator. No counterexample is reported until
+//! `confirm.rs` has seen its violation there.
 mod actions;
 mod checker;
+mod confirm;
 mod error;
 mod fingerprint;
 mod handler;
 mod hash;
 mod history;
+mod incarnations;
 mod intern;
 mod invariants;
 mod kinds;
@@ -45,9 +48,10 @@ use std::sync::OnceLock;
 
 pub use actions::Action;
 pub use checker::Checker;
-use distlab_sim::{History, NodeId, OpId, Protocol, Time};
+use distlab_sim::{History, NodeId, OpId, Protocol, Time, World};
 pub use error::Failure;
 use handler::Machine;
+use incarnations::Incarnations;
 use invariants::Watched;
 use reduce::Reach;
 pub use replay::{Replay, ReplayError};
@@ -61,17 +65,18 @@ pub use view::{Operation, View};
 #[doc(hidden)]
 pub use {Checker as Judge, Operation as Asked, ReplayError as Stuck, WorldModel as Worlds};
 
-use crate::explore::{Claim, Model, Property};
+use crate::explore::{Claim, Counterexample, Model, Property};
 
 /// The model of all executions of a world, starting from its current state.
 pub struct WorldModel<P: Protocol, J: Checker<P>> {
     checker: J,
     setup: Setup<P>,
+    /// The world at the start of the search, in which counterexamples are replayed.
+    origin: World<P>,
     names: Vec<String>,
     spawned: Vec<P>,
     machines: Vec<Machine>,
-    /// The incarnation of each node at the start of the search.
-    incarnations: Vec<u32>,
+    incarnations: Incarnations,
     /// `true` if nodes can subscribe to notifications of other nodes' crashes ("crash notices").
     watching: bool,
     crashable: Vec<bool>,
@@ -90,9 +95,9 @@ pub struct WorldModel<P: Protocol, J: Checker<P>> {
     /// The allowed partitions of the network.
     splits: Vec<Partition>,
     symmetry: Symmetry,
-    /// For partial-order reduction: the nodes that each local state can still send to. Computed on first use;
-    /// `None` if the analysis failed.
-    reach: OnceLock<Option<Reach>>,
+    /// For partial-order reduction: the nodes that each local state can still send to. Computed on first use,
+    /// without and with counted incarnations; `None` if the analysis failed.
+    reach: [OnceLock<Option<Reach>>; 2],
     properties: Vec<Property>,
     layout: Layout,
     tables: Tables<P>,
@@ -221,6 +226,18 @@ impl<P: Protocol, J: Checker<P>> Model for WorldModel<P, J> {
             return self.checker.holds(property, &self.view(state)).map_err(Failure::Judge);
         }
         Ok(!self.has_broken(&state.0, property - own))
+    }
+
+    fn needs_refinement(&self) -> bool {
+        self.incarnations.must_be_counted()
+    }
+
+    fn refine(&self) {
+        self.incarnations.count();
+    }
+
+    fn confirm(&self, found: &Counterexample<Self>) -> Result<(), Self::Error> {
+        self.confirm_in_simulator(found).map(drop)
     }
 
     fn heap_bytes(&self, state: &State) -> usize {

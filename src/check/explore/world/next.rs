@@ -3,7 +3,6 @@ use distlab_sim::{NodeId, Protocol, StepKind};
 
 use super::actions::{Action, Event, sent_by};
 use super::checker::Checker;
-use super::local::Phase;
 use super::state::{ANSWERED, CUT, Draft, NODES, OPEN, Spent, State, ends, left, link, spend};
 use super::tables::Outcome;
 use super::{Messages, Timing, WorldModel};
@@ -93,7 +92,9 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
                 draft[at] = ANSWERED + reply;
             }
         }
-        if let Some(kind) = kind {
+        // The operating system of a killed process can respond, but that is no step of the node.
+        let is_killed = self.tables.node(outcome.local).local.killed;
+        if let Some(kind) = kind.filter(|_| !is_killed) {
             self.check_invariants(draft, node, kind, &outcome.writes);
         }
     }
@@ -192,8 +193,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
 
     /// Returns `true` if `node` has crashed and can never recover, so that messages to it have no effect.
     fn is_permanently_down(&self, words: &[u32], node: NodeId) -> bool {
-        left(words, Spent::Recovery) == 0
-            && self.tables.node(self.layout.local(words, node)).local.phase == Phase::Down
+        left(words, Spent::Recovery) == 0 && self.ignores_messages(words, node)
     }
 
     /// Removes the messages to nodes that can never recover.

@@ -3,15 +3,10 @@ use distlab_sim::{NodeId, Protocol};
 
 use super::WorldModel;
 use super::checker::Checker;
-use super::local::{Local, Phase};
+use super::local::Phase;
 use super::state::{Draft, NODES};
 
 impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
-    /// Returns the node's incarnation, as reported by [`Cx::boots`](distlab_sim::Cx::boots).
-    pub(super) fn incarnation(&self, local: &Local<P>) -> u32 {
-        self.incarnations[local.node.index()] + local.starts
-    }
-
     /// Queues a notice of the crash of node `of` at every node that watches it.
     pub(super) fn notify_watchers(&self, draft: &mut Draft, of: NodeId) {
         if self.watching {

@@ -1,5 +1,5 @@
 //! Computes and memoizes the outcomes of an input to a node.
-use distlab_sim::{Held, Input, NodeId, Protocol, Storage};
+use distlab_sim::{Crash, Cx, Held, Input, NodeId, Protocol, Storage};
 
 use super::checker::Checker;
 use super::handler::{self, HandlerRun, Machine, next_script};
@@ -16,7 +16,9 @@ type Writes<P> = Vec<<<P as Protocol>::Disk as Storage>::Write>;
 impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
     /// Returns the id of the list of all outcomes of `event` in the local state `local`.
     pub(super) fn outcomes(&self, local: u32, event: NodeEvent) -> Result<u32, Failure<J::Error>> {
-        let key = (local, event.key());
+        // The result of a start depends on whether incarnations are counted, which can change between searches.
+        let is_counted_start = event == NodeEvent::Start && self.incarnations.are_counted();
+        let key = (local, event.key() | u64::from(is_counted_start));
         match self.tables.steps.get(key) {
             Some(known) => Ok(known),
             None => {
@@ -37,13 +39,10 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
                 let outputs = next.end_sync();
                 return Ok(vec![self.outcome(next, outputs, vec![], vec![], &[])]);
             }
-            NodeEvent::Crash => {
-                let undone = next.crash();
-                return Ok(vec![self.outcome(next, vec![], undone, vec![], &[])]);
-            }
+            NodeEvent::Crash => return Ok(vec![self.crash(next)?]),
             NodeEvent::Start => {
-                next.phase = Phase::Up;
-                next.starts = if self.watching { next.starts + 1 } else { 1 - next.starts };
+                (next.phase, next.killed) = (Phase::Up, false);
+                next.starts = self.incarnations.after_start(next.starts);
                 next.state = Some(self.spawned[node.index()].clone());
                 Input::Start
             }
@@ -64,15 +63,31 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         self.run_all(&next, &input)
     }
 
+    /// Returns the outcome of a power loss, including the messages of [`Protocol::on_crash`].
+    fn crash(&self, mut local: Local<P>) -> Result<Outcome<P>, Failure<J::Error>> {
+        let state = local.state.take().expect("only a node that is up can crash");
+        let (undone, machine) = (local.crash(), self.machine_of(&local));
+        let on_crash =
+            |cx: &mut Cx<'_, P>| state.on_crash(cx, Crash::PowerLoss { torn: false, corrupt: false });
+        let run = handler::run_operating_system(&mut local, machine, &[], &on_crash);
+        self.check_handler()?;
+        self.note_incarnation_read(local.node, &run);
+        Ok(self.outcome(local, run.outputs, undone, vec![], &[]))
+    }
+
+    fn machine_of(&self, local: &Local<P>) -> Machine {
+        Machine { boots: self.incarnation(local), ..self.machines[local.node.index()] }
+    }
+
     /// Runs a handler once for each combination of its random choices.
     fn run_all(&self, before: &Local<P>, input: &Input<P>) -> Result<Vec<Outcome<P>>, Failure<J::Error>> {
-        let boots = if self.watching { self.incarnation(before) } else { 0 };
-        let machine = Machine { boots, ..self.machines[before.node.index()] };
+        let (machine, spawned) = (self.machine_of(before), &self.spawned[before.node.index()]);
         let (mut outcomes, mut untried) = (Vec::new(), Some(Vec::new()));
         while let Some(script) = untried {
             let mut local = before.clone();
-            let HandlerRun { outputs, writes, choices: made, watched, effects, clock_read } =
-                handler::run(&mut local, machine, input.clone(), &script);
+            let run = handler::run(&mut local, spawned, machine, input.clone(), &script);
+            self.note_incarnation_read(before.node, &run);
+            let HandlerRun { outputs, writes, choices: made, watched, effects, clock_read, .. } = run;
             self.check_handler()?;
             if !(watched.is_empty() || self.watching) {
                 let (node, handler) = (self.name(before.node), handler::name(input));

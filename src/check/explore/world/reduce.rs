@@ -36,7 +36,7 @@ use distlab_sim::{NodeId, Protocol};
 
 use super::actions::{Action, Event};
 use super::checker::Checker;
-use super::local::Phase;
+use super::local::{Local, Phase};
 use super::state::{CUT, Spent, UNLIMITED, ends, left};
 use super::tables::NodeEvent;
 use super::{Messages, Timing, WorldModel};
@@ -89,7 +89,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
     }
 
     fn reach(&self) -> Option<&Reach> {
-        self.reach.get_or_init(|| self.find_reach()).as_ref()
+        self.reach[usize::from(self.incarnations.are_counted())].get_or_init(|| self.find_reach()).as_ref()
     }
 
     /// Reduces `actions` to the smallest ample set that consists of the actions of a closed set of nodes (see
@@ -223,8 +223,8 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
                 let new: Vec<_> = search.nodes[node].messages[from..done[node].1].to_vec();
                 let messages = new.into_iter().map(|(from, msg)| NodeEvent::Message(from, msg));
                 let own = if at < locals { Vec::new() } else { self.own_inputs(local) };
-                let up = self.tables.node(local).local.phase == Phase::Up;
-                for event in messages.filter(|_| up).chain(own) {
+                let Local { phase, killed, .. } = self.tables.node(local).local;
+                for event in messages.filter(|_| phase == Phase::Up || killed).chain(own) {
                     self.try_in_isolation(&mut search, local, event)?;
                 }
             }

@@ -1,10 +1,10 @@
 //! Replays the steps of a counterexample in the simulator, which yields an ordinary run with a trace.
-use distlab_sim::{Fault, NodeId, Pending, PendingKind, Protocol, TraceLevel, World, label};
+use distlab_sim::{Fault, NodeId, Pending, PendingKind, Protocol, Time, TraceLevel, World, label};
 use thiserror::Error;
 
-use super::WorldModel;
 use super::checker::Checker;
 use super::step::Step;
+use super::{Clocks, WorldModel};
 
 /// The reason why a step cannot be replayed.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -36,6 +36,8 @@ pub enum ReplayError {
 pub struct Replay<P: Protocol> {
     world: World<P>,
     steps_done: usize,
+    /// The time beyond which no step advances the world.
+    latest: Time,
 }
 
 /// The failure of one step, without its number.
@@ -68,12 +70,20 @@ impl<P: Protocol> Replay<P> {
                 world.call(*node, call.clone()).map_err(refused)?;
             }
         }
-        Ok(Self { world, steps_done: 0 })
+        Ok(Self::resume(world, 0))
     }
 
     /// Continues a replay in `world`, in which `steps_done` steps have already been replayed.
     pub fn resume(world: World<P>, steps_done: usize) -> Self {
-        Self { world, steps_done }
+        Self { world, steps_done, latest: Time::MAX }
+    }
+
+    /// Sets the behavior of clocks, as in the [`Setup`](super::Setup) of the search. With [`Clocks::Frozen`], all
+    /// further steps happen at the current time.
+    #[must_use]
+    pub fn with_clocks(self, clocks: Clocks) -> Self {
+        let latest = if clocks == Clocks::Frozen { self.world.now() } else { Time::MAX };
+        Self { latest, ..self }
     }
 
     /// Returns the world in its current state.
@@ -129,7 +139,7 @@ impl<P: Protocol> Replay<P> {
                 let id = self.message(*from, *to, msg).ok_or(NOT_IN_FLIGHT)?;
                 let cut = self.world.cuts().contains(&(*from, *to));
                 if cut {
-                    self.world.deliver(id)?
+                    self.world.deliver_by(id, self.latest)?
                 } else {
                     self.world.discard(id)?
                 }
@@ -139,12 +149,7 @@ impl<P: Protocol> Replay<P> {
                 let id = self.message(*from, *to, msg).ok_or(NOT_IN_FLIGHT)?;
                 Ok(self.world.replace(id, instead.clone())?)
             }
-            Step::Fire { node, timer, choices } => {
-                let predicate =
-                    |kind: &PendingKind<'_, P>| matches!(kind, PendingKind::Timer(it) if *it == timer);
-                let pending_event = self.pending_event(*node, predicate);
-                self.deliver(pending_event.ok_or(StepError::Impossible("no such timer is armed"))?, choices)
-            }
+            Step::Fire { node, timer, choices } => self.fire(*node, timer, choices),
             Step::Start { node, choices } => {
                 let id = self.pending_event(*node, |kind| matches!(kind, PendingKind::Start));
                 self.deliver(id.ok_or(StepError::Impossible("the node has already started"))?, choices)
@@ -154,7 +159,12 @@ impl<P: Protocol> Replay<P> {
                     world.pending_call(*op).ok_or(StepError::Impossible("no such operation is pending"))?;
                 self.deliver(id, choices)
             }
-            Step::Sync { node } => Ok(world.complete_write(*node)?),
+            Step::Sync { node } => {
+                match self.pending_event(*node, |kind| matches!(kind, PendingKind::Sync)) {
+                    Some(id) => self.deliver(id, &[]),
+                    None => Ok(self.world.complete_write(*node)?), // it reports why there is no sync
+                }
+            }
             Step::Notice { node, of, choices } => {
                 let id = self.pending_event(*node, |it| matches!(it, PendingKind::Notice(it) if it == of));
                 self.deliver(id.ok_or(StepError::Impossible("no such crash notice is pending"))?, choices)
@@ -181,6 +191,21 @@ impl<P: Protocol> Replay<P> {
             }
             Step::Heal => Ok(world.apply(&Fault::Heal)?),
         }
+    }
+
+    fn fire(&mut self, node: NodeId, timer: &P::Timer, choices: &[u32]) -> Result<(), StepError> {
+        if let Some(id) =
+            self.pending_event(node, |kind| matches!(kind, PendingKind::Timer(it) if *it == timer))
+        {
+            return self.deliver(id, choices);
+        }
+        // A timer whose deadline is beyond the end of time is armed, but has no event.
+        let simulated = self.world.nodes().get(node.index());
+        if !simulated.is_some_and(|simulated| simulated.timers().any(|(armed, _)| armed == timer)) {
+            return Err(StepError::Impossible("no such timer is armed"));
+        }
+        self.world.script(choices.iter().copied());
+        Ok(self.world.fire(node, timer)?)
     }
 
     fn pending_event(&self, node: NodeId, predicate: impl Fn(&PendingKind<'_, P>) -> bool) -> Option<u64> {
@@ -210,7 +235,7 @@ impl<P: Protocol> Replay<P> {
 
     fn deliver(&mut self, id: u64, choices: &[u32]) -> Result<(), StepError> {
         self.world.script(choices.iter().copied());
-        Ok(self.world.deliver(id)?)
+        Ok(self.world.deliver_by(id, self.latest)?)
     }
 }
 
@@ -224,7 +249,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
     /// # Errors
     /// Returns a [`ReplayError`] for the first step that is not possible.
     pub fn replay(&self, world: &World<P>, steps: &[Step<P>]) -> Result<World<P>, ReplayError> {
-        let mut replay = Replay::new(world, &self.setup.calls)?;
+        let mut replay = Replay::new(world, &self.setup.calls)?.with_clocks(self.setup.clock);
         if self.watched.is_some() && !self.was_watched {
             match replay.world.watch(self.setup.invariants.clone()) {
                 Ok(()) | Err(distlab_sim::Error::Invariant(_)) => {}

@@ -17,16 +17,24 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
     /// liveness counterexample is returned unchanged.
     ///
     /// # Errors
-    /// Fails if a handler or the evaluation of a property fails.
+    /// Fails if a handler or the evaluation of a property fails, or like [`Model::confirm`].
     pub fn shrink(&self, found: &Counterexample<Self>) -> Result<Counterexample<Self>, Failure<J::Error>> {
         let claim = found.property.map(|property| self.properties[property].claim);
         let whole = (found.states.clone(), found.actions.clone());
         let (states, actions) = match claim {
-            Some(Claim::Always) | None => self.shrink_path(whole, found.property)?,
+            Some(Claim::Always) | None => self.shrink_exactly(whole, found.property)?,
             Some(Claim::Sometimes | Claim::Eventually) => whole,
         };
         let (property, lasso, closing) = (found.property, found.lasso, found.closing);
-        Ok(Counterexample { property, states, actions, lasso, closing })
+        let shrunk = Counterexample { property, states, actions, lasso, closing };
+        self.confirm(&shrunk)?;
+        Ok(shrunk)
+    }
+
+    /// Shrinks a path, unless a shorter one depends on incarnation numbers that the search did not count.
+    fn shrink_exactly(&self, whole: Path, property: Option<usize>) -> Result<Path, Failure<J::Error>> {
+        let shrunk = self.shrink_path(whole.clone(), property)?;
+        Ok(if self.needs_refinement() { whole } else { shrunk })
     }
 
     fn shrink_path(&self, whole: Path, property: Option<usize>) -> Result<Path, Failure<J::Error>> {

@@ -5,6 +5,7 @@ use rustc_hash::FxBuildHasher;
 
 use super::checker::Checker;
 use super::handler::Machine;
+use super::incarnations::Incarnations;
 use super::invariants::Watched;
 use super::local::{Local, MAX_TIMERS, Phase};
 use super::state::{BROKEN, Draft, Layout, NOT_INVOKED, OPEN, State, budget, link};
@@ -50,8 +51,9 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         let all = |nodes: &Option<Vec<NodeId>>, node: u32| {
             nodes.as_ref().is_none_or(|some| some.contains(&NodeId(node)))
         };
-        let machine = |it: &distlab_sim::NodeSnapshot<P>| Machine {
+        let machine = |(it, node): (&distlab_sim::NodeSnapshot<P>, &distlab_sim::Node<P>)| Machine {
             now: it.now,
+            monotonic: node.clock().counter_at(world.now()),
             instant_disk: it.instant_disk,
             fsync: moment.fsync,
             most_effects: moment.most_effects,
@@ -60,14 +62,16 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         };
         let mut cut_links: Vec<u32> = moment.cuts.iter().map(|(from, to)| link(*from, *to)).collect();
         cut_links.sort_unstable();
+        let watching = !moment.watching.is_empty()
+            || !moment.notices.is_empty()
+            || moment.nodes.iter().any(|it| it.spawned.watches());
         let mut model = Self {
+            origin: world.clone(),
             names: moment.nodes.iter().map(|it| it.name.clone()).collect(),
             spawned: moment.nodes.iter().map(|it| it.spawned.clone()).collect(),
-            machines: moment.nodes.iter().map(machine).collect(),
-            incarnations: moment.nodes.iter().map(|it| it.incarnation).collect(),
-            watching: !moment.watching.is_empty()
-                || !moment.notices.is_empty()
-                || moment.nodes.iter().any(|it| it.spawned.watches()),
+            machines: moment.nodes.iter().zip(world.nodes()).map(machine).collect(),
+            incarnations: Incarnations::new(&moment, &setup.budget, watching),
+            watching,
             crashable: (0..count as u32).map(|node| all(&setup.crashable, node)).collect(),
             byzantine: (0..count as u32).map(|node| all(&setup.liars, node)).collect(),
             messages: setup.messages.unwrap_or(if moment.fifo { Messages::Fifo } else { Messages::Bag }),
@@ -94,7 +98,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
     }
 
     fn first_state(&self, moment: WorldSnapshot<P>) -> Draft {
-        let mut words = Draft::new();
+        let (mut words, locals) = (Draft::new(), Local::all(&self.origin, &moment));
         words.extend(budget(self.setup.budget.counts()));
         words.push(u32::from(!moment.cuts.is_empty()));
         let monitor = moment.watch.map(|(monitor, _)| monitor);
@@ -102,15 +106,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         words.push(self.tables.monitor(monitor.unwrap_or_default()));
         words.push(self.tables.broken(Vec::new()));
         debug_assert_eq!((words[BROKEN], self.tables.label("")), (0, 0), "id 0 must mean none");
-        for (node, it) in (0..).map(NodeId).zip(&moment.nodes) {
-            let mut local = Local::of(node, it);
-            let watches = moment.watching.iter().filter(|(watcher, _)| *watcher == node);
-            local.watches.extend(watches.map(|(_, of)| *of));
-            let notices = moment.notices.iter().filter(|(watcher, ..)| *watcher == node);
-            local.notices.extend(notices.map(|(_, of, incarnation)| (*of, *incarnation)));
-            local.notices.sort_unstable();
-            words.push(self.tables.local(local));
-        }
+        words.extend(locals.into_iter().map(|local| self.tables.local(local)));
         let past = moment.history.ops().len() as u64;
         let waits = |op: OpId| op.0 >= past || moment.calls.iter().any(|(_, it)| *it == op);
         for invocation in &self.ops {
@@ -135,7 +131,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
     }
 
     /// Adds a message that was sent before the search, even if its link is cut.
-    fn add_initial_message(&self, words: &mut Draft, from: NodeId, to: NodeId, msg: u32) {
+    pub(super) fn add_initial_message(&self, words: &mut Draft, from: NodeId, to: NodeId, msg: u32) {
         let cut = std::mem::take(&mut words[super::state::CUT]);
         self.send(words, from, to, msg);
         words[super::state::CUT] = cut;

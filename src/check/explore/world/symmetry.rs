@@ -160,7 +160,12 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
     /// Returns the hash of a local state under each permutation.
     pub(super) fn renamed_local(&self, id: u32) -> Result<&[Digest], Failure<J::Error>> {
         let interned = self.tables.locals.get(id);
-        self.all_renamed(interned, |renaming| Some(digest(&rename_local(&interned.value.local, renaming)?)))
+        let local = &interned.value.local;
+        self.all_renamed(interned, |renaming| {
+            let mut renamed = rename_local(local, renaming)?;
+            renamed.starts = self.incarnations.starts_to_reach(renamed.node, self.incarnation(local));
+            Some(digest(&renamed))
+        })
     }
 
     /// Returns the hash of a message under each permutation.
@@ -219,6 +224,7 @@ fn rename_local<P: Protocol>(local: &Local<P>, renaming: &Renaming) -> Option<Lo
     Some(Local {
         node: renaming.node(local.node),
         phase: local.phase,
+        killed: local.killed,
         starts: local.starts,
         state,
         disk: renaming.apply(&local.disk)?,

@@ -131,7 +131,7 @@ impl NodeEvent {
 impl<P: Protocol> Tables<P> {
     /// Interns a local state and returns its id.
     pub fn local(&self, mut local: Local<P>) -> u32 {
-        local.drop_background_timers();
+        local.unorder_background_timers();
         let timer = |at: usize| {
             let name = &local.timers[at].name;
             (at as u32, self.label(label(name)), digest(name)[0])

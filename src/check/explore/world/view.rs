@@ -91,9 +91,9 @@ impl<'a, P: Protocol> View<'a, P> {
         self.local(node).phase == Phase::Down
     }
 
-    /// Returns the names of a node's armed timers, sorted.
+    /// Returns the names of a node's armed timers, sorted, without those of background activity.
     pub fn timers(&self, node: NodeId) -> impl Iterator<Item = &'a P::Timer> + use<'a, P> {
-        self.local(node).timers.iter().map(|it| &it.name)
+        self.local(node).foreground_timers().map(|(_, timer)| &timer.name)
     }
 
     /// Returns the in-flight messages as `(from, to, message)`, in sending order on FIFO links. Messages to a

@@ -1,5 +1,6 @@
 //! Python bindings for the model checker.
 mod named;
+mod predicate;
 pub mod replay;
 mod run;
 mod settings;

@@ -1,7 +1,7 @@
 //! Replays the steps of a counterexample in the simulator.
 use std::mem::replace;
 
-use distlab_check::explore::world::{Replay, ReplayError};
+use distlab_check::explore::world::{Clocks, Replay, ReplayError};
 use distlab_py_convert::errors::class::StepImpossible;
 use distlab_py_convert::errors::from_engine;
 use distlab_py_convert::fault;
@@ -23,10 +23,16 @@ pub fn begin(py: Python<'_>, inner: &mut Inner, calls: &Object<'_>) -> PyResult<
 }
 
 /// Replays one step. `index` is its position in the counterexample, starting at 0.
-pub fn step(py: Python<'_>, inner: &mut Inner, step: &Object<'_>, index: usize) -> PyResult<()> {
+pub fn step(
+    py: Python<'_>,
+    inner: &mut Inner,
+    step: &Object<'_>,
+    index: usize,
+    clocks: Clocks,
+) -> PyResult<()> {
     let read = inner.read_step(step)?;
     let Inner { world, env, .. } = inner;
-    let mut replay = Replay::resume(replace(world, World::new(Config::default())), index);
+    let mut replay = Replay::resume(replace(world, World::new(Config::default())), index).with_clocks(clocks);
     let result = in_env(env, || replay.step(&read));
     *world = replay.into_world();
     if let Some(fault) = fault::take() {

@@ -19,6 +19,10 @@ pub trait Show<M: Model> {
     fn before<'py>(&self, _py: Python<'py>, _found: &Counterexample<M>) -> PyResult<Vec<Bound<'py, PyAny>>> {
         Ok(Vec::new())
     }
+    /// Describes the violation of a counterexample. The text is empty if the property gives no description.
+    fn detail(&self, _py: Python<'_>, _found: &Counterexample<M>) -> PyResult<String> {
+        Ok(String::new())
+    }
     /// Returns the responses along a counterexample, each as (step index, node, call, reply).
     fn replies<'py>(
         &self,
@@ -116,6 +120,7 @@ fn path<'py, M: Model>(
     shown.set_item("kinds", kinds)?;
     shown.set_item("before", show.before(py, found)?)?;
     shown.set_item("replies", show.replies(py, found)?)?;
+    shown.set_item("detail", show.detail(py, found)?)?;
     shown.set_item("lasso", found.lasso)?;
     Ok(shown)
 }

@@ -2,7 +2,7 @@
 //! encoding.
 use std::sync::Arc;
 
-use distlab_check::explore::{Claim, Model, Property};
+use distlab_check::explore::{Claim, Counterexample, Model, Property};
 use distlab_py_convert::errors::class::SpecError;
 use distlab_py_convert::plain::{Plain, order};
 use distlab_sim::Fingerprint;
@@ -13,6 +13,7 @@ use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString, PyTuple};
 use rustc_hash::FxBuildHasher;
 
+use super::predicate;
 use super::show::Show;
 
 /// The components of a user's specification, as the Python package extracts them.
@@ -275,10 +276,10 @@ impl Model for PySpec {
     }
 
     fn holds(&self, property: usize, state: &PyState) -> PyResult<bool> {
-        let (name, _, predicate) = &self.parts.properties[property];
+        let (name, _, function) = &self.parts.properties[property];
         Python::attach(|py| {
             let value = state.0.0.bind(py);
-            let answer = predicate.bind(py).call1((value,)).and_then(|it| it.is_truthy());
+            let answer = predicate::holds(name, function.bind(py), value);
             answer.map_err(|error| self.note(error, &format!("the property {name:?}"), value))
         })
     }
@@ -299,5 +300,11 @@ impl Show<Self> for PySpec {
         action: &PyAction,
     ) -> PyResult<Bound<'py, PyAny>> {
         Ok(action.name.bind(py).clone())
+    }
+    fn detail(&self, py: Python<'_>, found: &Counterexample<Self>) -> PyResult<String> {
+        let (Some(property), Some(last)) = (found.property, found.states.last()) else {
+            return Ok(String::new());
+        };
+        predicate::detail(self.parts.properties[property].2.bind(py), last.0.0.bind(py))
     }
 }

@@ -7,7 +7,7 @@ use distlab_check::explore::world::{
 use distlab_check::explore::{self, Claim, Counterexample, Failed, Model, Property, Stopped, Strategy};
 use distlab_data::Deserialize;
 use distlab_py_convert::bridge::from_python;
-use distlab_py_convert::errors::class::UnexplorableError;
+use distlab_py_convert::errors::class::{InternalError, UnexplorableError};
 use distlab_py_convert::errors::from_engine;
 use distlab_py_convert::fault;
 use distlab_sim::{Error, Invariants, NodeId, Outcome, Protocol};
@@ -15,6 +15,7 @@ use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString, PyTuple};
 
+use super::predicate;
 use super::run::{Lock, run};
 use super::settings::Settings;
 use super::show::{self, Show};
@@ -84,7 +85,11 @@ impl Checker<Actor> for PyProperties {
     fn holds(&self, property: usize, view: &View<'_, Actor>) -> PyResult<bool> {
         Python::attach(|py| {
             let answer = in_view(py, view, &self.env, |it| {
-                self.predicates[property].bind(py).call1((it,))?.is_truthy()
+                predicate::holds(
+                    &self.properties[property].name,
+                    self.predicates[property].bind(py),
+                    it.as_any(),
+                )
             })?;
             answer.inspect_err(|error| {
                 let state = summary(py, view, &self.env).and_then(|it| Ok(it.repr()?.to_string()));
@@ -104,6 +109,10 @@ impl Checker<Actor> for PyProperties {
             }
         });
         Err(fault.error)
+    }
+
+    fn internal_error(&self, detail: String) -> PyErr {
+        InternalError::new_err((detail,))
     }
 }
 
@@ -138,6 +147,22 @@ impl Show<WorldModel<Actor, PyProperties>> for WorldPresenter<'_> {
     ) -> PyResult<Vec<Object<'py>>> {
         let steps = self.worlds.steps(&found.states, &[]).map_err(|it| failure(&it))?;
         steps.iter().map(|it| self.inner.show_step(py, it)).collect()
+    }
+
+    fn detail(
+        &self,
+        py: Python<'_>,
+        found: &Counterexample<WorldModel<Actor, PyProperties>>,
+    ) -> PyResult<String> {
+        let (Some(property), Some(last)) = (found.property, found.states.last()) else {
+            return Ok(String::new());
+        };
+        let Some(function) = self.worlds.checker().predicates.get(property) else {
+            let violation = self.worlds.confirm_in_simulator(found).map_err(|error| failure(&error))?;
+            return Ok(violation.map(|violation| violation.detail).unwrap_or_default());
+        };
+        let view = self.worlds.view(last);
+        in_view(py, &view, &self.inner.env, |view| predicate::detail(function.bind(py), view.as_any()))?
     }
 
     fn replies<'py>(

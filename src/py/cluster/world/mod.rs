@@ -124,6 +124,11 @@ impl PyWorld {
         Ok(inner.world.node(inner.env.names.find(node)?).is_up())
     }
 
+    fn has_started(&self, node: &Object<'_>) -> PyResult<bool> {
+        let inner = self.0.open()?;
+        Ok(inner.world.has_started(inner.env.names.find(node)?))
+    }
+
     fn is_paused(&self, node: &Object<'_>) -> PyResult<bool> {
         let inner = self.0.open()?;
         Ok(inner.world.node(inner.env.names.find(node)?).is_paused())
@@ -622,8 +627,10 @@ impl PyWorld {
         explore::replay::begin(calls.py(), &mut *self.inner()?, calls)
     }
 
-    fn replay(&self, step: &Object<'_>, index: usize) -> PyResult<()> {
-        explore::replay::step(step.py(), &mut *self.inner()?, step, index)
+    #[pyo3(signature = (step, index, clock = None))]
+    fn replay(&self, step: &Object<'_>, index: usize, clock: Option<&Object<'_>>) -> PyResult<()> {
+        let clocks = clock.map(|clock| from_python(clock, None, "clock")).transpose()?.unwrap_or_default();
+        explore::replay::step(step.py(), &mut *self.inner()?, step, index, clocks)
     }
 
     #[pyo3(signature = (seeds, until_note, deadline_ns, faults = Vec::new(), messages = Vec::new()))]
@@ -708,6 +715,7 @@ impl PyWorld {
             Ok((world, notes.decode(py)?))
         })?;
         world.record_node_load();
+        world.postpone_paused_starts();
         let mut env = HandlerEnv::new(py)?;
         world.nodes().iter().for_each(|node| env.names.push(py, node.name()));
         let calls_out = world.nodes().iter().any(|node| node.state().unwrap_or(node.spawned()).calls_out());

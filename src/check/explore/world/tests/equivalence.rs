@@ -99,7 +99,7 @@ fn explored(model: &WorldModel<Chaos, ()>, state: &State) -> Snapshot {
             syncing: local.syncing,
             held: format!("{:?}", local.held),
             timers: local.timers.iter().map(|it| it.name).collect(),
-            restarts: model.incarnation(local) % if model.watching { u32::MAX } else { 2 },
+            restarts: model.incarnation(local) % if model.incarnations.are_counted() { u32::MAX } else { 2 },
             watches: local.watches.iter().map(|it| it.0).collect(),
             notices: local.notices.iter().map(|(of, incarnation)| (of.0, *incarnation)).collect(),
         }
@@ -133,7 +133,7 @@ fn simulated(
         syncing: it.syncing,
         held: format!("{:?}", it.held),
         timers: it.timers.iter().map(|it| it.name).collect(),
-        restarts: it.incarnation % if model.watching { u32::MAX } else { 2 },
+        restarts: it.incarnation % if model.incarnations.are_counted() { u32::MAX } else { 2 },
         watches: watches(node),
         notices: notices(node),
     });

@@ -1,5 +1,6 @@
 //! Tests the model of a world against the simulator, known state counts and invalid input.
 mod chaos;
+mod confirmation;
 mod counts;
 mod equivalence;
 mod invalid_input;
