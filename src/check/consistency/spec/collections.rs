@@ -280,6 +280,9 @@ macro_rules! sequence {
             fn is_relevant(&self, op: u32) -> bool {
                 self.0.is_relevant(op)
             }
+            fn looks_ahead(&self) -> bool {
+                self.0.order.is_some()
+            }
             fn show(&self, history: &History, state: u32) -> String {
                 format_elements(history, self.0.lists.items(state))
             }
@@ -347,6 +350,9 @@ impl List {
 }
 
 impl Object for List {
+    fn looks_ahead(&self) -> bool {
+        true
+    }
     fn initial(&mut self) -> Result<u32, SpecError> {
         Ok(self.initial)
     }
@@ -493,6 +499,9 @@ fn put(arrays: &mut Arrays, array: u32, index: usize, is_present: bool) -> u32 {
 }
 
 impl Object for Sets {
+    fn looks_ahead(&self) -> bool {
+        self.before.iter().flatten().any(|size| *size > 0)
+    }
     fn initial(&mut self) -> Result<u32, SpecError> {
         Ok(self.initial)
     }

@@ -402,15 +402,7 @@ impl Object for Map {
         let holds = |index: &usize| self.arrays.get(state, *index) != NULL;
         self.show_keys(history, state, (0..self.keys.len()).filter(holds))
     }
-    fn show_for(&self, history: &History, state: u32, op: u32) -> String {
-        match &self.steps[op as usize] {
-            Step::Cell { index, .. } => self.show_cell(history, state, *index as usize),
-            Step::Scan { indices, held } => {
-                let differs =
-                    |index: &usize| self.arrays.get(state, *index) != self.arrays.get(*held, *index);
-                self.show_keys(history, state, indices.clone().filter(differs))
-            }
-            Step::Impossible { indices } => self.show_keys(history, state, indices.clone()),
-        }
+    fn looks_ahead(&self) -> bool {
+        true
     }
 }

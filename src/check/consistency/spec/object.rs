@@ -67,10 +67,9 @@ pub trait Object {
     }
     /// Formats a state for messages.
     fn show(&self, history: &History, state: u32) -> String;
-    /// Formats the part of a state that is relevant to `op`.
-    fn show_for(&self, history: &History, state: u32, op: u32) -> String {
-        let _ = op;
-        self.show(history, state)
+    /// Returns `true` if a search may skip legal steps because later operations rule them out.
+    fn looks_ahead(&self) -> bool {
+        self.is_append_only()
     }
 }
 
@@ -136,8 +135,8 @@ impl<O: Object + ?Sized> Object for Box<O> {
     fn show(&self, history: &History, state: u32) -> String {
         (**self).show(history, state)
     }
-    fn show_for(&self, history: &History, state: u32, op: u32) -> String {
-        (**self).show_for(history, state, op)
+    fn looks_ahead(&self) -> bool {
+        (**self).looks_ahead()
     }
 }
 
