@@ -10,7 +10,7 @@ use distlab_sim::{Operation, Outcome, Value};
 use serde_json::json;
 
 use super::report::{Finding, Report, count, reason_of};
-use super::run::{Run, interval, process_name, response};
+use super::run::{Run, interval, response};
 use crate::history::{convert, describe, type_of};
 use crate::{Record, Workload};
 
@@ -96,7 +96,8 @@ impl Search<'_> {
         for &index in indices {
             let record = &self.run.records[index];
             let Some((operation, outcome)) = operation(record, observations) else { continue };
-            let (process, kind) = (builder.process(&process_name(record)), builder.kind(&operation.kind));
+            // With a process of its own, an operation has the same name in the reason as in the whole test.
+            let (process, kind) = (builder.process(&self.run.name(index)), builder.kind(&operation.kind));
             let key = Value::from(&*format!("key {}", operation.key));
             let [key, argument, result] =
                 [key, operation.argument, operation.result].map(|it| builder.value(it));

@@ -32,24 +32,23 @@ impl<'a> Run<'a> {
         self.nodes.get(self.records[index].node as usize).map_or("an unknown node", String::as_str)
     }
 
-    /// Returns a finding that lists the first [`MAX_LISTED`] operations of `blamed`, in order of invocation.
-    pub fn finding(&self, explanation: String, blamed: &[usize]) -> Finding {
-        self.labeled_finding(explanation, blamed, &|index| process_name(&self.records[index]))
+    /// Returns the name of an operation in explanations and reports: its client and its index, as in `c1#34`.
+    pub fn name(&self, index: usize) -> String {
+        format!("c{}#{index}", self.records[index].client)
     }
 
-    /// Like [`finding`](Self::finding), but begins the line of each operation with `label(index)`.
-    pub fn labeled_finding(
-        &self,
-        mut text: String,
-        blamed: &[usize],
-        label: &dyn Fn(usize) -> String,
-    ) -> Finding {
+    /// Returns a finding that lists the first [`MAX_LISTED`] operations of `blamed`, in order of invocation.
+    pub fn finding(&self, mut text: String, blamed: &[usize]) -> Finding {
         let mut listed: Vec<_> = blamed.iter().copied().take(MAX_LISTED).collect();
         listed.sort_unstable();
         listed.dedup();
         for index in listed {
-            text +=
-                &format!("\n  {} at {}, {}", label(index), self.node(index), operation(&self.records[index]));
+            text += &format!(
+                "\n  {} at {}, {}",
+                self.name(index),
+                self.node(index),
+                operation(&self.records[index])
+            );
         }
         if blamed.len() > MAX_LISTED {
             text += &format!("\n  and {} more", blamed.len() - MAX_LISTED);
