@@ -605,12 +605,15 @@ class History(Savable):
         return cls(**parts)
 
     def _without_past_reads(self) -> History:
-        """Return the history without its reads of past snapshots, which are exempt from real-time order."""
+        """Return the history in which reads of past snapshots count as failed, since real-time order exempts them.
+
+        The rows stay the same, and so do the names of the operations.
+        """
         if self._past is None:
             return self
-        history = self._part(np.flatnonzero(~self._past).tolist())
-        history._run_record = self._run_record
-        return history
+        parts = self._parts()
+        status = np.where(self._past, STATUS.index("fail"), self.columns["status"]).astype(np.uint8)
+        return History(parts["columns"] | {"status": status}, self._initial, self.spec, self._questions)
 
     @property
     def latency(self) -> Latency:

@@ -10,6 +10,8 @@
 //! writes.
 //!
 //! This file checks registers; `replicated` checks counters and sets.
+use std::cmp::Reverse;
+
 use distlab_sim::Outcome;
 
 use super::history::NULL;
@@ -95,6 +97,7 @@ fn value_of(run: &Run<'_>, read: u32) -> u32 {
 fn disagreement(run: &Run<'_>, one: u32, other: u32) -> Flaw {
     let mut culprits = vec![run.rows[other as usize], run.rows[one as usize]];
     let history = run.history;
+    culprits.sort_by_key(|row| Reverse(history.completed[*row as usize]));
     for read in [other, one] {
         let same = |write: &u32| {
             let row = run.rows[*write as usize] as usize;
@@ -107,7 +110,8 @@ fn disagreement(run: &Run<'_>, one: u32, other: u32) -> Flaw {
     Flaw {
         anomaly: "no convergence".to_owned(),
         reason: format!(
-            "After the last write, the final reads of two processes differ: {} and {}.",
+            "After the last successful write to {}, the final reads of two processes differ: {} and {}.",
+            history.show_object(run.rows[one as usize]),
             run.describe(one),
             run.describe(other)
         ),
