@@ -28,6 +28,9 @@ EVENTS = ("broadcast", "deliver")
 
 Logs = Mapping[str, Iterable[tuple[str, Any]]]
 
+Deliveries = Mapping[tuple[str, Any], list[float]]
+"""For each node and message, the times of the deliveries in seconds."""
+
 
 @dataclass(frozen=True)
 class BroadcastVerdict(Savable):
@@ -82,11 +85,13 @@ class BroadcastReport(Savable, Mapping[str, BroadcastVerdict]):
     def __init__(self, verdicts: Mapping[str, BroadcastVerdict], required: Iterable[str]) -> None:
         self._verdicts, self.required = dict(verdicts), tuple(required)
         self._error: Exception | None = None
+        self._first: dict[str, tuple[list[str], list[Any]]] = {}  # the nodes and messages of each first violation
 
-    def _of(self, cluster: Any) -> Self:
+    def _of(self, cluster: Any, delivered: Deliveries | None = None) -> Self:
         """Attach the cluster's seed, faults and replay to the first violation of a required property."""
         if failed := [it for it in self.required if self[it].ok is False]:
-            self._error = cluster._violation(failed[0], self[failed[0]].explanation)
+            time = None if delivered is None else _violated_at(failed[0], *self._first[failed[0]], delivered)
+            self._error = cluster._violation(failed[0], self[failed[0]].explanation, time)
         return self
 
     def __getitem__(self, name: str) -> BroadcastVerdict:
@@ -176,12 +181,25 @@ def check_broadcast(
         report: BroadcastReport = source.check(require=require, faulty=faulty)
         return report
     logs: dict[str, list[tuple[str, Any]]] = {name: [] for name in source.nodes}
+    delivered: dict[tuple[str, Any], list[float]] = {}
     for row in source._recorded("deliveries").rows("note"):
         kind, _, text = str(row["label"]).partition(" ")
         if kind in EVENTS:
-            logs[row["node"]].append((kind, (text, row["id"]) if text and row["id"] else text or row["id"]))
+            message = (text, row["id"]) if text and row["id"] else text or row["id"]
+            logs[row["node"]].append((kind, message))
+            if kind == "deliver":
+                delivered.setdefault((row["node"], message), []).append(row["time"])
     down = [it for it in logs if not source.up(it)] if faulty is None else faulty
-    return check_logs(logs, require, down)._of(source)
+    return check_logs(logs, require, down)._of(source, delivered)
+
+
+def _violated_at(name: str, nodes: list[str], messages: list[Any], delivered: Deliveries) -> float | None:
+    """Return the time of the delivery that violates a property, or None if the violation is a missing delivery."""
+    if name == "total_order":
+        return max(delivered[node, message][0] for node in nodes for message in messages)
+    if name in ("no_duplication", "no_creation", "fifo", "causal"):
+        return delivered[nodes[0], messages[-1]][name == "no_duplication"]
+    return None
 
 
 def check_logs(
@@ -197,18 +215,21 @@ def check_logs(
     required = [units.choice(it, "require", known) for it in names]
     excused = known_nodes(faulty, "faulty", nodes)
     events, numbers = _numbered(logs)
-    messages, verdicts = list(map(shown, numbers)), {}
+    messages, verdicts, first = list(map(shown, numbers)), {}, {}
     native = [(node not in excused, it) for node, it in zip(nodes, events, strict=True)]
     exempt = [number for message, number in numbers.items() if message in byzantine]
     for name, checked, violations in _core.check_deliveries(native, exempt):
         explanation = "holds" if checked else "nothing to check"
         if violations:
             at, about = violations[0]
-            explanation = EXPLANATIONS[name].format(n=[nodes[it] for it in at], m=[messages[it] for it in about])
+            first[name] = [nodes[it] for it in at], [messages[it] for it in about]
+            explanation = EXPLANATIONS[name].format(n=first[name][0], m=first[name][1])
         blamed = [messages[it] for it in dict.fromkeys(it for _, about in violations for it in about)]
         wrong = list(dict.fromkeys(nodes[at[0]] for at, _ in violations))
         verdicts[name] = BroadcastVerdict(not violations if checked else None, blamed, wrong, explanation)
-    return BroadcastReport(verdicts, required)
+    report = BroadcastReport(verdicts, required)
+    report._first = first
+    return report
 
 
 def known_nodes(names: Iterable[str], parameter: str, nodes: Collection[str]) -> set[str]:

@@ -235,10 +235,14 @@ class Journal:
         run = (cluster.seed, cluster._world.now, has_arrived, type(cluster), vars(self).get("tolerance"))
         return RunRecord(*run, self._made, tuple(self._recorded_calls), self._left_out)
 
-    def _violation(self, invariant: str, detail: str) -> InvariantViolation:
-        """Build the violation for a property of the whole run, with its trace, fault plan and replay code."""
+    def _violation(self, invariant: str, detail: str, time: float | None = None) -> InvariantViolation:
+        """Build the violation for a property of the whole run, with its trace, fault plan and replay code.
+
+        ``time`` is when the property was violated, in seconds; by default now.
+        """
         cluster, diary = cast("Cluster", self), self._run_record()
-        found = (invariant, detail, diary.seed, cluster._world.events, diary.time, None, cluster.trace)
+        time = diary.time if time is None else time
+        found = (invariant, detail, diary.seed, cluster._world.events, time, None, cluster.trace)
         return InvariantViolation(*found, diary.replay, diary.plan)
 
 

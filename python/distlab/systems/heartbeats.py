@@ -136,5 +136,8 @@ class Heartbeats(DetectingCluster):
 def _check_accuracy(beats: Heartbeats) -> None:
     """Raise an error if a node that has never been down was suspected."""
     quality = beats.quality()
-    if falsely_suspected := {*quality.suspicions["subject"]} - {*quality.crashes["node"]}:
-        raise beats._violation("accuracy", f"{min(falsely_suspected)} was suspected, and has never been down")
+    suspicions, crashed = quality.suspicions, {*quality.crashes["node"]}
+    starts = zip(suspicions["start"].tolist(), suspicions["subject"], strict=True)
+    if wrong := [(start, subject) for start, subject in starts if subject not in crashed]:
+        start, subject = min(wrong)
+        raise beats._violation("accuracy", f"{subject} was suspected, and has never been down", start)

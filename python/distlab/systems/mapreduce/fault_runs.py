@@ -71,7 +71,8 @@ def _check_output(mr: MapReduce, job: JobOp, folder: str) -> None:
     output = job.output or []
     found, expected = sorted(pair for part in output for pair in part), sorted(Counter(" ".join(TEXTS).split()).items())
     if found != expected:
-        raise mr._violation("correct output", f"the job that writes {folder} counted {found}, not {expected}")
+        detail = f"the job that writes {folder} counted {found}, not {expected}"
+        raise mr._violation("correct output", detail, job.completed)
     for number, pairs in enumerate(output):
         path = f"{folder}/part-{number:05}"
         if (stored := _stored(mr, path)) != encode_pairs(pairs):
