@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import html
 import io
+import math
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -60,6 +61,9 @@ Synonyms are accepted too, such as ``fifo`` for ``pram``, ``si`` for ``snapshot-
 ``serializable``. Case and separators do not matter: ``"Snapshot Isolation"`` is ``snapshot-isolation``.
 """
 
+MAX_LISTED = 20
+"""The maximum number of operations of a counterexample that an error or a table lists."""
+
 
 @savable
 class Edge(NamedTuple):
@@ -93,8 +97,9 @@ class Verdict(Savable):
     seconds : float
         The wall-clock duration of the check.
     reason : str
-        If not ok, an explanation of the violation in ``counterexample``, or in the whole history if there is none. A
-        transaction is named after its process; ``c3#2`` is the second of several transactions of ``c3``.
+        If not ok, an explanation of the violation. It is true of the whole history, and the same with and without
+        shrinking. An operation is named by its process and its row: ``c3#17`` is ``history[17]``. The row is omitted if
+        the process has no other operation, unless its name is a number.
     anomaly : str
         If not ok, the name of the anomaly, such as ``"stale read"``, ``"G1a"`` or ``"G-single"``.
     witness : list of Operation, dict of str to list of Operation, or None
@@ -103,14 +108,14 @@ class Verdict(Savable):
     order : tuple of int, or None
         The witness as rows of the history, if it is a single order.
     counterexample : History or None
-        If not ok, a minimal sub-history that still fails: it passes if any one operation is removed, together with the
-        reads of its values. If removing updates could create a different violation, as with the increments of a
-        counter, it is the smallest sub-history found that fails for the same reason as the whole. For transactions, it
-        is minimal among the sub-histories that show the same anomaly.
+        If not ok, a minimal sub-history that has the operations that ``reason`` names, and shows the same anomaly on
+        its own. It keeps the updates without which a correct read would fail, such as the increments of a counter. Its
+        transactions may lack accesses and list elements; ``history.select(rows)`` has them in full.
     rows : tuple of int
         The operations of the counterexample, as rows of the history.
     culprits : tuple of int
-        The operations that ``reason`` names, as rows of the history, the most important one first.
+        The operations involved in the violation, as rows of the history. They include all that ``reason`` names. The
+        first is the offending one; in a cycle, that is the one that completes last.
     cycle : tuple of Edge
         If the violation is a dependency cycle, its edges.
     history : History
@@ -173,8 +178,27 @@ class Verdict(Savable):
             if (run := self.history._run_record) is None:
                 raise ConsistencyViolation(self)
             replay = run.replay_of_check(self.model, self._options)
-            raise ConsistencyViolation(self, run.seed, run.time, run.plan, replay)
+            raise ConsistencyViolation(self, run.seed, self._time(run.time), run.plan, replay)
         return self
+
+    def _time(self, end: float) -> float:
+        """Return the time at which the offending operation completed, or was invoked if it has no response.
+
+        ``end`` is the end of the run. An operation after it, such as a final read on a fork, is dated then.
+        """
+        if not self.culprits:
+            return end
+        op = self.history[self.culprits[0]]
+        return min(float(op.invoked if math.isnan(op.completed) else op.completed), end)
+
+    def _name(self, row: int) -> str:
+        """Return the name by which the reason refers to an operation, such as ``c3#17``."""
+        return str(self.history.native.name(row))
+
+    def _listed(self) -> list[tuple[str, str]]:
+        """Return the name and the description of each operation of the counterexample, unless that is long."""
+        rows = self.rows if len(self.rows) <= MAX_LISTED else ()
+        return [(self._name(row), self.history.describe(row)) for row in rows]
 
     @cached_property
     def _options(self) -> dict[str, Any]:
@@ -209,7 +233,7 @@ class Verdict(Savable):
             rows.append(["anomaly", self.anomaly])
         if self.reason:
             rows.append(["reason", self.reason])
-        text = table(["model", self._headline], rows)
+        text = table(["model", self._headline], [*rows, *map(list, self._listed())])
         shown = self.counterexample if self.ok is False else self.history
         small = shown is not None and len(shown) <= 60
         return text + (_svg(self) if small else "")
@@ -280,7 +304,7 @@ def check(
     memory : int or str
         The memory use at which the checker gives up: a number of bytes, or text such as ``"4GB"``.
     shrink : bool
-        Whether to reduce a counterexample to a minimal one.
+        Whether to find a minimal counterexample. It does not change the reason or the anomaly.
 
     Returns
     -------
@@ -359,15 +383,13 @@ def check(
     if history._missing_data:
         raise ParameterError("history", history, "a history of all operations", f"it lacks {history._missing_data}")
     model = _core.History.model_name(model)
-    if model == "strict-serializable":
-        history = history._without_past_reads()
     began = time.perf_counter()
     if spec is None and initial is None and versions is None and model in SERIAL:
         order = in_order(history)
         if order is not None:
             passed = time.perf_counter() - began
             return _mark_if_vacuous(
-                Verdict(True, model, "order of timestamps", len(order), passed, history, order=order)
+                Verdict(True, model, "order of timestamps", len(order), passed, history, order=order), history
             )
     given = {"spec": spec, "initial": initial, "versions": versions}
     spec = _resolve_spec(spec, history, model)
@@ -377,28 +399,29 @@ def check(
         )
     if initial is None and isinstance(history.initial, Mapping):
         initial = history.initial
-    read = history._for_spec(spec if _is_machine(spec) else None)
+    checked = history._without_past_reads() if model == "strict-serializable" else history
+    read = checked._for_spec(spec if _is_machine(spec) else None)
     own = _specification(spec, read)
     native_spec = own if initial is None else {"spec": own, "initial": initial}
     raw = read.native.check(model, native_spec, versions, limit, states, bytes_, shrink)
     verdict = _verdict(history, read, raw, time.perf_counter() - began)
     verdict._options.update({name: it for name, it in given.items() if it is not None})
-    return _mark_if_vacuous(verdict, own_spec=not (spec is None or isinstance(spec, str)))
+    return _mark_if_vacuous(verdict, checked, own_spec=not (spec is None or isinstance(spec, str)))
 
 
-def _mark_if_vacuous(verdict: Verdict, *, own_spec: bool = False) -> Verdict:
-    """Return the verdict. If it is a pass that could not have failed, mark it as vacuous and issue a warning."""
-    reason = _vacuity(verdict, own_spec) if verdict.ok else None
+def _mark_if_vacuous(verdict: Verdict, checked: History, *, own_spec: bool = False) -> Verdict:
+    """Return the verdict. If it is a pass that could not have failed on ``checked``, mark it as vacuous and warn."""
+    reason = _vacuity(verdict, checked, own_spec) if verdict.ok else None
     if reason is None:
         return verdict
     warn_vacuous(f"the check of {verdict.model} is vacuous: {reason}")
     return replace(verdict, vacuous=reason)
 
 
-def _vacuity(verdict: Verdict, own_spec: bool) -> str | None:
+def _vacuity(verdict: Verdict, checked: History, own_spec: bool) -> str | None:
     if not len(verdict.history):
         return "the history is empty"
-    succeeded, observed = verdict.history.native.evidence()
+    succeeded, observed = checked.native.evidence()
     if not succeeded:
         return f"no operation succeeded, of {len(verdict.history):,} invoked"
     if not observed and not own_spec:  # a user's specification may reject writes too

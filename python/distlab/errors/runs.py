@@ -389,7 +389,8 @@ class ConsistencyViolation(DistlabError):
     verdict : Verdict
         The model, the reason, and a minimal part of the history that fails.
     seed, time : int and float, or None
-        For the history of a cluster: the seed of the run, and when the history was taken, in seconds of simulated time.
+        For the history of a cluster: the seed of the run, and the simulated time in seconds at which the offending
+        operation completed.
     plan : Plan or None
         The faults of that run.
     replay : str or None
@@ -415,9 +416,7 @@ class ConsistencyViolation(DistlabError):
 
     def __str__(self) -> str:
         lines = [f"not {self.verdict.model}: {self.verdict.reason}"]
-        part = self.verdict.counterexample
-        if part is not None and len(part) <= 20:
-            lines += [f"  {part[row].process}: {part.describe(row)}" for row in range(len(part))]
+        lines += [f"  {name}: {text}" for name, text in self.verdict._listed()]
         return "\n".join(lines) + (f"\nseed {self.seed}" if self.replay else "") + _replay_suffix(self.replay)
 
     def __reduce__(self) -> tuple[Any, ...]:

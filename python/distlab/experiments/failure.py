@@ -61,7 +61,8 @@ class Failure(Savable):
     detail : str
         A description of the violation.
     time : float
-        The simulated time of the violation, in seconds.
+        The simulated time of the violation, in seconds. For a consistency model, it is when the offending operation
+        completed. For a recovery check or a failed assertion after the run, it is the end of the run.
     plan : Plan
         The fault plan of the run.
     replay : str
@@ -102,7 +103,7 @@ class Failure(Savable):
 
     def _shrink(self, checkpoints: Checkpoints | None) -> Failure | None:
         """Shrink the plan, resuming from ``checkpoints`` if given. Return None if no full run confirms the failure."""
-        time = self.time
+        time = units.seconds(self.run.healed)  # when the last run noticed the failure; self.time may be earlier
 
         def fails(plan: Plan) -> bool:
             nonlocal time
@@ -158,7 +159,7 @@ class Failure(Savable):
         return error
 
     def cluster(self, trace: str | None = None) -> Cluster:
-        """Run the cluster again up to the failure, and return it. ``trace="full"`` records every message."""
+        """Repeat the run until the failure is found, and return the cluster. ``trace="full"`` records every message."""
         cluster = self.run.make(self.seed)
         if trace is not None:
             with units.called("trace", "level"):
@@ -330,4 +331,9 @@ class Outcome(NamedTuple):
             )
             replay = self.unchecked.replay_then(line, self.run.check)
         stopped = error if was_stopped(error) else None
-        return Failure(self.seed, violated(error), message, self.cluster.now, self.plan, replay, self.run, stopped)
+        time = self.cluster.now
+        if isinstance(error, ConsistencyViolation):
+            time = error.verdict._time(time)
+        elif isinstance(error, InvariantViolation) and error.seed == self.cluster.seed and error.step:
+            time = min(error.time, time)  # one that the caller's code raises may have no time
+        return Failure(self.seed, violated(error), message, time, self.plan, replay, self.run, stopped)

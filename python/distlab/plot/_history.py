@@ -34,6 +34,9 @@ _NEAR = 40
 _PER_LINE = 3
 """Number of transactions side by side below a cycle."""
 
+_ELEMENTS = 4
+"""Number of elements shown at the end of a long list that a transaction read, as in the reason of a verdict."""
+
 _COLOUR = {"read": style.SKY, "txn": style.PURPLE, "acquire": style.ORANGE, "release": style.ORANGE}
 _WRITE = "#9CD3BE"
 _LETTER = {"read": "R", "r": "R", "write": "W", "w": "W", "acquire": "L", "release": "U"}
@@ -171,6 +174,8 @@ def short(op: Operation) -> str:
 
 
 def _access(function: str, key: Any, value: Any) -> str:
+    if isinstance(value, list | tuple) and len(value) > _ELEMENTS:
+        value = "[\N{HORIZONTAL ELLIPSIS}, " + str(list(value[-_ELEMENTS:]))[1:]
     return _notation(function if function == "append" else function.upper(), key, value)
 
 
@@ -259,19 +264,10 @@ def verdict(verdict: Verdict, ax: Axes | None = None) -> Axes:
     if verdict.edges and any(verdict.history[a].kind == "txn" for a, *_ in verdict.edges):
         return transaction_cycle(verdict, ax)
     if verdict.ok is False:
-        shown, rows = _evidence(verdict)
+        rows = _shown_rows(verdict)
+        names = {index: name for index, row in enumerate(rows) if "#" in (name := verdict._name(row))}
         stuck = [rows.index(row) for row in verdict.culprits[:1] if row in rows]
-        if len(shown) > LIMIT:
-            kept = _nearest(shown, [rows.index(row) for row in verdict.culprits[:LIMIT] if row in rows])
-        else:
-            kept = list(range(len(shown)))
-        names = _numbered(verdict, shown, kept)
-        ax = history_intervals(
-            shown if len(kept) == len(shown) else shown.select(kept),
-            ax,
-            stuck=[kept.index(it) for it in stuck],
-            names=names,
-        )
+        ax = history_intervals(verdict.history.select(rows), ax, stuck=stuck, names=names)
     elif verdict.order is not None and verdict.model in ("linearizable", "strict-serializable"):
         ax = history_intervals(verdict.history, ax, points=_linearization_points(verdict.history, verdict.order))
     elif verdict.order is not None:
@@ -285,27 +281,15 @@ def verdict(verdict: Verdict, ax: Axes | None = None) -> Axes:
     return ax
 
 
-def _evidence(verdict: Verdict) -> tuple[History, Sequence[int]]:
-    """Return the history that the reason refers to, and the row of each of its operations in the whole history."""
-    if verdict.counterexample is None:
-        return verdict.history, range(len(verdict.history))
-    return verdict.counterexample, verdict.rows
-
-
-def _nearest(history: History, culprits: Sequence[int]) -> list[int]:
-    """Return the rows to draw from a long history: the culprits, and the rows closest in time to the first culprit."""
-    begin = np.asarray(history.columns["invoked"], dtype=np.float64)
-    near = np.argsort(np.abs(begin - begin[culprits[0] if culprits else -1]), kind="stable")[:_NEAR]
-    return sorted(list(dict.fromkeys([*culprits, *near.tolist()]))[:LIMIT])
-
-
-def _numbered(verdict: Verdict, shown: History, rows: Sequence[int]) -> dict[int, str]:
-    """Return operation names such as ``c3#2``, by index into ``rows``, if the verdict's reason uses such names."""
-    if "#" not in verdict.reason:
-        return {}
-    names = {index: str(shown.native.name(row)) for index, row in enumerate(rows)}
-    numbered = {index: name for index, name in names.items() if name != shown[rows[index]].process}
-    return numbered if any(name in verdict.reason for name in numbered.values()) else {}
+def _shown_rows(verdict: Verdict) -> list[int]:
+    """Return the rows of the counterexample or the history; if they are many, the culprits and their neighbours."""
+    rows = np.asarray(verdict.rows or range(len(verdict.history)), dtype=np.int64)
+    if len(rows) <= LIMIT:
+        return list(rows.tolist())
+    begin = np.asarray(verdict.history.columns["invoked"], dtype=np.float64)
+    distance = np.abs(begin[rows] - begin[verdict.culprits[0] if verdict.culprits else -1])
+    near = rows[np.argsort(distance, kind="stable")[:_NEAR]]
+    return sorted(list(dict.fromkeys([*verdict.culprits[:LIMIT], *near.tolist()]))[:LIMIT])
 
 
 def _wrapped(text: str, width: int = 95) -> str:
@@ -368,9 +352,8 @@ def transaction_cycle(verdict: Verdict, ax: Axes | None = None) -> Axes:
     given.check_common(ax)
     if not verdict.edges:
         raise ParameterError("verdict", verdict, "a verdict with a cycle")
-    shown, rows = _evidence(verdict)
     cycle = list(dict.fromkeys(row for a, b, *_ in verdict.edges for row in (a, b)))
-    cited = verdict.culprits if verdict.counterexample is None else rows
+    cited = verdict.rows or verdict.culprits
     others = [row for row in cited if row not in cycle]
     lines = math.ceil(len(others) / _PER_LINE)
     ax = style.axes(ax, (6.4, 3.4 + 0.9 * lines))
@@ -379,7 +362,7 @@ def transaction_cycle(verdict: Verdict, ax: Axes | None = None) -> Axes:
     for i, row in enumerate(others):  # transactions that the cycle depends on go below it
         line, column = divmod(i, _PER_LINE)
         place[row] = (1.5 * (column - (min(len(others) - line * _PER_LINE, _PER_LINE) - 1) / 2), -1.8 - 0.8 * line)
-    boxes = {row: _box(ax, shown, rows.index(row), at, row in cycle) for row, at in place.items()}
+    boxes = {row: _box(ax, verdict.history, row, at, row in cycle) for row, at in place.items()}
     for a, b, kind, _ in verdict.edges:
         _edge(ax, boxes[a], boxes[b], kind, bend=0.28 if len(cycle) == 2 else 0.12)
     ax.set(xlim=(-2.3, 2.3), ylim=(-1.35 - 0.8 * lines, 1.35))

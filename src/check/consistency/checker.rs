@@ -1,13 +1,12 @@
 //! The entry point of consistency checking: selects the checker for a model, and shrinks counterexamples.
-use distlab_sim::Outcome;
-
 use super::budget::Budget;
 use super::error::Error;
-use super::history::{History, Kind};
+use super::history::{History, Kind, NEVER};
 use super::model::Model;
-use super::shrink::{Counterexample, EFFORT, smallest_within};
+use super::shrink::faithful::{Original, Unlinked};
+use super::shrink::{Counterexample, EFFORT, Limits, smallest_within};
 use super::spec::{Machine, Spec, SpecError};
-use super::verdict::{Flaw, Verdict};
+use super::verdict::Verdict;
 use super::{
     causal, coarse_times, eventual, linearizable, release, sequential, sessions, siblings, transactions,
     views,
@@ -46,6 +45,23 @@ pub struct CheckOutcome {
 /// # Errors
 /// Returns an [`Error`] if the model or the specification is not defined for the history.
 pub fn check(
+    history: &History,
+    model: Model,
+    objects: &mut Objects<'_>,
+    budget: &Budget<'_>,
+) -> Result<Verdict, Error> {
+    let mut verdict = dispatch(history, model, objects, budget)?;
+    if let Some(flaw) = verdict.flaw.as_mut().filter(|flaw| flaw.is_closed_cycle()) {
+        // No operation of a cycle is more to blame than another, but the last one to complete closes it.
+        let completed = |row: &u32| Some(history.completed[*row as usize]).filter(|end| *end != NEVER);
+        let last = flaw.named(history).into_iter().max_by_key(completed);
+        let at = flaw.culprits.iter().position(|row| Some(*row) == last);
+        at.into_iter().for_each(|at| flaw.culprits[..=at].rotate_right(1));
+    }
+    Ok(verdict)
+}
+
+fn dispatch(
     history: &History,
     model: Model,
     objects: &mut Objects<'_>,
@@ -107,10 +123,8 @@ fn counter_or_set(history: &History, objects: &Objects<'_>) -> Option<Spec> {
 
 /// Checks a history like [`check`], and shrinks a violation to a minimal counterexample.
 ///
-/// The verdict lists the rows of the counterexample, and its reason, anomaly, culprits and cycle refer to the
-/// counterexample. If removing updates could create a different violation, as with counters, the
-/// counterexample is the smallest sub-history found that fails for the same reason as the whole. A
-/// counterexample of transactions shows the same anomaly as the whole.
+/// The reason, the anomaly and the cycle are those of the whole history. The counterexample has all operations
+/// that they name, and shows the same anomaly on its own. Culprits that it does not need are dropped.
 ///
 /// # Errors
 /// Returns the same errors as [`check`].
@@ -122,11 +136,24 @@ pub fn check_and_shrink(
 ) -> Result<CheckOutcome, Error> {
     let mut verdict = check(history, model, objects, budget)?;
     let Some(flaw) = &mut verdict.flaw else { return Ok(CheckOutcome { verdict, counterexample: None }) };
-    let is_custom = matches!(objects, Objects::Own(_));
-    // Removing a process's last read can turn an earlier, legitimately stale read into a final read that
-    // fails.
-    let has_final_reads = model == Model::Eventual && counter_or_set(history, objects).is_some();
-    let mut flaw_of = |rows: &[u32], part: &History| {
+    let unlinked = match (model, &*objects) {
+        (Model::Linearizable | Model::Sequential, Objects::Own(_)) => Unlinked::CustomUpdates,
+        (Model::Linearizable | Model::Sequential, _) => Unlinked::Updates,
+        (Model::Eventual, objects) if counter_or_set(history, objects).is_some() => Unlinked::Everything,
+        _ => Unlinked::Nothing,
+    };
+    let original = Original { history, model, flaw, unlinked };
+    let has_unlinked = (0..history.len()).any(|row| original.is_unlinked(row));
+    let limits = Limits {
+        effort_without_progress: if has_unlinked {
+            EFFORT_WITH_UNLINKED + 16 * history.len() as u64
+        } else {
+            EFFORT
+        },
+        required: &flaw.named(history),
+        keeps_sources: model == Model::Linearizable && matches!(objects, Objects::Spec(_)),
+    };
+    let mut fails = |rows: &[u32], part: &History| {
         let result = match &mut *objects {
             Objects::Own(machine) => {
                 let mut machine = Renumbered { machine: &mut **machine, rows };
@@ -134,78 +161,17 @@ pub fn check_and_shrink(
             }
             spec => check(part, model, spec, budget),
         };
-        result.ok()?.flaw
+        result.ok().and_then(|verdict| verdict.flaw).is_some_and(|found| original.is_shown_by(rows, &found))
     };
-    let (mut found, mut shown) = shrunk(history, flaw, EFFORT, &mut flaw_of);
-    let has_state = matches!(model, Model::Linearizable | Model::Sequential);
-    let may_be_spurious = || has_final_reads || has_state && lacks_an_update(history, &found.rows, is_custom);
-    if shown.reason != flaw.reason && may_be_spurious() {
-        let effort = EFFORT_FOR_SAME_REASON + 4 * history.len() as u64;
-        let mut same =
-            |rows: &[u32], part: &History| flaw_of(rows, part).filter(|it| it.reason == flaw.reason);
-        (found, shown) = shrunk(history, flaw, effort, &mut same);
-    } else if model.is_transactional() && names(&shown) != names(flaw) {
-        // Leaving out accesses can turn one anomaly into another, such as a lost update into a write skew.
-        let mut same =
-            |rows: &[u32], part: &History| flaw_of(rows, part).filter(|it| names(it) == names(flaw));
-        (found, shown) = shrunk(history, flaw, EFFORT, &mut same);
-    }
-    *flaw = Flaw { counterexample: found.rows.clone(), ..shown };
+    let found = smallest_within(history, flaw, &limits, &mut fails);
+    flaw.culprits.retain(|row| found.rows.binary_search(row).is_ok());
+    flaw.counterexample.clone_from(&found.rows);
     Ok(CheckOutcome { verdict, counterexample: Some(found) })
 }
 
-/// Returns the anomaly of a violation, and the informal name that prefixes its reason, if any
-/// (`lost update: ...`).
-fn names(flaw: &Flaw) -> (&str, Option<&str>) {
-    let is_name = |text: &&str| text.chars().all(|it| it.is_ascii_lowercase() || " -".contains(it));
-    (&flaw.anomaly, flaw.reason.split_once(':').map(|(name, _)| name).filter(is_name))
-}
-
-/// Maximum total number of rows to check while shrinking, when candidates must fail for the same reason as
-/// the whole history. Few operations can be removed in that mode, and trying each of them takes quadratic
-/// time.
-const EFFORT_FOR_SAME_REASON: u64 = 300_000;
-
-/// Returns the smallest sub-history in which `flaw_of` finds a violation, and that violation.
-fn shrunk(
-    history: &History,
-    flaw: &Flaw,
-    effort: u64,
-    flaw_of: &mut dyn FnMut(&[u32], &History) -> Option<Flaw>,
-) -> (Counterexample, Flaw) {
-    // The shrinker accepts every candidate that fails, so the last violation is that of the counterexample.
-    let mut last = None;
-    let mut fails = |rows: &[u32], part: &History| flaw_of(rows, part).map(|it| last = Some(it)).is_some();
-    let found = smallest_within(history, flaw, effort, &mut fails);
-    let flaw = last.map_or_else(|| flaw.clone(), |it| renumber_flaw(it, &found.rows));
-    (found, flaw)
-}
-
-/// Returns `true` if the sub-history of `rows` might fail only because an earlier update was removed.
-///
-/// The shrinker keeps a write together with the reads of its value, but there is no such link for an
-/// increment or a removal: without its increments, any correct read of a counter fails. The effects of
-/// user-defined operations are unknown, so all of them count as unlinked.
-fn lacks_an_update(history: &History, rows: &[u32], is_custom: bool) -> bool {
-    const OBSERVERS: [Kind; 5] = [Kind::READ, Kind::SCAN, Kind::CONTAINS, Kind::PEEK, Kind::HOLDER];
-    const LINKED: [Kind; 6] = [Kind::WRITE, Kind::CAS, Kind::SWAP, Kind::ENQUEUE, Kind::PUSH, Kind::ACQUIRE];
-    let end = rows.iter().map(|row| history.completed[*row as usize]).max().unwrap_or(0);
-    (0..history.len()).filter(|row| rows.binary_search(&(*row as u32)).is_err()).any(|row| {
-        let kind = &history.kind[row];
-        let is_update = !OBSERVERS.contains(kind) && (is_custom || !LINKED.contains(kind));
-        is_update && history.invoked[row] < end && history.status[row] != Outcome::Fail
-    })
-}
-
-/// Translates the row numbers in a violation of the sub-history `rows` to those of the whole history.
-fn renumber_flaw(mut flaw: Flaw, rows: &[u32]) -> Flaw {
-    let ends = flaw.cycle.iter_mut().flat_map(|edge| [&mut edge.from, &mut edge.to]);
-    for row in flaw.culprits.iter_mut().chain(ends) {
-        *row = rows[*row as usize];
-    }
-    flaw.accesses.clear(); // These indices refer to the sub-history. Empty means that all are relevant.
-    flaw
-}
+/// Maximum number of rows to check without progress while shrinking a history with [`Unlinked`] updates, in addition to 16
+/// for each operation. Few of these can be removed, and trying each of them takes quadratic time.
+const EFFORT_WITH_UNLINKED: u64 = 300_000;
 
 /// Wraps a user-defined specification for the sub-history of `rows`, translating its row numbers back to
 /// those of the whole history.
@@ -307,7 +273,7 @@ mod tests {
         }
     }
 
-    /// Every counterexample fails, and passes when any part of it is removed.
+    /// Every counterexample shows the violation of the whole history, and no part of it does.
     #[test]
     fn counterexamples_are_minimal() {
         let mut shrunk = [0; Model::ALL.len()];
@@ -323,15 +289,25 @@ mod tests {
                     let result = check_and_shrink(history, model, &mut SPEC(), &Budget::default());
                     let CheckOutcome { verdict, counterexample } = result.expect("defined");
                     let (Some(flaw), Some(found)) = (verdict.flaw, counterexample) else { continue };
-                    let is_alike = |it: Flaw| !model.is_transactional() || names(&it) == names(&flaw);
-                    let fails = |part: &History| flaw_of(part).is_some_and(is_alike);
-                    assert!(fails(history), "seed {seed}, {model}");
-                    let alone = flaw_of(&found.history).map(|it| it.reason);
-                    assert_eq!(alone.as_ref(), Some(&flaw.reason), "seed {seed}, {model}");
+                    let whole = flaw_of(history).expect("it fails without shrinking too");
+                    assert_eq!(
+                        (&flaw.reason, &flaw.cycle),
+                        (&whole.reason, &whole.cycle),
+                        "seed {seed}, {model}"
+                    );
+                    let original = Original { history, model, flaw: &whole, unlinked: Unlinked::Nothing };
+                    let shows = |rows: &[u32], part: &History| {
+                        whole.named(history).iter().all(|row| rows.contains(row))
+                            && flaw_of(part).is_some_and(|found| original.is_shown_by(rows, &found))
+                    };
+                    assert!(shows(&found.rows, &found.history), "seed {seed}, {model}");
                     assert!(flaw.culprits.iter().all(|row| found.rows.contains(row)), "seed {seed}, {model}");
-                    assert_eq!(found.rows.len(), found.history.len());
-                    for smaller in without_each(&found.history) {
-                        assert!(!fails(&smaller), "seed {seed}, {model}: {:?}", found.history);
+                    // With repeated values, linearizability also keeps the other possible sources of a read.
+                    if model != Model::Linearizable || shape.values == 0 {
+                        for (rows, smaller) in without_each(&found.history) {
+                            let rows: Vec<u32> = rows.iter().map(|row| found.rows[*row as usize]).collect();
+                            assert!(!shows(&rows, &smaller), "seed {seed}, {model}: {:?}", found.history);
+                        }
                     }
                     shrunk[model as usize] += 1;
                 }

@@ -1,6 +1,7 @@
 //! The result of a consistency check: a verdict with a witness or a violation.
 use distlab_data::{Deserialize, Serialize};
 
+use super::history::History;
 use super::model::Model;
 
 /// The result of checking a history against a model.
@@ -38,7 +39,8 @@ pub enum Witness {
 pub struct Flaw {
     /// The name of the anomaly, such as `stale read` or `G1a`.
     pub anomaly: String,
-    /// A human-readable explanation.
+    /// A human-readable explanation, which is true of the whole history. It refers to operations by their
+    /// [names](History::transaction_name).
     pub reason: String,
     /// The rows of the operations involved, starting with the offending operation.
     pub culprits: Vec<u32>,
@@ -61,6 +63,35 @@ pub struct Edge {
     pub kind: String,
     /// A human-readable explanation, such as `reads x = 1`.
     pub why: String,
+}
+
+impl Flaw {
+    /// Returns `true` if the edges form a cycle, and not only a path.
+    pub(super) fn is_closed_cycle(&self) -> bool {
+        self.cycle.first().zip(self.cycle.last()).is_some_and(|(first, last)| first.from == last.to)
+    }
+
+    /// Returns the rows of the offending operation, and of those that the reason or the cycle names.
+    pub(super) fn named(&self, history: &History) -> Vec<u32> {
+        let is_named = |row: &&u32| {
+            let name = history.transaction_name(**row);
+            has_word(&self.reason, &name) || self.cycle.iter().any(|edge| has_word(&edge.why, &name))
+        };
+        let mut rows: Vec<u32> =
+            self.culprits.iter().filter(is_named).chain(self.culprits.first()).copied().collect();
+        rows.extend(self.cycle.iter().flat_map(|edge| [edge.from, edge.to]));
+        rows.sort_unstable();
+        rows.dedup();
+        rows
+    }
+}
+
+/// Returns `true` if `name` occurs in `text`, other than as a part of a longer name.
+fn has_word(text: &str, name: &str) -> bool {
+    let is_inner = |char: char| char.is_alphanumeric() || "#/".contains(char);
+    let is_whole =
+        |at: usize| !text[..at].ends_with(is_inner) && !text[at + name.len()..].starts_with(is_inner);
+    text.match_indices(name).any(|(at, _)| is_whole(at))
 }
 
 impl Verdict {

@@ -10,7 +10,7 @@ use std::sync::LazyLock;
 use distlab_check::consistency::checker::{self, Objects};
 use distlab_check::consistency::history::{Access, Builder, Malformed, NULL};
 use distlab_check::consistency::transactions::isolation::Isolation;
-use distlab_check::consistency::{Budget, History, Model, Spec};
+use distlab_check::consistency::{Budget, Flaw, History, Model, Spec};
 use distlab_sim::{Invalid, Outcome};
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde_json::json;
@@ -190,11 +190,10 @@ fn check_level(
     let verdict = checker::check(history, checked, &mut objects, &budget)?;
     verdict.ok.ok_or("the search exceeded its budget; lower the rate, the concurrency or the time limit")?;
     let Some(mut flaw) = verdict.flaw else { return Ok(None) };
-    let mut shrunk = None;
-    // Shrinking removes elements from the lists that were read, so a short explanation is clearer without it.
+    // Shrinking only drops culprits, so it is not needed if all of them can be listed.
     if flaw.culprits.len() > MAX_LISTED {
         let outcome = checker::check_and_shrink(history, checked, &mut objects, &budget)?;
-        (flaw, shrunk) = (outcome.verdict.flaw.unwrap_or(flaw), outcome.counterexample);
+        flaw = outcome.verdict.flaw.unwrap_or(flaw);
     }
     if infers_write_order {
         flaw.anomaly = "G0".into();
@@ -204,13 +203,23 @@ fn check_level(
     {
         flaw.reason += " A transaction of unknown outcome counts as completed once its write has been read.";
     }
-    let label = |row: usize| match &shrunk {
-        Some(part) => part.history.transaction_name(part.rows.partition_point(|it| *it < row as u32) as u32),
-        None => history.transaction_name(row as u32),
-    };
+    flaw.reason = with_test_names(run, history, &flaw);
     let text = format!("The history violates {model} ({}).\n{}", flaw.anomaly, reason_of(&flaw));
     let blamed: Vec<_> = flaw.culprits.iter().map(|row| *row as usize).collect();
-    Ok(Some((flaw.anomaly, run.labeled_finding(text, &blamed, &label))))
+    Ok(Some((flaw.anomaly, run.finding(text, &blamed))))
+}
+
+/// Returns the reason of a violation with the names that the transactions have in the test. In `history` they
+/// are named after their processes, which may be merged or may be the successors of clients that timed out.
+fn with_test_names(run: &Run<'_>, history: &History, flaw: &Flaw) -> String {
+    let names: FxHashMap<_, _> =
+        flaw.culprits.iter().map(|row| (history.transaction_name(*row), run.name(*row as usize))).collect();
+    let is_separator = |char: char| !char.is_alphanumeric() && !"#/".contains(char);
+    let rename = |piece: &str| {
+        let word = piece.trim_end_matches(is_separator);
+        [names.get(word).map_or(word, String::as_str), &piece[word.len()..]].concat()
+    };
+    flaw.reason.split_inclusive(is_separator).map(rename).collect()
 }
 
 /// Keeps only the reads of another committed transaction's final write to a register that the reader then

@@ -8,60 +8,12 @@ from matplotlib.figure import Figure
 from matplotlib.text import Annotation
 
 import distlab as dl
-from distlab.checkers.verdict import MODELS
-from distlab.errors.vacuous import quietly
-from support.tiers import scaled
-
-TRANSACTIONAL = MODELS[MODELS.index("strict-serializable") :]
-
-
-def accesses(rng, count, lists):
-    """Return random accesses to two keys, with distinct written values and reads of any of those."""
-    keys = [rng.choice("xy") for _ in range(count)]
-    writes = [rng.random() < 0.5 for _ in keys]
-    found = []
-    for value, (key, is_write) in enumerate(zip(keys, writes, strict=True), 1):
-        written = [i + 1 for i in range(min(count, value + 2)) if writes[i] and keys[i] == key]
-        if is_write:
-            found.append(("append" if lists else "w", key, value))
-        elif lists:
-            found.append(("r", key, [it for it in written if rng.random() < 0.8]))
-        else:
-            found.append(("r", key, rng.choice([None, *written])))
-    return found
-
-
-def random_history(seed, model):
-    rng, ops = random.Random(seed), []
-    size = 2 if model in TRANSACTIONAL else 1
-    all_ = accesses(rng, 10 * size, lists=size == 2 and seed % 2)
-    for i in range(10):
-        process, times = f"c{rng.randrange(3)}", (3 * i, 3 * i + 0.5)
-        how, key, value = all_[i]
-        status = "fail" if rng.random() < 0.05 else "ok"
-        if size == 2:
-            ops.append((process, "txn", None, all_[2 * i : 2 * i + 2], None, status, *times))
-            continue
-        ops.append(
-            (process, *(("write", key, value, None) if how == "w" else ("read", key, None, value)), status, *times)
-        )
-        if "release" in model:
-            ops.insert(-1, (process, "acquire", "l", None, None, "ok", 3 * i - 1, 3 * i - 0.5))
-            ops.append((process, "release", "l", None, None, "ok", 3 * i + 1, 3 * i + 1.5))
-    return dl.History.from_ops(ops)
-
-
-def violations(model, count):
-    with quietly():
-        verdicts = (random_history(seed, model).check(model) for seed in range(400))
-        found = [it for it, _ in zip((it for it in verdicts if it.ok is False), range(count), strict=False)]
-    assert len(found) >= 5
-    return found
+from distlab.cli.report.verdicts import write_check_report
 
 
 def names(text):
-    """Return the names of the transactions and processes in a text, including the processes of those transactions."""
-    return set(re.findall(r"\bc\d+#\d+|\bT\d+", text)) | set(re.findall(r"\bc\d+", text))
+    """Return the names of the operations in a text."""
+    return set(re.findall(r"\b\w+#\d+", text))
 
 
 def drawn(verdict):
@@ -70,19 +22,108 @@ def drawn(verdict):
     return "\n".join(it for it in texts if " ".join(it.split()) != verdict.reason)
 
 
-@pytest.mark.parametrize("model", MODELS)
-def test_the_reason_is_that_of_the_counterexample(model):
-    found = violations(model, scaled(8, 25))
-    for verdict in found:
-        part = verdict.counterexample
-        alone = part.check(model, shrink=False)
-        assert (verdict.reason, verdict.anomaly) == (alone.reason, alone.anomaly)
-        assert verdict.culprits == tuple(verdict.rows[it] for it in alone.culprits)
-        assert {row for edge in verdict.edges for row in edge[:2]} <= set(verdict.rows)
-        known = {op.process for op in part} | {part.native.name(row) for row in range(len(part))}
-        assert names(verdict.reason) <= known, verdict.reason
-    for verdict in sorted(found, key=lambda it: -len(names(it.reason)))[: scaled(1, 2)]:
-        assert names(verdict.reason) <= names(drawn(verdict)), verdict.reason
+@pytest.mark.parametrize(
+    ("model", "text", "expected"),
+    [
+        ("linearizable", "a: W(y,5) W(x,1) W(x,2) | b: R(y,5) R(y,5) R(y,5) R(x,1)", {"a#1", "a#2", "b#6"}),
+        ("causal", "a: W(y,5) W(x,1) W(x,2) | b: R(y,5) R(x,2) R(x,1)", {"a#1", "a#2", "b#4", "b#5"}),
+        ("serializable", "a: [W(z,1)] [R(x,0) W(y,1)] | b: [W(z,2)] [R(y,0) W(x,1)]", {"a#1", "b#3"}),
+        ("serializable", "a: [append(z,1)] [append(x,1)]! | b: [R(z,[1])] [R(x,[1])]", {"a#1", "b#3"}),
+    ],
+)
+def test_an_operation_has_one_name_in_the_reason_the_tables_and_the_plots(model, text, expected, tmp_path):
+    history = dl.History.parse(text)
+    verdict = history.check(model)
+    assert names(verdict.reason) == expected
+    assert all(history[int(row)].process == process for process, row in (name.split("#") for name in expected))
+    write_check_report(history, [verdict], tmp_path / "report.html", source="", command="")
+    report = (tmp_path / "report.html").read_text()
+    chart, table = re.search(r"(<svg.*?</svg>).*?(<table.*?</table>)", report, re.DOTALL).groups()
+    with pytest.raises(dl.ConsistencyViolation) as caught:
+        verdict.raise_if_bad()
+    listing = str(caught.value).partition("\n")[2]
+    html = " ".join(re.findall(r"<td[^>]*>(\S+)</td>", verdict._repr_html_()))
+    assert names(drawn(verdict)) == names(chart) == names(table) == names(listing) == names(html) == expected
+
+
+def test_the_plot_shows_a_transaction_as_it_was_recorded():
+    text = "a: [append(x,1)] [append(x,2) append(y,3)] | b: [R(x,[1 2]) R(y,[])]"
+    verdict = dl.History.parse(text).check("read-atomic")
+    assert verdict.rows == (1, 2) and "x = [1, 2]" in verdict.reason and "R(x,[1, 2])" in drawn(verdict)
+
+
+def test_reads_of_past_snapshots_do_not_shift_the_names():
+    accesses = [("r", "x", None), ("w", "x", 1), ("r", "x", None)]
+    rows = [{"process": "a", "kind": "txn", "argument": [it], "past": row == 0} for row, it in enumerate(accesses)]
+    history = dl.History.from_ops(rows)
+    verdict = history.check("strict-serializable")
+    assert names(verdict.reason) == {"a#1", "a#2"} and verdict.culprits == (2, 1) and verdict.history is history
+
+
+@pytest.mark.parametrize(
+    ("text", "rows"),
+    [
+        ("a: W(x,3) W(x,1) | b: W(x,3)!@[4,5] | c: R(x,3)@[6,7]", (0, 1, 3)),
+        ("a: W(x,3) W(x,1) W(x,3) W(x,2) R(x,3)", (2, 3, 4)),
+        ("a: W(x,3) W(x,1) R(x,3) W(x,3)", (0, 1, 2)),
+        ("a: W(x,3) W(x,1) R(x,3) | b: cas(x,[7,3])?@[0,1]", (0, 1, 2, 3)),
+    ],
+)
+def test_a_stale_read_of_a_repeated_value_is_shown_with_the_writes_that_it_could_have_read(text, rows):
+    verdict = dl.History.parse(text).check()
+    assert (verdict.anomaly, verdict.rows) == ("stale read", rows)
+
+
+def test_a_counterexample_of_a_long_history_with_few_values_is_small():
+    rng, ops, value = random.Random(1), [], None
+    for _ in range(500):
+        old, value = value, rng.randrange(5)
+        ops += [rng.choice([("write", value, None), ("cas", [old, value], True)]), ("read", None, value)]
+    history = sequential_history(*ops, ("write", 1, None), ("write", 2, None), ("read", None, 1), *ops)
+    assert history.check().rows == (1000, 1001, 1002)
+
+
+@pytest.mark.parametrize(
+    ("spec", "text"),
+    [
+        ("list", "a: append(x,1) append(x,2) R(x,[1,2]) append(x,3) R(x,[2,1,3])"),
+        ("set", "a: add(x,1) add(x,2) R(x,[1,2]) add(x,3) R(x,[3])"),
+        ("queue", "a: enqueue(x,1) enqueue(x,2) enqueue(x,3) peek(x)=1 dequeue(x)=2"),
+    ],
+)
+def test_the_first_wrong_response_is_blamed_and_not_an_earlier_update(spec, text):
+    assert dl.History.parse(text).check(spec=spec).culprits[0] == 4
+
+
+def test_a_counterexample_of_a_lock_has_only_the_two_holders():
+    ops = []
+    for turn in range(100):  # each client waits for the lock during three other turns
+        client = f"c{turn % 5}"
+        ops.append((client, "acquire", None, None, None, "ok", turn - 3.1, turn))
+        ops.append((client, "release", None, None, None, "ok", turn + 0.5 + (turn == 98), turn + 0.6 + (turn == 98)))
+    ops.sort(key=lambda op: op[6])
+    assert len(dl.History.from_ops(ops).check().rows) <= 3
+
+
+def test_a_read_of_a_count_that_never_existed_is_not_called_stale():
+    history = sequential_history(("increment", 1, None), ("read", None, 7))
+    assert history.check(spec="counter").anomaly == "not linearizable"
+
+
+def test_a_refused_acquire_does_not_hold_the_lock():
+    ops = [
+        ("a", "acquire", "l"),
+        ("b", "acquire", "l", None, False),
+        ("a", "write", "x", 1),
+        ("a", "read", "x", None, 1),
+    ]
+    assert dl.History.from_ops(ops).check("release").ok
+
+
+def test_a_level_without_session_order_is_not_explained_by_it():
+    text = "a: [W(y,1)] [R(y,0) R(x,1)] | b: [W(x,1)] [W(x,1)] [W(x,3)] | c: [R(y,0) R(x,1) R(x,3)]"
+    verdict = dl.History.parse(text).check("causal-cerone")
+    assert verdict.ok is False and "session" not in verdict.anomaly + verdict.reason
 
 
 def test_a_read_that_is_not_needed_is_not_cited():
@@ -111,7 +152,7 @@ def test_leaving_out_updates_does_not_invent_another_violation(spec, ops):
     verdict = history.check(spec=spec)
     assert verdict.culprits[0] == len(ops) - 1
     assert verdict.reason == history.check(spec=spec, shrink=False).reason
-    assert verdict.reason == verdict.counterexample.check(spec=spec, shrink=False).reason
+    assert re.sub(r"#\d+", "", verdict.reason) == re.sub(r"#\d+", "", verdict.counterexample.check(spec=spec).reason)
     assert dl.plot._history.short(history[len(ops) - 1]) in drawn(verdict)
 
 

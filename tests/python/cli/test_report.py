@@ -56,7 +56,7 @@ def test_a_long_run_shows_the_part_around_the_failure(cluster, tmp_path):
     log = b"first\n" + b"." * 3_000_000 + b"\nlast"
     found = report(cluster, tmp_path, log, reason="A read is stale.", blamed=[5, 2500], workload={"keys": [17]})
     assert "Invalid A read is stale. To run it again: distlab test --seed 1" in found.text["summary"]
-    assert re.findall(r"#(\d+)", found.text["blamed-operations"]) == ["5", "5", "2500", "2500"]
+    assert re.findall(r"#(\d+)", found.text["blamed-operations"]) == ["5", "5", "2500", "2500", "5", "2500"]
     assert re.search(r"read 1,234 1,200 30 4 .* keys \[17\]", found.text["statistics"])
     assert "1.000 8.000 n1 crashed 2.000 3.000 n0 isolated" in found.text["latency"]
     assert found.anchors == {"op-2500"}
@@ -74,7 +74,7 @@ def test_a_lost_element_is_shown_where_it_was_added(cluster, tmp_path):
 
 def test_a_bar_with_an_unknown_outcome_covers_no_other():
     times = np.arange(3.0)
-    operations = Operations(times, times + 0.5, np.array([0, 2, 0]), lambda _: Entry("c0", "", "", ""))
+    operations = Operations(times, times + 0.5, np.array([0, 2, 0]), lambda _: Entry("c0#1", "c0", "", "", ""))
     chart = charts.interval_chart(operations, operations.around(None))
     first, second, third = re.findall(r'<rect x="\S+" y="(\d+)"', chart.markup)
     assert first == second != third
@@ -122,7 +122,7 @@ def test_many_latencies_are_thinned_but_an_outlier_remains():
 
 def test_large_values_end_a_table_early():
     times = np.arange(5_000.0)
-    entries = Operations(times, times, None, lambda _: Entry("c0", "read", "x" * 400_000, "")).around(70)
+    entries = Operations(times, times, None, lambda _: Entry("c0#1", "c0", "read", "x" * 400_000, "")).around(70)
     assert list(entries) == [69, 70, 71]
     assert entries[70].response.endswith("(399,700 more characters)")
 
@@ -135,7 +135,7 @@ def test_a_verdict_blames_rows_of_the_whole_history(tmp_path):
     write_check_report(history, verdicts, tmp_path / "r.html", source=MARKUP, command=MARKUP)
     found = Report(tmp_path / "r.html")
     assert found.anchors == {"op-1", "op-2"}
-    assert "#2 → #1" in found.text["counterexample"]
+    assert "2#2 → 1#1" in found.text["counterexample"]
     assert not found.tags & {"img", "script"}
 
 

@@ -163,7 +163,7 @@ def interval_chart(operations: Operations, entries: Mapping[int, Entry], blamed:
         parts.append(tag("text", _fit(process, _LEFT - 6), x=_LEFT - 8, y=y + 4, text_anchor="end"))
         for index, limit in zip(indices, [*(lefts[it] for it in indices[1:]), _WIDTH], strict=True):
             number, left = numbers[index], lefts[index]
-            text = f"#{number} {entries[number].label}"
+            text = f"{entries[number].name}: {entries[number].label}"
             style = STATUS[operations.status[number]] + (" blamed" if number in blamed else "")
             bar = tag("rect", x=left, y=y - 6, width=max(rights[index] - left, 3), height=12, rx=3, class_=style)
             parts.append(tag("g", tag("title", text), bar, tag("text", _fit(text, limit - left), x=left, y=y - 11)))

@@ -25,8 +25,9 @@ MAX_DESCRIBED = 1_000_000
 
 
 class Entry(NamedTuple):
-    """An operation as text. ``label`` is its short form, for charts."""
+    """An operation as text. ``name`` is as in explanations, and ``label`` is its short form, for charts."""
 
+    name: str
     process: str
     request: str
     response: str
@@ -80,12 +81,12 @@ def operation_table(
         start, end = float(operations.invoked[number]), float(operations.completed[number])
         first, second = (f"{start:.6f}", duration(end - start)) if operations.has_times else (int(start), f"{end:.0f}")
         status = STATUS[operations.status[number]]
-        cells = (number, entry.process, first, tag("time", "" if math.isnan(end) else second))
+        cells = (entry.name, entry.process, first, tag("time", "" if math.isnan(end) else second))
         texts = (tag("span", status, class_=status), tag("code", entry.request), tag("code", entry.response))
         anchor = f"op-{number}" if has_anchors else None
         rows.append(row(cells + texts, "blamed", anchor) if number in blamed else row(cells + texts))
     times = ("invoked (s)", "latency") if operations.has_times else ("invoked", "completed")
-    return table(("#", "process", *times, "status", "request", "response"), rows)
+    return table(("operation", "process", *times, "status", "request", "response"), rows)
 
 
 def history_table(operations: Operations, entries: Mapping[int, Entry], blamed: Sequence[int], source: str) -> Html:
@@ -96,7 +97,7 @@ def history_table(operations: Operations, entries: Mapping[int, Entry], blamed: 
     if len(entries) < len(operations):
         text += f" Only {len(entries):,} consecutive operations of {len(operations):,} are listed; {source} has all."
     marked = entries.keys() & blamed
-    links = [join(" ", tag("a", f"#{it}", href=f"#op-{it}")) for it in sorted(marked)[:MAX_BLAMED]]
+    links = [join(" ", tag("a", entries[it].name, href=f"#op-{it}")) for it in sorted(marked)[:MAX_BLAMED]]
     return join(
         note(text),
         tag("p", "Go to a blamed operation:", *links) if links else Html(),

@@ -86,7 +86,9 @@ def _operations(cluster: Cluster) -> Operations:
         given = ", ".join(_ENCODER.encode(it) for it in (op["key"], op["argument"]) if it is not None)
         result = "" if op["result"] is None else f" → {_ENCODER.encode(op['result'])}"
         response = "(no response)" if op["reply"] is None else _body(op["reply"])
-        return Entry(op["node"], _body(op["call"]), response, f"{op['kind']}({given}){result}")
+        return Entry(
+            f"{op['node']}#{number}", op["node"], _body(op["call"]), response, f"{op['kind']}({given}){result}"
+        )
 
     raw = cluster._world.outcomes()
     completed = np.where(raw["replied_ns"] >= 0, raw["replied_ns"] / units.SECOND, np.nan)

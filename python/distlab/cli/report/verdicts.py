@@ -61,12 +61,12 @@ def write_check_report(
     """
     operations = _operations(history)
     failed = [it for it in verdicts if it.ok is False]
-    blamed = list(dict.fromkeys(number for it in failed for number in _rows(history, it, it.culprits or it.rows)))
+    blamed = list(dict.fromkeys(number for it in failed for number in it.culprits or it.rows))
     counts = history.counts()
     checks = (row((it.model, outcome_of(it), it.algorithm, f"{it.states:,}")) for it in verdicts)
     sections = {
         "Warnings": page.bullets(warnings),
-        "Counterexample": join(*(_counterexample(history, operations, it) for it in failed)),
+        "Counterexample": join(*(_counterexample(operations, it) for it in failed)),
         "Statistics": join(
             table(("operations", *counts), [row(f"{it:,}" for it in (len(history), *counts.values()))]),
             table(("model", "verdict", "algorithm", "states"), checks),
@@ -85,7 +85,8 @@ def _operations(history: History) -> Operations:
         op = history[number]
         given = ", ".join(repr(it) for it in (op.key, op.argument) if it is not None)
         has_result = op.result is not None or (op.kind == "read" and op.status == "ok")
-        return Entry(op.process, f"{op.kind}({given})", repr(op.result) if has_result else "", history.describe(number))
+        name, response = str(history.native.name(number)), repr(op.result) if has_result else ""
+        return Entry(name, op.process, f"{op.kind}({given})", response, history.describe(number))
 
     columns = history.columns
     invoked, completed = (np.asarray(columns[it], np.float64) for it in ("invoked", "completed"))
@@ -98,24 +99,15 @@ def _operations(history: History) -> Operations:
     return Operations(invoked - origin, completed - origin, columns["status"], describe, has_times, order)
 
 
-def _rows(history: History, verdict: Verdict, rows: Sequence[int]) -> list[int]:
-    """Translate rows of the verdict's history, which may lack the reads of past snapshots, to rows of ``history``."""
-    if len(verdict.history) == len(history):
-        return list(rows)
-    return [int(it) for it in np.flatnonzero(~history.columns["past"])[list(rows)]]
-
-
-def _counterexample(history: History, operations: Operations, verdict: Verdict) -> Html:
-    numbers = _rows(history, verdict, list(dict.fromkeys((*verdict.culprits, *verdict.rows))))
+def _counterexample(operations: Operations, verdict: Verdict) -> Html:
+    numbers = list(dict.fromkeys((*verdict.culprits, *verdict.rows)))
     if not numbers:
         return Html()
-    entries, culprits = operations.entries(numbers[:MAX_BLAMED]), set(_rows(history, verdict, verdict.culprits))
-    text = "The operations that the reason names are marked in red."
+    entries, culprits = operations.entries(numbers[:MAX_BLAMED]), set(verdict.culprits)
+    text = "The operations involved in the violation are marked in red."
     if len(entries) < len(numbers):
         text += f" Only {len(entries)} of the {len(numbers):,} operations of the counterexample are shown."
-    before = _rows(history, verdict, [it[0] for it in verdict.edges])
-    after = _rows(history, verdict, [it[1] for it in verdict.edges])
-    edges = [f"#{a} → #{b} ({it[2]}): {it[3]}" for a, b, it in zip(before, after, verdict.edges, strict=True)]
+    edges = [f"{verdict._name(a)} → {verdict._name(b)} ({kind}): {why}" for a, b, kind, why in verdict.edges]
     return join(
         tag("h3", verdict.model),
         note(text),

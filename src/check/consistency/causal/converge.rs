@@ -234,11 +234,7 @@ fn cyclic(order: &Order<'_>, cycle: &[u32], conflicts: &[Conflict]) -> Flaw {
         culprits.push(read);
         culprits.extend(path(order, from, read));
         let why = format!("{} returned the latter with the former in its causal past", run.describe(read));
-        steps.push(format!(
-            "{} must come before {}, because {why}",
-            run.describe_short(from),
-            run.describe_short(to)
-        ));
+        steps.push(format!("{} must come before {}, because {why}", run.describe(from), run.describe(to)));
         let (from, to) = (run.rows[from as usize], run.rows[to as usize]);
         edges.push(Edge { from, to, kind: "ww".to_owned(), why });
     }

@@ -92,7 +92,7 @@ fn overwritten(order: &Order<'_>, read: u32) -> Flaw {
             run.describe(read),
             run.describe(over),
             through(&to_read),
-            run.describe_short(read)
+            run.describe(read)
         );
         ("stale read of the initial value", reason)
     } else {
@@ -102,7 +102,7 @@ fn overwritten(order: &Order<'_>, read: u32) -> Flaw {
              before the read (via {}).",
             run.describe(read),
             run.describe(over),
-            run.describe_short(source),
+            run.describe(source),
             through(&to_over),
             through(&to_read),
         );

@@ -33,6 +33,14 @@ impl History {
         text
     }
 
+    /// Formats the key of an operation, or "the register" if it has none.
+    pub(crate) fn show_object(&self, row: u32) -> String {
+        match self.key[row as usize] {
+            NULL => String::from("the register"),
+            key => self.show_key(key),
+        }
+    }
+
     /// Formats a key. A text key such as "3" is quoted only if the history also contains the integer 3.
     fn show_key(&self, key: u32) -> String {
         let values = &self.names.values;
@@ -89,16 +97,36 @@ impl History {
         }
     }
 
-    /// Returns the name of a transaction. This is the name of its process, with an ordinal if the process has
-    /// several: `c3#2` is the second transaction of `c3`.
+    /// Returns the name by which explanations refer to an operation or a transaction. This is the name of its
+    /// process, followed by its row unless the process has no other operation: `c3#17` is row 17. A process whose name is a
+    /// number always gets the row, because a bare number would look like a row or a value.
     pub fn transaction_name(&self, row: u32) -> String {
-        let (process, invoked) = (self.process[row as usize], self.invoked[row as usize]);
+        let process = self.process[row as usize];
         let name = &self.names.processes[process as usize];
-        let own = || (0..self.len()).filter(|it| self.process[*it] == process);
-        if own().nth(1).is_none() {
-            return name.to_string();
+        // The nearest rows come first, since the other operations of a process usually are among them.
+        let is_own = |other: Option<usize>| other.and_then(|other| self.process.get(other)) == Some(&process);
+        let row = row as usize;
+        let is_number = name.bytes().all(|byte| byte.is_ascii_digit());
+        match is_number || (1..self.len()).any(|gap| is_own(row.checked_sub(gap)) || is_own(Some(row + gap)))
+        {
+            true => format!("{name}#{row}"),
+            false => name.to_string(),
         }
-        format!("{name}#{}", own().filter(|it| self.invoked[*it] <= invoked).count())
+    }
+
+    /// Formats an operation with its name, for an explanation: `alice#3: write(x, 1)`.
+    pub(crate) fn cite(&self, row: usize) -> String {
+        format!("{}: {}", self.transaction_name(row as u32), self.describe_short(row))
+    }
+
+    /// Returns `true` if an operation certainly had no effect: it failed, or it was refused.
+    pub(crate) fn had_no_effect(&self, row: usize) -> bool {
+        match self.status[row] {
+            Outcome::Ok if matches!(self.kind[row], Kind::CAS | Kind::ACQUIRE | Kind::RELEASE) => {
+                *self.names.values.value(self.result[row]) == Value::Bool(false)
+            }
+            status => status == Outcome::Fail,
+        }
     }
 
     /// Formats the value with this ID. Most strings have no quotes, like `x` in `read(x)`.

@@ -119,8 +119,8 @@ fn never_inserted(history: &History, row: u32, ends: Operations) -> Analysis {
         ),
         Some(other) => {
             let reason = format!(
-                "{what} returns an element whose only insertion failed: {}.",
-                history.describe_short(other)
+                "{what} returns an element of which every insertion failed: {}.",
+                with_process(history, other as u32)
             );
             flaw("taken from nowhere", reason, vec![row, other as u32])
         }

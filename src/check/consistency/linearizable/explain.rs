@@ -1,10 +1,15 @@
-//! Explains why no linearization exists.
-use distlab_sim::{Outcome, Value};
+//! Explains why a search found no linearization.
+//!
+//! The furthest event of a search is the first violation only if the object does not [look
+//! ahead](Object::looks_ahead). Otherwise the search may stop at a correct operation, and its states are not
+//! all that the object can have had. The first violation is then the end of the shortest failing prefix.
+use distlab_sim::Outcome;
 
+use super::patterns;
 use super::search::DeadEnd;
 use super::timeline::Timeline;
-use crate::consistency::history::{History, Kind, NULL, number};
-use crate::consistency::spec::Object;
+use crate::consistency::history::{History, Kind, NEVER, NULL};
+use crate::consistency::spec::{Object, Spec};
 use crate::consistency::verdict::Flaw;
 
 /// Maximum number of preceding updates, and of following reads, that are listed as culprits.
@@ -13,112 +18,182 @@ const MAX_CULPRITS: usize = 6;
 /// Maximum number of characters of a state to show.
 const MAX_STATE_CHARS: usize = 60;
 
-/// Builds the violation for a search that found no linearization.
-pub fn stuck(
-    history: &History,
-    rows: &[u32],
-    object: &impl Object,
-    line: &Timeline,
-    stuck: &DeadEnd,
-) -> Flaw {
-    let row = rows[stuck.op as usize];
-    let what = with_process(history, row);
-    if let Some(flaw) = unwritten_value(history, row) {
-        return flaw;
+/// The words by which a reason says that a search failed, if it has no more specific cause to give.
+pub const NO_LEGAL_ORDER: &str = "have no legal order";
+
+/// The words by which a reason names the operation at which a search ended, although it may be a correct one.
+pub const SEARCH_ENDED: &str = "The search got no further than";
+
+/// A function that returns whether a history is linearizable, or `None` if that is too expensive to decide.
+pub type Decide<'a> = &'a dyn Fn(&History) -> Option<bool>;
+
+/// The operations on one object, for which a search found no linearization.
+pub struct Failed<'a, O> {
+    pub history: &'a History,
+    /// The built-in specification with its checker, or `None` for a user-defined one.
+    pub built_in: Option<(&'a Spec, Decide<'a>)>,
+    pub rows: &'a [u32],
+    pub object: &'a O,
+    pub line: &'a Timeline,
+}
+
+impl<O: Object> Failed<'_, O> {
+    /// Builds the violation.
+    pub fn explain(&self, stuck: &DeadEnd) -> Flaw {
+        let (history, line) = (self.history, self.line);
+        let event = match self.built_in {
+            Some((_, decide)) if self.object.looks_ahead() => self.first_violation(stuck.event, decide),
+            _ => Some(stuck.event),
+        };
+        let Some(event) = event else {
+            let row = self.rows[stuck.op as usize];
+            let reason = format!(
+                "The operations {NO_LEGAL_ORDER} that respects real time. {SEARCH_ENDED} {}.",
+                with_process(history, row)
+            );
+            return self.with_context(flaw("not linearizable", reason, vec![row]), stuck.event);
+        };
+        let row = self.rows[line.events[event] as usize / 2];
+        let found = match self.built_in.and_then(|(spec, _)| patterns::find(history, spec, row)) {
+            Some(found) if found.anomaly != "stale read" => return found,
+            Some(found) => found,
+            None if self.object.looks_ahead() => {
+                let reason = format!(
+                    "{} cannot be explained: the operations up to its return {NO_LEGAL_ORDER}.",
+                    with_process(history, row)
+                );
+                flaw("not linearizable", reason, vec![row])
+            }
+            None => self.with_states(stuck),
+        };
+        self.with_context(found, event)
     }
-    if let Some(reader) = stuck.reader {
-        return overwritten(history, rows, line, stuck, rows[reader as usize]);
+
+    /// Builds the violation that lists the states in which the object can have been.
+    fn with_states(&self, stuck: &DeadEnd) -> Flaw {
+        let (history, row) = (self.history, self.rows[stuck.op as usize]);
+        let mut states: Vec<String> = vec![];
+        for state in &stuck.states {
+            let text = truncate(self.object.show(history, *state));
+            if !states.contains(&text) {
+                states.push(text);
+            }
+        }
+        let object = self.object_name(row as usize);
+        let problem = match self.line.observes[stuck.op as usize] {
+            true => "cannot be explained",
+            false => "has no valid linearization point",
+        };
+        let (what, states) = (with_process(history, row), states.join(" or "));
+        let mut reason = match stuck.has_more_states {
+            true => {
+                format!("{what} {problem}: before it returned, {object} can have been {states}, among others")
+            }
+            false => format!("{what} {problem}: before it returned, {object} can only have been {states}"),
+        };
+        let is_omitted = |op: usize| {
+            self.line.deadline[op] == NEVER
+                && history.invoked[self.rows[op] as usize] < history.completed[row as usize]
+                && !self.line.observes[op]
+                && !self.object.is_relevant(op as u32)
+        };
+        if !stuck.has_more_states && (0..self.rows.len()).any(is_omitted) {
+            reason += ", apart from indeterminate updates that nothing observed";
+        }
+        let is_stale = is_read(history, row) && stuck.was_legal_earlier;
+        flaw(if is_stale { "stale read" } else { "not linearizable" }, reason + ".", vec![row])
     }
-    let others = stuck.open.iter().filter(|op| **op != stuck.op).map(|op| rows[*op as usize]);
-    let open: Vec<u32> = others.collect();
-    let mut states: Vec<String> = vec![];
-    for state in &stuck.states {
-        let text = truncate(object.show_for(history, *state, stuck.op));
-        if !states.contains(&text) {
-            states.push(text);
+
+    /// Returns the name of the object whose states the search for `row` has visited.
+    fn object_name(&self, row: usize) -> String {
+        let (history, mut rows) = (self.history, self.rows.iter().map(|row| *row as usize));
+        let key = history.key[row];
+        let name = match key != NULL && rows.clone().all(|other| history.key[other] == key) {
+            true => history.show(key),
+            false => String::from("the object"),
+        };
+        match self.built_in {
+            Some((Spec::Bank(_), _)) => String::from("the balances"),
+            // Without reads of the whole set, each element is an object of its own.
+            Some((Spec::Set, _)) if rows.all(|other| history.kind[other] != Kind::READ) => {
+                format!("{name}, without its other elements,")
+            }
+            _ => name,
         }
     }
-    let object_name = match history.key[row as usize] {
-        _ if history.kind[row as usize] == Kind::SCAN => String::from("the map"),
-        NULL => String::from("the object"),
-        key => history.show(key),
-    };
-    let mut reason = if line.observes[stuck.op as usize] {
-        format!("{what} cannot be explained: before it returned, {object_name} can only have been ")
-    } else {
-        format!(
-            "{what} has no valid linearization point: before it returned, {object_name} can only have been "
-        )
-    };
-    reason += &states.join(" or ");
-    let around: Vec<_> = open
-        .iter()
-        .filter(|row| !matches!(history.kind[**row as usize], Kind::READ | Kind::SCAN))
-        .take(4)
-        .collect();
-    if !around.is_empty() {
-        let around: Vec<_> = around.into_iter().map(|row| with_process(history, *row)).collect();
-        reason += &format!(", with {} still pending", around.join(" and "));
-    }
-    reason.push('.');
-    let mut culprits = vec![row];
-    culprits.extend(&open);
-    culprits.extend(last_changes(rows, line, stuck.event));
-    if !line.observes[stuck.op as usize] {
-        culprits.extend(next_reads(rows, line, stuck.event));
-    }
-    let mut seen = vec![];
-    culprits.retain(|row| {
-        !seen.contains(row) && {
-            seen.push(*row);
-            true
+
+    /// Returns the first return event, at or after `from`, that ends a prefix without a linearization. Returns
+    /// `None` if a prefix cannot be decided. Checks O(log n) prefixes.
+    fn first_violation(&self, from: usize, decide: Decide<'_>) -> Option<usize> {
+        let events = &self.line.events;
+        let returns: Vec<usize> = (from..events.len()).filter(|event| events[*event] % 2 == 1).collect();
+        let (mut low, mut high, mut step) = (0, returns.len().checked_sub(1)?, 0);
+        while low < high {
+            // The violation is usually near, so the steps start small.
+            let middle = (low + step).min((low + high) / 2);
+            match decide(&self.prefix(returns[middle]))? {
+                true => (low, step) = (middle + 1, 2 * step + 1),
+                false => high = middle,
+            }
         }
-    });
-    let reads = matches!(history.kind[row as usize], Kind::READ | Kind::CONTAINS | Kind::SCAN);
-    let anomaly = if reads { "stale read" } else { "not linearizable" };
+        Some(returns[low])
+    }
+
+    /// Returns the history up to a return event. Updates that are pending then are indeterminate.
+    fn prefix(&self, event: usize) -> History {
+        let end = self.line.deadline[self.line.events[event] as usize / 2];
+        let matters = |op: &usize| {
+            self.history.invoked[self.rows[*op] as usize] < end
+                && (self.line.deadline[*op] <= end || !self.line.observes[*op])
+        };
+        let rows: Vec<u32> = (0..self.rows.len()).filter(matters).map(|op| self.rows[op]).collect();
+        let mut prefix = self.history.select(&rows);
+        for row in 0..prefix.len() {
+            if prefix.completed[row] > end {
+                (prefix.completed[row], prefix.status[row], prefix.result[row]) =
+                    (NEVER, Outcome::Info, NULL);
+            }
+        }
+        prefix
+    }
+
+    /// Adds the operations around a return event to the culprits: those that are pending, the last updates
+    /// and, if an update returns, the next reads.
+    fn with_context(&self, mut flaw: Flaw, event: usize) -> Flaw {
+        let (events, line) = (&self.line.events, self.line);
+        let returning = events[event] as usize / 2;
+        let is_read = |op: &u32| line.observes[*op as usize];
+        let of_type = |events: &[u32], parity: u32| -> Vec<u32> {
+            events.iter().filter(|event| *event % 2 == parity).map(|event| event / 2).collect()
+        };
+        let mut ops = of_type(&events[..event], 0);
+        ops.retain(|op| line.deadline[*op as usize] > line.deadline[returning]);
+        ops.extend(
+            of_type(&events[..event], 1).into_iter().rev().filter(|op| !is_read(op)).take(MAX_CULPRITS),
+        );
+        if !line.observes[returning] {
+            ops.extend(of_type(&events[event..], 1).into_iter().filter(is_read).take(MAX_CULPRITS));
+        }
+        let named = flaw.culprits.clone();
+        flaw.culprits
+            .extend(ops.into_iter().map(|op| self.rows[op as usize]).filter(|row| !named.contains(row)));
+        flaw
+    }
+}
+
+/// Returns `true` if the operation only reads.
+pub fn is_read(history: &History, row: u32) -> bool {
+    matches!(history.kind[row as usize], Kind::READ | Kind::CONTAINS | Kind::SCAN)
+}
+
+/// Builds a violation that is not a cycle.
+pub fn flaw(anomaly: &str, reason: String, culprits: Vec<u32>) -> Flaw {
     Flaw { anomaly: anomaly.to_owned(), reason, culprits, ..Flaw::default() }
 }
 
-/// Builds the violation for a read whose value had already been overwritten.
-fn overwritten(history: &History, rows: &[u32], line: &Timeline, stuck: &DeadEnd, reader: u32) -> Flaw {
-    if let Some(flaw) = unwritten_value(history, reader) {
-        return flaw;
-    }
-    let row = rows[stuck.op as usize];
-    let (what, write) = (with_process(history, reader), with_process(history, row));
-    let mut culprits = vec![reader, row];
-    let others = stuck.open.iter().map(|op| rows[*op as usize]).chain(last_changes(rows, line, stuck.event));
-    for other in others {
-        if !culprits.contains(&other) {
-            culprits.push(other);
-        }
-    }
-    Flaw {
-        anomaly: String::from("stale read"),
-        reason: format!("{what} cannot be explained: {write} had already overwritten the value."),
-        culprits,
-        ..Flaw::default()
-    }
-}
-
-/// Formats an operation with its process: `read(x) -> 0 by C2`.
+/// Formats an operation with its name: `read(x) -> 0 by C2#7`.
 pub fn with_process(history: &History, row: u32) -> String {
-    let process = &history.names.processes[history.process[row as usize] as usize];
-    format!("{} by {process}", history.describe_short(row as usize))
-}
-
-/// Returns the rows of the last updates that completed before `event`, latest first.
-fn last_changes(rows: &[u32], line: &Timeline, event: usize) -> Vec<u32> {
-    let returned = line.events[..event].iter().rev().filter(|it| *it % 2 == 1).map(|it| it / 2);
-    let changes = returned.filter(|op| !line.observes[*op as usize]);
-    changes.take(MAX_CULPRITS).map(|op| rows[op as usize]).collect()
-}
-
-/// Returns the rows of the first reads that complete at or after `event`, earliest first.
-fn next_reads(rows: &[u32], line: &Timeline, event: usize) -> Vec<u32> {
-    let returned = line.events[event..].iter().filter(|it| *it % 2 == 1).map(|it| it / 2);
-    let reads = returned.filter(|op| line.observes[*op as usize]);
-    reads.take(MAX_CULPRITS).map(|op| rows[op as usize]).collect()
+    format!("{} by {}", history.describe_short(row as usize), history.transaction_name(row))
 }
 
 /// Truncates a long text to its end, which is the part in which states usually differ.
@@ -129,78 +204,4 @@ fn truncate(text: String) -> String {
     }
     let end: String = text.chars().skip(length - MAX_STATE_CHARS).collect();
     format!("…{end}")
-}
-
-/// Builds the violation for a read or scan that returned a value that was never written. Applies only to keys
-/// whose values come from plain writes.
-fn unwritten_value(history: &History, row: u32) -> Option<Flaw> {
-    let at = row as usize;
-    let values = &history.names.values;
-    match (history.kind[at], values.value(history.result[at])) {
-        (Kind::READ, _) => {
-            let (key, value) = (history.key[at], history.result[at]);
-            let failed = has_no_origin(history, row, key, Some(value))?;
-            Some(unwritten(history, row, failed))
-        }
-        (Kind::SCAN, Value::List(pairs)) => pairs.iter().find_map(|pair| {
-            let Value::List(pair) = pair else { return None };
-            let [key, value] = &**pair else { return None };
-            let failed = match values.number(key) {
-                Some(key) => has_no_origin(history, row, key, values.number(value))?,
-                None => None,
-            };
-            let from_key = format!(" from {}", number::format(key));
-            Some(unwritten_flaw(history, row, value, &from_key, failed))
-        }),
-        _ => None,
-    }
-}
-
-/// Returns `Some` if no operation can have written `value` to `key`, with the row of a failed write of that
-/// value if there is one. `value` is `None` if it is not interned in the history.
-fn has_no_origin(history: &History, row: u32, key: u32, value: Option<u32>) -> Option<Option<u32>> {
-    if value.is_some_and(|value| history.is_initial(value)) {
-        return None;
-    }
-    let mut failed = None;
-    let row = row as usize;
-    for other in (0..history.len()).filter(|other| history.key[*other] == key && *other != row) {
-        match (history.kind[other], history.status[other]) {
-            (Kind::READ | Kind::DELETE | Kind::SCAN, _) => {}
-            (Kind::WRITE, _) if Some(history.argument[other]) != value => {}
-            (Kind::WRITE, Outcome::Fail) => failed = failed.or(Some(other as u32)),
-            _ => return None,
-        }
-    }
-    Some(failed)
-}
-
-/// Builds the violation for a read of a value that was never written, or only by the `failed` write.
-pub fn unwritten(history: &History, row: u32, failed: Option<u32>) -> Flaw {
-    let at = row as usize;
-    let from_key = match history.key[at] {
-        NULL => String::new(),
-        key => format!(" from {}", history.show(key)),
-    };
-    unwritten_flaw(history, row, history.names.values.value(history.result[at]), &from_key, failed)
-}
-
-fn unwritten_flaw(history: &History, row: u32, value: &Value, from_key: &str, failed: Option<u32>) -> Flaw {
-    let process = &history.names.processes[history.process[row as usize] as usize];
-    let (anomaly, why) = match failed {
-        None => ("read from nowhere", format!("which was never written{}", history.type_hint_of(value))),
-        Some(write) => {
-            let write = history.describe_short(write as usize);
-            (
-                "aborted read",
-                format!("which was written only by the failed {}", write.trim_end_matches(" failed")),
-            )
-        }
-    };
-    Flaw {
-        anomaly: anomaly.to_owned(),
-        reason: format!("{process} reads {}{from_key}, {why}.", number::format(value)),
-        culprits: [Some(row), failed].into_iter().flatten().collect(),
-        ..Flaw::default()
-    }
 }

@@ -12,6 +12,7 @@ mod elements;
 pub(super) mod explain;
 mod mask;
 mod order;
+pub(super) mod patterns;
 mod queue;
 mod search;
 mod stack;
@@ -28,6 +29,7 @@ use distlab_sim::parallel::in_pool;
 use rayon::prelude::*;
 
 use self::elements::Analysis;
+use self::explain::{Decide, Failed};
 use self::mask::{Mask, Wide};
 use self::search::{Found, Search};
 use self::timeline::Timeline;
@@ -53,6 +55,9 @@ const CHUNKS: usize = 16;
 
 /// Minimum number of operations for which threads save more time than they cost.
 const MIN_PARALLEL_OPS: usize = 2_000;
+
+/// State limit of the search of a prefix that locates a violation, in addition to 32 states per operation.
+const PREFIX_STATES: u64 = 100_000;
 
 /// The result of checking one partition.
 struct PartResult {
@@ -152,7 +157,7 @@ fn machine_by_intervals(
         let mut found = vec![];
         for part in rounds.waiting() {
             let rows = parts.rows(*part);
-            let one = search(history, rows, &mut objects[*part], &rounds.budget(budget, rows.len()));
+            let one = search(history, None, rows, &mut objects[*part], &rounds.budget(budget, rows.len()));
             let ends =
                 !matches!(one, Ok(PartResult { found: PartOutcome::Order(_) | PartOutcome::Exhausted, .. }));
             found.push(Some(one));
@@ -315,30 +320,52 @@ fn by_elements(subject: &Subject<'_>, rows: &[u32]) -> Option<PartResult> {
     Some(PartResult { found, algorithm, states: rows.len() as u64 })
 }
 
+/// Searches for a linearization of one partition, and explains its absence.
 fn search_any(subject: &Subject<'_>, rows: &[u32], budget: &Budget) -> Result<PartResult, Error> {
     let history = subject.history;
+    let decide = |prefix: &History| is_linearizable(subject, prefix, budget);
+    let built_in = Some((subject.spec, &decide as Decide<'_>));
     match subject.object(rows)? {
-        Any::Cells(mut cells) => search(history, rows, &mut *cells, budget),
-        Any::Other(mut object) => search(history, rows, &mut object, budget),
+        Any::Cells(mut cells) => search(history, built_in, rows, &mut *cells, budget),
+        Any::Other(mut object) => search(history, built_in, rows, &mut object, budget),
     }
+}
+
+/// Decides a prefix of a partition of `whole` with a short search. Returns `None` if that is inconclusive.
+fn is_linearizable(whole: &Subject<'_>, prefix: &History, budget: &Budget) -> Option<bool> {
+    let mut subject = Subject::new(prefix, whole.spec, Constraint::RealTime).ok()?;
+    subject.deletes_return_value = whole.deletes_return_value;
+    let parts = parts(&subject).ok()?;
+    let budget = Budget { states: PREFIX_STATES + 32 * prefix.len() as u64, ..*budget };
+    for rows in (0..parts.len()).map(|part| parts.rows(part)) {
+        let mut object = subject.object(rows).ok()?.boxed();
+        match search(prefix, None, rows, &mut object, &budget).ok()?.found {
+            PartOutcome::Order(_) => {}
+            PartOutcome::Flaw(_) => return Some(false),
+            PartOutcome::Exhausted => return None,
+        }
+    }
+    Some(true)
 }
 
 fn search(
     history: &History,
+    built_in: Option<(&Spec, Decide<'_>)>,
     rows: &[u32],
     object: &mut impl Object,
     budget: &Budget,
 ) -> Result<PartResult, Error> {
     let line = Timeline::new(history, rows, object);
     match line.width {
-        width if width <= u64::LIMIT => run::<_, u64>(history, rows, object, &line, budget),
-        width if width <= u128::LIMIT => run::<_, u128>(history, rows, object, &line, budget),
-        _ => run::<_, Wide>(history, rows, object, &line, budget),
+        width if width <= u64::LIMIT => run::<_, u64>(history, built_in, rows, object, &line, budget),
+        width if width <= u128::LIMIT => run::<_, u128>(history, built_in, rows, object, &line, budget),
+        _ => run::<_, Wide>(history, built_in, rows, object, &line, budget),
     }
 }
 
 fn run<O: Object, M: Mask>(
     history: &History,
+    built_in: Option<(&Spec, Decide<'_>)>,
     rows: &[u32],
     object: &mut O,
     line: &Timeline,
@@ -357,8 +384,12 @@ fn run<O: Object, M: Mask>(
             };
             PartOutcome::Order(trail.into_iter().map(point).collect())
         }
-        Found::Stuck(stuck) => {
-            PartOutcome::Flaw(Box::new(explain::stuck(history, rows, object, line, &stuck)))
+        Found::Stuck(mut stuck) => {
+            let is_read = explain::is_read(history, rows[stuck.op as usize]);
+            stuck.was_legal_earlier = is_read && search.was_legal_earlier(stuck.op);
+            PartOutcome::Flaw(Box::new(
+                Failed { history, built_in, rows, object: &*object, line }.explain(&stuck),
+            ))
         }
         Found::Exhausted => PartOutcome::Exhausted,
         Found::SpecError(op) => return Err(Error::Specification { row: rows[op as usize] as usize }),

@@ -43,14 +43,14 @@ pub enum Found {
 pub struct DeadEnd {
     /// The operation that cannot be linearized before it returns.
     pub op: u32,
-    /// The operations that were pending at that event, including `op`.
-    pub open: Vec<u32>,
     /// Up to eight possible states of the object at that event, in order of discovery.
     pub states: Vec<u32>,
+    /// Whether there are further possible states.
+    pub has_more_states: bool,
     /// The index of the return event of `op`.
     pub event: usize,
-    /// The read whose result `op` would make impossible, if that is why `op` cannot be linearized.
-    pub reader: Option<u32>,
+    /// Whether `op` is a read that [was legal earlier](Search::was_legal_earlier). The caller fills this in.
+    pub was_legal_earlier: bool,
 }
 
 struct Frame<M> {
@@ -238,6 +238,16 @@ impl<'a, O: Object, M: Mask> Search<'a, O, M> {
         self.find(budget).unwrap_or_else(|(SpecError, op)| Found::SpecError(op))
     }
 
+    /// Returns `true` if `op` is legal in a state that the search visited before its invocation.
+    pub fn was_legal_earlier(&mut self, op: u32) -> bool {
+        let invoked = self.line.invoked[op as usize];
+        let mut earlier = self.visited.heads.keys().rev().filter(|(event, ..)| *event < invoked);
+        // An error of the specification ends the scan. Its owner reports it.
+        earlier
+            .find_map(|(_, state, _)| self.object.step(*state, op).transpose())
+            .is_some_and(|next| next.is_ok())
+    }
+
     fn find(&mut self, budget: &Budget) -> Result<Found, (SpecError, u32)> {
         self.state = self.object.initial().map_err(|it| (it, 0))?;
         self.prepare();
@@ -349,18 +359,18 @@ impl<'a, O: Object, M: Mask> Search<'a, O, M> {
     fn record_deepest(&mut self) {
         let event = self.at;
         if self.deepest.as_ref().is_none_or(|it| it.event < event) {
-            self.scratch.clear();
-            self.open.difference(&M::default(), &mut self.scratch);
-            let open = self.scratch.iter().map(|slot| self.holder[*slot as usize]).collect();
             let op = self.line.events[event] / 2;
-            self.deepest = Some(DeadEnd { op, open, states: vec![], event, reader: None });
+            self.deepest =
+                Some(DeadEnd { op, states: vec![], has_more_states: false, event, was_legal_earlier: false });
         }
         if let Some(deepest) = &mut self.deepest
             && deepest.event == event
-            && deepest.states.len() < 8
             && !deepest.states.contains(&self.state)
         {
-            deepest.states.push(self.state);
+            match deepest.states.len() {
+                ..8 => deepest.states.push(self.state),
+                _ => deepest.has_more_states = true,
+            }
         }
     }
 
@@ -370,15 +380,9 @@ impl<'a, O: Object, M: Mask> Search<'a, O, M> {
         let must = self.line.events[self.at] / 2;
         let start = self.candidates.len();
         let (at, done, trail) = (self.at, self.done.clone(), self.trail.len());
-        if let Some(next) = self.step_object(self.state, must)? {
-            if self.is_dead_end(next, must) {
-                let reader = self.invalidated_reader(next, must);
-                if let Some(deepest) = self.deepest.as_mut().filter(|it| it.event == at) {
-                    deepest.reader = deepest.reader.or(reader);
-                }
-            } else {
-                self.candidates.push((must, next));
-            }
+        if let Some(next) = self.step_object(self.state, must)?.filter(|next| !self.is_dead_end(*next, must))
+        {
+            self.candidates.push((must, next));
         }
         self.add_other_candidates(must)?;
         // Candidates are popped from the end of the list.

@@ -154,12 +154,17 @@ fn not_nested(history: &History, elements: &[Element], group: &[u32]) -> Flaw {
         culprits.extend([element.take, element.put].into_iter().filter(|row| *row != NONE));
         names.push(history.show(history.argument[element.put as usize]));
     }
+    // The violation is complete when the last of the pops returns.
+    let is_pop = |row: u32| history.kind[row as usize] == Kind::POP;
+    let offender = (0..culprits.len())
+        .max_by_key(|at| (is_pop(culprits[*at]), history.completed[culprits[*at] as usize]));
+    culprits[..=offender.unwrap_or(0)].rotate_right(1);
     let some = names.iter().take(6).cloned().collect::<Vec<_>>().join(", ");
     let more = if names.len() > 6 { ", …" } else { "" };
     Flaw {
         anomaly: String::from("not last in, first out"),
         reason: format!(
-            "{some}{more} were on the stack together, but none of them can have been below all others: each was \
+            "The times of {some}{more} on the stack overlap, but none of them can have been below all others: each was \
              pushed after another one, or popped before another one."
         ),
         culprits,

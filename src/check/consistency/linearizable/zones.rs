@@ -8,9 +8,8 @@
 //! The history is linearizable if and only if no value is read before it is written, no two forward zones
 //! overlap, and no backward zone lies within a forward zone. The initial value counts as written before all
 //! operations.
-use distlab_sim::Outcome;
-
-use super::explain::{unwritten, with_process};
+use super::explain::with_process;
+use super::patterns::{read_from_future, unwritten};
 use crate::consistency::history::{History, Kind, NEVER, NULL};
 use crate::consistency::spec::Parts;
 use crate::consistency::verdict::Flaw;
@@ -168,7 +167,7 @@ impl Zones<'_> {
             }
             let number = if cell.value == NULL { 0 } else { writers.0[cell.value as usize] };
             let Some(cluster) = self.clusters.get_mut(number as usize) else {
-                return Err(Box::new(unwritten(history, cell.row, failed_write(history, cell.row))));
+                return Err(Box::new(unwritten(history, cell.row)));
             };
             self.of[index] = number;
             if cell.completed < cluster.first {
@@ -260,57 +259,58 @@ impl Zones<'_> {
         Ok(keyed.into_iter().map(|(key, row)| ((key >> 32) as u32, row)).collect())
     }
 
-    /// Builds the violation for a forward zone that conflicts with another zone.
+    /// Builds the violation for a forward zone that conflicts with another zone. It names the earliest
+    /// operations that show the conflict, and the one that completes last is the offender.
     fn conflict(&self, one: &Cluster, other: &Cluster) -> Flaw {
         let history = self.history;
+        let cite = |row: u32| with_process(history, row);
+        let precedes = |earlier: u32, later: u32| {
+            earlier == NONE || history.completed[earlier as usize] < history.invoked[later as usize]
+        };
+        let read = self.first_invoked_after(one, other.first);
+        let is_after = precedes(one.first_op, other.write);
+        let after = if is_after { other.write } else { self.first_invoked_after(other, one.first) };
+        let before = if precedes(other.write, read) { other.write } else { other.first_op };
+        let start = if precedes(one.write, after) { one.write } else { one.first_op };
+        let mut ops = vec![read, start, one.write, after, before, other.write];
+        let (read_text, write) = (cite(read), cite(other.write));
+        let reason = if is_after {
+            let since =
+                if start == NONE { String::new() } else { format!("after {} returned and ", cite(start)) };
+            let proof =
+                if before == other.write { String::new() } else { format!(", as {} shows", cite(before)) };
+            format!("{read_text} is stale: {write} took effect {since}before this read began{proof}.")
+        } else {
+            if history.completed[read as usize] < history.completed[after as usize] {
+                ops.swap(0, 3);
+            }
+            let value = |cluster: &Cluster| history.show(history.argument[cluster.write as usize]);
+            let (first, second) = (value(one), value(other));
+            format!(
+                "{} had {first} both before and after {second}, although each was written once: {} returned \
+                 before {} began, and {} returned before {read_text} began.",
+                history.show_object(read),
+                cite(start),
+                cite(after),
+                cite(before),
+            )
+        };
         let mut culprits = vec![];
-        for row in [one.last_op, one.first_op, one.write, other.last_op, other.first_op, other.write] {
+        for row in ops {
             if row != NONE && !culprits.contains(&row) {
                 culprits.push(row);
             }
         }
-        let name = |cluster: &Cluster| match cluster.write {
-            NONE => history.show(history.initial),
-            write => history.show(history.argument[write as usize]),
-        };
-        let key = history.key[culprits[0] as usize];
-        let register = if key == NULL { String::from("the register") } else { history.show(key) };
-        let read = with_process(history, one.last_op);
-        let start = (one.first_op != NONE).then(|| with_process(history, one.first_op));
-        let reason = if other.first < other.last {
-            let since = start.map_or("from the start".into(), |op| format!("from when {op} returned"));
-            let (from, until) = (with_process(history, other.first_op), with_process(history, other.last_op));
-            let (first, second) = (name(one), name(other));
-            format!(
-                "{register} cannot hold two values at once. It held {first} {since} until {read} began, and \
-                 {second} from when {from} returned until {until} began, but these intervals overlap."
-            )
-        } else {
-            let write = with_process(history, other.write);
-            let after = start.map_or(String::new(), |op| format!("after {op} returned and "));
-            format!("{read} is stale: {write} took effect {after}before this read began.")
-        };
         Flaw { anomaly: String::from("stale read"), reason, culprits, ..Flaw::default() }
     }
-}
 
-/// Builds the violation for a read that returned before the write of its value was invoked.
-fn read_from_future(history: &History, read: u32, write: u32) -> Flaw {
-    let (read_text, write_text) = (with_process(history, read), with_process(history, write));
-    Flaw {
-        anomaly: String::from("read from the future"),
-        reason: format!("{read_text} returned before {write_text} began."),
-        culprits: vec![read, write],
-        ..Flaw::default()
+    /// Returns the row of the operation that completes first among those of `cluster` that were invoked after
+    /// `position`.
+    fn first_invoked_after(&self, cluster: &Cluster, position: u32) -> u32 {
+        let is_member =
+            |number: u32| self.clusters.get(number as usize).is_some_and(|it| it.write == cluster.write);
+        let later =
+            self.cells.iter().zip(&self.of).filter(|(cell, of)| cell.invoked > position && is_member(**of));
+        later.min_by_key(|(cell, _)| cell.completed).map_or(cluster.last_op, |(cell, _)| cell.row)
     }
-}
-
-/// Returns the row of a failed write of the value that `read` returned.
-fn failed_write(history: &History, read: u32) -> Option<u32> {
-    let (key, value) = (history.key[read as usize], history.result[read as usize]);
-    let failed = |row: &usize| {
-        history.status[*row] == Outcome::Fail
-            && (history.kind[*row], history.key[*row], history.argument[*row]) == (Kind::WRITE, key, value)
-    };
-    (0..history.len()).find(failed).map(|row| row as u32)
 }

@@ -3,6 +3,7 @@
 use distlab_sim::Outcome;
 
 use super::super::history::{Kind, NULL};
+use super::super::linearizable::patterns::unwritten;
 use super::super::{Error, Flaw, History, Model};
 use super::run::{INITIAL, NONE, Run, UNKNOWN, WRITE};
 
@@ -245,31 +246,6 @@ fn assign_sources(
 
 /// Builds the violation for a read of a value that was never written to its key, or only by a failed write.
 pub(crate) fn out_of_thin_air(history: &History, read: u32) -> Flaw {
-    let (row, key) = (read as usize, history.key[read as usize]);
-    let value = history.result[row];
-    let process_name = &history.names.processes[history.process[row] as usize];
-    let (key_name, value_name) = (history.show(key), history.show(value));
-    let failed = (0..history.len()).find(|other| {
-        history.kind[*other] == Kind::WRITE && history.key[*other] == key && history.argument[*other] == value
-    });
-    match failed {
-        Some(write) => Flaw {
-            anomaly: "aborted read".to_owned(),
-            reason: format!(
-                "{process_name} reads {value_name} from {key_name}, which was written only by the failed {}.",
-                history.describe(write).trim_end_matches(" failed")
-            ),
-            culprits: vec![read, write as u32],
-            ..Flaw::default()
-        },
-        None => Flaw {
-            anomaly: "thin-air read".to_owned(),
-            reason: format!(
-                "{process_name} reads {value_name} from {key_name}, which was never written{}.",
-                history.type_hint(value)
-            ),
-            culprits: vec![read],
-            ..Flaw::default()
-        },
-    }
+    let flaw = unwritten(history, read);
+    if flaw.culprits.len() > 1 { flaw } else { Flaw { anomaly: "thin-air read".to_owned(), ..flaw } }
 }

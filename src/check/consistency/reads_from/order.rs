@@ -72,7 +72,7 @@ pub(crate) fn cyclic(run: &Run<'_>, cycle: &[u32]) -> Flaw {
 /// Returns the causal edge between two operations, which is either reads-from or session order.
 pub(crate) fn edge(run: &Run<'_>, from: u32, to: u32) -> Edge {
     let (kind, why) = if run.source_of(to) == Some(from) {
-        ("wr", run.describe_short(to))
+        ("wr", run.describe(to))
     } else {
         ("session", format!("{} runs them in this order", run.name(run.session[from as usize] as usize)))
     };

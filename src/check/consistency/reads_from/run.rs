@@ -78,14 +78,9 @@ impl Run<'_> {
         self.source[op as usize] <= INITIAL && self.source[op as usize] != UNKNOWN
     }
 
-    /// Formats an operation with its process.
+    /// Formats an operation with its name.
     pub fn describe(&self, op: u32) -> String {
-        self.history.describe(self.rows[op as usize] as usize)
-    }
-
-    /// Formats an operation without its process.
-    pub fn describe_short(&self, op: u32) -> String {
-        self.history.describe_short(self.rows[op as usize] as usize)
+        self.history.cite(self.rows[op as usize] as usize)
     }
 
     /// Returns the name of the process of a session.

@@ -15,7 +15,7 @@
 //! consistency. The results of reads add no edges, so written values need not be unique.
 //!
 //! Both models are violated if two processes hold a lock at the same time, or if a process acquires a lock
-//! that it holds or releases one that it does not hold. An indeterminate acquire is ignored. An indeterminate
+//! that it holds or releases one that it does not hold. A refused or indeterminate acquire is ignored. An indeterminate
 //! release takes effect if the lock is acquired later.
 //!
 //! The check takes O(n · processes) cheap steps: see `reads_from/past.rs`.
@@ -66,7 +66,7 @@ pub fn check(history: &History, model: Model, budget: &Budget<'_>) -> Result<Ver
         });
     }
     let mut run = number(history, |row| match history.status[row] {
-        Outcome::Ok => true,
+        Outcome::Ok => !history.had_no_effect(row),
         Outcome::Info => matches!(history.kind[row], Kind::WRITE | Kind::RELEASE),
         Outcome::Fail => false,
     });
@@ -161,11 +161,12 @@ impl Candidates {
 fn from_the_future(run: &Run<'_>, read: u32) -> Flaw {
     let history = run.history;
     let row = |op: u32| run.rows[op as usize] as usize;
-    let later = (0..run.len() as u32).find(|op| {
+    let writes = (0..run.len() as u32).filter(|op| {
         run.is_write(*op)
             && run.key[*op as usize] == run.key[read as usize]
             && history.argument[row(*op)] == history.result[row(read)]
     });
+    let later = writes.min_by_key(|op| history.invoked[row(*op)]);
     let write = later.map_or_else(String::new, |op| format!(" ({})", run.describe(op)));
     Flaw {
         anomaly: "read from the future".to_owned(),
@@ -206,7 +207,7 @@ fn hidden(order: &Order<'_>, read: u32, candidates: &[u32]) -> Flaw {
         reason: format!(
             "{} returns {what}, but {} overwrote that{after} and happens before the read: {}.",
             run.describe(read),
-            run.describe_short(over),
+            run.describe(over),
             words(&to_read)
         ),
         culprits,

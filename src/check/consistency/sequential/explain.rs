@@ -3,8 +3,8 @@ use distlab_sim::Outcome;
 
 use super::saturate::Reason;
 use super::sessions::{NONE, Sessions};
-use crate::consistency::history::{History, Kind};
-use crate::consistency::linearizable::explain::{unwritten, with_process};
+use crate::consistency::history::History;
+use crate::consistency::linearizable::explain::{NO_LEGAL_ORDER, SEARCH_ENDED, flaw, with_process};
 use crate::consistency::model::Model;
 use crate::consistency::verdict::{Edge, Flaw};
 
@@ -14,17 +14,17 @@ const MAX_LISTED: usize = 8;
 /// Builds the violation for a cycle of forced orderings.
 pub fn cycle(history: &History, sessions: &Sessions, cycle: &[(u32, u32, Reason)]) -> Flaw {
     let row = |op: u32| sessions.ops[op as usize].row;
-    let short = |op: u32| history.describe_short(row(op) as usize);
+    let cite = |op: u32| with_process(history, row(op));
     let mut culprits = vec![];
     let mut edges = vec![];
     for (from, to, why) in cycle {
         let (kind, why, third) = match *why {
             Reason::Session => ("session", String::from("comes earlier in the same process"), NONE),
-            Reason::RealTime => ("real-time", format!("completed before {} was invoked", short(*to)), NONE),
-            Reason::Reads => ("wr", format!("is read by {}", short(*to)), NONE),
-            Reason::BeforeReadOf(read) => ("ww", format!("comes before {}", short(read)), read),
+            Reason::RealTime => ("real-time", format!("completed before {} was invoked", cite(*to)), NONE),
+            Reason::Reads => ("wr", format!("is read by {}", cite(*to)), NONE),
+            Reason::BeforeReadOf(read) => ("ww", format!("comes before {}", cite(read)), read),
             Reason::AfterWrite(NONE) => ("rw", String::from("reads the initial value"), NONE),
-            Reason::AfterWrite(write) => ("rw", format!("reads {}, which is older", short(write)), write),
+            Reason::AfterWrite(write) => ("rw", format!("reads {}, which is older", cite(write)), write),
         };
         edges.push(Edge { from: row(*from), to: row(*to), kind: kind.to_owned(), why });
         let ops = [*from, *to, third].into_iter().filter(|op| *op != NONE);
@@ -52,42 +52,23 @@ pub fn cycle(history: &History, sessions: &Sessions, cycle: &[(u32, u32, Reason)
     }
 }
 
-/// Builds the violation for a read of a value that was never written.
-pub fn unwritten_read(history: &History, row: u32) -> Flaw {
-    let (key, value) = (history.key[row as usize], history.result[row as usize]);
-    let failed = |other: &usize| {
-        history.status[*other] == Outcome::Fail
-            && (history.kind[*other], history.key[*other], history.argument[*other])
-                == (Kind::WRITE, key, value)
-    };
-    unwritten(history, row, (0..history.len()).find(failed).map(|row| row as u32))
-}
-
-/// Builds the violation for a search that found no order.
+/// Builds the violation for a search that found no order. `blocked` has the operations that could not follow
+/// `longest`, the longest order that it found.
 pub fn stuck(history: &History, model: Model, longest: &[u32], blocked: &[u32]) -> Flaw {
-    let next: Vec<_> = blocked.iter().take(4).map(|row| with_process(history, *row)).collect();
-    let after = match longest.last() {
-        None => String::from("No operation can come first"),
-        Some(last) => format!(
-            "The longest legal order found has {} operations and ends with {}. No operation can follow",
-            longest.len(),
-            with_process(history, *last)
-        ),
+    let (anomaly, order) = match model {
+        Model::Sequential => ("no sequential order", "the order of each process"),
+        _ => ("not linearizable", "real time"),
     };
-    let rest = if next.is_empty() { String::from(".") } else { format!(": not {}.", next.join(", nor ")) };
+    let mut reason = format!("The operations {NO_LEGAL_ORDER} that respects {order}.");
     let mut culprits = blocked.to_vec();
+    // An update is usually blocked by a read that still needs the old state.
+    culprits.sort_by_key(|row| (!history.observes(*row as usize), history.completed[*row as usize]));
+    if let Some(first) = culprits.first() {
+        reason += &format!(" {SEARCH_ENDED} {}.", with_process(history, *first));
+    }
     culprits.extend(longest.iter().rev().take(MAX_LISTED));
     if culprits.is_empty() {
         culprits.extend((0..history.len() as u32).find(|row| history.status[*row as usize] == Outcome::Ok));
     }
-    Flaw {
-        anomaly: String::from(if model == Model::Sequential {
-            "no sequential order"
-        } else {
-            "not linearizable"
-        }),
-        reason: format!("{after}{rest}"),
-        culprits,
-        ..Flaw::default()
-    }
+    flaw(anomaly, reason, culprits)
 }

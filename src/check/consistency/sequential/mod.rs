@@ -207,7 +207,7 @@ impl<O: Object> Task<O> {
                 return Ok(Err(Box::new(Verdict::fails(model, SATURATION, flaw).after(steps))));
             }
             Saturated::Unwritten(op) => {
-                let flaw = explain::unwritten_read(history, sessions.ops[op as usize].row);
+                let flaw = linearizable::patterns::unwritten(history, sessions.ops[op as usize].row);
                 return Ok(Err(Box::new(Verdict::fails(model, SATURATION, flaw).after(steps))));
             }
         };

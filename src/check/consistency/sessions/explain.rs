@@ -59,7 +59,7 @@ fn own_writes<'r>(
     ops.filter(move |op| run.is_write(*op) && same_key(run, *op, read)).map(|write| VisibleWrite {
         write,
         through: vec![],
-        explanation: format!("the same process had already executed {}", run.describe_short(write)),
+        explanation: format!("the same process had already executed {}", run.describe(write)),
     })
 }
 
@@ -79,8 +79,8 @@ fn replaced(run: &Run<'_>, read: u32) -> Option<VisibleWrite> {
         through: [Some(knew), run.source_of(knew)].into_iter().flatten().collect(),
         explanation: format!(
             "the same process had already executed {}, after the older write became visible to it through {}",
-            run.describe_short(write),
-            run.describe_short(knew)
+            run.describe(write),
+            run.describe(knew)
         ),
     })
 }
@@ -111,7 +111,7 @@ fn preceding_writes<'r>(
             explanation: format!(
                 "the process had read {}, which follows {} in its session",
                 run.describe(later),
-                run.describe_short(write)
+                run.describe(write)
             ),
         })
     })

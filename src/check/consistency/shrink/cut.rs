@@ -4,9 +4,10 @@ use indexmap::{IndexMap, IndexSet};
 use rustc_hash::FxBuildHasher;
 
 use super::super::history::{Access, Accesses, History, Kind, NULL};
+use super::sources;
 
 /// A key and a value, as IDs.
-type Cell = (u32, u32);
+pub(super) type Cell = (u32, u32);
 type Cells = IndexSet<Cell, FxBuildHasher>;
 
 /// A subset of the atoms of a history. An atom is one access of a transaction, or a whole non-transactional
@@ -19,6 +20,8 @@ pub(super) struct Cut<'a> {
     kept: Vec<bool>,
     /// The key-value pairs that the atoms produce before any of them is removed.
     initially_produced: std::rc::Rc<Cells>,
+    /// The writes of the whole history, if a read is kept only with all its possible [`sources`].
+    writes: Option<&'a [(u32, Cell)]>,
 }
 
 impl<'a> Cut<'a> {
@@ -37,7 +40,18 @@ impl<'a> Cut<'a> {
             initially_produced.extend(produced(history, *atom));
         }
         let kept = vec![true; atoms.len()];
-        Self { history, atoms: atoms.into(), kept, initially_produced: initially_produced.into() }
+        Self {
+            history,
+            atoms: atoms.into(),
+            kept,
+            initially_produced: initially_produced.into(),
+            writes: None,
+        }
+    }
+
+    /// Returns the subset in which each read is kept only with all of `writes` that it may have read from.
+    pub(super) fn with_sources(self, writes: Option<&'a [(u32, Cell)]>) -> Self {
+        Self { writes, ..self }.without([].into_iter())
     }
 
     /// Returns the atoms grouped by operation.
@@ -50,6 +64,32 @@ impl<'a> Cut<'a> {
             }
         }
         operations
+    }
+
+    /// Returns the remaining atoms in groups of an acquire and its release, or else of one operation. Returns
+    /// `None` if there is no such pair.
+    pub(super) fn with_locks_paired(&self) -> Option<Vec<Vec<u32>>> {
+        let (history, mut has_pair) = (self.history, false);
+        let mut groups: Vec<Vec<u32>> = Vec::new();
+        let mut held: IndexMap<(u32, u32), usize, FxBuildHasher> = IndexMap::default();
+        for atom in self.kept() {
+            let row = self.atoms[atom as usize].0 as usize;
+            let lock = (history.process[row], history.key[row]);
+            match history.kind[row] {
+                _ if history.had_no_effect(row) => {}
+                Kind::ACQUIRE => held.extend([(lock, groups.len())]),
+                Kind::RELEASE => {
+                    if let Some(group) = held.swap_remove(&lock) {
+                        groups[group].push(atom);
+                        has_pair = true;
+                        continue;
+                    }
+                }
+                _ => {}
+            }
+            groups.push(vec![atom]);
+        }
+        has_pair.then_some(groups)
     }
 
     /// Returns the atoms that have not been removed.
@@ -74,10 +114,13 @@ impl<'a> Cut<'a> {
         loop {
             let produced = rest.produced();
             let lost = |cell: &Cell| rest.initially_produced.contains(cell) && !produced.contains(cell);
-            let unexplained: Vec<u32> = rest
-                .kept()
-                .filter(|atom| observed(rest.history, rest.atoms[*atom as usize]).iter().any(lost))
-                .collect();
+            let dangling = rest.writes.map(|writes| sources::dangling(rest.history, writes, &rest.rows()));
+            let is_unexplained = |atom: &u32| {
+                let atom = rest.atoms[*atom as usize];
+                observed(rest.history, atom).iter().any(lost)
+                    || dangling.as_ref().is_some_and(|rows| rows.binary_search(&atom.0).is_ok())
+            };
+            let unexplained: Vec<u32> = rest.kept().filter(is_unexplained).collect();
             if unexplained.is_empty() {
                 return rest;
             }
@@ -218,7 +261,7 @@ fn observed(history: &History, (row, access): (u32, Option<u32>)) -> Vec<Cell> {
     values.into_iter().filter(|(_, value)| !history.is_initial(*value)).collect()
 }
 
-fn observed_by_operation(history: &History, row: usize) -> Vec<Cell> {
+pub(super) fn observed_by_operation(history: &History, row: usize) -> Vec<Cell> {
     let (key, result) = (history.key[row], history.result[row]);
     if history.kind[row] == Kind::ACQUIRE && *history.names.values.value(result) == Value::Bool(false) {
         return vec![(key, HELD)];
@@ -277,11 +320,11 @@ fn elements(history: &History, (_, access): (u32, Option<u32>)) -> Vec<Cell> {
     }
 }
 
-fn first(history: &History, pair: u32) -> Option<u32> {
+pub(super) fn first(history: &History, pair: u32) -> Option<u32> {
     nth(history, pair, 0)
 }
 
-fn second(history: &History, pair: u32) -> Option<u32> {
+pub(super) fn second(history: &History, pair: u32) -> Option<u32> {
     nth(history, pair, 1)
 }
 

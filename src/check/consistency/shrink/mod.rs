@@ -4,6 +4,9 @@
 //! single read of an unwritten value. A read that matches no write in the whole history may remain on its
 //! own. When an append is removed, its element is also removed from the lists that were read.
 //!
+//! Shrinking only chooses operations: the explanation remains that of the whole history. `faithful.rs` and
+//! `sources.rs` keep a sub-history from failing for another reason.
+//!
 //! The method is delta debugging (Zeller and Hildebrandt, "Simplifying and isolating failure-inducing input",
 //! 2002): remove ever smaller chunks as long as the rest still fails. The result is 1-minimal: no single
 //! operation, or access of a transaction, can be removed together with the reads of its values.
@@ -13,6 +16,8 @@ use super::history::History;
 use super::verdict::Flaw;
 
 mod cut;
+pub(super) mod faithful;
+mod sources;
 
 /// A sub-history that fails on its own.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,24 +39,55 @@ pub type Fails<'a> = dyn FnMut(&[u32], &History) -> bool + 'a;
 /// Returns a minimal sub-history that still fails. The search starts from the operations that the violation
 /// `flaw` names.
 pub fn smallest(history: &History, flaw: &Flaw, fails: &mut Fails<'_>) -> Counterexample {
-    smallest_within(history, flaw, EFFORT, fails)
+    smallest_within(
+        history,
+        flaw,
+        &Limits { effort_without_progress: EFFORT, required: &[], keeps_sources: false },
+        fails,
+    )
 }
 
-/// Like [`smallest`], but stops after checking a total of `effort` rows.
+/// Restrictions on shrinking.
+pub(super) struct Limits<'a> {
+    /// Maximum number of rows to check without finding a smaller sub-history.
+    pub effort_without_progress: u64,
+    /// The rows that must remain.
+    pub required: &'a [u32],
+    /// Whether a read is kept only with all its possible sources in real time: see [`sources`].
+    pub keeps_sources: bool,
+}
+
+/// Like [`smallest`], but within `limits`.
 pub(super) fn smallest_within(
     history: &History,
     flaw: &Flaw,
-    mut effort: u64,
+    limits: &Limits<'_>,
     fails: &mut Fails<'_>,
 ) -> Counterexample {
+    let (mut spent, mut spent_at_progress) = (0, 0);
+    let writes = limits.keeps_sources.then(|| sources::writes(history));
+    // Each candidate is compared with all writes, however small it is.
+    let overhead = 10 + writes.as_ref().map_or(0, |writes| writes.len() as u64 / 64);
     let mut try_part = |cut: &Cut<'_>| {
-        let (rows, part) = (cut.rows(), cut.part());
-        effort = effort.saturating_sub(rows.len() as u64 + 10);
-        (effort > 0).then(|| fails(&rows, &part))
+        let rows = cut.rows();
+        spent += rows.len() as u64 + overhead;
+        if spent >= EFFORT || spent - spent_at_progress >= limits.effort_without_progress {
+            return None;
+        }
+        let has_required = limits.required.iter().all(|row| rows.binary_search(row).is_ok());
+        let still_fails = has_required && fails(&rows, &cut.part());
+        spent_at_progress = if still_fails { spent } else { spent_at_progress };
+        Some(still_fails)
     };
-    let start = starts(history, flaw).into_iter().find(|it| try_part(it) == Some(true));
-    let mut cut = start.unwrap_or_else(|| Cut::of(history, (0..history.len() as u32).collect()));
-    let operations: Vec<Vec<u32>> = cut.operations();
+    let of_rows = |rows| Cut::of(history, rows).with_sources(writes.as_deref());
+    let start = starts(history, flaw, limits.required).map(&of_rows).find(|cut| try_part(cut) == Some(true));
+    let mut cut = start.unwrap_or_else(|| of_rows((0..history.len() as u32).collect()));
+    // An acquire or a release cannot be removed on its own: the other one would be the violation.
+    if let Some(groups) = cut.with_locks_paired() {
+        minimise(&mut cut, groups, &mut try_part);
+    }
+    let mut operations = cut.operations();
+    operations.retain(|atoms| atoms.iter().any(|atom| cut.keeps(*atom)));
     minimise(&mut cut, operations, &mut try_part);
     if history.is_transactional() {
         let accesses = cut.kept().map(|atom| vec![atom]).collect();
@@ -60,25 +96,29 @@ pub(super) fn smallest_within(
     Counterexample { rows: cut.rows(), history: cut.part() }
 }
 
-/// Returns, for each operation, the history without it and without the reads that only it explains.
+/// Returns, for each operation, the rows and the history without it and without the reads that only it explains.
 #[cfg(test)]
-pub(super) fn without_each(history: &History) -> Vec<History> {
+pub(super) fn without_each(history: &History) -> Vec<(Vec<u32>, History)> {
     let whole = Cut::of(history, (0..history.len() as u32).collect());
-    let rest = |operation: &Vec<u32>| whole.without(operation.iter().copied()).part();
-    whole.operations().iter().map(rest).collect()
+    let rest = |operation: &Vec<u32>| whole.without(operation.iter().copied());
+    whole.operations().iter().map(rest).map(|cut| (cut.rows(), cut.part())).collect()
 }
 
-/// Returns the sub-histories from which shrinking may start, smallest first: the operations that the
-/// violation names, and the prefix of the history up to the completion of the first of them.
-fn starts<'a>(history: &'a History, flaw: &Flaw) -> Vec<Cut<'a>> {
-    let mut starts = Vec::new();
-    if !flaw.culprits.is_empty() {
-        starts.push(Cut::of(history, cut::with_dependencies(history, &flaw.culprits)));
-        let end = history.completed[flaw.culprits[0] as usize];
+/// Returns the rows from which shrinking may start, fewest first: the culprits of the violation, and the prefix
+/// of the history up to the completion of the offending operation and the `required` ones.
+fn starts<'a>(
+    history: &'a History,
+    flaw: &'a Flaw,
+    required: &[u32],
+) -> impl Iterator<Item = Vec<u32>> + use<'a> {
+    let end = flaw.culprits.first().map(|row| history.completed[*row as usize]);
+    let end = end.map(|end| required.iter().map(|row| history.invoked[*row as usize]).fold(end, u32::max));
+    let culprits = end.into_iter().map(move |_| cut::with_dependencies(history, &flaw.culprits));
+    let prefix = end.into_iter().map(move |end| {
         let before = (0..history.len() as u32).filter(|row| history.invoked[*row as usize] <= end).collect();
-        starts.push(Cut::of(history, cut::without_dangling_reads(history, before)));
-    }
-    starts
+        cut::without_dangling_reads(history, before)
+    });
+    culprits.chain(prefix)
 }
 
 /// Removes units (operations or accesses) as long as the rest still fails. Stops early when `fails` returns

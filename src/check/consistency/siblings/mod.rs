@@ -119,7 +119,7 @@ pub fn stale(history: &History, budget: &Budget<'_>) -> Result<Option<Stale>, Er
 /// Builds the violation for a read that does not cover a required write. `why` says why the write is
 /// required.
 fn misses(history: &History, read: u32, write: u32, anomaly: &str, why: &str, more: &[u32]) -> Flaw {
-    let describe = |row: u32| history.describe(row as usize);
+    let describe = |row: u32| history.cite(row as usize);
     Flaw {
         anomaly: anomaly.to_owned(),
         reason: format!("{} misses {}, {why}.", describe(read), describe(write)),
@@ -159,11 +159,12 @@ fn eventual(history: &History, object: &Object, final_reads: &mut u64) -> Option
         last.iter().map(|it| object.certainly_covers(it, &nothing).intersection(&successful)).collect();
     let misses = |it: &objects::Read| seen.iter().position(|other| !it.covers.contains(other));
     let (other, first) = last.iter().find_map(|it| Some((*it, last[misses(it)?])))?;
-    let describe = |it: &objects::Read| history.describe(it.row as usize);
+    let describe = |it: &objects::Read| history.cite(it.row as usize);
     Some(Flaw {
         anomaly: "no convergence".to_owned(),
         reason: format!(
-            "After the last write, the final reads of two clients differ: {} and {}.",
+            "After the last successful write to {}, the final reads of two clients differ: {} and {}.",
+            history.show_object(other.row),
             describe(other),
             describe(first)
         ),
@@ -217,7 +218,7 @@ fn misses_completed(history: &History, object: &Object, read: &objects::Read) ->
         )
     } else {
         let later = latest.unwrap_or(read.row);
-        let why = format!("which completed before {} was invoked", history.describe(later as usize));
+        let why = format!("which completed before {} was invoked", history.cite(later as usize));
         misses(history, read.row, missed.row, "write missing before a later one", &why, &[later])
     })
 }
@@ -241,8 +242,8 @@ fn check_chain(history: &History, object: &Object) -> Option<Flaw> {
     for pair in reads.windows(2) {
         if !pair[1].covers.contains(&pair[0].covers) {
             let why = format!(
-                "which {} has read; each read misses a write that the other covers",
-                history.describe(pair[0].row as usize)
+                "which {} has seen; each read misses a write that the other covers",
+                history.cite(pair[0].row as usize)
             );
             return flaw(pair[1], pair[0], "reads in no order", &why);
         }
@@ -256,7 +257,7 @@ fn check_chain(history: &History, object: &Object) -> Option<Flaw> {
                 .iter()
                 .find(|it| history.completed[more.row as usize] < history.invoked[it.row as usize]);
             if let Some(late) = late {
-                let why = format!("which {} had read before", history.describe(more.row as usize));
+                let why = format!("which {} had seen before", history.cite(more.row as usize));
                 return flaw(late, more, "new, then old", &why);
             }
         }

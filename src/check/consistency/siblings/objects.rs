@@ -271,15 +271,16 @@ fn unwritten(history: &History, read: u32, value: u32) -> Flaw {
     let same = |row: &usize| {
         history.key[*row] == key && history.kind[*row] == Kind::WRITE && history.argument[*row] == value
     };
-    let writer = (0..history.len()).find(same);
-    let what = history.describe(read as usize);
+    let rank = |row: &usize| (history.status[*row] == Outcome::Fail, history.invoked[*row]);
+    let writer = (0..history.len()).filter(same).min_by_key(rank);
+    let what = history.cite(read as usize);
     let why = match writer {
         Some(row) if history.status[row] == Outcome::Fail => "but that write failed",
         Some(_) => "but that write was invoked only after the read completed",
         None => "returns a value that was never written",
     };
     let writer_is =
-        writer.map_or(String::new(), |row| format!("returns the value of {}, ", history.describe(row)));
+        writer.map_or(String::new(), |row| format!("returns the value of {}, ", history.cite(row)));
     Flaw {
         anomaly: "value out of nowhere".to_owned(),
         reason: format!("{what} {writer_is}{why}."),

@@ -128,10 +128,10 @@ impl<'o, 'h> Past<'o, 'h> {
     fn explain(&self, model: Model, read: u32, missed: OpRef) -> Flaw {
         let why = match model {
             Model::ReadYourWrites => "which the same process had executed before",
-            Model::MonotonicReads => "which its process had read before",
-            Model::MonotonicWrites => "which precedes, in its session, a write that the process has read",
+            Model::MonotonicReads => "which its process had seen before",
+            Model::MonotonicWrites => "which precedes, in its session, a write that the process has seen",
             Model::WritesFollowReads => {
-                "which had been read by the writer of a value that the process has read"
+                "which had been seen by the writer of a value that the process has seen"
             }
             _ => "which happened before the read",
         };
@@ -232,7 +232,7 @@ impl<'o, 'h> Past<'o, 'h> {
     }
 
     fn cycle_flaw(&self, row: usize) -> Flaw {
-        let what = self.objects.history.describe(row);
+        let what = self.objects.history.cite(row);
         Flaw {
             anomaly: "cyclic causality".to_owned(),
             reason: format!("{what} is in its own causal past."),

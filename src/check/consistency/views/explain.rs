@@ -118,7 +118,7 @@ impl Explanation<'_> {
         let reason = format!(
             "{} would have to come before {}, but {} did not run it earlier: {}.",
             run.describe(target),
-            run.describe_short(op),
+            run.describe(op),
             run.name(self.session),
             self.words(&chain, op)
         );
@@ -167,7 +167,7 @@ impl Explanation<'_> {
                     words.push(format!(
                         "{} must come before {}, because {why}",
                         run.describe(from),
-                        run.describe_short(to)
+                        run.describe(to)
                     ));
                     let (from, to) = (run.rows[from as usize], run.rows[to as usize]);
                     edges.push(Edge { from, to, kind: "ww".to_owned(), why });

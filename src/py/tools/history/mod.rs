@@ -149,7 +149,7 @@ impl PyHistory {
         (row < self.core.len()).then(|| self.core.describe_short(row))
     }
 
-    /// Returns the name of a transaction as explanations show it, such as `c3#2`, or `None` if the row is out
+    /// Returns the name of an operation as explanations show it, such as `c3#17`, or `None` if the row is out
     /// of range.
     fn name(&self, row: u32) -> Option<String> {
         ((row as usize) < self.core.len()).then(|| self.core.transaction_name(row))

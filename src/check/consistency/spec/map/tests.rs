@@ -112,7 +112,7 @@ fn a_scan_that_misses_a_completed_write_is_stale() {
     assert_eq!((&*flaw.anomaly, flaw.culprits[0]), ("stale read", 2));
     assert_eq!(
         flaw.reason,
-        "scan(x, 9) -> [[\"x\", 1]] by b cannot be explained: write(y, 2) by a had already overwritten \
+        "scan(x, 9) -> [[\"x\", 1]] by b cannot be explained: write(y, 2) by a#1 had already overwritten \
          the value."
     );
     assert_eq!(verdict_of(&rows((2, 5))).ok, Some(true), "it may have come before the second write");

@@ -1,5 +1,7 @@
 //! Explains cycles of events as anomalies of transactions.
-use super::events::Events;
+use std::cmp::Reverse;
+
+use super::events::{Events, Shape};
 use super::graph::{CHAIN, Edge, Graph, Links, Reason, Step};
 use super::reads_from::INITIAL;
 use super::search::Outcome;
@@ -89,7 +91,8 @@ impl Explainer<'_> {
         let (Some(from), Some(to)) = (self.txn(reader), self.txn(seen)) else {
             return (cycle.to_vec(), None);
         };
-        (path, Some(self.overwrites(from, to, edge.about)))
+        // A path from a transaction to itself is a cycle already.
+        (path, (from != to).then(|| self.overwrites(from, to, edge.about)))
     }
 
     /// Returns a path from `seen` to `reader`: the direct `wr` edge if there is one, otherwise a path over
@@ -346,14 +349,16 @@ pub(super) fn refuted(
     model: consistency::Model,
     outcome: &Outcome,
 ) -> Flaw {
-    let culprits: Vec<u32> = outcome.core.iter().map(|txn| events.txns.row[*txn as usize]).collect();
+    let mut culprits: Vec<u32> = outcome.core.iter().map(|txn| events.txns.row[*txn as usize]).collect();
     let some: Vec<String> = culprits.iter().take(8).map(|row| history.transaction_name(*row)).collect();
+    // The violation is complete when the last of them commits.
+    culprits.sort_by_key(|row| Reverse(history.completed[*row as usize].wrapping_add(1)));
     let more = if culprits.len() > some.len() { ", …" } else { "" };
     let reason = format!(
-        "No order of the writes of {}{more} explains the reads: every order leads to a cycle \
-         ({} decisions and refutations), so the transactions are not {model}.",
+        "No order of the writes of {}{more} explains the reads: every order leads to a cycle that {model} forbids.",
         some.join(", "),
-        outcome.states
     );
-    Flaw { anomaly: "G2-item".to_owned(), reason, culprits, ..Flaw::default() }
+    // Snapshots allow cycles with two adjacent anti-dependencies.
+    let anomaly = if matches!(events.shape, Shape::Whole) { "G2-item" } else { "G-nonadjacent" };
+    Flaw { anomaly: anomaly.to_owned(), reason, culprits, ..Flaw::default() }
 }

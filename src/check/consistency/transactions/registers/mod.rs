@@ -121,7 +121,12 @@ fn without_sessions(
             CheckResult::Fails(flaw, after) => (flaw, after),
             holds @ CheckResult::Holds(_) => return Ok(holds),
         };
-        if after.as_ref().map_or_else(|| fails_alone(history, from, model, &flaw, meter), Vec::is_empty) {
+        // A cycle through a session edge explains nothing at this level, even if its transactions fail without it.
+        let mut is_real = || {
+            flaw.cycle.iter().all(|edge| edge.kind != "session")
+                && fails_alone(history, from, model, &flaw, meter)
+        };
+        if after.as_ref().map_or_else(&mut is_real, Vec::is_empty) {
             return Ok(CheckResult::Fails(flaw, None));
         }
         let mut is_looser = false;

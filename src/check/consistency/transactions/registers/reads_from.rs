@@ -193,14 +193,21 @@ impl ReadsFrom {
                 && matches!(history.accesses.access[*it], Access::Write(other) if same(other))
         });
         let rank = |it: &usize| self.rank(history, *it as u32) * 2 + u32::from(self.row[*it] != row);
-        let Some(write) = writes.max_by_key(rank) else {
+        let Some(write) = writes.clone().max_by_key(rank) else {
             let reason = format!("{what}, which was never written{}.", history.type_hint(value));
             return flaw("thin-air read", reason, vec![row], vec![read as u32]);
         };
         let writer = self.row[write];
         let name = history.transaction_name(writer);
         let (anomaly, reason) = if writer == row {
-            ("internal", format!("{what} before it writes that value, and no other transaction wrote it."))
+            (
+                "internal",
+                format!("{what} before it writes that value, and no other transaction committed it."),
+            )
+        } else if history.status[writer as usize] == Outcome::Fail
+            && writes.clone().any(|other| self.row[other] != writer)
+        {
+            ("G1a", format!("{what}, which only aborted transactions wrote, such as {name} (aborted read)."))
         } else if history.status[writer as usize] == Outcome::Fail {
             ("G1a", format!("{what}, which only {name} wrote, and {name} aborted (aborted read)."))
         } else {
