@@ -605,15 +605,13 @@ class History(Savable):
         return cls(**parts)
 
     def _without_past_reads(self) -> History:
-        """Return the history in which reads of past snapshots count as failed, since real-time order exempts them.
+        """Return the history without its reads of past snapshots, which are exempt from real-time order."""
+        return self if self._past is None else self._without_reads(self._past)
 
-        The rows stay the same, and so do the names of the operations.
-        """
-        if self._past is None:
-            return self
-        parts = self._parts()
-        status = np.where(self._past, STATUS.index("fail"), self.columns["status"]).astype(np.uint8)
-        return History(parts["columns"] | {"status": status}, self._initial, self.spec, self._questions)
+    def _without_reads(self, mask: NDArray[np.bool_] | list[bool]) -> History:
+        """Return the history in which some reads count as failed, so that all operations keep their rows and names."""
+        status = np.where(mask, STATUS.index("fail"), self.columns["status"]).astype(np.uint8)
+        return History(self._parts()["columns"] | {"status": status}, self._initial, self.spec, self._questions)
 
     @property
     def latency(self) -> Latency:

@@ -540,8 +540,8 @@ class Dynamo(ClientCluster):
         since = read_until_settled(copy, sorted({it.key for it in self.history}), units.seconds(pause))
         history = copy.history
         # Earlier reads may precede convergence, so leave them out.
-        late = [row for row, it in enumerate(history) if it.kind != "read" or it.invoked >= since]
-        return self._with_replay(history.select(late))
+        is_early = [op.kind == "read" and op.invoked < since for op in history]
+        return self._with_replay(history._without_reads(is_early))
 
     @property
     def history(self) -> History:
