@@ -95,6 +95,12 @@ def test_the_first_wrong_response_is_blamed_and_not_an_earlier_update(spec, text
     assert dl.History.parse(text).check(spec=spec).culprits[0] == 4
 
 
+def test_a_counterexample_of_appends_begins_with_the_last_write():
+    ops = [("write", "a", None), ("append", "b", None), ("read", None, "ab")] * 100
+    history = sequential_history(*ops, ("append", "c", None), ("read", None, "acb"))
+    assert history.check().rows == (297, 298, 300, 301)
+
+
 def test_a_counterexample_of_a_lock_has_only_the_two_holders():
     ops = []
     for turn in range(100):  # each client waits for the lock during three other turns

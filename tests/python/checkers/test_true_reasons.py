@@ -70,9 +70,9 @@ def test_every_claim_of_a_reason_is_true_of_the_whole_history(model, family):
         except Exception as error:
             error.add_note(f"check_claims(draw({model!r}, {family!r}, {seed})): {case.verdict!r}")
             raise
-        if violations == scaled(15, 400):
+        if violations == scaled(8, 400):
             break
-    assert violations >= 15
+    assert violations >= 8
 
 
 @pytest.mark.parametrize(

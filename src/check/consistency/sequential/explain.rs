@@ -4,7 +4,9 @@ use distlab_sim::Outcome;
 use super::saturate::Reason;
 use super::sessions::{NONE, Sessions};
 use crate::consistency::history::History;
-use crate::consistency::linearizable::explain::{NO_LEGAL_ORDER, SEARCH_ENDED, flaw, with_process};
+use crate::consistency::linearizable::explain::{
+    Decide, NO_LEGAL_ORDER, SEARCH_ENDED, flaw, is_read, with_process,
+};
 use crate::consistency::model::Model;
 use crate::consistency::verdict::{Edge, Flaw};
 
@@ -50,6 +52,33 @@ pub fn cycle(history: &History, sessions: &Sessions, cycle: &[(u32, u32, Reason)
         cycle: edges,
         ..Flaw::default()
     }
+}
+
+/// Builds the violation for the first read, in order of completion, with which a history that is not
+/// sequentially consistent fails. All updates remain, because a read may see one that is invoked later. Returns
+/// `None` if the updates fail on their own, or if `decide` is inconclusive. Checks O(log n) sub-histories.
+pub fn first_wrong_read(history: &History, decide: Decide<'_>) -> Option<Flaw> {
+    let all = || 0..history.len() as u32;
+    let completed = |row: u32| history.completed[row as usize];
+    let mut reads: Vec<u32> =
+        all().filter(|row| is_read(history, *row) && history.status[*row as usize] == Outcome::Ok).collect();
+    reads.sort_unstable_by_key(|row| completed(*row));
+    let (mut low, mut high) = (0, reads.len());
+    while low < high {
+        let count = (low + high) / 2;
+        let is_kept = |row: &u32| !is_read(history, *row) || completed(*row) < completed(reads[count]);
+        match decide(&history.select(&all().filter(is_kept).collect::<Vec<_>>()))? {
+            true => low = count + 1,
+            false => high = count,
+        }
+    }
+    let read = reads[low.checked_sub(1)?];
+    let reason = format!(
+        "{} cannot be explained: the updates and the reads up to its return {NO_LEGAL_ORDER} that respects the \
+         order of each process.",
+        with_process(history, read)
+    );
+    Some(flaw("no sequential order", reason, vec![read]))
 }
 
 /// Builds the violation for a search that found no order. `blocked` has the operations that could not follow

@@ -21,7 +21,7 @@ use self::sessions::Sessions;
 use super::budget::Budget;
 use super::error::Error;
 use super::history::History;
-use super::linearizable;
+use super::linearizable::{self, explain::SEARCH_ENDED};
 use super::model::Model;
 use super::rounds::Rounds;
 use super::spec::{Constraint, Custom, Machine, Object, Parts, Spec, Subject, custom_parts, parts};
@@ -39,6 +39,18 @@ const BOTH: &str = "saturation of forced orders, memoized search over the positi
 /// individual objects. Returns an error if the specification does not support an operation or the initial
 /// value.
 pub fn check(history: &History, spec: &Spec, budget: &Budget) -> Result<Verdict, Error> {
+    let mut verdict = decide(history, spec, budget)?;
+    if let Some(flaw) = verdict.flaw.as_mut().filter(|flaw| flaw.reason.contains(SEARCH_ENDED)) {
+        let short = Budget { states: budget.states.min(2 * verdict.states + 10_000), ..*budget };
+        if let Some(found) = explain::first_wrong_read(history, &|part| decide(part, spec, &short).ok()?.ok) {
+            *flaw = found;
+        }
+    }
+    Ok(verdict)
+}
+
+/// Like [`check`], but does not locate a violation that only the search has found.
+fn decide(history: &History, spec: &Spec, budget: &Budget) -> Result<Verdict, Error> {
     let quick = Budget { states: budget.states.min(8 * history.len() as u64 + 1_000), ..*budget };
     let linearizable = linearizable::by_intervals(history, spec, &quick)?;
     if linearizable.ok == Some(true) {

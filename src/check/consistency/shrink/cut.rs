@@ -66,6 +66,12 @@ impl<'a> Cut<'a> {
         operations
     }
 
+    /// Returns the remaining plain reads, each as a group of one atom.
+    pub(super) fn reads(&self) -> Vec<Vec<u32>> {
+        let is_read = |atom: &u32| self.history.kind[self.atoms[*atom as usize].0 as usize] == Kind::READ;
+        self.kept().filter(is_read).map(|atom| vec![atom]).collect()
+    }
+
     /// Returns the remaining atoms in groups of an acquire and its release, or else of one operation. Returns
     /// `None` if there is no such pair.
     pub(super) fn with_locks_paired(&self) -> Option<Vec<Vec<u32>>> {

@@ -1,5 +1,5 @@
 //! Decides whether a failing sub-history shows the violation of the whole history, and not another one.
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::super::history::{History, Kind, NULL};
 use super::super::linearizable::explain::{NO_LEGAL_ORDER, SEARCH_ENDED};
@@ -57,16 +57,18 @@ impl Original<'_> {
             || keys.contains(&NULL)
             || rows().any(|row| matches!(history.kind[row], Kind::SCAN | Kind::ACQUIRE));
         let is_linearizable = self.model == Model::Linearizable;
-        // A write that precedes all other operations hides the earlier updates of its key.
-        let first = rows().min_by_key(|row| history.invoked[*row]).filter(|first| {
-            is_linearizable
-                && self.unlinked == Unlinked::Updates
-                && history.kind[*first] == Kind::WRITE
-                && !history.had_no_effect(*first)
-                && rows().all(|row| row == *first || history.precedes(*first, row))
-        });
+        // A write that precedes all observations hides the earlier updates of its key.
+        let observed = rows().filter(|row| history.observes(*row)).min_by_key(|row| history.invoked[*row]);
+        let can_hide = is_linearizable && self.unlinked == Unlinked::Updates;
+        let hides = |row: &usize| {
+            history.kind[*row] == Kind::WRITE
+                && !history.had_no_effect(*row)
+                && observed.is_some_and(|observed| history.precedes(*row, observed))
+        };
+        let last_writes: BTreeMap<u32, usize> =
+            rows().filter(|row| can_hide && hides(row)).map(|row| (history.key[row], row)).collect();
         let is_hidden = |row: usize| {
-            first.is_some_and(|first| history.key[first] == history.key[row] && history.precedes(row, first))
+            last_writes.get(&history.key[row]).is_some_and(|write| history.precedes(row, *write))
         };
         let mut kept = rows().peekable();
         (0..history.len()).filter(|row| kept.next_if_eq(row).is_none()).any(|row| {

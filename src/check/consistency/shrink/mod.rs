@@ -82,6 +82,9 @@ pub(super) fn smallest_within(
     let of_rows = |rows| Cut::of(history, rows).with_sources(writes.as_deref());
     let start = starts(history, flaw, limits.required).map(&of_rows).find(|cut| try_part(cut) == Some(true));
     let mut cut = start.unwrap_or_else(|| of_rows((0..history.len() as u32).collect()));
+    // Reads can be removed in large chunks even where the updates between them must stay.
+    let reads = cut.reads();
+    minimise(&mut cut, reads, &mut try_part);
     // An acquire or a release cannot be removed on its own: the other one would be the violation.
     if let Some(groups) = cut.with_locks_paired() {
         minimise(&mut cut, groups, &mut try_part);

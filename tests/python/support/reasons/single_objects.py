@@ -191,6 +191,19 @@ def first_violation(case, op):
     assert isinstance(op.completed, int) or has_order(case, up_to(op.completed - 1e-9))
 
 
+@form(
+    "@ cannot be explained: the updates and the reads up to its return have no legal order that respects the order of"
+    " each process.",
+    "no sequential order",
+)
+def first_wrong_read(case, read):
+    is_read = {op: op.kind in ("read", "scan", "contains") for op in case.ops if op.counts}
+    earlier = [op for op in is_read if not is_read[op] or op.completed < read.completed]
+    tied = [op for op in is_read if is_read[op] and op.completed == read.completed]
+    assert read in tied and has_order(case, earlier, Op.in_session_before)
+    assert not has_order(case, earlier + tied, Op.in_session_before)
+
+
 @form("The operations have no legal order that respects *. The search got no further than @.")
 def no_order(case, order, op):
     kinds = {"real time": "not linearizable", "the order of each process": "no sequential order"}
