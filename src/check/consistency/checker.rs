@@ -303,7 +303,7 @@ mod tests {
                     assert!(shows(&found.rows, &found.history), "seed {seed}, {model}");
                     assert!(flaw.culprits.iter().all(|row| found.rows.contains(row)), "seed {seed}, {model}");
                     // With repeated values, linearizability also keeps the other possible sources of a read.
-                    if model != Model::Linearizable || shape.values == 0 {
+                    if model != Model::Linearizable || verdict.algorithm.starts_with("zones") {
                         for (rows, smaller) in without_each(&found.history) {
                             let rows: Vec<u32> = rows.iter().map(|row| found.rows[*row as usize]).collect();
                             assert!(!shows(&rows, &smaller), "seed {seed}, {model}: {:?}", found.history);

@@ -2,6 +2,7 @@
 
 import pickle
 import random
+import re
 
 import pytest
 
@@ -87,6 +88,11 @@ def test_every_machine_is_linearizable_under_faults_and_sets_the_spec(machine, s
     assert len(verdict.order) >= history.counts()["ok"]
 
 
+def without_rows(verdict):
+    """Return the reason without the rows in its names, which differ in a sub-history."""
+    return re.sub(r"#\d+", "", verdict.reason)
+
+
 def found(histories):
     """Return the first failing verdict, or None."""
     return next((verdict for history in histories if (verdict := history.check("linearizable")).ok is False), None)
@@ -97,7 +103,7 @@ def test_commands_executed_twice_are_found_with_every_machine(machine):
     verdict = found(chaos(machine, seed, mutant="no_dedup").history for seed in range(10))
     assert verdict is not None
     assert 1 <= len(verdict.counterexample) < len(verdict.history)
-    assert verdict.counterexample.check("linearizable", shrink=False).reason == verdict.reason
+    assert without_rows(verdict.counterexample.check("linearizable", shrink=False)) == without_rows(verdict)
     assert verdict.counterexample.spec == verdict.history.spec
 
 
@@ -210,7 +216,7 @@ def test_a_class_is_the_specification_of_its_histories():
     verdict = wrong.check()
     assert verdict.ok is False
     assert "balance" in verdict.reason and '{"a": 3, "b": 3}' in verdict.reason
-    assert verdict.counterexample.check(shrink=False).reason == verdict.reason
+    assert without_rows(verdict.counterexample.check(shrink=False)) == without_rows(verdict)
 
 
 def test_custom_commands_may_reuse_built_in_names():
