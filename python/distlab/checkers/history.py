@@ -612,11 +612,12 @@ class History(Savable):
 
     def _without_past_reads(self) -> History:
         """Return the history without its reads of past snapshots, which are exempt from real-time order."""
-        if self._past is None:
-            return self
-        history = self._part(np.flatnonzero(~self._past).tolist())
-        history._run_record = self._run_record
-        return history
+        return self if self._past is None else self._without_reads(self._past)
+
+    def _without_reads(self, mask: NDArray[np.bool_] | list[bool]) -> History:
+        """Return the history in which some reads count as failed, so that all operations keep their rows and names."""
+        status = np.where(mask, STATUS.index("fail"), self.columns["status"]).astype(np.uint8)
+        return History(self._parts()["columns"] | {"status": status}, self._initial, self.spec, self._questions)
 
     @property
     def latency(self) -> Latency:

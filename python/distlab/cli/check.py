@@ -90,6 +90,7 @@ def _parser() -> Parser:
         " The exit status is 0 if all hold, 1 if one"
         " is violated, 2 if the result is unknown or there is nothing to check, and 254 for bad arguments or files.",
         epilog=f"Models: {', '.join(MODELS)}. The default is linearizable, or strict-serializable for transactions."
+        " For Jepsen's set and bank tests, use set-full, bank or bank-negative-balances."
         f" Workloads: {', '.join(WORKLOADS)}. Without a flag for models, the workload is inferred from the folder of a"
         " test, or from operations that only one workload has.",
         allow_abbrev=False,
@@ -218,24 +219,21 @@ def _by_models(source: Source, models: Sequence[str] | None, flags: argparse.Nam
     return _Result(
         Status[outcome_of(*verdicts).upper()],
         history.counts(),
-        [_verdict_fields(history, verdict) for verdict in verdicts],
+        [_verdict_fields(verdict) for verdict in verdicts],
         [*(_with_reason(*explain(verdict)) for verdict in verdicts), *_hints(history, verdicts[0], flags)],
         messages,
         partial(write_check_report, history, verdicts, warnings=messages),
     )
 
 
-def _verdict_fields(history: History, verdict: Verdict) -> dict[str, Any]:
-    blamed = list(verdict.culprits or verdict.rows)
-    if len(verdict.history) < len(history):  # the reads of past snapshots were left out
-        blamed = (~history.columns["past"]).nonzero()[0][blamed].tolist()
+def _verdict_fields(verdict: Verdict) -> dict[str, Any]:
     return {
         "model": verdict.model,
         "workload": None,
         "valid": _VALID[outcome_of(verdict)],
         "anomaly": verdict.anomaly or None,
         "reason": explain(verdict)[1],
-        "blamed": sorted(blamed),
+        "blamed": sorted(verdict.culprits or verdict.rows),
         "figures": {"algorithm": verdict.algorithm, "states": verdict.states},
     }
 

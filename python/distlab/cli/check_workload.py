@@ -114,7 +114,7 @@ def write_workload_report(results: dict[str, Any], path: Path, *, source: str, c
 
     def describe(number: int) -> Entry:
         process, request, response = rows[number][:3]
-        return Entry(process, request, response, request)
+        return Entry(f"{process.partition('/')[0]}#{number}", process, request, response, request)
 
     operations = Operations(invoked / unit, completed / unit, status.astype(np.uint8), describe, results["has-times"])
     evidence = operations.entries(blamed[:MAX_BLAMED])

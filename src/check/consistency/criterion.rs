@@ -5,7 +5,8 @@ use std::fmt;
 use super::bank::Overdrafts;
 use super::checker::{self, CheckOutcome, Objects};
 use super::model::{Model, normalize_model};
-use super::shrink::{self, Counterexample};
+use super::shrink::faithful::{Original, Unlinked};
+use super::shrink::{Counterexample, EFFORT, Limits, smallest_within};
 use super::{Budget, Error, Flaw, History, Verdict, Witness, bank, eventual, transactions};
 
 /// A correctness criterion for histories.
@@ -176,10 +177,10 @@ impl Criterion {
         objects: &mut Objects<'_>,
         budget: &Budget<'_>,
     ) -> Result<Assessment, Error> {
-        match (self, objects) {
+        let mut assessment = match (self, objects) {
             (Self::Model(model), objects) => {
                 let assessment = checker::check(history, model, objects, budget)?.into();
-                self.qualify(history, objects, budget, assessment)
+                return self.qualify(history, objects, budget, assessment);
             }
             (_, Objects::Versions(versions)) if self.is_transactional() => {
                 transactions::lists::check_level_with_versions(history, self, versions, budget)
@@ -199,7 +200,11 @@ impl Criterion {
                 .to_owned(),
                 hint: "omit that argument".to_owned(),
             }),
+        }?;
+        if let Some(flaw) = &mut assessment.flaw {
+            flaw.blame_last_of_cycle(history);
         }
+        Ok(assessment)
     }
 
     /// Like [`check`](Self::check), but also shrinks a violation to a counterexample.
@@ -227,7 +232,7 @@ impl Criterion {
         Ok(assessment)
     }
 
-    /// Returns a sub-history that has the anomaly of `flaw` and the transactions of its cycle. The culprits of
+    /// Returns a sub-history that shows `flaw`, with the operations that its reason names. The culprits of
     /// a set or a bank usually are one already.
     fn counterexample(
         self,
@@ -236,13 +241,12 @@ impl Criterion {
         objects: &mut Objects<'_>,
         budget: &Budget<'_>,
     ) -> Counterexample {
-        let on_cycle = flaw.cycle.iter().map(|edge| edge.from);
-        let named: Vec<u32> = on_cycle.chain(flaw.culprits.first().copied()).collect();
+        let named = flaw.named(history);
+        let original = Original { history, model: self.base(), flaw, unlinked: Unlinked::Nothing };
         let mut fails = |rows: &[u32], part: &History| {
+            let found = self.check(part, objects, budget).ok().and_then(|assessment| assessment.flaw);
             named.iter().all(|row| rows.binary_search(row).is_ok())
-                && self
-                    .check(part, objects, budget)
-                    .is_ok_and(|found| found.flaw.is_some_and(|found| found.anomaly == flaw.anomaly))
+                && found.is_some_and(|found| original.is_shown_by(rows, &found))
         };
         if !self.is_transactional() {
             let mut rows = flaw.culprits.clone();
@@ -252,7 +256,8 @@ impl Criterion {
                 return Counterexample { rows, history: part };
             }
         }
-        shrink::smallest(history, flaw, &mut fails)
+        let limits = Limits { effort_without_progress: EFFORT, required: &named, keeps_sources: false };
+        smallest_within(history, flaw, &limits, &mut fails)
     }
 
     /// Adds the reservations about a pass that a [`Verdict`] cannot express.

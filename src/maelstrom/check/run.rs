@@ -38,18 +38,13 @@ impl<'a> Run<'a> {
         !self.nodes.is_empty() || self.records.iter().any(|record| record.completed > Some(0))
     }
 
-    /// Returns a finding that lists the first [`MAX_LISTED`] operations of `blamed`, in order of invocation.
-    pub fn finding(&self, explanation: String, blamed: &[usize]) -> Finding {
-        self.labeled_finding(explanation, blamed, &|index| process_name(&self.records[index]))
+    /// Returns the name of an operation in explanations and reports: its client and its index, as in `c1#34`.
+    pub fn name(&self, index: usize) -> String {
+        format!("c{}#{index}", self.records[index].client)
     }
 
-    /// Like [`finding`](Self::finding), but begins the line of each operation with `label(index)`.
-    pub fn labeled_finding(
-        &self,
-        mut text: String,
-        blamed: &[usize],
-        label: &dyn Fn(usize) -> String,
-    ) -> Finding {
+    /// Returns a finding that lists the first [`MAX_LISTED`] operations of `blamed`, in order of invocation.
+    pub fn finding(&self, mut text: String, blamed: &[usize]) -> Finding {
         let mut listed: Vec<_> = blamed.iter().copied().take(MAX_LISTED).collect();
         listed.sort_unstable();
         listed.dedup();
@@ -57,7 +52,7 @@ impl<'a> Run<'a> {
         for index in listed {
             let node =
                 if self.nodes.is_empty() { String::new() } else { format!(" at {}", self.node(index)) };
-            text += &format!("\n  {}{node}, {}", label(index), operation(&self.records[index], has_times));
+            text += &format!("\n  {}{node}, {}", self.name(index), operation(&self.records[index], has_times));
         }
         if blamed.len() > MAX_LISTED {
             text += &format!("\n  and {} more", blamed.len() - MAX_LISTED);
