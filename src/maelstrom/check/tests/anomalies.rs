@@ -96,8 +96,8 @@ fn registers_must_be_linearizable() {
     case("write 1 1; write 0 1; write 0 2; read 0 -> 1", Invalid("not linearizable", &[1, 2, 3]));
     case("read 0 -> 0", Invalid("not linearizable", &[0]));
     case("write 0 1; cas 0 2 3", Invalid("cas key=0 from=2 to=3", &[0, 1]));
-    case("write 0 1; read 0 -> error 20; read 0 -> 1", Tolerated("error 20", &[0, 1, 2]));
-    case("write 0 1; read 0 -> null; read 0 -> 1", Tolerated("null", &[0, 1, 2]));
+    case("write 0 1; read 0 -> error 20; read 0 -> 1", Tolerated("error 20", &[0, 1]));
+    case("write 0 1; read 0 -> null; read 0 -> 1", Tolerated("null", &[0, 1]));
     case("write 0 1; cas 0 1 2 -> error 22; cas 0 1 2", Tolerated("error 22", &[0, 1]));
     case("write 0 1; cas 0 3 2 -> error 20; cas 0 1 2", Tolerated("error 20", &[0, 1]));
     case("write 0 1", Unknown("nothing to check"));
