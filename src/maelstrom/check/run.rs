@@ -52,7 +52,8 @@ impl<'a> Run<'a> {
         for index in listed {
             let node =
                 if self.nodes.is_empty() { String::new() } else { format!(" at {}", self.node(index)) };
-            text += &format!("\n  {}{node}, {}", self.name(index), operation(&self.records[index], has_times));
+            text +=
+                &format!("\n  {}{node}, {}", self.name(index), operation(&self.records[index], has_times));
         }
         if blamed.len() > MAX_LISTED {
             text += &format!("\n  and {} more", blamed.len() - MAX_LISTED);
