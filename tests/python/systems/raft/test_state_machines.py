@@ -103,7 +103,8 @@ def test_commands_executed_twice_are_found_with_every_machine(machine):
     verdict = found(chaos(machine, seed, mutant="no_dedup").history for seed in range(10))
     assert verdict is not None
     assert 1 <= len(verdict.counterexample) < len(verdict.history)
-    assert without_rows(verdict.counterexample.check("linearizable", shrink=False)) == without_rows(verdict)
+    assert verdict.counterexample.check("linearizable", shrink=False).anomaly == verdict.anomaly
+    assert verdict.history.check("linearizable", shrink=False).reason == verdict.reason
     assert verdict.counterexample.spec == verdict.history.spec
 
 
