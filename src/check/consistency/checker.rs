@@ -123,8 +123,9 @@ fn counter_or_set(history: &History, objects: &Objects<'_>) -> Option<Spec> {
 
 /// Checks a history like [`check`], and shrinks a violation to a minimal counterexample.
 ///
-/// The reason, the anomaly and the cycle are those of the whole history. The counterexample has all operations
-/// that they name, and shows the same anomaly on its own. Culprits that it does not need are dropped.
+/// The reason, the anomaly and the cycle are those of the whole history. The counterexample has all
+/// operations that they name, and shows the same anomaly on its own. Culprits that it does not need are
+/// dropped.
 ///
 /// # Errors
 /// Returns the same errors as [`check`].
@@ -169,8 +170,9 @@ pub fn check_and_shrink(
     Ok(CheckOutcome { verdict, counterexample: Some(found) })
 }
 
-/// Maximum number of rows to check without progress while shrinking a history with [`Unlinked`] updates, in addition to 16
-/// for each operation. Few of these can be removed, and trying each of them takes quadratic time.
+/// Maximum number of rows to check without progress while shrinking a history with [`Unlinked`] updates, in
+/// addition to 16 for each operation. Few of these can be removed, and trying each of them takes quadratic
+/// time.
 const EFFORT_WITH_UNLINKED: u64 = 300_000;
 
 /// Wraps a user-defined specification for the sub-history of `rows`, translating its row numbers back to

@@ -98,8 +98,8 @@ impl History {
     }
 
     /// Returns the name by which explanations refer to an operation or a transaction. This is the name of its
-    /// process, followed by its row unless the process has no other operation: `c3#17` is row 17. A process whose name is a
-    /// number always gets the row, because a bare number would look like a row or a value.
+    /// process, followed by its row unless the process has no other operation: `c3#17` is row 17. A process
+    /// whose name is a number always gets the row, because a bare number would look like a row or a value.
     pub fn transaction_name(&self, row: u32) -> String {
         let process = self.process[row as usize];
         let name = &self.names.processes[process as usize];

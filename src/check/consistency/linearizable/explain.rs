@@ -122,8 +122,8 @@ impl<O: Object> Failed<'_, O> {
         }
     }
 
-    /// Returns the first return event, at or after `from`, that ends a prefix without a linearization. Returns
-    /// `None` if a prefix cannot be decided. Checks O(log n) prefixes.
+    /// Returns the first return event, at or after `from`, that ends a prefix without a linearization.
+    /// Returns `None` if a prefix cannot be decided. Checks O(log n) prefixes.
     fn first_violation(&self, from: usize, decide: Decide<'_>) -> Option<usize> {
         let events = &self.line.events;
         let returns: Vec<usize> = (from..events.len()).filter(|event| events[*event] % 2 == 1).collect();

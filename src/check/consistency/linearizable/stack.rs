@@ -164,8 +164,8 @@ fn not_nested(history: &History, elements: &[Element], group: &[u32]) -> Flaw {
     Flaw {
         anomaly: String::from("not last in, first out"),
         reason: format!(
-            "The times of {some}{more} on the stack overlap, but none of them can have been below all others: each was \
-             pushed after another one, or popped before another one."
+            "The times of {some}{more} on the stack overlap, but none of them can have been below all \
+             others: each was pushed after another one, or popped before another one."
         ),
         culprits,
         ..Flaw::default()

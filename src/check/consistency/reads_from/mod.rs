@@ -128,8 +128,8 @@ impl<C: Fn(&Run<'_>) -> Finding> Search<'_, C> {
         culprits.retain(|row| !flaw.culprits.contains(row));
         flaw.culprits.extend(culprits);
         flaw.reason = format!(
-            "Some reads have more than one possible source, and every way to match reads with writes violates the \
-             model. For example: {}",
+            "Some reads have more than one possible source, and every way to match reads with writes \
+             violates the model. For example: {}",
             flaw.reason
         );
         Some(Err(flaw))

@@ -15,8 +15,8 @@
 //! consistency. The results of reads add no edges, so written values need not be unique.
 //!
 //! Both models are violated if two processes hold a lock at the same time, or if a process acquires a lock
-//! that it holds or releases one that it does not hold. A refused or indeterminate acquire is ignored. An indeterminate
-//! release takes effect if the lock is acquired later.
+//! that it holds or releases one that it does not hold. A refused or indeterminate acquire is ignored. An
+//! indeterminate release takes effect if the lock is acquired later.
 //!
 //! The check takes O(n · processes) cheap steps: see `reads_from/past.rs`.
 use distlab_sim::Outcome;

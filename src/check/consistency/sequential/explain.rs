@@ -55,8 +55,9 @@ pub fn cycle(history: &History, sessions: &Sessions, cycle: &[(u32, u32, Reason)
 }
 
 /// Builds the violation for the first read, in order of completion, with which a history that is not
-/// sequentially consistent fails. All updates remain, because a read may see one that is invoked later. Returns
-/// `None` if the updates fail on their own, or if `decide` is inconclusive. Checks O(log n) sub-histories.
+/// sequentially consistent fails. All updates remain, because a read may see one that is invoked later.
+/// Returns `None` if the updates fail on their own, or if `decide` is inconclusive. Checks O(log n)
+/// sub-histories.
 pub fn first_wrong_read(history: &History, decide: Decide<'_>) -> Option<Flaw> {
     let all = || 0..history.len() as u32;
     let completed = |row: u32| history.completed[row as usize];
@@ -74,8 +75,8 @@ pub fn first_wrong_read(history: &History, decide: Decide<'_>) -> Option<Flaw> {
     }
     let read = reads[low.checked_sub(1)?];
     let reason = format!(
-        "{} cannot be explained: the updates and the reads up to its return {NO_LEGAL_ORDER} that respects the \
-         order of each process.",
+        "{} cannot be explained: the updates and the reads up to its return {NO_LEGAL_ORDER} that \
+         respects the order of each process.",
         with_process(history, read)
     );
     Some(flaw("no sequential order", reason, vec![read]))

@@ -28,7 +28,8 @@ pub(crate) struct Original<'a> {
 }
 
 impl Original<'_> {
-    /// Returns `true` if `found`, the violation of the sub-history of `rows`, is the same as the original one.
+    /// Returns `true` if `found`, the violation of the sub-history of `rows`, is the same as the original
+    /// one.
     pub(crate) fn is_shown_by(&self, rows: &[u32], found: &Flaw) -> bool {
         let original = self.flaw;
         // Leaving out accesses can turn one anomaly into another, such as a lost update into a write skew.

@@ -99,7 +99,8 @@ pub(super) fn smallest_within(
     Counterexample { rows: cut.rows(), history: cut.part() }
 }
 
-/// Returns, for each operation, the rows and the history without it and without the reads that only it explains.
+/// Returns, for each operation, the rows and the history without it and without the reads that only it
+/// explains.
 #[cfg(test)]
 pub(super) fn without_each(history: &History) -> Vec<(Vec<u32>, History)> {
     let whole = Cut::of(history, (0..history.len() as u32).collect());
@@ -107,8 +108,8 @@ pub(super) fn without_each(history: &History) -> Vec<(Vec<u32>, History)> {
     whole.operations().iter().map(rest).map(|cut| (cut.rows(), cut.part())).collect()
 }
 
-/// Returns the rows from which shrinking may start, fewest first: the culprits of the violation, and the prefix
-/// of the history up to the completion of the offending operation and the `required` ones.
+/// Returns the rows from which shrinking may start, fewest first: the culprits of the violation, and the
+/// prefix of the history up to the completion of the offending operation and the `required` ones.
 fn starts<'a>(
     history: &'a History,
     flaw: &'a Flaw,

@@ -310,7 +310,8 @@ fn prefer(history: &History, from: &ReadsFrom, order: &[u32], groups: &mut [Grou
 /// writers as culprits.
 fn with_ambiguity_note(history: &History, ambiguous_rows: &[u32], mut flaw: Flaw) -> Flaw {
     flaw.reason.push_str(
-        " (Some reads have more than one possible source; every way to match reads with writes gives a violation.)",
+        " (Some reads have more than one possible source; every way to match reads with writes gives a \
+         violation.)",
     );
     let mut known = vec![false; history.len()];
     flaw.culprits.iter().for_each(|row| known[*row as usize] = true);

@@ -355,7 +355,8 @@ pub(super) fn refuted(
     culprits.sort_by_key(|row| Reverse(history.completed[*row as usize].wrapping_add(1)));
     let more = if culprits.len() > some.len() { ", …" } else { "" };
     let reason = format!(
-        "No order of the writes of {}{more} explains the reads: every order leads to a cycle that {model} forbids.",
+        "No order of the writes of {}{more} explains the reads: every order leads to a cycle that \
+         {model} forbids.",
         some.join(", "),
     );
     // Snapshots allow cycles with two adjacent anti-dependencies.

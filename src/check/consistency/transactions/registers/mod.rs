@@ -121,7 +121,8 @@ fn without_sessions(
             CheckResult::Fails(flaw, after) => (flaw, after),
             holds @ CheckResult::Holds(_) => return Ok(holds),
         };
-        // A cycle through a session edge explains nothing at this level, even if its transactions fail without it.
+        // A cycle through a session edge explains nothing at this level, even if its transactions fail
+        // without it.
         let mut is_real = || {
             flaw.cycle.iter().all(|edge| edge.kind != "session")
                 && fails_alone(history, from, model, &flaw, meter)
