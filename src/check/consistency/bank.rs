@@ -132,8 +132,13 @@ impl Expected {
             if let Some((account, _)) = read.iter().find(|(account, _)| !self.accounts.contains(account)) {
                 culprits.extend(self.accounts_read);
                 let source = match self.accounts_read {
-                    Some(_) => "neither in the first read nor in a transfer",
-                    None => "not among the initial accounts",
+                    Some(first) => {
+                        format!(
+                            "neither in the first read, {}, nor in a transfer",
+                            history.transaction_name(first)
+                        )
+                    }
+                    None => "not among the initial accounts".to_owned(),
                 };
                 ("unexpected account", format!("has the account {account}, which is {source}"))
             } else if let Some((account, _)) = read.iter().find(|(_, balance)| balance.is_none()) {
@@ -141,7 +146,7 @@ impl Expected {
             } else if sum(read) != self.total {
                 culprits.extend(self.first_read);
                 let source = match self.first_read {
-                    Some(first) => format!("the first read, {}, has", history.describe(first as usize)),
+                    Some(first) => format!("the first read, {}, has", history.cite(first as usize)),
                     None => "the initial total is".to_owned(),
                 };
                 ("wrong total", format!("has the total {}, but {source} {}", sum(read), self.total))
@@ -151,7 +156,7 @@ impl Expected {
                 let hint = "the model bank-negative-balances allows that";
                 ("negative balance", format!("has a negative balance for the account {account} ({hint})"))
             };
-        let reason = format!("{} {problem}.", history.describe(row as usize));
+        let reason = format!("{} {problem}.", history.cite(row as usize));
         Some(Flaw { anomaly: anomaly.to_owned(), reason, culprits, ..Flaw::default() })
     }
 }

@@ -43,6 +43,15 @@ impl<'a> Run<'a> {
         format!("c{}#{index}", self.records[index].client)
     }
 
+    /// Returns the [name](Self::name) of an operation, with its node if that is known: `c1#34 at n2`.
+    pub fn name_at_node(&self, index: usize) -> String {
+        if self.nodes.is_empty() {
+            self.name(index)
+        } else {
+            format!("{} at {}", self.name(index), self.node(index))
+        }
+    }
+
     /// Returns a finding that lists the first [`MAX_LISTED`] operations of `blamed`, in order of invocation.
     pub fn finding(&self, mut text: String, blamed: &[usize]) -> Finding {
         let mut listed: Vec<_> = blamed.iter().copied().take(MAX_LISTED).collect();
@@ -50,10 +59,8 @@ impl<'a> Run<'a> {
         listed.dedup();
         let has_times = self.has_times();
         for index in listed {
-            let node =
-                if self.nodes.is_empty() { String::new() } else { format!(" at {}", self.node(index)) };
             text +=
-                &format!("\n  {}{node}, {}", self.name(index), operation(&self.records[index], has_times));
+                &format!("\n  {}, {}", self.name_at_node(index), operation(&self.records[index], has_times));
         }
         if blamed.len() > MAX_LISTED {
             text += &format!("\n  and {} more", blamed.len() - MAX_LISTED);

@@ -3,6 +3,7 @@
 //! [`Set`] decides which elements are lost or stable. The *stable latency* of an element is the time from when it
 //! became known until the last read that lacks it began.
 use distlab_check::consistency::eventual::{Element, Set, Unexpected};
+use distlab_check::consistency::history::Kind;
 use distlab_check::consistency::transactions::Meter;
 use distlab_sim::Outcome;
 use serde_json::Value;
@@ -53,15 +54,15 @@ fn report(
     report.violations.extend(set.elements.values().find_map(|element| {
         let [add, known, read] = [element.add?, element.known?, element.lost_in?].map(|row| row as usize);
         let text = format!(
-            "Lost {} of {}: {}. The {} read of {} lacks {}, which {} had {}:",
+            "Lost {} of {}: {}. The {} read, {}, lacks {}, which {} had {}:",
             lost.len(),
             count(set.elements.len(), noun),
             list(&lost),
             if finals.is_empty() { "last" } else { "final" },
-            run.node(read),
+            run.name_at_node(read),
             lost[0],
-            run.node(known),
-            if known == add { "acknowledged" } else { "returned" },
+            run.name_at_node(known),
+            if history.kind[known] == Kind::READ { "read" } else { "added" },
         );
         Some(run.finding(text, &[add, known, read]))
     }));

@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 from collections import Counter
 from itertools import combinations
+import re
 from typing import Any
 
 import pytest
@@ -45,15 +46,15 @@ def test_a_broadcast_is_the_add_of_a_set(add: str, model: str, spec: Any) -> Non
 @pytest.mark.parametrize(
     ("text", "reason"),
     [
-        ("add(s,1) R(s,[1 7])", "C1 reads the element 7, which was never added."),
-        ("add(s,1)! R(s,[1])", "C1 reads the element 1, but every add of it failed."),
-        ("add(s,1) R(s,[1]) | add(s,2) R(s,[1 2])", "the final read of s by C1 lacks 2, which C2 added."),
-        ("R(s,[1]) add(s,1) R(s,[1])", "C1 reads the element 1 before any add of it"),
-        ("add(s,1) R(s,[1 1])", "C1 reads the element 1 more than once in one response."),
-        ("add(s,1) R(s,[1]) add(s,2) R(s,[2]) add(s,3)", "The element 1 vanished: C1 had read it, but its last read"),
-        ("add(s,1)? | R(s,[1]) R(s,[])", "lacks 1, which C2 had read before."),
-        ("add(s,1) contains(s,1)=false contains(s,2)=false", "lacks 1, which C1 added."),
-        ("add(s,1) R(s,[1]) | remove(s,1) R(s,[])", "by C1 finds 1, but the final read of s by C2 does not."),
+        ("add(s,1) R(s,[1 7])", "C1#1 reads the element 7, which was never added."),
+        ("add(s,1)! R(s,[1])", "C1#1 reads the element 1, but every add of it failed."),
+        ("add(s,1) R(s,[1]) | add(s,2) R(s,[1 2])", "the final read of s by C1#1 lacks 2, which C2#2 added."),
+        ("R(s,[1]) add(s,1) R(s,[1])", "C1#0 reads the element 1 before any add of it"),
+        ("add(s,1) R(s,[1 1])", "C1#1 reads the element 1 more than once in one response."),
+        ("add(s,1) R(s,[1]) add(s,2) R(s,[2]) add(s,3)", "1 vanished: C1#1 had read it, but the last read"),
+        ("add(s,1)? | R(s,[1]) R(s,[])", "lacks 1, which C2#1 had read before."),
+        ("add(s,1) contains(s,1)=false contains(s,2)=false", "lacks 1, which C1#0 added."),
+        ("add(s,1) R(s,[1]) | remove(s,1) R(s,[])", "by C1#1 finds 1, but the final read of s by C2#3 does not."),
         ("add(c,2)? | add(c,4)? | decrement(c) R(c,2)", "must be -1, and no subset of the indeterminate updates (2)"),
         ("increment(c) increment(c) R(c,1)", "returns 1, but the count must be 2."),
     ],
@@ -61,7 +62,7 @@ def test_a_broadcast_is_the_add_of_a_set(add: str, model: str, spec: Any) -> Non
 def test_a_violation_names_its_cause(text: str, reason: str) -> None:
     verdict = dl.History.parse(text).check("eventual")
     assert verdict.ok is False and reason in verdict.reason
-    assert verdict.counterexample.check("eventual").reason == verdict.reason
+    assert re.sub(r"#\d+", "", verdict.counterexample.check("eventual").reason) == re.sub(r"#\d+", "", verdict.reason)
 
 
 @pytest.mark.parametrize("end", [("read", "nil", "fail"), ("read", "nil", "info"), ("add", 1, "info")])
@@ -87,7 +88,7 @@ def test_a_client_that_stops_early_has_no_final_read(
 
 def test_an_element_that_may_be_lost_or_may_lag_is_not_a_pass() -> None:
     verdict = log((0, "add", 1), (0, "read", "[1]"), (1, "read", "[]"), (0, "add", 2)).check("eventual")
-    assert verdict.ok is None and "lacks 1, which 0 had added before" in verdict.reason
+    assert verdict.ok is None and "lacks 1, which 0#0 had added before" in verdict.reason
     with pytest.raises(dl.BudgetExceeded, match=r"set-full counts it as lost\. \[[^]]*\]>$"):
         verdict.raise_if_bad()
 
@@ -220,3 +221,9 @@ def test_verdicts_agree_with_the_definition_and_follow_from_linearizability(spec
             found[history.check("linearizable", spec, shrink=False).ok, expected] += 1
     assert found[True, False] == found[True, None] == 0, found
     assert min(found[True, True], found[False, True], found[False, False]) > 5, found
+
+
+def test_an_element_that_only_a_contains_found_is_not_said_to_be_added_by_it():
+    history = dl.History.parse("A: add(s,1)@[0,9] | B: contains(s,1)=true@[1,2] | C: R(s,[])@[3,4]")
+    verdict = history.check("eventual")
+    assert verdict.ok is None and "by C, lacks 1, which B had read before." in verdict.reason

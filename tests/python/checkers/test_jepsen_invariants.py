@@ -27,9 +27,9 @@ def log(*steps: tuple[Any, ...]) -> dl.History:
     ("text", "anomaly", "reason"),
     [
         ("add(s,1) R(s,[]) R(s,[1]) add(s,2)", "", "1 stable, of which 1 stale (1); 0 lost; 1 never read;"),
-        ("add(s,1) R(s,[1]) add(s,2) R(s,[2]) add(s,3)", "lost element", "lacks 1, which C1 had added before."),
-        ("add(s,1)? | R(s,[1]) R(s,[])", "lost element", "which C2 had read before. Elements: 0 stable"),
-        ("add(s,1) add(t,1) R(s,[1]) R(t,[])", "lost element", "The last read of t, by C1, lacks 1"),
+        ("add(s,1) R(s,[1]) add(s,2) R(s,[2]) add(s,3)", "lost element", "lacks 1, which C1#0 had added before."),
+        ("add(s,1)? | R(s,[1]) R(s,[])", "lost element", "which C2#1 had read before. Elements: 0 stable"),
+        ("add(s,1) add(t,1) R(s,[1]) R(t,[])", "lost element", "The last read of t, by C1#3, lacks 1"),
         ("add(s,1) R(s,[1 1]) R(s,[1])", "duplicate elements", "0 never read; 1 duplicated (1)."),
         ("add(s,1) R(s,[1 7])", "thin-air read", "7, which was never added."),
         ("add(s,1) add(s,2)! R(s,[1 2])", "aborted read", "every add of it failed."),

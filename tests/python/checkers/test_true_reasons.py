@@ -1,11 +1,13 @@
 """Every claim in the reason of a verdict is true of the whole history, with and without shrinking."""
 
+import re
+
 import pytest
 
 import distlab as dl
 from distlab.checkers.verdict import MODELS
 from distlab.errors.vacuous import quietly
-from support.reasons import histories, single_objects, weak_models  # noqa: F401
+from support.reasons import convergence, histories, single_objects, weak_models  # noqa: F401
 
 # isort: split
 from support.reasons import transactions  # noqa: F401  (it ends with the most general form)
@@ -18,16 +20,25 @@ SESSIONS = ("read-your-writes", "monotonic-reads", "monotonic-writes", "writes-f
 FAMILIES = [
     *((model, family) for model in ("linearizable", "sequential") for family in histories.KINDS),
     *((model, "reads and writes") for model in MODELS[: MODELS.index("release")]),
-    *(("eventual", family) for family in ("counter", "set", "set that grows")),
+    *(("eventual", family) for family in ("counter", "set")),
     *((model, "locks") for model in ("release", "lazy-release")),
     *((model, "siblings") for model in ("linearizable", "causal", "eventual", *SESSIONS)),
     *((model, family) for model in LEVELS for family in ("registers", "lists", "versions")),
+    ("set-full", "growing sets"),
+    ("eventual", "growing sets"),
+    *((model, "accounts") for model in ("bank", "bank-negative-balances")),
 ]
 
 
 def draw(model, family, seed):
     if family in histories.KINDS:
-        return Case(histories.of_objects(seed, family), model, family.split()[0])
+        initial = ACCOUNTS if family == "bank" else None
+        return Case(histories.of_objects(seed, family), model, family.split()[0], initial=initial)
+    if family == "growing sets":
+        return Case(histories.of_growing_sets(seed), model, "set")
+    if family == "accounts":
+        ops, initial = histories.of_accounts(seed)
+        return Case(ops, model, initial=initial)
     if family == "siblings":
         return Case(histories.of_siblings(seed), model, "siblings")
     if model not in LEVELS:
@@ -39,9 +50,9 @@ def draw(model, family, seed):
 
 def check(case, history=None, **options):
     history = history or dl.History.from_ops([op.fields() for op in case.ops])
-    spec, initial = Own() if case.spec == "own" else case.spec, ACCOUNTS if case.spec == "bank" else None
+    spec = Own() if case.spec == "own" else case.spec
     with quietly():
-        return history.check(case.model, spec, initial=initial, versions=case.versions, **options)
+        return history.check(case.model, spec, initial=case.initial, versions=case.versions, **options)
 
 
 def check_claims(case):
@@ -95,11 +106,15 @@ def test_every_claim_of_a_reason_is_true_of_the_whole_history(model, family):
 def test_rare_forms_are_true_too(model, spec, text, words):
     history = dl.History.parse(text)
     case = Case([histories.Op(*op, row) for row, op in enumerate(history)], model, spec)
+    case.initial = ACCOUNTS if spec == "bank" else None
     assert check_claims(case) and words in case.verdict.reason
 
 
 def test_every_model_has_random_histories():
-    assert {model for model, _ in FAMILIES} == set(MODELS)
+    with pytest.raises(dl.ParameterError) as refusal:
+        dl.History.parse("W(x,1)").check("?")
+    accepted = re.findall(r"[a-z]+(?:-[a-z]+)*", refusal.value.allowed.removeprefix("one of"))
+    assert {model for model, _ in FAMILIES} == set(accepted) > set(MODELS)
 
 
 @pytest.mark.parametrize(

@@ -19,7 +19,7 @@ use super::super::history::{Kind, number};
 use super::super::spec::{Constraint, Parts, Subject, parts};
 use super::super::transactions::{Exhausted, Meter};
 use super::super::{Budget, Error, Flaw, History, Model, Spec, Verdict, Witness};
-use super::set::{Element, Set, process, violation};
+use super::set::{Element, Set, violation};
 use super::{ALGORITHM, Counter, final_reads, set_full};
 
 const COUNTER_KINDS: [Kind; 4] = [Kind::READ, Kind::ADD, Kind::INCREMENT, Kind::DECREMENT];
@@ -124,7 +124,7 @@ pub(super) fn of_key(history: &History, row: u32) -> String {
 
 /// Returns the subject of a sentence about a final read.
 fn final_read(history: &History, row: u32) -> String {
-    format!("the final read{} by {}", of_key(history, row), process(history, row))
+    format!("the final read{} by {}", of_key(history, row), history.transaction_name(row))
 }
 
 fn check_counter(
@@ -155,16 +155,19 @@ fn check_set(history: &History, set: &Set<'_>) -> Option<Flaw> {
 fn loss(history: &History, value: &Value, element: &Element) -> Option<Flaw> {
     let (read, value) = (element.lost_in?, number::format(value));
     if let Some(earlier) = element.vanished_after {
-        let (key, reader) = (of_key(history, read), process(history, read));
+        let [witness, last] = [earlier, read].map(|row| history.transaction_name(row));
         let reason = format!(
-            "The element {value} vanished: {reader} had read it, but its last read{key} lacks it, and no later read \
-             returns it."
+            "The element {value} vanished: {witness} had read it, but the last read{} by the same process, \
+             {last}, lacks it, and no later read returns it.",
+            of_key(history, read)
         );
         return Some(violation("lost element", reason, [Some(read), Some(earlier), element.add]));
     }
     let why = match (element.acknowledged, element.known) {
-        (Some(add), _) => format!("{} added", process(history, add)),
-        (None, Some(known)) if !element.is_initial => format!("{} had read before", process(history, known)),
+        (Some(add), _) => format!("{} added", history.transaction_name(add)),
+        (None, Some(known)) if !element.is_initial => {
+            format!("{} had read before", history.transaction_name(known))
+        }
         _ => "is an initial element".to_owned(),
     };
     let reason = format!("After the last update, {} lacks {value}, which {why}.", final_read(history, read));

@@ -223,8 +223,11 @@ impl<'a> Set<'a> {
             Some(Outcome::Fail) => ("aborted read", ", but every add of it failed".to_owned()),
             Some(_) => ("future read", " before any add of it that did not fail was invoked".to_owned()),
         };
-        let reason =
-            format!("{} reads the element {}{problem}.", process(history, read), number::format(value));
+        let reason = format!(
+            "{} reads the element {}{problem}.",
+            history.transaction_name(read),
+            number::format(value)
+        );
         Some(violation(anomaly, reason, [Some(read), add]))
     }
 
@@ -234,16 +237,11 @@ impl<'a> Set<'a> {
             let (read, value) = (element.repeated_in?, number::format(value));
             let reason = format!(
                 "{} reads the element {value} more than once in one response.",
-                process(self.history, read)
+                self.history.transaction_name(read)
             );
             Some(violation("duplicate elements", reason, [Some(read), element.add]))
         })
     }
-}
-
-/// Returns the name of the process of an operation.
-pub(super) fn process(history: &History, row: u32) -> &str {
-    &history.names.processes[history.process[row as usize] as usize]
 }
 
 /// Builds a violation. Absent and repeated culprits are left out.

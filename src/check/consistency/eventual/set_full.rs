@@ -9,8 +9,9 @@ use super::super::criterion::Assessment;
 use super::super::history::{Kind, number};
 use super::super::transactions::Meter;
 use super::super::{Budget, Error, Flaw, History, Spec};
+use super::finals::is_read;
 use super::replicated::{keys, of_key};
-use super::set::{Element, Set, process, violation};
+use super::set::{Element, Set, violation};
 
 const ALGORITHM: &str = "timeline of each element (Jepsen's set-full)";
 
@@ -53,9 +54,9 @@ pub(crate) fn check(history: &History, budget: &Budget<'_>) -> Result<Assessment
 
 /// Returns the successful read among `rows` that was invoked last.
 pub(super) fn last_read(history: &History, rows: &[u32]) -> Option<u32> {
-    let is_read =
+    let has_result =
         |row: &u32| (history.kind[*row as usize], history.status[*row as usize]) == (Kind::READ, Outcome::Ok);
-    rows.iter().copied().rfind(is_read)
+    rows.iter().copied().rfind(has_result)
 }
 
 /// Describes the first lost element of a set whose only final read is its last.
@@ -65,11 +66,12 @@ pub(super) fn first_loss(history: &History, set: &Set<'_>) -> Option<Flaw> {
         let why = match element.known.filter(|_| !element.is_initial) {
             None => "is an initial element".to_owned(),
             Some(known) => {
-                let verb = if history.kind[known as usize] == Kind::READ { "read" } else { "added" };
-                format!("{} had {verb} before", process(history, known))
+                let verb = if is_read(history, known) { "read" } else { "added" };
+                format!("{} had {verb} before", history.transaction_name(known))
             }
         };
-        let (key, reader, value) = (of_key(history, read), process(history, read), number::format(value));
+        let (key, reader, value) =
+            (of_key(history, read), history.transaction_name(read), number::format(value));
         let reason = format!("The last read{key}, by {reader}, lacks {value}, which {why}.");
         Some(violation(
             "lost element",

@@ -26,6 +26,7 @@ class Case:
     model: str
     spec: str | None = None
     versions: dict | None = None
+    initial: Any = None
     verdict: Any = None
 
     @property

@@ -98,6 +98,33 @@ def of_objects(seed, family):
     return ops
 
 
+def of_growing_sets(seed):
+    """Return adds and reads, of which some return an element twice."""
+    ops, rng = of_objects(seed, "set that grows"), random.Random(seed)
+    for op in ops:
+        if op.result and rng.random() < 0.05:
+            op.result = [*op.result, rng.choice(op.result)]
+    return ops
+
+
+def of_accounts(seed):
+    """Return transfers and reads of all accounts, with the initial balances, only their total, or neither."""
+    draw = Draw(seed)
+    rng, states, ops = draw.rng, [dict.fromkeys(range(3), 3)], draw.ops()
+    for op in ops:
+        op.kind, op.key = rng.choice(["read", "transfer"]), None
+        if op.kind == "transfer":
+            source, target, amount = op.argument = [*rng.sample(range(3), 2), rng.randint(1, 3)]
+            if op.status != "fail":
+                states.append(states[-1] | {source: states[-1][source] - amount, target: states[-1][target] + amount})
+        elif op.status == "ok":
+            account = rng.randrange(3)
+            errors = [{}] * 8 + [{account: draw.old(states)[account]}] * 4 + [{account: None}, {3: 0}]
+            balances = draw.old(states) | rng.choice(errors)
+            op.result = [[*pair] for pair in balances.items() if rng.random() < 0.97]
+    return ops, rng.choice([None, 9, states[0]])
+
+
 def of_registers(seed):
     """Return reads and writes, where a read returns the value of any write to its key."""
     draw = Draw(seed)

@@ -1,9 +1,9 @@
-"""The claims about linearizability, sequential consistency and convergence."""
+"""The claims about linearizability and sequential consistency."""
 
 import json
 import re
 from dataclasses import replace
-from itertools import combinations, pairwise
+from itertools import pairwise
 
 from .forms import cited, form, verify, with_rows
 from .objects import OBSERVERS, Op, initial_state, reachable, step
@@ -304,93 +304,3 @@ def not_nested(case, text):
 
     assert all(any(is_above(put, other) for other in puts if other is not put) for put in puts)
     assert not has_order(case, [op for put in puts for op in [put, *takers(case, put)]])
-
-
-# --- convergence ---
-
-
-def check_final(case, read):
-    """Check that a read is the last of its process, and follows all successful updates of its key."""
-    ops = [op for op in case.on(read.key) if op.status == "ok"]
-    later = [op for op in ops if read.in_session_before(op) and op.kind == "read"]
-    assert read in ops and read.kind in OBSERVERS and not later
-    assert all(op.precedes(read) for op in ops if op.kind not in OBSERVERS)
-
-
-@form("After the last successful write to %, the final reads of two * differ: @ and @.", "no convergence")
-def final_reads_differ(case, key, _, one, other):
-    assert one.key == other.key == key and one.process != other.process and one.result != other.result
-    check_final(case, one)
-    check_final(case, other)
-
-
-def final_read(case, key, process, index=0):
-    read = case.ops[case.verdict.culprits[index]]
-    assert read.key == key and case.is_process(process, read)
-    check_final(case, read)
-    return read
-
-
-def finds(read, item):
-    return item in read.result if read.kind == "read" else {item: read.result}[read.argument]
-
-
-@form("After the last update, the final read of % by * returns $, but the count must be $*.", "no convergence")
-def wrong_count(case, key, process, returned, count, rest):
-    amounts = {
-        status: [op.argument for op in case.on(key, "increment") if op.status == status] for status in ("ok", "info")
-    }
-    unknown = amounts["info"]
-    note = f", and no subset of the indeterminate updates ({len(unknown)}) explains the difference"
-    assert final_read(case, key, process).result == returned and count == sum(amounts["ok"])
-    assert rest == (note if unknown else "")
-    assert all(
-        count + sum(some) != returned for size in range(len(unknown) + 1) for some in combinations(unknown, size)
-    )
-
-
-@form("* reads the element $ before any add of it that did not fail was invoked.", "future read")
-def added_later(case, process, item):
-    read, adds = case.offender, sources(case, case.offender.key, item)
-    assert case.is_process(process, read) and finds(read, item) and adds and all(map(read.precedes, adds))
-
-
-@form("* reads the element $ more than once in one response.", "duplicate elements")
-def repeated_element(case, process, item):
-    assert case.is_process(process, case.offender) and case.offender.result.count(item) > 1
-
-
-@form(
-    "The element $ vanished: * had read it, but its last read of % lacks it, and no later read returns it.",
-    "lost element",
-)
-def vanished(case, item, process, key):
-    read, earlier = case.offender, case.ops[case.verdict.culprits[1]]
-    reads = [op for op in case.on(key, "read") if op.status == "ok"]
-    assert case.is_process(process, read) and earlier.in_session_before(read) and finds(earlier, item)
-    assert not any(read.in_session_before(op) for op in reads) and not finds(read, item)
-    assert not any(finds(op, item) for op in reads if read.precedes(op))
-
-
-@form("* reads the element $, which was never added.", "thin-air read")
-@form("* reads the element $, but every add of it failed.", "aborted read")
-def never_added(case, process, item):
-    read = case.offender
-    assert case.is_process(process, read) and finds(read, item) and not sources(case, read.key, item)
-    assert bool(writers(case, read.key, item)) == (case.verdict.anomaly == "aborted read")
-
-
-@form(
-    "After the last update, the final read of % by * finds $, but the final read of % by * does not.", "no convergence"
-)
-def sets_differ(case, key, process, item, other_key, other):
-    assert finds(final_read(case, key, process, 1), item) and not finds(final_read(case, other_key, other), item)
-
-
-@form("After the last update, the final read of % by * lacks $, which * added.", "lost element")
-@form("After the last update, the final read of % by * lacks $, which * had read before.", "lost element")
-def lost_element(case, key, process, item, other):
-    read, witness = final_read(case, key, process), case.ops[case.verdict.culprits[1]]
-    assert not finds(read, item) and case.is_process(other, witness) and witness.precedes(read)
-    assert witness in sources(case, key, item) if "added" in case.verdict.reason else finds(witness, item)
-    assert not any(op.argument == item and not op.is_void for op in case.on(key, "remove"))

@@ -260,6 +260,22 @@ def has_title(title, edges):
     }[title]
 
 
+def is_forbidden(model, edges):
+    """Return False if a level allows every cycle of this shape."""
+    kinds = [edge[2] for edge in edges]
+    if model.endswith("read-uncommitted"):
+        return not {"wr", "rw"} & {*kinds}
+    if model.endswith("read-committed"):
+        return "rw" not in kinds
+    if model == "cursor-stability":
+        return "rw" not in kinds or (kinds.count("rw") == 1 and len({edge[3] for edge in edges}) == 1)
+    if model.endswith(("serializable", "repeatable-read")):
+        return True
+    if model.endswith(("snapshot-isolation", "prefix")) and not model.startswith("parallel"):
+        return ("rw", "rw") not in pairwise([*kinds, kinds[0]])
+    return kinds.count("rw") <= 1
+
+
 def cycle(case, text):
     name, title, text = re.fullmatch(r"(?:(G[\w-]+)[,:] )?(?:([a-z -]+): )?(.*)", text).groups()
     edges, verdict = clauses(case, text), case.verdict
@@ -270,6 +286,7 @@ def cycle(case, text):
         verdict.anomaly,
     )
     assert not title or has_title(title, edges)
+    assert is_forbidden(case.model, edges)
 
 
 @form("@ comes before @ in its session", group="dependency")
@@ -283,7 +300,7 @@ def session(case, one, other, *process):
 @form("@ had ended before @ began", group="dependency")
 @form("@ completed before @ was invoked", group="dependency")
 def real_time(case, one, other):
-    assert one.precedes(other)
+    assert one.precedes(other) and re.match("strict|strong-(?!session)", case.model)
     return one, other, "real-time", None
 
 
