@@ -87,10 +87,10 @@ class BroadcastReport(Savable, Mapping[str, BroadcastVerdict]):
         self._error: Exception | None = None
         self._first: dict[str, tuple[list[str], list[Any]]] = {}  # the nodes and messages of each first violation
 
-    def _of(self, cluster: Any, delivered: Deliveries | None = None) -> Self:
-        """Attach the cluster's seed, faults and replay to the first violation of a required property."""
+    def _of(self, cluster: Any, deliveries: Callable[[], Deliveries]) -> Self:
+        """Attach the time, seed, faults and replay to the first violation of a required property."""
         if failed := [it for it in self.required if self[it].ok is False]:
-            time = None if delivered is None else _violated_at(failed[0], *self._first[failed[0]], delivered)
+            time = _violated_at(failed[0], *self._first[failed[0]], deliveries)
             self._error = cluster._violation(failed[0], self[failed[0]].explanation, time)
         return self
 
@@ -190,15 +190,18 @@ def check_broadcast(
             if kind == "deliver":
                 delivered.setdefault((row["node"], message), []).append(row["time"])
     down = [it for it in logs if not source.up(it)] if faulty is None else faulty
-    return check_logs(logs, require, down)._of(source, delivered)
+    return check_logs(logs, require, down)._of(source, lambda: delivered)
 
 
-def _violated_at(name: str, nodes: list[str], messages: list[Any], delivered: Deliveries) -> float | None:
+def _violated_at(
+    name: str, nodes: list[str], messages: list[Any], deliveries: Callable[[], Deliveries]
+) -> float | None:
     """Return the time of the delivery that violates a property, or None if the violation is a missing delivery."""
     if name == "total_order":
+        delivered = deliveries()
         return max(delivered[node, message][0] for node in nodes for message in messages)
     if name in ("no_duplication", "no_creation", "fifo", "causal"):
-        return delivered[nodes[0], messages[-1]][name == "no_duplication"]
+        return deliveries()[nodes[0], messages[-1]][name == "no_duplication"]
     return None
 
 
@@ -215,15 +218,15 @@ def check_logs(
     required = [units.choice(it, "require", known) for it in names]
     excused = known_nodes(faulty, "faulty", nodes)
     events, numbers = _numbered(logs)
-    messages, verdicts, first = list(map(shown, numbers)), {}, {}
+    identities, messages, verdicts, first = list(numbers), list(map(shown, numbers)), {}, {}
     native = [(node not in excused, it) for node, it in zip(nodes, events, strict=True)]
     exempt = [number for message, number in numbers.items() if message in byzantine]
     for name, checked, violations in _core.check_deliveries(native, exempt):
         explanation = "holds" if checked else "nothing to check"
         if violations:
             at, about = violations[0]
-            first[name] = [nodes[it] for it in at], [messages[it] for it in about]
-            explanation = EXPLANATIONS[name].format(n=first[name][0], m=first[name][1])
+            first[name] = [nodes[it] for it in at], [identities[it] for it in about]
+            explanation = EXPLANATIONS[name].format(n=first[name][0], m=[messages[it] for it in about])
         blamed = [messages[it] for it in dict.fromkeys(it for _, about in violations for it in about)]
         wrong = list(dict.fromkeys(nodes[at[0]] for at, _ in violations))
         verdicts[name] = BroadcastVerdict(not violations if checked else None, blamed, wrong, explanation)

@@ -5,17 +5,19 @@ from __future__ import annotations
 import math
 import pickle
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any, ClassVar, Literal, Unpack
 
 from .. import units
-from ..checkers.broadcast import BroadcastReport, check_logs, known_nodes
+from ..checkers.broadcast import BroadcastReport, Deliveries, check_logs, known_nodes
 from ..cluster import Cluster, Op
 from ..cluster.network import Network
 from ..cluster.options import ClusterOptions
 from ..cluster.portrait import FAULT_VERBS, Portrait, Verb
 from ..cluster.scenarios import Limit, MutantScenario
 from ..cluster.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
+from ..cluster.watching import watching
 from ..cluster.workload import Load, think_time
 from ..cluster.workload_options import (
     KEY_OPTIONS,
@@ -26,7 +28,7 @@ from ..cluster.workload_options import (
     workload_of,
 )
 from ..distributions import distribution
-from ..errors import ParameterError
+from ..errors import DistlabError, ParameterError
 from ..units import Duration
 from ._limits import allow_recovery, identical, limited_names, narrow
 
@@ -206,6 +208,9 @@ class Broadcast(Cluster):
         A message that is still in flight counts as never delivered, so let the group finish first.
         :func:`distlab.check_broadcast` applies the same checker to your own nodes.
 
+        The error of ``raise_if_bad()`` has the time of the wrong delivery, or the present time for a missing one. To
+        find the former, the run is repeated, unless ``trace="full"`` has recorded it.
+
         Parameters
         ----------
         require : list of str, optional
@@ -233,7 +238,32 @@ class Broadcast(Cluster):
         logs = {node: log(node) for node in self._members if node not in liars}
         required = self.guarantees if require is None else require
         excused = known_nodes(down, "faulty", self._members) - liars
-        return check_logs(logs, required, excused, {it for it in payloads if it[0] in liars}, payloads.get)._of(self)
+        report = check_logs(logs, required, excused, {it for it in payloads if it[0] in liars}, payloads.get)
+        return report._of(self, lambda: self._deliveries(logs))
+
+    def _deliveries(self, logs: Mapping[str, list[tuple[str, Any]]]) -> Deliveries:
+        """Return the times of the deliveries in ``logs``. One that no trace has is dated now."""
+        rows = self._fully_traced().trace.rows("remark", "delivers")
+        # If a crash has undone a delivery, a later row has the same position.
+        times = {(row["node"], row["id"]): row["time"] for row in rows}
+        deliveries: dict[tuple[str, Any], list[float]] = {}
+        for node, log in logs.items():
+            for position, message in enumerate((message for kind, message in log if kind == "deliver"), 1):
+                deliveries.setdefault((node, message), []).append(times.get((node, position), self.now))
+        return deliveries
+
+    def _fully_traced(self) -> Cluster:
+        """Return a repetition of the run with a full trace, or this cluster if none is needed or possible."""
+        record = self._run_record()
+        if self.trace.level == "full" or record.made is None or record.left_out or record.is_live:
+            return self
+        arguments, options = record.made
+        traced = record._replace(made=(arguments, options | {"trace": "full"}))
+        with watching(), suppress(DistlabError):  # the repetition is not one of the clusters of a test
+            repeated = traced.again(self._world.events)
+            if repeated.fingerprint == self.fingerprint:
+                return repeated
+        return self
 
     def _liars(self) -> set[str]:
         """Return the nodes that have had a Byzantine fault, according to the trace or the recorded calls."""

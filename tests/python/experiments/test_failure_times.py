@@ -1,9 +1,15 @@
 """A failure is dated when it happened, and not when the run ended."""
 
+import inspect
+from itertools import chain
+
 import pytest
 from matplotlib.figure import Figure
 
 import distlab as dl
+from support.inner_pytest import printed, runner
+
+pytest_plugins = ["pytester"]
 
 
 class Register(dl.Node):
@@ -72,6 +78,80 @@ def test_a_wrong_delivery_is_dated_when_it_happened_and_a_missing_one_at_the_end
         with pytest.raises(dl.InvariantViolation) as caught:
             dl.check_broadcast(cluster, require=[name]).raise_if_bad()
         assert caught.value.time == pytest.approx(time)
+
+
+BROKEN_GROUPS = [
+    ("no_duplication", {"mutant": "no_dedup"}),
+    ("fifo", {"mutant": "no_holdback", "order": "fifo"}),
+    ("causal", {"mutant": "no_dependencies", "order": "causal"}),
+    ("total_order", {}),
+]
+
+
+@pytest.mark.parametrize("trace", ["off", "summary", "full"])
+@pytest.mark.parametrize(("name", "options"), BROKEN_GROUPS)
+def test_a_wrong_delivery_of_the_built_in_broadcast_is_dated_when_it_happened(name, options, trace):
+    def run(until):
+        group = dl.Broadcast(3, seed=1, trace=trace, network=dl.Network(loss=0.3), **options)
+        group.workload(limit=20, wait=False, rate=200)
+        return group.run(until=until)
+
+    group = run(5)
+    fingerprint = group.fingerprint
+    with pytest.raises(dl.InvariantViolation) as caught:
+        group.check(require=[name]).raise_if_bad()
+    time, detail = caught.value.time, caught.value.detail
+    assert group.fingerprint == fingerprint and 0 < time < 5
+    assert run(time - 1e-9).check()[name].explanation != detail == run(time).check()[name].explanation
+
+
+def test_endure_dates_a_wrong_delivery_as_the_invariants_do():
+    times = []
+    for invariants in True, False:
+        group = dl.Broadcast(3, seed=1, order="fifo", mutant="no_holdback", network=dl.Network(loss=0.3))
+        with pytest.raises(dl.InvariantViolation, match="(?i)fifo") as caught:
+            dl.endure(group, dl.Plan(), until="1s", invariants=invariants)
+        times.append(caught.value.time)
+    assert times[0] == times[1] < group.now
+
+
+def test_a_loaded_broadcast_without_a_full_trace_is_dated_at_the_end(tmp_path):
+    group = dl.Broadcast(3, seed=1, mutant="no_dedup")
+    group.broadcast("n0", "m")
+    group.run(until="1s").save(tmp_path / "group")
+    with pytest.raises(dl.InvariantViolation) as caught:
+        dl.load(tmp_path / "group").check().raise_if_bad()
+    assert caught.value.time == 1
+
+
+def test_a_consistency_failure_under_the_plugin_is_dated_by_the_first_stale_read(pytester, monkeypatch):
+    helpers = "\n".join(map(inspect.getsource, (Register, make, stale_reads)))
+    test = """
+@pytest.mark.distlab(runs=20)
+def test_register(dl_seed):
+    cluster = make(dl_seed)
+    try:
+        dl.endure(cluster, until="4s")
+    except dl.ConsistencyViolation as error:
+        print(f"\\ndated {error.time},{min(stale_reads(cluster))},{cluster.now}")
+        raise
+"""
+    pytester.makepyfile(f"import pytest\nimport distlab as dl\n{helpers}{test}")
+    result = runner(pytester, monkeypatch)("-s")
+    result.assert_outcomes(failed=1)
+    dates = [[*map(float, line.split(","))] for line in printed(result, "dated")]
+    assert dates and all(time == stale < end for time, stale, end in dates)
+
+
+def test_a_wrong_output_of_mapreduce_is_dated_when_its_job_completed():
+    def broken(seed):
+        return dl.MapReduce(seed=seed, mutant="count_pieces", **dl.MapReduce._mutant_scenarios["count_pieces"].options)
+
+    failure = dl.swarm(broken, runs=20, invariants=False, max_failures=1).failures[0]
+    cluster = failure.cluster()
+    assert failure.broken == "correct output" and failure.time < cluster.now
+    job = next(job for job in cluster.jobs if f"counted {sorted(chain(*job.output or ()))}," in failure.detail)
+    assert failure.time == job.completed
 
 
 def test_a_false_suspicion_is_dated_when_it_began():
