@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import random
+import re
 from collections import Counter
 from itertools import combinations
-import re
 from typing import Any
 
 import pytest

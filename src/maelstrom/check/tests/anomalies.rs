@@ -66,7 +66,7 @@ fn every_final_read_must_contain_all_known_elements() {
         };
         case("add 0; add 1 -> timeout; read -> null; final read -> [0]", Valid);
         case("add 0; final read -> []; final read -> [0]", Invalid("lacks 0", &[0, 1]));
-        case("add 0; add 1 -> timeout; read -> [1]; final read -> [0]", Invalid("returned", &[1, 2, 3]));
+        case("add 0; add 1 -> timeout; read -> [1]; final read -> [0]", Invalid("had read", &[1, 2, 3]));
         case("add 0; read -> [0]; final read -> timeout", Unknown("No final read"));
         case("final read -> []", Unknown("nothing to check"));
         case("add 0; final read -> [0,0]", Tolerated("repeated", &[1]));
