@@ -16,7 +16,7 @@ use std::cmp::Reverse;
 use distlab_sim::Outcome;
 
 pub use self::counter::Counter;
-pub use self::finals::final_reads;
+use self::finals::final_reads;
 pub(super) use self::finals::without_early_stops;
 pub use self::set::{Element, Set, Unexpected};
 use super::history::NULL;

@@ -1,5 +1,4 @@
 //! Passes the operations on a counter or a set to the checker of eventual consistency in `distlab-check`.
-use distlab_check::consistency::eventual::final_reads;
 use distlab_check::consistency::history::{Builder, Kind, NULL};
 use distlab_check::consistency::transactions::Meter;
 use distlab_check::consistency::{Budget, History};
@@ -20,6 +19,16 @@ pub(super) struct Replicated {
 
 /// A checker of a workload. It returns `None` if it exceeds the budget of the meter.
 type Checker = fn(&Run<'_>, &Replicated, &mut Meter<'_>) -> Option<Report>;
+
+/// Returns the successful reads that are marked as final, and began after all successful updates had completed.
+fn final_reads(run: &Run<'_>) -> Vec<u32> {
+    let updates = run.records.iter().filter(|record| type_of(&record.request) != "read");
+    let end = updates.filter(|record| response(record).is_some()).map(|record| record.events.1).max();
+    run.successes("read")
+        .filter(|(_, record, _)| record.is_final && end.is_none_or(|end| end < record.events.0))
+        .map(|(index, ..)| index as u32)
+        .collect()
+}
 
 /// Runs `checker` on the history of a test, whose updates have their argument in `field`.
 pub(super) fn check(run: &Run<'_>, field: &str, checker: Checker) -> Report {
@@ -48,8 +57,7 @@ pub(super) fn check(run: &Run<'_>, field: &str, checker: Checker) -> Report {
         Err(error) => return unknown(error.to_string()),
     };
     let rows: Vec<u32> = (0..history.len() as u32).collect();
-    let mut finals = final_reads(&history, &rows);
-    finals.retain(|row| run.records[*row as usize].is_final);
+    let finals = final_reads(run);
     let has_finals = !finals.is_empty();
     let mut report = checker(run, &Replicated { history, rows, finals }, &mut Meter::new(&Budget::default()))
         .unwrap_or_else(|| unknown("its amounts are too large, or too many are of unknown outcome".into()));

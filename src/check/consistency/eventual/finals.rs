@@ -24,7 +24,7 @@ pub(super) fn is_read(history: &History, row: u32) -> bool {
 ///
 /// A `contains` is a read of one element. It counts as the last operation of its process if only `contains` of
 /// other elements follow it.
-pub fn final_reads(history: &History, rows: &[u32]) -> Vec<u32> {
+pub(super) fn final_reads(history: &History, rows: &[u32]) -> Vec<u32> {
     let succeeded = rows.iter().copied().filter(|row| history.status[*row as usize] == Outcome::Ok);
     let (mut late, mut last_updates): (Vec<u32>, Vec<u32>) =
         succeeded.partition(|row| is_read(history, *row));

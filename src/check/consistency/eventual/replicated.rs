@@ -1,5 +1,6 @@
 //! Checks eventual consistency of counters and sets, as Maelstrom does for g-counter, pn-counter, g-set and
-//! broadcast. The tests of those workloads use the same [final reads](super::finals), [`Counter`] and [`Set`].
+//! broadcast. The tests of those workloads use the same [`Counter`] and [`Set`], but mark their
+//! [final reads](super::finals).
 //!
 //! - A final read of a counter returns the sum of all successful updates and of some subset of the
 //!   indeterminate ones.
