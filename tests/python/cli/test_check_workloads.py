@@ -269,3 +269,26 @@ def test_checking_the_folder_of_a_test_repeats_its_verdict(run, program, flags, 
 def test_lenient_and_strict_must_not_contradict():
     with started("echo") as cluster, pytest.raises(dl.ParameterError, match="lenient"):
         cluster.workload("echo", lenient=True, strict=True)
+
+
+@needs_virtual_clock
+@pytest.mark.parametrize(("program", "workload"), [("counter", "g-counter"), ("g_set", "g-set")])
+def test_the_folder_of_a_test_that_ended_before_its_final_phase_has_no_final_reads(run, program, workload):
+    """The nodes never gossip, so their reads lag. The last read would be a violation if it counted as final."""
+    Path("quits.py").write_text(
+        f"import runpy, sys\nsys.path.insert(0, {str(PROGRAMS)!r})\nfrom node import Node\n"
+        "every = Node.every\nNode.every = lambda self, *_: every(self, 1.5, lambda: sys.exit(1))\n"
+        f"runpy.run_path({str(PROGRAMS / program)!r} + '.py', run_name='__main__')\n"
+    )
+    options = "--node-count 2 --clock virtual --seed 1 --time-limit 1 --rate 100 --recovery 1"
+    run(f"test --bin quits.py -w {workload} {options}")
+    assert json.loads(Path("store/latest/results.json").read_text())["valid"] == "unknown"
+    (verdict,) = json.loads(run("check store/latest --json")[1])["verdicts"]
+    assert verdict["valid"] == "unknown" and "No final read" in verdict["reason"]
+    history = Path("store/latest/history.edn").read_text()
+    assert ":f :read" in history and ":final?" not in history
+
+
+def test_a_lost_element_is_explained_with_the_names_of_the_operations(check):
+    (verdict,) = check(log("add 1; read nil > ok [], :final? true"), "-w g-set")["verdicts"]
+    assert "The final read, c0#1, lacks 1, which c0#0 had added:" in verdict["reason"]
