@@ -56,12 +56,17 @@ def collected(values: Iterable[_T], parameter: str) -> list[_T]:
 
 
 def _memory_limit() -> int:
-    """Return the minimum of the physical memory, the container's limit and the address-space limit, in bytes."""
+    """Return the minimum of the physical memory, the container's limit and the unused address space, in bytes."""
     if sys.platform == "win32":
         return 1 << 40  # Windows does not overcommit, so an allocation that does not fit raises MemoryError
     import resource
 
-    limits = [os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES"), resource.getrlimit(resource.RLIMIT_AS)[0]]
+    page, address_space = os.sysconf("SC_PAGE_SIZE"), resource.getrlimit(resource.RLIMIT_AS)[0]
+    limits = [page * os.sysconf("SC_PHYS_PAGES"), address_space]
+    with suppress(OSError, ValueError):
+        if address_space > 0:
+            used = page * int(Path("/proc/self/statm").read_text(encoding="ascii").split()[0])
+            limits.append(max(address_space - used, 1))
     with suppress(OSError, ValueError):
         limits.append(int(Path("/sys/fs/cgroup/memory.max").read_text(encoding="ascii")))
     return min(it for it in limits if it > 0)

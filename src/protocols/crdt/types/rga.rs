@@ -1,7 +1,7 @@
 //! The replicated growable array (RGA), for text.
 use distlab_components::clocks::Lamport;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{NodeId, SortedMap, SortedSet};
+use distlab_sim::{NodeId, SharedMap, SortedSet};
 
 /// The ID of a character: the Lamport timestamp of its insertion.
 pub type Id = Lamport<NodeId>;
@@ -13,8 +13,9 @@ pub const ROOT: Id = Lamport::new(NodeId(0));
 /// pre-order traversal, with the newest sibling first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Rga {
-    /// The characters by parent and ID. One whose parent has not arrived yet is not visible.
-    tree: SortedMap<(Id, Id), char>,
+    /// The characters by parent and ID. One whose parent has not arrived yet is not visible. Copies of
+    /// the state share it, since one may wait at a paused replica for each round.
+    tree: SharedMap<(Id, Id), char>,
     /// The tombstones. A deleted character stays in the tree, because it may be a parent.
     pub deleted: SortedSet<Id>,
     /// The greatest counter of any ID.
@@ -26,7 +27,7 @@ impl Rga {
     pub fn visible(&self) -> impl Iterator<Item = (Id, char)> {
         let children = |parent: Id| {
             // Children are newer than their parent. Skipping any others keeps a forged cycle out.
-            let entries = self.tree.range((parent, parent)..).take_while(move |(key, _)| key.0 == parent);
+            let entries = self.tree.iter_after((parent, parent)).take_while(move |(key, _)| key.0 == parent);
             entries.map(|(key, character)| (key.1, *character)).filter(move |it| it.0 > parent)
         };
         let mut stack: Vec<_> = children(ROOT).collect();
@@ -45,7 +46,15 @@ impl Rga {
     }
 
     pub fn merge(&mut self, other: &Self) {
-        self.tree.extend(other.tree.iter().map(|(key, character)| (*key, *character)));
+        if self.tree.is_empty() {
+            self.tree = other.tree.clone();
+        } else {
+            for (key, character) in other.tree.iter() {
+                if self.tree.get(key) != Some(character) {
+                    self.tree.insert(*key, *character);
+                }
+            }
+        }
         self.deleted.extend(&other.deleted);
         self.clock = self.clock.max(other.clock);
     }
