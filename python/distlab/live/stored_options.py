@@ -17,6 +17,9 @@ __all__ = ["contradictions", "stored_options"]
 MAX_SAMPLED_KEYS = 200
 """The number of keys of an old Dynamo folder whose placement is checked."""
 
+MIN_KEYS_FOR_N = 8
+"""The least number of keys whose equal numbers of copies are taken as the ``n`` of an old Dynamo folder."""
+
 _RULES = {"seen": "dotted", "clock": "vector", "time": "timestamp"}
 """The value of Dynamo's option ``versions`` that writes each kind of stamp."""
 
@@ -84,12 +87,29 @@ def contradictions(cluster: Cluster, folders: Mapping[str, Path], *, has_initial
     if len(rules) == 1 and own["versions"] not in rules:
         yield f"versions={rules.pop()!r}, not {own['versions']!r}"
     pristine: Any = cluster.fork()
-    for key, nodes in islice(holders.items(), MAX_SAMPLED_KEYS if has_initial_ring else 0):
+    sample = dict(islice(holders.items(), MAX_SAMPLED_KEYS if has_initial_ring else 0))
+    for key, nodes in sample.items():
         owners = set(pristine.preference_list(key))
         if nodes - owners and owners - nodes:
             found = f"the key {key!r} is on {sorted(nodes)}, not {sorted(owners)}"
             yield f"another value of n, partitions, placement, racks or tokens: {found}"
             return
+    if (written := _copies(sample, pristine)) not in (None, own["n"]):
+        yield f"n={written}, not {own['n']}"
+
+
+def _copies(holders: Mapping[str, set[str]], dynamo: Any) -> int | None:
+    """Return the ``n`` that Dynamo's keys were written with, or None if they do not show it."""
+    counts = {len(nodes) for nodes in holders.values()}
+    if len(counts) != 1 or len(holders) < MIN_KEYS_FOR_N:
+        return None
+    count, active = counts.pop(), set[str]().union(*holders.values())
+    for key, nodes in holders.items():
+        owners = dynamo.preference_list(key)
+        # A node without any key may have been down, which also leaves fewer copies.
+        if not set(owners[:count]) <= nodes or not set(owners) <= active:
+            return None
+    return count
 
 
 def _variant(value: str | Mapping[str, Any]) -> str:

@@ -244,13 +244,15 @@ def test_a_folder_of_format_1_that_lacks_files_is_refused(lost, tmp_path):
 @pytest.mark.slow
 def test_the_data_of_dynamo_shows_the_options_that_a_folder_has_not_recorded(tmp_path):
     with dl.Dynamo(4, n=1, timeout="5s").live(tmp_path) as store:
-        complete_workload(store, reads=0)
+        complete_workload(store, reads=0, keys=100)
     manifest = json.loads((tmp_path / ".manifest").read_text())
     (tmp_path / ".manifest").write_text(json.dumps({**manifest, "options": None}))
     with pytest.raises(dl.LiveError, match="versions='dotted', not 'timestamp'"):
         dl.Dynamo(4, n=1, versions="timestamp").live(tmp_path)
     with pytest.raises(dl.LiveError, match=r"partitions.*the key"):
         dl.Dynamo(4, n=1, partitions=16).live(tmp_path)
+    with pytest.raises(dl.LiveError, match="n=1, not 3"):
+        dl.Dynamo(4, n=3).live(tmp_path)
     dl.Dynamo(4, n=1).live(tmp_path).close()
     with pytest.raises(dl.LiveError, match="partitions=256, not 16"):
         dl.Dynamo(4, n=1, partitions=16).live(tmp_path)
