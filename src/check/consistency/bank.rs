@@ -89,8 +89,7 @@ impl Expected {
             allowed: "the total, or a mapping of accounts to integer balances".to_owned(),
         };
         let total = match initial {
-            // Zero is the default of the text notation.
-            Value::Null | Value::Int(0) => None,
+            Value::Null => None,
             Value::List(_) => {
                 let is_complete = |all: &Balances| all.iter().all(|(_, balance)| balance.is_some());
                 let balances = parse_balances(initial).filter(is_complete).ok_or_else(invalid)?;

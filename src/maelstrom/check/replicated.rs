@@ -59,8 +59,15 @@ pub(super) fn check(run: &Run<'_>, field: &str, checker: Checker) -> Report {
     let rows: Vec<u32> = (0..history.len() as u32).collect();
     let finals = final_reads(run);
     let has_finals = !finals.is_empty();
+    let early = run.successes("read").filter(|(_, record, _)| record.is_final).count() - finals.len();
     let mut report = checker(run, &Replicated { history, rows, finals }, &mut Meter::new(&Budget::default()))
         .unwrap_or_else(|| unknown("its amounts are too large, or too many are of unknown outcome".into()));
+    if early > 0 {
+        report.warnings.push(format!(
+            "Of the reads that are marked as final, {early} began before the last update had completed. They are \
+             checked as ordinary reads, which may lag."
+        ));
+    }
     if !has_finals {
         let reason = "No final read succeeded after the last update, so lost updates cannot be detected.";
         report.unknown.get_or_insert(reason.into());

@@ -93,6 +93,12 @@ def test_an_element_that_may_be_lost_or_may_lag_is_not_a_pass() -> None:
         verdict.raise_if_bad()
 
 
+@pytest.mark.parametrize("outcome", ["fail", "info"])
+def test_a_read_without_a_result_does_not_hide_an_element_that_vanished(outcome: str) -> None:
+    reads = [(2, "read", "[1]"), (1, "read", "[1]"), (1, "read", "[]"), (1, "read", "nil", outcome)]
+    assert log((0, "add", 1), *reads).check("eventual").anomaly == "lost element"
+
+
 def test_a_set_has_each_element_once_in_every_model() -> None:
     assert not any(verdict.ok for verdict in dl.History.parse("add(s,1) R(s,[1 1])").classify().values())
 
@@ -198,13 +204,13 @@ def converges(ops: list[Operation], spec: str) -> bool | None:
     for op in reads:
         if set(op.result) - {it.argument for it in done + unknown if it.kind == "add" and it.invoked < op.completed}:
             return False
-    if finals or not reads:
-        return True
     last_present = {element: op for op in sorted(reads, key=lambda op: op.invoked) for element in op.result}
     for earlier, later in combinations(reads, 2):
         gone = set(earlier.result) - removed if earlier.process == later.process else ()
         if any(last_present[element].completed < later.invoked for element in gone):
             return False
+    if finals or not reads:
+        return True
     last = max(reads, key=lambda op: op.invoked)
     known = [op.result or [op.argument] for op in reads + done if op.completed < last.invoked and op.result != []]
     return None if set().union(*known) - removed - set(last.result) else True

@@ -148,3 +148,10 @@ def test_bank_refuses_other_input() -> None:
         log(START).check("bank", initial="ten")
     with pytest.raises(dl.ParameterError, match="bank is not defined for known versions"):
         log(START).check("bank", versions={})
+
+
+def test_an_initial_total_of_zero_is_a_total() -> None:
+    text = "transfer(b,[x,y,3]) R(b,[[x,-3],[y,5]]) R(b,[[x,-3],[y,5]])"
+    assert dl.History.parse(text).check("bank-negative-balances").ok is True
+    assert dl.History.parse(text).check("bank-negative-balances", initial=0).anomaly == "wrong total"
+    assert dl.History.parse(text, initial=0).check("bank-negative-balances").anomaly == "wrong total"

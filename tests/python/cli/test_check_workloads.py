@@ -292,3 +292,8 @@ def test_the_folder_of_a_test_that_ended_before_its_final_phase_has_no_final_rea
 def test_a_lost_element_is_explained_with_the_names_of_the_operations(check):
     (verdict,) = check(log("add 1; read nil > ok [], :final? true"), "-w g-set")["verdicts"]
     assert "The final read, c0#1, lacks 1, which c0#0 had added:" in verdict["reason"]
+
+
+def test_a_final_read_before_the_last_update_is_reported(check):
+    found = check(log("add 1; read nil > ok 0, :final? true; add 2; read nil > ok 3, :final? true"), "-w g-counter")
+    assert found["status"] == 0 and "marked as final, 1 began before the last update" in json.dumps(found)

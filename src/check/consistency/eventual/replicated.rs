@@ -7,7 +7,7 @@
 //! - No read of a set returns an element twice, or before it was added.
 //! - A final read of a set contains every element that was added successfully, and every element of an
 //!   indeterminate add that a read had returned before the final read began.
-//! - If a set has no final read, no element vanishes for good from the reads of a process.
+//! - No element vanishes for good from the reads of a process.
 //! - If an element was also removed, the result depends on how the set resolves conflicts (add-wins,
 //!   remove-wins), so the final reads only have to agree on it. They need not if one of its updates is
 //!   indeterminate.
@@ -62,7 +62,7 @@ pub(crate) fn check(history: &History, spec: &Spec, budget: &Budget<'_>) -> Resu
         compared += finals.len() as u64;
         let result = match spec {
             Spec::Counter => check_counter(history, &Counter::new(history, rows)?, &finals, &mut meter),
-            _ => Set::new(history, rows, &finals, &mut meter).map(|set| check_set(history, &set)),
+            _ => check_set_with(history, rows, &finals, &mut meter),
         };
         let verdict = match result {
             Ok(None) => continue,
@@ -144,6 +144,19 @@ fn check_counter(
     let reason =
         format!("After the last update, {read} returns {returned}, but the count must be {sum}{others}.");
     Ok(Some(violation("no convergence", reason, [Some(row)])))
+}
+
+/// Checks a set with its final reads, and then for elements that vanish from a process that has none.
+fn check_set_with(
+    history: &History,
+    rows: &[u32],
+    finals: &[u32],
+    meter: &mut Meter<'_>,
+) -> Result<Option<Flaw>, Exhausted> {
+    match check_set(history, &Set::new(history, rows, finals, meter)?) {
+        None if !finals.is_empty() => check_set_with(history, rows, &[], meter),
+        flaw => Ok(flaw),
+    }
 }
 
 fn check_set(history: &History, set: &Set<'_>) -> Option<Flaw> {

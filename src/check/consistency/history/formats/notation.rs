@@ -19,9 +19,11 @@ use super::edn::MAX_DEPTH;
 use super::{ParseError, Timed, Times, rank};
 use crate::consistency::history::{Access, Builder, Kind, NULL, number};
 
-/// Parses a history. If `initial` is `None`, the initial value of the registers is 0.
+/// Parses a history. If `initial` is `None`, the initial value of the registers is 0, and the balances of a bank
+/// with transfers are unknown.
 pub fn read(text: &str, initial: Option<Value>) -> Result<Timed, ParseError> {
     let mut builder = Builder::default();
+    let has_default = initial.is_none();
     builder.initial(initial.unwrap_or(Value::Int(0)));
     let whole = has_large_number(text);
     let mut reader = Reader { text, at: 0, depth: 0, builder, times: Times::default(), whole };
@@ -32,7 +34,11 @@ pub fn read(text: &str, initial: Option<Value>) -> Result<Timed, ParseError> {
     }
     let Reader { builder, mut times, .. } = reader;
     times.nanoseconds = times.nanoseconds.filter(|_| whole);
-    Ok(Timed { history: builder.finish()?, times, words: vec![], questions: vec![], past: vec![] })
+    let mut history = builder.finish()?;
+    if has_default && history.kind.contains(&Kind::TRANSFER) {
+        history.initial = NULL;
+    }
+    Ok(Timed { history, times, words: vec![], questions: vec![], past: vec![] })
 }
 
 /// Returns `true` if an interval has a time too large for floating point to represent exactly, such as
