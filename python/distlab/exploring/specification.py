@@ -227,7 +227,10 @@ class Spec:
 
 
 def _one_of(check: Callable[[Any], Any], name: Any, state: Any) -> object:
-    return check(state)[name]
+    try:
+        return check(state)[name]
+    except AssertionError as error:  # it belongs to no single property
+        raise AssertionError(f"invariants() failed an assertion before it returned this one: {error}") from error
 
 
 def _functions(given: Any, allowed: str) -> list[Callable[[Any], object]]:

@@ -115,3 +115,18 @@ def test_an_invariant_reads_attributes_as_keys_in_runs_and_in_model_checking():
     assert cluster.explore(calls={"n0": ["lead"]}).violation.property == "follows"
     with pytest.raises(dl.InvariantViolation, match="follows"):
         cluster.run_until(cluster.call("n0", "lead"))
+
+
+def test_an_assertion_beside_a_mapping_of_invariants_is_not_taken_for_one_of_them():
+    class Counting(dl.Spec):
+        def init(self):
+            return 0
+
+        def actions(self, count):
+            yield "increment", min(count + 1, 3)
+
+        def invariants(self, count):
+            fail_unless(count != 2, "two")
+            return {"nonnegative": count >= 0}
+
+    assert "invariants() failed an assertion before it returned this one: two" in repr(dl.explore(Counting()).violation)
