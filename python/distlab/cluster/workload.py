@@ -268,7 +268,8 @@ class Workload(Setting):
         path of a CSV file, a data frame or dict of columns, a list of times, or a list of rows (time, key, kind,
         client). Its times count from the start of the workload.
     value_size : int or str, optional
-        If given, values are written as text that is padded with zeros to this many bytes, at most 65,535.
+        If given, values are written as text that is padded with zeros to this many bytes, at most 65,535. Each
+        value is a unique number, and one with more digits is not cut; in a reopened live folder it has 11 or more.
     """
 
     clients: Sequence[str]

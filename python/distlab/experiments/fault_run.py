@@ -224,7 +224,7 @@ def _run(
 ) -> None:
     """Inject the faults, repair them, and run until requests have completed and the nodes have converged."""
     run = cluster._world.begin_fault_run(plan._for(cluster), criteria)
-    if not cluster.tolerance.always_responds:
+    if not vars(cluster.tolerance).get("always_responds", True):
         run.allow_unanswered()
 
     def advance(until: int) -> bool:

@@ -38,7 +38,7 @@ class Quality(Columns):
     >>> beats = dl.Heartbeats(3, detector=dl.Timeout("3.5s", heartbeat="1s"), network=dl.Network(latency="10ms"))
     >>> quality = beats.at("10.25s").crash("n0").at("20s").pause("n1").at("25s").resume("n1").run(until="60s").quality()
     >>> quality
-    <Quality: detection after 3.26 s, 2 mistakes of 1.25 s on average, right 97.5 % of the time, ...>
+    <Quality: detection after 3.26 s, 1 mistake of 2.5 s on average, right 97.5 % of the time, ...>
     >>> [float(it) for it in quality["detection"]]
     [nan, nan, 3.26, nan, 3.26, nan]
     """

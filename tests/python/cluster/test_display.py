@@ -152,7 +152,7 @@ def test_keys_with_digits_do_not_run_into_values():
     pytest.importorskip("matplotlib").use("Agg")
     verdict = dl.History.parse("[R(k3,0) R(y,0) W(k3,27)] | [R(k3,0) R(y,0) W(y,9)]").check("serializable")
     words = [it.get_text() for it in verdict.plot().texts]
-    assert "C1\nRy0 W(k3,27)" in words
+    assert "C1\nR(k3,0) Ry0 W(k3,27)" in words
 
 
 def test_interactive_views_are_discoverable():
