@@ -106,7 +106,7 @@ class Tolerance(Savable):
     lasts: InitVar[Any] = None
     always_responds: InitVar[bool] = True
 
-    def __post_init__(self, lasts: Any, always_responds: bool = True) -> None:
+    def __post_init__(self, lasts: Any, always_responds: bool = True) -> None:  # noqa: RUF033 (as released)
         if not flag(always_responds, "always_responds"):
             object.__setattr__(self, "always_responds", False)
         if lasts is not None:
