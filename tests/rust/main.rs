@@ -7,6 +7,7 @@ mod concurrency_control;
 mod dynamo;
 mod gfs;
 mod map_reduce;
+mod model_checking;
 mod mutual_exclusion;
 mod pbft;
 mod raft;
