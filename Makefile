@@ -8,6 +8,7 @@ PYTHON ?= python3
 PROFILE ?= local
 
 BIN := .venv/bin
+RUST_TESTS := --quick
 CARGO_FLAGS := --locked --profile $(PROFILE)
 CORE := .venv/core-$(PROFILE)
 PYTHON_CODE := python examples notebooks tests docs benches $(shell grep -l '^.!.*python' .ci/*)
@@ -28,13 +29,14 @@ help: ## list the targets
 demo: $(CORE) .venv/extra-plot ## run a Raft cluster under faults: a short report, and plots in ./out
 	$(BIN)/python -m distlab --out out
 
-test: $(CORE) .venv/extra-dev ## test every area, in Rust and Python, with few seeds
-	.ci/rust-tests $(PROFILE)
+test: $(CORE) .venv/extra-suite ## test every area, in Rust and Python, with few seeds
+	.ci/rust-tests $(PROFILE) $(RUST_TESTS)
 	.ci/browser
 	$(BIN)/python -m pytest
 
+test-all verify: RUST_TESTS :=
 test-all: export DISTLAB_TESTS := all
-test-all: .venv/extra-test-all .venv/native-packages test docs ## add thousands of seeds, all notebooks, editors, and the lowest and newest versions
+test-all: .venv/extra-dev .venv/extra-test-all .venv/native-packages test docs ## add thousands of seeds, all notebooks, editors, and the lowest and newest versions
 	$(BIN)/python .ci/versions
 
 lint: $(CORE) .venv/extra-dev ## run every linter and type checker
@@ -47,7 +49,7 @@ lint: $(CORE) .venv/extra-dev ## run every linter and type checker
 	.ci/actionlint
 	cargo clippy $(CARGO_FLAGS) --workspace --all-targets --features python -- -D warnings
 
-verify: lint api test ## run all checks of CI; changes no tracked file
+verify: lint api test ## run all checks of CI, with all Rust tests; changes no tracked file
 	.ci/wheel --quick $(PROFILE)
 
 fix: $(CORE) .venv/extra-dev ## format the code, and apply the linters' fixes
@@ -71,7 +73,7 @@ wheel: $(BIN)/maturin ## build a portable Linux wheel in ./dist
 	.ci/wheel
 
 bench: $(CORE) .venv/extra-dev wheel ## run all benchmarks; those in Python measure the wheel
-	cargo bench --locked
+	cargo bench --locked -p distlab-benches
 	$(BIN)/python -m pip install --quiet --no-deps --upgrade --target .venv/measured dist/*.whl
 	PYTHONPATH=.venv/measured $(BIN)/python -m pytest --numprocesses=0 --benchmark-timer=time.process_time benches
 	PYTHONPATH=.venv/measured $(BIN)/python benches/growth.py
