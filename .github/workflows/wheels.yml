@@ -1,5 +1,5 @@
 # Builds the source distribution and wheels for Linux, macOS and Windows, and tests each wheel on its platform.
-# The results are artifacts of the run; nothing is published.
+# The results are artifacts of the run. On a tag, they are also attached to its release.
 name: Wheels
 
 on:
@@ -35,7 +35,7 @@ jobs:
         with:
           target: ${{ matrix.target }}
           manylinux: auto
-          args: --locked --out dist
+          args: --locked --profile wheel --out dist
       - name: Test with numpy alone
         shell: bash
         run: python .ci/try-wheel dist/*.whl --max-mb 20
@@ -60,3 +60,22 @@ jobs:
         with:
           name: sdist
           path: dist
+
+  release:
+    if: github.ref_type == 'tag'
+    needs: [wheel, sdist]
+    runs-on: ubuntu-24.04
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v7
+        with:
+          path: dist
+          merge-multiple: true
+      - name: Attach the files to the release of the tag, and create it if there is none
+        env:
+          GH_TOKEN: ${{ github.token }}
+          GH_REPO: ${{ github.repository }}
+        run: |
+          gh release view "$GITHUB_REF_NAME" || gh release create "$GITHUB_REF_NAME" --verify-tag --notes 'See CHANGELOG.md.'
+          gh release upload "$GITHUB_REF_NAME" dist/* --clobber
