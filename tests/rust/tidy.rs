@@ -19,7 +19,7 @@ const LAYERS: [&[&str]; 12] = [
     &["py-convert"],
     &["py-tools", "py-cluster"],
     &["distlab"],
-    &["union-tests"],
+    &["union-tests", "benches"],
 ];
 
 const RULES: [Rule; 9] = [

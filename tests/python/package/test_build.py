@@ -1,0 +1,25 @@
+"""Tests that the build compiles nothing twice."""
+
+import shutil
+import subprocess
+
+import pytest
+
+from support.paths import ROOT
+
+
+def features(*selection):
+    """Return the features of each library in a build, without build scripts and macros."""
+    command = ["cargo", "tree", "--locked", "--prefix", "none", "--format", "{p}|{f}", *selection]
+    lines = subprocess.run(command, cwd=ROOT, check=True, capture_output=True, text=True).stdout.splitlines()
+    return dict(line.removesuffix(" (*)").split("|") for line in lines if line)
+
+
+@pytest.mark.skipif(not shutil.which("cargo"), reason="needs cargo")
+def test_the_module_and_the_rust_tests_enable_the_same_features():
+    """A library with other features is compiled again for the tests, and so is every crate that depends on it."""
+    module = features("--package", "distlab", "--features", "python", "--edges", "normal,no-proc-macro")
+    tests = features("--edges", "normal,dev,no-proc-macro")
+    shared = [name for name in module.keys() & tests.keys() if not name.startswith("distlab v")]
+    assert len(shared) > 50
+    assert {name: (module[name], tests[name]) for name in shared if module[name] != tests[name]} == {}
