@@ -13,6 +13,9 @@ model checking, measurements and plots.
 0
 
 Pass durations as numbers of seconds, as strings such as ``"150ms"``, or as ``timedelta``. Results are in seconds.
+
+Completion and ``dir(dl)`` offer the common names. ``dl.__all__`` and the reference also list results, errors and the
+rarer options.
 """
 
 from . import _lazy, _moved

@@ -1,4 +1,4 @@
-"""Support for renamed parameters. Calls and signatures accept both names, while reprs and replays show the new ones."""
+"""Support for renamed parameters. Calls accept both names, while signatures, reprs and replays show the new ones."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import re
 import sys
 from collections.abc import Callable, Mapping
 from functools import wraps
-from typing import Any, ParamSpec, TypeVar
+from typing import Any, ParamSpec, Self, TypeVar
 
 from .errors import ParameterError, ParameterTypeError
 
@@ -36,16 +36,17 @@ They tell a default that was filled in from the signature apart from an equal va
 def aliases(**new_by_old: str) -> Callable[[Callable[_P, _R]], Callable[_P, _R]]:
     """Decorate a function so that it also accepts old names of its parameters, each given as ``old="new"``.
 
-    Type checkers see the new names; ``inspect.signature`` lists both. A call may use both only if one was filled in
-    from that signature, as by ``BoundArguments.apply_defaults``. An error names the keyword that the caller used.
+    Type checkers and ``inspect.signature`` show the new names. A call may use both only if one has a default that was
+    taken from that signature. An error names the keyword that the caller used. The function's attribute
+    ``__aliases__`` is the table of its old names.
 
     Examples
     --------
     >>> @aliases(servers="nodes")
     ... def majority(nodes=3):
     ...     return nodes // 2 + 1
-    >>> inspect.signature(majority)
-    <Signature (servers=3, *, nodes=3)>
+    >>> print(inspect.signature(majority))
+    (nodes=3)
     >>> majority(5), majority(servers=5), majority(nodes=5)
     (3, 3, 3)
     >>> majority(servers=5, nodes=7)
@@ -70,31 +71,39 @@ def aliases(**new_by_old: str) -> Callable[[Callable[_P, _R]], Callable[_P, _R]]
                     error.args = (error.parameter, *error.args[1:])
                 raise
 
-        signature = _with_old_names(inspect.signature(function), new_by_old)
+        signature = _Signature.of(inspect.signature(function), new_by_old)
         vars(call).update(__aliases__=new_by_old, __signature__=signature)
         return call
 
     return decorate
 
 
-def _with_old_names(signature: inspect.Signature, new_by_old: Mapping[str, str]) -> inspect.Signature:
-    """Add the old names to a signature.
+class _Signature(inspect.Signature):
+    """A signature that lists only the current names of parameters, but binds their old names as well."""
 
-    A positional parameter keeps its position under the old name, and its new name becomes a leading keyword. The old
-    names of keyword-only parameters come last.
-    """
-    listed, first, last = dict(signature.parameters), [], []
-    for old, new in new_by_old.items():
-        if (it := listed.get(new)) is None:
-            continue  # the parameter is part of **options, which the base class lists
-        if marked := _MARKED.get(type(it.default)):
-            it = listed[new] = it.replace(default=marked(it.default))
-        if it.kind is it.KEYWORD_ONLY:
-            last.append(it.replace(name=old))
-        else:
-            listed[new] = it.replace(name=old)
-            first.append(it.replace(kind=it.KEYWORD_ONLY))
-    return signature.replace(parameters=sorted([*first, *listed.values(), *last], key=lambda it: it.kind))
+    new_by_old: Mapping[str, str] = {}
+
+    @classmethod
+    def of(cls, signature: inspect.Signature, new_by_old: Mapping[str, str]) -> _Signature:
+        """Return a copy of a signature that knows the old names, and marks the defaults of renamed parameters."""
+        listed = dict(signature.parameters)
+        for new in listed.keys() & new_by_old.values():
+            if marked := _MARKED.get(type(listed[new].default)):
+                listed[new] = listed[new].replace(default=marked(listed[new].default))
+        found = cls(list(listed.values()), return_annotation=signature.return_annotation)
+        found.new_by_old = new_by_old
+        return found
+
+    def replace(self, **changes: Any) -> Self:
+        found = super().replace(**changes)
+        found.new_by_old = self.new_by_old
+        return found
+
+    def bind(self, /, *given: Any, **options: Any) -> inspect.BoundArguments:
+        return super().bind(*given, **renamed(options, self.new_by_old))
+
+    def bind_partial(self, /, *given: Any, **options: Any) -> inspect.BoundArguments:
+        return super().bind_partial(*given, **renamed(options, self.new_by_old))
 
 
 def _is_default(parameter: inspect.Parameter, value: Any) -> bool:
@@ -150,8 +159,8 @@ def normalized(
     if arguments and not options.keys().isdisjoint(new_by_old.values()):
         parameters = inspect.signature(function).parameters
         positional = [it.name for it in parameters.values() if it.kind <= it.POSITIONAL_OR_KEYWORD]
-        for index, old in enumerate(positional[: len(arguments)]):
-            if (new := new_by_old.get(old, "")) in options:
+        for index, new in enumerate(positional[: len(arguments)]):
+            if new in options and new in new_by_old.values():
                 arguments[index] = _either(parameters[new], arguments[index], options.pop(new))
     return tuple(map(_unmarked, arguments)), {name: _unmarked(it) for name, it in options.items()}
 
@@ -162,7 +171,7 @@ def with_defaults(kind: Any, defaults: Mapping[str, Any], options: Mapping[str, 
     A default is passed under its old name if the options, or the constructor of a user's subclass, use that name.
     """
     bases = kind.__mro__ if inspect.isclass(kind) else ()
-    in_use = {*options, *(inspect.signature(kind).parameters.keys() - _aliases_of(kind).keys() if bases else ())}
+    in_use = {*options, *(inspect.signature(kind).parameters if bases else ())}
     pairs = [pair for base in bases for pair in _aliases_of(base).items()]
     old_by_new = {new: old for old, new in pairs if old in in_use and new not in options}
     return {old_by_new.get(name, name): value for name, value in defaults.items()} | dict(options)

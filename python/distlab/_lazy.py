@@ -12,13 +12,14 @@ from collections.abc import Callable
 from importlib import import_module
 from os.path import splitext  # importing pathlib would take longer than this whole module
 from types import ModuleType
-from typing import Any
+from typing import Any, Self
 
 
 def lazy(package: str) -> tuple[Callable[[str], Any], Callable[[], list[str]], list[str]]:
     """Return ``__getattr__``, ``__dir__`` and ``__all__`` for a package whose stub lists the module of each name.
 
     Python then uses the same list of names as type checkers and editors. The package's submodules are found as well.
+    For the top-level package, ``dir`` lists only the common names, so that completion offers a short list.
 
     Examples
     --------
@@ -26,10 +27,10 @@ def lazy(package: str) -> tuple[Callable[[str], Any], Callable[[], list[str]], l
     >>> distlab.Raftt
     Traceback (most recent call last):
     ...
-    AttributeError: module 'distlab' has no attribute 'Raftt'...
+    AttributeError: module 'distlab' has no attribute 'Raftt'. Did you mean distlab.Raft?
     """
     module = sys.modules[package]
-    origins = homes(splitext(str(module.__file__))[0] + ".pyi")
+    origins = _origins(package)
     if any(name == home for name, (home, _) in origins.items()):
         module.__class__ = _KeepsFunctions
 
@@ -37,17 +38,43 @@ def lazy(package: str) -> tuple[Callable[[str], Any], Callable[[], list[str]], l
         module_name, original = origins.get(name, ("", name))
         found = _member(import_module(f".{module_name}", package) if module_name else module, original)
         if found is None:
-            raise AttributeError(f"module {package!r} has no attribute {name!r}", name=name, obj=module)
+            # Without obj=, Python adds no suggestion of its own.
+            raise AttributeError(_UnknownName(package, name), name=name)
         setattr(module, name, found)
         return found
 
     def names() -> list[str]:
         from pkgutil import iter_modules
 
+        from ._names import COMMON
+
+        if package == __package__:
+            return sorted({*COMMON, *(name for name in (*vars(module), *origins) if name.startswith("__"))})
         modules = (it.name for it in iter_modules(module.__path__) if not it.name.startswith("__"))
         return sorted({*vars(module), *origins, *modules})
 
     return find, names, sorted(origins)
+
+
+class _UnknownName(str):
+    """The message for an unknown name. It looks for a suggestion only when printed, so ``hasattr`` stays cheap."""
+
+    package: str
+    name: str
+
+    def __new__(cls, package: str, name: str) -> Self:
+        self = super().__new__(cls, f"module {package!r} has no attribute {name!r}")
+        self.package, self.name = package, name
+        return self
+
+    def __str__(self) -> str:
+        from ._names import suggestions
+
+        found = " or ".join(suggestions(self.package, self.name, _origins(self.package)))
+        return super().__str__() + (f". Did you mean {found}?" if found else "")
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return str, (str(self),)
 
 
 class _KeepsFunctions(ModuleType):
@@ -64,6 +91,10 @@ def homes(stub: str) -> dict[str, tuple[str, str]]:
     with open(stub, encoding="utf-8") as file:
         imports = [it for it in ast.parse(file.read()).body if isinstance(it, ast.ImportFrom)]
     return {name.asname or name.name: (it.module or "", name.name) for it in imports for name in it.names}
+
+
+def _origins(package: str) -> dict[str, tuple[str, str]]:
+    return homes(splitext(str(sys.modules[package].__file__))[0] + ".pyi")
 
 
 def _member(module: ModuleType, name: str) -> Any:

@@ -102,10 +102,6 @@ class RoundTrips(Savable):
             The bounds to which the timeout is clamped.
         granularity : duration
             The granularity of the clock (G), by which the timeout at least exceeds the smoothed round-trip time.
-        least
-            The old name of ``minimum``.
-        most
-            The old name of ``maximum``.
         """
         lowest, highest = nanoseconds(minimum, "minimum"), nanoseconds(maximum, "maximum")
         if lowest > highest:

@@ -575,7 +575,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
             crashes in the middle of a broadcast. By default only if ``timing`` is synchronous.
         eventual_repair : bool
             Whether crashed nodes eventually recover and partitions eventually heal. This affects only ``eventually``
-            properties. The old name ``mending`` also works.
+            properties.
         crashable, byzantine, partitionable : list of str, optional
             The nodes that may crash, send false messages, or be partitioned; all nodes by default. ``liars``, the old
             name of ``byzantine``, also works.

@@ -164,8 +164,6 @@ class ByHand(Journal):
         ----------
         max_events : int
             The maximum number of events to process. It is an error if more are pending.
-        most
-            The old name of ``max_events``.
         """
         with self._annotating_violations():
             return self._world.settle(units.count(max_events, "max_events", least=0))

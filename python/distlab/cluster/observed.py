@@ -223,7 +223,7 @@ class Observed(Journal):
             Whether to also count background messages, such as heartbeats and view changes. ``PrimaryBackup``,
             ``Chain``, ``ActiveReplication``, ``Pbft``, ``Dynamo``, ``Gfs`` and ``MapReduce`` otherwise count only the
             messages of client requests, and ``Broadcast`` only those that spread a broadcast. All other clusters always
-            count every kind. The first three also accept the old name ``configuring``.
+            count every kind.
 
         Raises
         ------

@@ -61,8 +61,6 @@ def election_times(
         The simulated time after which a trial is abandoned.
     seed : int
         The seed of the random numbers. Trial ``i`` has the seed ``seed * count + i``.
-    servers
-        The old name of ``nodes``.
 
     Returns
     -------

@@ -206,8 +206,6 @@ def swarm(
         takes more than a few seconds starts such processes itself; ``make`` and ``check`` then run there.
     progress : bool
         Whether to show a progress bar (needs ``tqdm``).
-    enough
-        The old name of ``max_failures``.
 
     Warns
     -----

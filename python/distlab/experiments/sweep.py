@@ -9,6 +9,7 @@ import math
 import os
 import time
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import Any
 
 import numpy as np
@@ -280,9 +281,13 @@ def _built_in_rows(
 def _check_signature(experiment: Experiment, point: Mapping[str, Any]) -> None:
     """Check that the experiment accepts the parameters, so that a mismatch is one error and not one per run."""
     batch = getattr(experiment, "of_seeds", None)
+    function: Any = experiment if batch is None else batch
+    arguments: tuple[Any, ...] = ()
+    options = {**point, "seed" if batch is None else "seeds": 0}
+    if isinstance(function, partial):  # its own signature drops a parameter that it sets by an old name
+        function, arguments, options = function.func, function.args, function.keywords | options
     try:
-        found = inspect.signature(experiment if batch is None else batch)
-        found.bind(**point, **{"seed" if batch is None else "seeds": 0})
+        inspect.signature(function).bind(*arguments, **options)
     except ValueError:  # a native function without a signature
         return
     except TypeError as error:

@@ -72,8 +72,6 @@ def unavailability_times(
         The simulated time after which a trial is abandoned.
     seed : int
         The seed of the random numbers. Trial ``i`` has the seed ``seed * count + i``.
-    servers
-        The old name of ``nodes``.
 
     Returns
     -------
@@ -186,10 +184,6 @@ def chain_throughput(
         As for :func:`unavailability_times`. By default 150 GB are sent with 6.25 MB/s.
     seed : int
         The seed of the random numbers.
-    servers
-        The old name of ``nodes``.
-    patience
-        The old name of ``timeout``.
 
     Returns
     -------

@@ -142,8 +142,6 @@ class Job(Savable):
     deterministic : bool
         Whether the functions always return the same output for the same input. If so, each task is computed once,
         however often the cluster runs it. Otherwise each attempt is computed separately, with its own random seed.
-    attempts
-        The old name of ``tries``.
 
     Notes
     -----

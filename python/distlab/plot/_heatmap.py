@@ -60,8 +60,6 @@ def heatmap(
         The values at the ends of the colour scale; the least and the greatest value by default.
     seed : int, optional
         The seed of the run, for the caption.
-    words
-        The old name of ``formatter``.
 
     Returns
     -------

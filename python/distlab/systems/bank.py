@@ -53,8 +53,6 @@ class Bank(Cluster):
         Latency, loss and bandwidth; by default ``Network(fifo=True)``.
     **options
         As for :class:`distlab.Cluster`.
-    accounts
-        The old name of ``nodes``.
 
     Examples
     --------

@@ -83,8 +83,6 @@ class Timeout(_HeartbeatDetector):
         The time without a heartbeat after which a node is suspected.
     heartbeat : duration, optional
         The time between heartbeats; by default a quarter of the timeout.
-    every
-        The old name of ``heartbeat``.
 
     Raises
     ------
@@ -142,10 +140,6 @@ class Phi(_HeartbeatDetector):
         The acceptable pause: a delay of a heartbeat that does not raise phi, such as the longest garbage collection.
     model : {"normal", "exponential"}
         The assumed distribution of intervals. ``"exponential"``, as in Cassandra, uses only the mean.
-    every
-        The old name of ``heartbeat``.
-    least
-        The old name of ``min_deviation``.
 
     Raises
     ------

@@ -111,8 +111,6 @@ class Generals(Cluster):
         A deliberate bug, for mutation testing: one of ``Generals.mutants``.
     **options
         As for :class:`distlab.Cluster`.
-    wait
-        The old name of ``timeout``.
 
     Raises
     ------

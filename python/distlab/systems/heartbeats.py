@@ -42,8 +42,6 @@ class Heartbeats(DetectingCluster):
         A deliberate bug, for mutation testing: one of ``Heartbeats.mutants``.
     **options
         As for :class:`distlab.Cluster`.
-    every
-        The old name of ``heartbeat``.
 
     Raises
     ------

@@ -178,8 +178,6 @@ class MutualExclusion(Cluster):
             The names of the nodes that enter, or a number n for the first n nodes. All by default.
         **options
             As for :class:`distlab.Workload`.
-        nodes
-            The old name of ``clients``.
 
         Examples
         --------

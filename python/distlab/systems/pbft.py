@@ -83,8 +83,6 @@ class Pbft(StoreCluster):
         A deliberate bug, for mutation testing: one of ``Pbft.mutants``.
     **options
         As for :class:`distlab.Cluster`.
-    two_faced
-        The old name of ``equivocate``.
 
     Raises
     ------

@@ -65,10 +65,6 @@ class Swim(DetectingCluster):
         A deliberate bug, for mutation testing: one of ``Swim.mutants``.
     **options
         As for :class:`distlab.Cluster`.
-    every
-        The old name of ``heartbeat``.
-    patience
-        The old name of ``max_health_multiplier``.
 
     Raises
     ------

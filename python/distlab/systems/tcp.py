@@ -256,14 +256,6 @@ class Tcp(Cluster):
         The trace level. ``segments`` needs a full trace.
     **options
         As for :class:`distlab.Cluster`.
-    least
-        The old name of ``min_rto``.
-    most
-        The old name of ``max_rto``.
-    tries
-        The old name of ``syn_retries``.
-    repeats
-        The old name of ``data_retries``.
 
     Raises
     ------

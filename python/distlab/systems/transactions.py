@@ -217,10 +217,6 @@ class Transactions(Cluster):
         A deliberate bug, for mutation tests: one of ``Transactions.mutants``.
     **options
         As for :class:`distlab.Cluster`.
-    attempts
-        The old name of ``tries``.
-    retry
-        The old name of ``timeout``.
 
     Raises
     ------
@@ -613,8 +609,6 @@ def contention(
         The simulated time of each run.
     seed : int
         Seed of every run.
-    servers
-        The old name of ``nodes``.
 
     Returns
     -------

@@ -70,8 +70,7 @@ def run(system, *arguments, **options):
 @each_system
 def test_system_uses_the_common_names(system):
     parameters = inspect.signature(system).parameters
-    old = getattr(system.__init__, "__aliases__", {})
-    assert OLD_NAMES & parameters.keys() - old.keys() == OTHER_MEANINGS.get(system, set())
+    assert OLD_NAMES & parameters.keys() == OTHER_MEANINGS.get(system, set())
     keywords = [it.name for it in parameters.values() if it.kind is it.KEYWORD_ONLY]
     assert "nodes" in (*list(parameters)[:2], keywords[0])
     if system is dl.Tcp:
@@ -127,12 +126,20 @@ def test_default_value_under_the_second_name_is_refused_too():
         dl.Gfs(chunkservers=5, nodes=4)
 
 
-def test_every_old_name_is_in_the_signature_and_is_documented_as_old():
-    found = [(it, old, new) for it in calls() for old, new in it.aliases.items() if it.method != "message_counts"]
+def test_signatures_and_docstrings_show_only_the_new_names():
+    found = [(it, old, new) for it in calls() for old, new in it.aliases.items()]
     assert len(found) > 40
     for call, old, new in found:
-        assert {old, new} <= inspect.signature(call.it).parameters.keys(), call
-        assert entries(inspect.getdoc(call.it))[old] == f"{old}\n    The old name of ``{new}``.", call
+        assert {old, new} & inspect.signature(call.it).parameters.keys() == {new}, call
+        assert old not in entries(inspect.getdoc(call.it)), call
+
+
+@pytest.mark.parametrize(("system", "old", "new"), ALIASES, ids=lambda it: getattr(it, "__name__", it))
+def test_old_name_works_in_a_partial_and_beside_the_defaults_of_the_signature(system, old, new):
+    expected = system(**{new: VALUES[new]}).save()
+    make = partial(system, **{old: VALUES[new]})
+    assert "seed" in inspect.signature(make).parameters and make().save() == expected
+    assert make(**{new: inspect.signature(system).parameters[new].default}).save() == expected
 
 
 def test_timeout_and_tries_of_rpc_set_its_retry_policy():
@@ -181,6 +188,8 @@ def test_sweep_takes_old_spellings():
     for experiment in (dl.election_times, partial(dl.unavailability_times, count=1, replicas=1)):
         old, new = (dl.sweep(experiment, {name: [4]}, seeds=2) for name in ("servers", "nodes"))
         assert np.array_equal(old["value"], new["value"]) and not any(old["error"])
+    replaced = dl.sweep(partial(experiment, servers=3), {"servers": [4]}, seeds=2)
+    assert np.array_equal(replaced["value"], new["value"])
 
 
 def test_scorecard_takes_old_spellings_and_subclasses_that_use_them():

@@ -156,4 +156,4 @@ def test_keys_with_digits_do_not_run_into_values():
 
 
 def test_interactive_views_are_discoverable():
-    assert {"player", "spacetime", "plot", "widgets", "Raft"} <= set(dir(dl))
+    assert {"player", "spacetime", "plot", "Raft"} <= set(dir(dl))

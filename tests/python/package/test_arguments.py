@@ -236,8 +236,6 @@ def call_with(call: Call, parameter: inspect.Parameter, value: Any) -> Any:
     """Make the call with `value` for `parameter`, and valid values for all other parameters."""
     function, bound = prepared(call)
     bound.arguments.update(ALSO.get(str(call).removeprefix(f"{call.module}."), {}))
-    for old in [old for old, new in call.aliases.items() if new == parameter.name]:
-        bound.arguments[old] = bound.signature.parameters[old].default  # the example may have passed it by position
     bound.arguments[parameter.name] = (value,) if parameter.kind is parameter.VAR_POSITIONAL else value
     return function(*bound.args, **bound.kwargs)
 

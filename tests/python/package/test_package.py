@@ -1,16 +1,19 @@
 """Tests of the package's interface: lazy imports, completion, and the signatures of cluster options."""
 
 import inspect
+import pickle
 import re
 import subprocess
 import sys
 from importlib import import_module
+from operator import attrgetter
 from typing import get_type_hints
 
 import pytest
 
 import distlab as dl
 from distlab.cluster.options import ClusterOptions
+from support.paths import ROOT
 from support.tiers import slow
 
 FACADES = [it for name in dl.__all__ if isinstance(it := getattr(dl, name), type) and issubclass(it, dl.Cluster)]
@@ -38,12 +41,12 @@ print(time.process_time() - before, *(it for it in sys.modules if it.startswith(
     assert set(modules[0].split()) == {"distlab", "distlab._lazy", "distlab._moved"}
 
 
-def test_everything_is_listed_before_it_is_imported():
-    names, public, unknown = run(
-        "import distlab as dl; print(*dir(dl)); print(*dl.__all__); print(hasattr(dl, 'Raftt'))"
-    ).splitlines()
-    assert set(public.split()) | {"checkers", "errors", "systems", "units"} <= set(names.split())
-    assert unknown == "False"
+def test_dir_lists_the_names_on_the_first_page_of_the_reference_whatever_was_imported():
+    script = "import distlab as dl; print(*dir(dl)); print(*dl.__all__); from distlab import *; print(*dir(dl))"
+    before, public, after = ({it for it in line.split() if it[0] != "_"} for line in run(script).splitlines())
+    page = (ROOT / "docs/reference.rst").read_text(encoding="utf-8")
+    assert before == after == set(re.findall(r"``dl\.(\w+)``", page)) < public
+    assert 70 <= len(before) <= 90
 
 
 def test_a_star_and_help_find_everything():
@@ -53,12 +56,57 @@ def test_a_star_and_help_find_everything():
     assert "class Raft(" in run("import pydoc, distlab; print(pydoc.plain(pydoc.render_doc(distlab)))")
 
 
-def test_a_name_that_is_misspelt_is_an_error_with_a_suggestion():
-    with pytest.raises(AttributeError, match="module 'distlab' has no attribute 'Raftt'") as error:
-        dl.Raftt  # noqa: B018
-    assert (error.value.name, error.value.obj) == ("Raftt", dl)
-    for name in ("a.b", "", "__wrapped__"):
-        assert not hasattr(dl, name)
+@pytest.mark.parametrize(
+    ("typed", "meant"),
+    [
+        ("Raftt", "Raft"),
+        ("GFS", "Gfs"),
+        ("primary_backup", "PrimaryBackup"),
+        ("Weibul", "Weibull"),
+        ("HashRing", "hashing.HashRing"),
+        ("MMU", "memory.Mmu"),
+        ("VectorClock", "clocks.Vector"),
+        ("ConsistentHashing", "hashing"),
+        ("committed_index", "raft.committed_index"),
+    ],
+)
+def test_an_unknown_name_suggests_the_right_one(typed, meant):
+    with pytest.raises(AttributeError) as error:
+        getattr(dl, typed)
+    message = f"module 'distlab' has no attribute {typed!r}. Did you mean distlab.{meant}?"
+    assert str(error.value) == str(pickle.loads(pickle.dumps(error.value))) == message
+    assert error.value.name == typed and attrgetter(meant)(dl)
+
+
+@pytest.mark.parametrize("name", ["a.b", "", "__wrapped__", "_repr_html_", "zzzzzz"])
+def test_a_name_that_is_like_no_other_has_no_suggestion(name):
+    with pytest.raises(AttributeError, match="'$"):
+        getattr(dl, name)
+
+
+def test_probes_import_nothing_and_suggestions_only_their_own_module():
+    script = """
+import sys, distlab as dl
+def loaded(): print(*sorted(it for it in sys.modules if it.startswith("distlab.")))
+assert not any(hasattr(dl, it) for it in ("__wrapped__", "_repr_html_", "getdoc", "GFS"))
+loaded()
+try: dl.HashRing
+except AttributeError as error: str(error)
+loaded()"""
+    assert run(script).splitlines() == ["distlab._lazy distlab._moved", "distlab._lazy distlab._moved distlab._names"]
+
+
+@pytest.mark.parametrize("jedi", [slow(True), False])
+def test_notebooks_complete_only_the_common_names(jedi):
+    script = f"""
+import distlab as dl
+from IPython.core.completer import provisionalcompleter
+from IPython.core.interactiveshell import InteractiveShell
+completer = InteractiveShell(user_ns={{"dl": dl}}).Completer
+completer.use_jedi, completer.jedi_compute_type_timeout = {jedi}, 0
+with provisionalcompleter():
+    print(*(it.text.rpartition(".")[2] for it in completer.completions("dl.", 3)))"""
+    assert {it for it in run(script).split() if it[0] != "_"} == {it for it in dir(dl) if it[0] != "_"}
 
 
 @pytest.mark.parametrize(

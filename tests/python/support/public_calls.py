@@ -61,12 +61,12 @@ class Call:
         return getattr(self.it.__init__ if isinstance(self.it, type) else self.it, "__aliases__", {})
 
     def parameters(self) -> list[inspect.Parameter]:
-        """Return the parameters, each under its current name only."""
+        """Return the parameters, without ``self`` and ``**options``."""
         try:
             found = inspect.signature(self.it).parameters.values()
         except ValueError:  # Enumerations have no signature.
             return []
-        return [it for it in found if it.name not in ("self", *self.aliases) and it.kind is not it.VAR_KEYWORD]
+        return [it for it in found if it.name != "self" and it.kind is not it.VAR_KEYWORD]
 
 
 def calls() -> Iterator[Call]:

@@ -487,8 +487,6 @@ class AtomicCommit(Cluster):
             How long every message takes.
         **options
             As for the class, except ``network``.
-        participants
-            The old name of ``nodes``.
 
         Returns
         -------

@@ -100,10 +100,6 @@ class ThreePhaseCommit(AtomicCommit):
         A deliberate bug in every node, for mutation testing: one of ``ThreePhaseCommit.mutants``.
     **options
         As for :class:`distlab.Cluster`.
-    participants
-        The old name of ``nodes``.
-    retry
-        The old name of ``timeout``.
 
     Raises
     ------

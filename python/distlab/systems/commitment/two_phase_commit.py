@@ -54,10 +54,6 @@ class TwoPhaseCommit(AtomicCommit):
         A deliberate bug in every node, for mutation testing: one of ``TwoPhaseCommit.mutants``.
     **options
         As for :class:`distlab.Cluster`.
-    participants
-        The old name of ``nodes``.
-    retry
-        The old name of ``timeout``.
 
     Raises
     ------

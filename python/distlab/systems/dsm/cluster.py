@@ -111,10 +111,6 @@ class Dsm(Cluster):
         A deliberate bug, for mutation testing: one of ``Dsm.mutants``.
     **options
         As for :class:`distlab.Cluster`.
-    machines
-        The old name of ``nodes``.
-    retry
-        The old name of ``timeout``.
 
     Raises
     ------
@@ -504,8 +500,6 @@ class Dsm(Cluster):
             locks, and variables if there are none. It needs ``rate`` with ``until`` or ``limit``, or a ``trace`` of
             times, which it may exceed to complete its sections. Requests arrive at fixed intervals; ``arrivals``,
             ``think`` and ``reads`` do not apply.
-        machines
-            The old name of ``clients``.
 
         Examples
         --------
@@ -813,8 +807,6 @@ def speed_up(
         The problem size of a built-in program, as for :meth:`Dsm.start`.
     **options
         As for :class:`distlab.Dsm`.
-    machines
-        The old name of ``nodes``.
 
     Examples
     --------

@@ -218,8 +218,6 @@ class GfsClient:
         tries : int, optional
             The maximum number of attempts; unlimited by default. After a retry, the record may be in the file more than
             once.
-        attempts
-            The old name of ``tries``.
 
         Examples
         --------

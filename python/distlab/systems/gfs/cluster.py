@@ -138,10 +138,6 @@ class Gfs(Cluster):
         A deliberate bug, for mutation testing: one of ``Gfs.mutants``.
     **options
         As for :class:`distlab.Cluster`.
-    chunkservers
-        The old name of ``nodes``.
-    retry
-        The old name of ``timeout``.
 
     Raises
     ------

@@ -83,10 +83,6 @@ class MapReduce(Gfs):
         A deliberate bug, for mutation testing: one of ``MapReduce.mutants``.
     **options
         As for :class:`distlab.Gfs`.
-    machines
-        The old name of ``nodes``.
-    retry
-        The old name of ``timeout``.
 
     Examples
     --------

@@ -125,8 +125,6 @@ class Raft(LeaderCluster):
         A deliberate bug in every server, for mutation testing: one of ``Raft.mutants``.
     **options
         As for :class:`distlab.Cluster`.
-    retry
-        The old name of ``timeout``.
 
     Raises
     ------

@@ -45,8 +45,6 @@ class ActiveReplication(ReplicatedCluster):
         A deliberate bug, for mutation testing: one of ``ActiveReplication.mutants``.
     **options
         As for :class:`distlab.Cluster`.
-    retry
-        The old name of ``timeout``.
 
     Raises
     ------

@@ -60,8 +60,6 @@ class Chain(ReplicatedCluster):
         A deliberate bug, for mutation testing: one of ``Chain.mutants``.
     **options
         As for :class:`distlab.Cluster`.
-    retry
-        The old name of ``timeout``.
 
     Raises
     ------

@@ -62,8 +62,6 @@ class PrimaryBackup(ReplicatedCluster):
         A deliberate bug, for mutation testing: one of ``PrimaryBackup.mutants``.
     **options
         As for :class:`distlab.Cluster`.
-    retry
-        The old name of ``timeout``.
 
     Raises
     ------

@@ -161,8 +161,6 @@ class RpcClient:
         reply : {bool, int, float, str, list, dict}, optional
             The expected type of the result. If it has another type, the call ends with ``"info"``, since the method has
             run; over TCP the client then reads nothing more from this connection, as in Go.
-        attempt
-            The old name of ``timeout``.
 
         Examples
         --------
@@ -228,8 +226,6 @@ class Rpc(Cluster):
         The trace level. ``RpcCall.stack`` needs a full trace.
     **options
         As for :class:`distlab.Cluster`.
-    clients
-        The old name of ``nodes``.
 
     Raises
     ------

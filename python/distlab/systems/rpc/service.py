@@ -93,8 +93,6 @@ class Service:
             The time limit for the whole call. It is capped by the remaining deadline of this method's own caller.
         timeout : duration, optional
             The timeout of each attempt.
-        attempt
-            The old name of ``timeout``.
         """
         return Question(method, args, deadline, timeout)
 

@@ -150,8 +150,6 @@ class Spanner(Cluster):
         A deliberate bug, for mutation tests: one of ``Spanner.mutants``.
     **options
         As for :class:`distlab.Cluster`.
-    attempts
-        The old name of ``tries``.
 
     Raises
     ------

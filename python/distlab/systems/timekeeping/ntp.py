@@ -51,8 +51,6 @@ class Ntp(ClockCluster):
         A deliberate bug in every node, for mutation tests: one of ``Ntp.mutants``.
     **options
         As for :class:`distlab.ClockCluster`.
-    upstreams
-        The old name of ``nodes``.
 
     Raises
     ------
@@ -188,12 +186,6 @@ class Cristian(ClockCluster):
         Whether to check the invariants after every step: ErrorBound, SlewRate.
     **options
         As for :class:`distlab.ClockCluster`.
-    clients
-        The old name of ``nodes``.
-    most_delay
-        The old name of ``max_delay``.
-    least_way
-        The old name of ``min_delay``.
 
     Notes
     -----
@@ -270,10 +262,6 @@ class Berkeley(ClockCluster):
         Whether to check the invariant after every step: SlewRate.
     **options
         As for :class:`distlab.ClockCluster`.
-    members
-        The old name of ``nodes``.
-    patience
-        The old name of ``timeout``.
 
     Notes
     -----

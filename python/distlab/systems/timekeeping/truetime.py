@@ -85,10 +85,6 @@ class TrueTime(ClockCluster):
         A deliberate bug in every node, for mutation tests: one of ``TrueTime.mutants``.
     **options
         As for :class:`distlab.ClockCluster`.
-    daemons
-        The old name of ``nodes``.
-    patience
-        The old name of ``timeout``.
 
     Raises
     ------
@@ -262,8 +258,6 @@ class TrueTime(ClockCluster):
             1 ms, or 0 with ``limit``.
         **options
             As for :class:`distlab.Workload`.
-        nodes
-            The old name of ``clients``.
 
         Examples
         --------
