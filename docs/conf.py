@@ -116,6 +116,11 @@ def name_bases(app: Any, name: str, it: type, options: Any, bases: list[type]) -
     bases[:] = [base for base in bases if base in public_classes()] or [object]
 
 
+def skip_old_names(app: Any, what: str, name: str, member: Any, skip: bool, options: Any) -> bool | None:
+    """Leave the old names of renamed methods out of the reference."""
+    return True if callable(member) and name in import_module("distlab._aliases").RENAMED_METHODS else None
+
+
 def summary(path: str) -> str:
     """Return the first paragraph of an object's documentation."""
     return " ".join(documentation(path).split("\n\n")[0].split())
@@ -210,6 +215,7 @@ def setup(app: Any) -> None:
     app.connect("source-read", add_menu)
     app.connect("source-read", add_objects)
     app.connect("autodoc-process-bases", name_bases)
+    app.connect("autodoc-skip-member", skip_old_names)
     app.connect("doctree-read", tidy_up)
     app.connect("missing-reference", find_object)
     app.connect("doctree-resolved", link_names)

@@ -45,6 +45,8 @@ from .cluster.node import Node as Node
 from .cluster.node_load import NodeLoad as NodeLoad
 from .cluster.plan import Plan as Plan
 from .cluster.portrait import LogPortrait as LogPortrait
+from .cluster.portrait import LogSummary as LogSummary
+from .cluster.portrait import NodeSummary as NodeSummary
 from .cluster.portrait import Portrait as Portrait
 from .cluster.snapshot import Snapshot as Snapshot
 from .cluster.tolerance import Amid as Amid

@@ -1,4 +1,4 @@
-"""Support for renamed parameters. Calls accept both names, while signatures, reprs and replays show the new ones."""
+"""Support for renamed parameters and methods. Both names work; signatures, reprs and replays show the new ones."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from typing import Any, ParamSpec, Self, TypeVar
 
 from .errors import ParameterError, ParameterTypeError
 
-__all__ = ["aliases", "normalized", "renamed", "with_defaults", "with_new_names"]
+__all__ = ["RENAMED_METHODS", "RenamedMethods", "aliases", "normalized", "renamed", "with_defaults", "with_new_names"]
 
 _P = ParamSpec("_P")
 _R = TypeVar("_R")
@@ -31,6 +31,34 @@ _MARKED: Mapping[type, type] = {int: _DefaultInt, str: _DefaultStr, tuple: _Defa
 
 They tell a default that was filled in from the signature apart from an equal value that the caller passed.
 """
+
+
+RENAMED_METHODS: Mapping[str, str] = {
+    "fates": "script_messages",
+    "mend": "restore_link",
+    "portrait": "node_summary",
+    "weather": "degrade_link",
+}
+"""The new name of each renamed method of clusters and schedules, by its old name."""
+
+
+class RenamedMethods:
+    """A base class that keeps both names in :data:`RENAMED_METHODS` bound to the same method in every subclass.
+
+    An override under either name is thus called under both, and may call ``super()`` under either. Completion on an
+    instance offers only the new name.
+    """
+
+    def __init_subclass__(cls, **rest: Any) -> None:
+        super().__init_subclass__(**rest)
+        for names in RENAMED_METHODS.items():
+            members = vars(next((base for base in cls.__mro__ if not vars(base).keys().isdisjoint(names)), cls))
+            for defined, missing in names, names[::-1]:
+                if defined in members and missing not in members:
+                    setattr(cls, missing, members[defined])
+
+    def __dir__(self) -> list[str]:
+        return [name for name in super().__dir__() if name not in RENAMED_METHODS]
 
 
 def aliases(**new_by_old: str) -> Callable[[Callable[_P, _R]], Callable[_P, _R]]:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Self
 import numpy as np
 
 from .. import units
+from .._aliases import RenamedMethods, aliases
 from .._core import nanoseconds
 from .._setting import Setting
 from ..distributions import distribution
@@ -121,7 +122,7 @@ class Hazard(Setting):
         }
 
 
-class FaultVerbs:
+class FaultVerbs(RenamedMethods):
     """Methods that inject faults: immediately on a cluster, or at a scheduled time after :meth:`Cluster.at`.
 
     Every method returns the object it was called on, so that calls can be chained.
@@ -235,7 +236,7 @@ class FaultVerbs:
         with units.called("a", "from"), units.called("b", "to"):
             return self._do("cut", **{"from": a, "to": b, "oneway": oneway})
 
-    def mend(self, a: str, b: str, *, oneway: bool = False) -> Self:
+    def restore_link(self, a: str, b: str, *, oneway: bool = False) -> Self:
         """Repair a link that was cut; with ``oneway`` only the direction from ``a`` to ``b``."""
         with units.called("a", "from"), units.called("b", "to"):
             return self._do("mend", **{"from": a, "to": b, "oneway": oneway})
@@ -248,7 +249,7 @@ class FaultVerbs:
         """End all cuts, partitions and isolations."""
         return self._do("heal")
 
-    def weather(
+    def degrade_link(
         self,
         src: str | None = None,
         dst: str | None = None,
@@ -273,19 +274,19 @@ class FaultVerbs:
         delay : Distribution, duration, or pair of durations, optional
             A time added to every delivery.
         """
-        weather: dict[str, Any] = {
+        effects: dict[str, Any] = {
             "loss": units.probability(loss, "loss"),
             "duplicate": units.probability(duplicate, "duplicate"),
             "corrupt": units.probability(corrupt, "corrupt"),
         }
         if delay is not None:
-            weather["delay"] = distribution(delay, "delay")
+            effects["delay"] = distribution(delay, "delay")
         with units.called("src", "from"), units.called("dst", "to"):
-            return self._do("weather", **{"from": src, "to": dst, "weather": weather})
+            return self._do("weather", **{"from": src, "to": dst, "weather": effects})
 
     def corrupt(self, probability: float, src: str | None = None, dst: str | None = None) -> Self:
-        """Corrupt messages with this probability, so that they are dropped. Short for ``weather(corrupt=...)``."""
-        return self.weather(src, dst, corrupt=units.probability(probability, "probability"))
+        """Corrupt messages with this probability, so that they are dropped. Short for ``degrade_link(corrupt=...)``."""
+        return self.degrade_link(src, dst, corrupt=units.probability(probability, "probability"))
 
     def omit(
         self,
@@ -487,6 +488,10 @@ class FaultVerbs:
         """Fill a node's disk, so that no write becomes durable. ``full=False`` ends the fault."""
         return self._do("disk_full", node=node, full=full)
 
+    # The old names.
+    mend = restore_link
+    weather = degrade_link
+
 
 @dataclass(frozen=True)
 class Call:
@@ -516,18 +521,21 @@ class Schedule(FaultVerbs):
         """Schedule the next faults for another time."""
         return self._cluster.at(time)
 
-    def fates(self, src: str, dst: str, fates: Iterable[str | Duration]) -> Schedule:
-        """Schedule a call of :meth:`Cluster.fates`, which decides what happens to the next messages on a link.
+    @aliases(fates="outcomes")
+    def script_messages(self, src: str, dst: str, outcomes: Iterable[str | Duration]) -> Schedule:
+        """Schedule a call of :meth:`Cluster.script_messages`, which sets the outcomes of the next messages on a link.
 
         Examples
         --------
         >>> import distlab as dl
-        >>> dl.Raft(3, seed=1).at("1s").fates("n0", "n1", ["lost", "lost"]).run(until="2s").metrics["lost"]
+        >>> dl.Raft(3, seed=1).at("1s").script_messages("n0", "n1", ["lost", "lost"]).run(until="2s").metrics["lost"]
         2
         """
-        listed = list(fates) if isinstance(fates, Iterator) else fates
-        self._cluster._checked_fates(src, dst, listed)
-        return self._later("fates", src, dst, listed)
+        listed = list(outcomes) if isinstance(outcomes, Iterator) else outcomes
+        self._cluster._checked_outcomes(src, dst, listed)
+        return self._later("fates", src, dst, listed)  # saves store the old name
+
+    fates = script_messages  # the old name
 
     def service(self, takes: Any, node: str | None = None, kind: str | None = None) -> Schedule:
         """Schedule a call of :meth:`Cluster.service`, which sets the service time of nodes.

@@ -110,12 +110,12 @@ def has_status(node: object) -> bool:
 
 
 def status_of(node: object) -> dict[str, Any]:
-    """Return the node's ``status()``. If it lacks a role, add that of ``portrait()`` or the ``role`` attribute."""
+    """Return the node's ``status()``. If it lacks a role, add that of ``node_summary()`` or the ``role`` attribute."""
     status = dict(_reported(node) or {})
     if "role" not in status:
         with suppress(Exception):  # a node need not have a role in every state
-            portrait = _method(node, "portrait")
-            role = getattr(portrait and portrait(), "role", "") or getattr(node, "role", None)
+            summary = _method(node, "node_summary") or _method(node, "portrait")
+            role = getattr(summary and summary(), "role", "") or getattr(node, "role", None)
             status = {"role": role, **status} if isinstance(role, str | Enum) else status
     if isinstance(role := status.get("role"), Enum):
         status["role"] = role.value if isinstance(role.value, str) else role.name.lower()
@@ -132,9 +132,14 @@ def has_role_after_start(node: object) -> bool:
     owner = type(node)
     if owner not in _has_role:
         codes = [it.__code__ for it in functions_of(owner).values()]
-        is_named = hasattr(owner, "role") or hasattr(owner, "portrait") or any(map(_mentions_role, codes))
+        is_named = hasattr(owner, "role") or _has_summary(owner) or any(map(_mentions_role, codes))
         _has_role[owner] = is_named or role_of(node) is not None
     return may_have_role(node)
+
+
+def _has_summary(node: object) -> bool:
+    """Return whether a node or its class has the method ``node_summary``, under that name or its old one."""
+    return hasattr(node, "node_summary") or hasattr(node, "portrait")
 
 
 def _mentions_role(code: CodeType) -> bool:
@@ -151,7 +156,7 @@ def role_of(node: Any) -> tuple[str, int] | None:
             status = node.status()
             role, term = status["role"], status.get("term", 0)
         else:
-            role, term = None if hasattr(node, "portrait") else node.role, getattr(node, "term", 0)
+            role, term = None if _has_summary(node) else node.role, getattr(node, "term", 0)
         if type(role) is str and role.isascii() and type(term) is int and 0 <= term < 2**63:
             return role, term
     except Exception:

@@ -18,7 +18,7 @@ from ..units import Duration
 from .journal import Journal
 from .node_load import NodeLoad
 from .options import TraceLevel
-from .portrait import LogPortrait, Portrait, plain_portrait
+from .portrait import LogSummary, NodeSummary, plain_portrait
 from .tolerance import Tolerance
 
 if TYPE_CHECKING:
@@ -97,23 +97,25 @@ class Observed(Journal):
         state, disk = self._world.state(node, parts)
         return {name: it for name, it in (("state", state), ("disk", disk)) if name in parts}
 
-    def portrait(self, node: str) -> Portrait:
+    def node_summary(self, node: str) -> NodeSummary:
         """Return the summary of a node that plots and interactive views such as :func:`distlab.player` show.
 
         Examples
         --------
         >>> import distlab as dl
-        >>> dl.Bank(3, seed=1).portrait("n0").badge
+        >>> dl.Bank(3, seed=1).node_summary("n0").badge
         '100'
         """
         return plain_portrait(cast("Cluster", self), node)
 
-    def _portrait_since(self, node: str, known: LogPortrait) -> Portrait:
-        """Like :meth:`portrait`, but a subclass may omit the log entries that ``known`` already has."""
-        return self.portrait(node)
+    portrait = node_summary  # the old name
+
+    def _summary_since(self, node: str, known: LogSummary) -> NodeSummary:
+        """Like :meth:`node_summary`, but a subclass may omit the log entries that ``known`` already has."""
+        return self.node_summary(node)
 
     def _sketch(self, node: str) -> Any:
-        """Return a cheap value that changes whenever the portrait does, ignoring the disk; None if not supported."""
+        """Return a cheap value that changes whenever the summary does, ignoring the disk; None if not supported."""
         return None
 
     def plot(self, ax: Any = None, **options: Any) -> Any:

@@ -13,13 +13,13 @@ from ..errors import ParameterError, ParameterTypeError
 if TYPE_CHECKING:
     from .base import Cluster
 
-__all__ = ["LogPortrait", "Portrait", "Verb", "plain_portrait"]
+__all__ = ["LogPortrait", "LogSummary", "NodeSummary", "Portrait", "Verb", "plain_portrait"]
 
 Tone = Literal["", "calm", "running", "leading"]
 
 
 @dataclass(frozen=True)
-class LogPortrait(Savable):
+class LogSummary(Savable):
     """The summary of a node's replicated log, which views draw as a row of boxes.
 
     Parameters
@@ -40,7 +40,7 @@ class LogPortrait(Savable):
     Examples
     --------
     >>> import distlab as dl
-    >>> dl.LogPortrait([(1, "x = 5"), (2, "x = 6")], committed=1).last
+    >>> dl.LogSummary([(1, "x = 5"), (2, "x = 6")], committed=1).last
     2
     """
 
@@ -59,10 +59,10 @@ class LogPortrait(Savable):
 
 
 @dataclass(frozen=True)
-class Portrait(Savable):
-    """The summary of a node that plots and interactive views show; returned by :meth:`distlab.Cluster.portrait`.
+class NodeSummary(Savable):
+    """The summary of a node that plots and interactive views show; returned by :meth:`distlab.Cluster.node_summary`.
 
-    A node written in Python can define its own with a method ``portrait()`` that returns one.
+    A node written in Python can define its own with a method ``node_summary()`` that returns one.
 
     Parameters
     ----------
@@ -80,7 +80,7 @@ class Portrait(Savable):
         The timer that is drawn around the node; by default the one that expires first.
     votes : mapping of str to bool or None
         The vote of each node for this one; None while there is no response.
-    log : LogPortrait, optional
+    log : LogSummary, optional
         The log of the node.
     reached : mapping of str to int
         For each other node, the last index up to which its log is known to match this node's (Raft's match index).
@@ -90,7 +90,7 @@ class Portrait(Savable):
     >>> import distlab as dl
     >>> raft = dl.Raft(3, seed=7)
     >>> _ = raft.run_until(raft.has_leader)
-    >>> face = raft.portrait(raft.leader)
+    >>> face = raft.node_summary(raft.leader)
     >>> face.role, face.badge, face.log.entries
     ('leader', 'T1', [(1, 'noop')])
     """
@@ -102,7 +102,7 @@ class Portrait(Savable):
     facts: Mapping[str, Any] = field(default_factory=dict)
     timer: str | None = None
     votes: Mapping[str, bool | None] = field(default_factory=dict)
-    log: LogPortrait | None = None
+    log: LogSummary | None = None
     reached: Mapping[str, int] = field(default_factory=dict)
 
 
@@ -143,8 +143,8 @@ FAULT_VERBS: Mapping[str, Verb] = MappingProxyType(
 """The actions that the player offers for the nodes of every cluster."""
 
 
-def plain_portrait(cluster: Cluster, node: str) -> Portrait:
-    """Return the result of a node's own method ``portrait``, or else a portrait made from its status."""
+def plain_portrait(cluster: Cluster, node: str) -> NodeSummary:
+    """Return the result of a node's own method ``node_summary``, or else a summary made from its status."""
     if (own := _own_portrait(cluster, node)) is not None:
         return own
     facts = dict(cluster.status(node))
@@ -156,20 +156,26 @@ def plain_portrait(cluster: Cluster, node: str) -> Portrait:
     role = facts.pop(words[0]) if words else ""
     numbers = [str(it) for it in facts.values() if isinstance(it, int) and not isinstance(it, bool)]
     badge = numbers[0] if numbers and not role and len(numbers[0]) <= 5 else ""
-    return Portrait(role=role, badge=badge, facts=facts)
+    return NodeSummary(role=role, badge=badge, facts=facts)
 
 
-def _own_portrait(cluster: Cluster, node: str) -> Portrait | None:
-    """Return the result of a Python node's method ``portrait``; None if it has none, is built in, or is not running."""
+def _own_portrait(cluster: Cluster, node: str) -> NodeSummary | None:
+    """Return the result of a Python node's method ``node_summary``; None if it has none or is not running."""
     if not cluster._world.has_started(node):  # the process of a live node is up while it boots
         return None
     try:
-        own = getattr(cluster.node(node), "portrait", None)
+        own = cluster.node(node)
     except ParameterError:  # a built-in node
         return None
-    if not callable(own):
+    method = next((name for name in ("node_summary", "portrait") if callable(getattr(own, name, None))), None)
+    if method is None:
         return None
-    found = own()
-    if not isinstance(found, Portrait):
-        raise ParameterTypeError(f"{node}.portrait()", found, "a distlab.Portrait")
+    found = getattr(own, method)()
+    if not isinstance(found, NodeSummary):
+        raise ParameterTypeError(f"{node}.{method}()", found, "a distlab.NodeSummary")
     return found
+
+
+# The old names, which older pickles contain.
+LogPortrait = LogSummary
+Portrait = NodeSummary

@@ -23,7 +23,7 @@ __all__ = ["RealTime", "finalize", "refuse_options", "refused", "unavailable"]
 _NOT_DATA = "the state of a running process cannot be copied, saved or compared"
 _NOT_MANUAL = "they run by themselves, and have no manual mode"
 _NO_INVARIANTS = "invariants need the state of all nodes after every event"
-_OWN_SPEED = "they work at their own speed. Delay their messages with weather(delay=...), or use pause()"
+_OWN_SPEED = "they work at their own speed. Delay their messages with degrade_link(delay=...), or use pause()"
 _OWN_DISK = "they write to real files"
 _OWN_MESSAGES = "their messages are delivered unchanged"
 

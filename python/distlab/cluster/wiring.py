@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Self
 
 from .. import units
+from .._aliases import aliases
 from .._core import World, nanoseconds
 from ..distributions import distribution
 from ..errors import ParameterError, ParameterTypeError
@@ -27,8 +28,8 @@ class Wiring(Journal):
     _world: World
     _valid_kinds: frozenset[str] = frozenset()  # kinds of messages and calls that `_check_service` has accepted
 
-    @journaled
-    def fates(self, src: str, dst: str, fates: Iterable[str | Duration]) -> Self:
+    @aliases(fates="outcomes")
+    def script_messages(self, src: str, dst: str, outcomes: Iterable[str | Duration]) -> Self:
         """Set what happens to each of the next messages from ``src`` to ``dst``.
 
         Later messages are again subject to the network's random loss and latency. Another call for the same link
@@ -38,14 +39,14 @@ class Wiring(Journal):
         ----------
         src, dst : str
             The ends of the link.
-        fates : iterable of str or duration
+        outcomes : iterable of str or duration
             For each message ``"ok"`` (it arrives after the network's latency), ``"lost"``, ``"twice"`` (a copy arrives
             1 ms after it), or an extra delay such as ``"5ms"``.
 
         Raises
         ------
         ParameterError
-            If a fate is none of these, or both ends are the same node.
+            If an outcome is none of these, or both ends are the same node.
 
         Examples
         --------
@@ -54,26 +55,30 @@ class Wiring(Journal):
         ...     def __init__(self): self.heard = []
         ...     def on_message(self, cx, sender, msg): self.heard.append((msg, cx.now))
         >>> cluster = dl.Cluster.of([Ear(), Ear()], network=dl.Network(latency="1ms"))
-        >>> _ = cluster.fates("n0", "n1", ["lost", "ok", "twice", "5ms"])
+        >>> _ = cluster.script_messages("n0", "n1", ["lost", "ok", "twice", "5ms"])
         >>> for word in "abcd":
         ...     cluster._world.post("n0", "n1", word)
         >>> cluster.run_for("1s").node("n1").heard
         [('b', 0.001), ('c', 0.001), ('c', 0.002), ('d', 0.006)]
         """
-        self._world.script_fates(*self._checked_fates(src, dst, fates))
+        # Recorded by position, since an override in a subclass may use the old name of the parameter.
+        with self._written("script_messages", (src, dst, outcomes), {}):
+            self._world.script_fates(*self._checked_outcomes(src, dst, outcomes))
         return self
 
-    def _checked_fates(self, src: str, dst: str, fates: Iterable[str | Duration]) -> tuple[str, str, list[Any]]:
-        """Validate the arguments of `fates`, and return them as data for the simulator."""
-        if isinstance(fates, str) or not isinstance(fates, Iterable):
-            raise ParameterTypeError("fates", fates, "a list of fates, one for each message")
-        outcomes = [_fate(it, f"fates[{index}]") for index, it in enumerate(fates)]
+    fates = script_messages  # the old name
+
+    def _checked_outcomes(self, src: str, dst: str, outcomes: Iterable[str | Duration]) -> tuple[str, str, list[Any]]:
+        """Validate the arguments of `script_messages`, and return them as data for the simulator."""
+        if isinstance(outcomes, str) or not isinstance(outcomes, Iterable):
+            raise ParameterTypeError("outcomes", outcomes, "a list of outcomes, one for each message")
+        checked = [_fate(it, f"outcomes[{index}]") for index, it in enumerate(outcomes)]
         source, target = units.name(src, "src", "the name of a node"), units.name(dst, "dst", "the name of a node")
         for node in source, target:
             self._world.is_up(node)  # raises UnknownNode
         if source == target:
             raise ParameterError("dst", dst, "a node other than `src`")
-        return source, target, outcomes
+        return source, target, checked
 
     @journaled
     def service(self, takes: Any, node: str | None = None, kind: str | None = None) -> Self:

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any, ClassVar, NoReturn, Self, cast
 
 from .. import _core
+from .._aliases import RENAMED_METHODS
 from ..checkers.history import History
 from ..cluster import Cluster
 from ..cluster.faults import Call
@@ -63,7 +64,9 @@ class LiveCluster(Refusals):
         self._check_faults(fault for call in calls for _, fault in call.faults)
         for _, _, action in self._scheduled:
             if isinstance(action, Call) and action.verb in ("fates", "service"):
-                raise unavailable(f"at(...).{action.verb}()", "it describes a simulation")
+                raise unavailable(
+                    f"at(...).{RENAMED_METHODS.get(action.verb, action.verb)}()", "it describes a simulation"
+                )
         self._hosts = {name: it.ip for name, it in hosts.items()}
         self._folder.write(self._manifest)
         wiped = wiped_nodes(source)

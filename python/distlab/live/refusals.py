@@ -62,7 +62,7 @@ class Refusals(RealTime):
             ("clock_drift", "clock_wander", "clock_freeze", "clock_thaw"),
             "their clocks run at the real rate. Shift one with skew(offset=...)",
         ),
-        "omit": "drop their messages with weather(loss=...)",
+        "omit": "drop their messages with degrade_link(loss=...)",
         "storm.corrupt": _INTACT,
     }
 
@@ -90,7 +90,7 @@ class Refusals(RealTime):
     again = refused(Cluster.again, _NOT_REPEATABLE)
     pending = refused(Cluster.pending, _REAL_NETWORK)
     inject = refused(Cluster.inject, _REAL_NETWORK)
-    fates = _checked_fates = refused(Cluster.fates, _REAL_NETWORK)
+    script_messages = _checked_outcomes = refused(Cluster.script_messages, _REAL_NETWORK)
     service = _check_service = refused(Cluster.service, "they work at their own speed. Use slow(extra=...)")
 
 

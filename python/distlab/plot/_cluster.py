@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 from .. import units
 from .._expect import FLAG, MAPPING, NONE, expect, instance_of
-from ..cluster.portrait import LogPortrait, Portrait
+from ..cluster.portrait import LogSummary, NodeSummary
 from . import _arguments as given
 from . import _style as style
 from ._arrows import colours_of
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
     from ..cluster import Cluster
 
-#: Fill colour of a node by `Portrait.tone`. Roles without a tone take a colour from `ROLES`.
+#: Fill colour of a node by `NodeSummary.tone`. Roles without a tone take a colour from `ROLES`.
 TONES = {"leading": style.BLUE, "running": style.ORANGE, "calm": "#F6F7F9"}
 ROLES = (style.GREEN, style.PURPLE, style.SKY, style.GREY)
 
@@ -70,8 +70,8 @@ def cluster_ring(
     expect(FLAG, logs=logs)
     given.check_common(ax)
     names = cluster._world.names
-    portraits = {name: cluster.portrait(name) for name in names}
-    with_logs = [name for name in cluster.nodes if portraits[name].log is not None] if logs else []
+    summaries = {name: cluster.node_summary(name) for name in names}
+    with_logs = [name for name in cluster.nodes if summaries[name].log is not None] if logs else []
     ax = given.axes(ax, (6.4, 4.4 + 0.28 * len(with_logs)))
     ax.set(xticks=[], yticks=[], aspect="equal", xlim=(-2.1 if len(names) == len(cluster.nodes) else -2.75, 2.1))
     ax.spines[:].set_visible(False)
@@ -80,13 +80,13 @@ def cluster_ring(
     _draw_cuts(ax, cluster, positions)
     _draw_messages(ax, cluster, positions, waiting, _send_times(cluster) if sent is None else sent)
     if len(names) > MAX_NODES:
-        _draw_dots(ax, cluster, portraits, positions)
+        _draw_dots(ax, cluster, summaries, positions)
     for name in names if len(names) <= MAX_NODES else ():
-        _draw_node(ax, cluster, name, portraits[name], positions[name], _role_colours(portraits))
+        _draw_node(ax, cluster, name, summaries[name], positions[name], _role_colours(summaries))
     low = -1.45
     if with_logs:
         low = -1.65 - 0.24 * len(with_logs)
-        _draw_logs(ax, {name: portraits[name].log for name in with_logs}, -1.6)
+        _draw_logs(ax, {name: summaries[name].log for name in with_logs}, -1.6)
     ax.set_ylim(low, 1.6)
     style.caption(ax, f"at {cluster.now:.6g} s", style.seed_text(cluster.seed))
     return ax
@@ -105,9 +105,9 @@ def _positions(cluster: Cluster) -> dict[str, tuple[float, float]]:
     return found
 
 
-def _role_colours(portraits: Mapping[str, Portrait]) -> dict[str, str]:
-    """Return a colour for each role that has no ``Portrait.tone``, and so no fixed colour."""
-    roles = dict.fromkeys(it.role for it in portraits.values() if it.role and not it.tone)
+def _role_colours(summaries: Mapping[str, NodeSummary]) -> dict[str, str]:
+    """Return a colour for each role that has no ``NodeSummary.tone``, and so no fixed colour."""
+    roles = dict.fromkeys(it.role for it in summaries.values() if it.role and not it.tone)
     return {role: ROLES[i % len(ROLES)] for i, role in enumerate(roles)}
 
 
@@ -119,14 +119,14 @@ def _send_times(cluster: Cluster) -> dict[int, float]:
 
 
 def _draw_dots(
-    ax: Axes, cluster: Cluster, portraits: Mapping[str, Portrait], positions: Mapping[str, tuple[float, float]]
+    ax: Axes, cluster: Cluster, summaries: Mapping[str, NodeSummary], positions: Mapping[str, tuple[float, float]]
 ) -> None:
     """Draw the nodes as dots, with the number of nodes in each role in the legend."""
-    roles, groups = _role_colours(portraits), dict[tuple[str, str], list[str]]()
-    for name, portrait in portraits.items():
+    roles, groups = _role_colours(summaries), dict[tuple[str, str], list[str]]()
+    for name, summary in summaries.items():
         up = cluster.up(name)
-        colour = (TONES.get(portrait.tone) or roles.get(portrait.role, style.GREY)) if up else style.VERMILLION
-        groups.setdefault(("down" if not up else portrait.role or "up", colour), []).append(name)
+        colour = (TONES.get(summary.tone) or roles.get(summary.role, style.GREY)) if up else style.VERMILLION
+        groups.setdefault(("down" if not up else summary.role or "up", colour), []).append(name)
     for (role, colour), named in groups.items():
         x, y = zip(*(positions[name] for name in named), strict=True)
         look: dict[str, Any] = {"marker": "x" if role == "down" else "o", "zorder": 4}
@@ -136,13 +136,13 @@ def _draw_dots(
 
 
 def _draw_node(
-    ax: Axes, cluster: Cluster, name: str, portrait: Portrait, position: tuple[float, float], roles: Mapping[str, str]
+    ax: Axes, cluster: Cluster, name: str, summary: NodeSummary, position: tuple[float, float], roles: Mapping[str, str]
 ) -> None:
     from matplotlib.patches import Circle
 
     (x, y), up, paused = position, cluster.up(name), cluster._world.is_paused(name)
     radius = RADIUS if name in cluster.nodes else 0.6 * RADIUS
-    colour = TONES.get(portrait.tone) or roles.get(portrait.role, TONES["calm"]) if up else "white"
+    colour = TONES.get(summary.tone) or roles.get(summary.role, TONES["calm"]) if up else "white"
     edge = style.GREY if colour == TONES["calm"] else colour
     outline = {"edgecolor": edge, "linewidth": 1.4} if up else {"edgecolor": style.VERMILLION, "linestyle": "--"}
     ax.add_patch(Circle((x, y), radius, facecolor=colour, zorder=4, **cast("dict[str, Any]", outline)))
@@ -151,12 +151,12 @@ def _draw_node(
     if not up:
         ax.plot([x], [y], "x", color=style.VERMILLION, markersize=14, zorder=5)
     elif name in cluster.nodes:
-        ax.text(x, y, portrait.badge or name, color=ink, **bold)
+        ax.text(x, y, summary.badge or name, color=ink, **bold)
     if paused:
         ax.text(x + 0.16, y - 0.16, "II", color=style.BROWN, **bold)
-    role = "down" if not up else "paused" if paused else portrait.role
-    timer = _timer_text(cluster, name, portrait) if up and not paused and name in cluster.nodes else None
-    inside = up and name in cluster.nodes and not portrait.badge
+    role = "down" if not up else "paused" if paused else summary.role
+    timer = _timer_text(cluster, name, summary) if up and not paused and name in cluster.nodes else None
+    inside = up and name in cluster.nodes and not summary.badge
     words = "\n".join(filter(None, (None if inside else name, role, timer)))
     side = 0 if abs(x) < 0.3 or name not in cluster.nodes else math.copysign(1, x)
     dx, dy = (side * 0.28, 0.0) if side else (0.0, radius + 0.1 if y > 0 and name in cluster.nodes else -radius - 0.06)
@@ -165,10 +165,10 @@ def _draw_node(
     ax.text(x + dx, y + dy, words, ha=align, va=vertical, fontsize=style.SMALL, zorder=6)
 
 
-def _timer_text(cluster: Cluster, name: str, portrait: Portrait) -> str | None:
+def _timer_text(cluster: Cluster, name: str, summary: NodeSummary) -> str | None:
     """Return the name and remaining time of the timer that the portrait names, or else the next one; or ``None``."""
     armed = [row for row in cluster._world.pending(False) if row["kind"] == "timer" and row["dst"] == name]
-    chosen = [row for row in armed if row["label"] == portrait.timer] if portrait.timer else armed
+    chosen = [row for row in armed if row["label"] == summary.timer] if summary.timer else armed
     if not chosen:
         return None
     first = min(chosen, key=lambda row: row["at_ns"])
@@ -215,7 +215,7 @@ def _draw_messages(
     style.legend(ax, loc="upper right", bbox_to_anchor=(1.0, 1.02))
 
 
-def _draw_logs(ax: Axes, logs: Mapping[str, LogPortrait | None], top: float) -> None:
+def _draw_logs(ax: Axes, logs: Mapping[str, LogSummary | None], top: float) -> None:
     """Draw the last entries of each log as a row of boxes, in the coordinates of the ring."""
     size, columns = 0.19, 18
     last = max(log.last for log in logs.values() if log is not None)

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from .. import units
 from .._expect import FLAG, INTEGER, NONE, expect
-from ..cluster.portrait import LogPortrait
+from ..cluster.portrait import LogSummary
 from ..errors import ParameterError, ParameterTypeError
 from . import _arguments as given
 from . import _style as style
@@ -41,7 +41,7 @@ def logs(
 
     Parameters
     ----------
-    source : Cluster, or mapping of str to LogPortrait or to sequence of int
+    source : Cluster, or mapping of str to LogSummary or to sequence of int
         A cluster whose nodes have logs; or logs by the name of their row. A log may also be given as just the terms of
         its entries, which are then drawn as committed.
     ax : matplotlib.axes.Axes, optional
@@ -99,10 +99,10 @@ def logs(
     return ax
 
 
-def _logs_of(source: Any) -> dict[str, LogPortrait]:
-    if callable(getattr(source, "portrait", None)):
-        portraits = {name: source.portrait(name).log for name in source.nodes}
-        found = {name: log for name, log in portraits.items() if log is not None}
+def _logs_of(source: Any) -> dict[str, LogSummary]:
+    if callable(getattr(source, "node_summary", None)):
+        summaries = {name: source.node_summary(name).log for name in source.nodes}
+        found = {name: log for name, log in summaries.items() if log is not None}
     elif isinstance(source, Mapping):
         found = {str(name): _log_of(it) for name, it in source.items()}
     else:
@@ -112,18 +112,18 @@ def _logs_of(source: Any) -> dict[str, LogPortrait]:
     return found
 
 
-def _log_of(given: Any) -> LogPortrait:
-    if isinstance(given, LogPortrait):
+def _log_of(given: Any) -> LogSummary:
+    if isinstance(given, LogSummary):
         return given
     if isinstance(given, str | bytes) or not isinstance(given, Sequence):
-        raise ParameterTypeError("source", given, "a LogPortrait, or the terms of its entries")
+        raise ParameterTypeError("source", given, "a LogSummary, or the terms of its entries")
     terms = [units.count(it, "term", least=0) for it in given]
-    return LogPortrait([(term, "") for term in terms], committed=len(terms))
+    return LogSummary([(term, "") for term in terms], committed=len(terms))
 
 
 def draw_boxes(
     ax: Axes,
-    log: LogPortrait,
+    log: LogSummary,
     y: float,
     size: float,
     window: tuple[int, int],

@@ -22,7 +22,7 @@ from ..cluster.network import Network
 from ..cluster.operation import Op
 from ..cluster.options import ClusterOptions
 from ..cluster.plan import Plan, from_core, named
-from ..cluster.portrait import Portrait
+from ..cluster.portrait import NodeSummary
 from ..cluster.real_time import RealTime, finalize, refuse_options, refused
 from ..cluster.workload import Load
 from ..distributions import distribution, moments
@@ -165,9 +165,9 @@ class Processes(RealTime):
         super()._check_faults(faults)
         self._require_servers(name for fault in faults if isinstance(fault, Mapping) for name in named(fault))
 
-    def _checked_fates(self, src: str, dst: str, fates: Iterable[str | Duration]) -> tuple[str, str, list[Any]]:
+    def _checked_outcomes(self, src: str, dst: str, outcomes: Iterable[str | Duration]) -> tuple[str, str, list[Any]]:
         self._require_servers([src, dst])
-        return super()._checked_fates(src, dst, fates)
+        return super()._checked_outcomes(src, dst, outcomes)
 
     def _require_servers(self, names: Iterable[str]) -> None:
         """Refuse a fault of a client or a service. The simulator rejects unknown names later."""
@@ -196,10 +196,10 @@ class Processes(RealTime):
         folder = self._folder / "nodes" / self._server(node)
         return {"pid": None if self._is_closed else self._router.pid(node), "folder": folder}
 
-    def portrait(self, node: str) -> Portrait:
+    def node_summary(self, node: str) -> NodeSummary:
         """Return an empty summary for plots, since a program reports no state."""
         self._known(node)
-        return Portrait()
+        return NodeSummary()
 
     def _server(self, node: str) -> str:
         if not isinstance(node, str) or node not in self._servers:

@@ -14,7 +14,7 @@ from ..checkers.broadcast import BroadcastReport, Deliveries, check_logs, known_
 from ..cluster import Cluster, Op
 from ..cluster.network import Network
 from ..cluster.options import ClusterOptions
-from ..cluster.portrait import FAULT_VERBS, Portrait, Verb
+from ..cluster.portrait import FAULT_VERBS, NodeSummary, Verb
 from ..cluster.scenarios import Limit, MutantScenario
 from ..cluster.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
 from ..cluster.watching import watching
@@ -275,9 +275,9 @@ class Broadcast(Cluster):
         if (report := self.check()).ok is False:
             report.raise_if_bad()
 
-    def portrait(self, node: str) -> Portrait:
+    def node_summary(self, node: str) -> NodeSummary:
         """Return the summary of a node for plots and the player. Its badge is the number of deliveries."""
-        plain = super().portrait(node)
+        plain = super().node_summary(node)
         return replace(plain, badge=str(plain.facts.get("delivered", plain.badge)))
 
     @workload_method(unused=KEY_OPTIONS, think=None)

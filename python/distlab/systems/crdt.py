@@ -12,7 +12,7 @@ from ..cluster import Cluster, Op
 from ..cluster.arrivals.trace import RequestTrace
 from ..cluster.network import Disk, Network
 from ..cluster.options import ClusterOptions
-from ..cluster.portrait import Portrait
+from ..cluster.portrait import NodeSummary
 from ..cluster.scenarios import Limit, MutantScenario
 from ..cluster.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
 from ..cluster.workload import Load
@@ -193,9 +193,9 @@ class Crdt(Cluster):
         """Return the :meth:`value` of each replica."""
         return {node: self.value(node) for node in self.nodes}
 
-    def portrait(self, node: str) -> Portrait:
+    def node_summary(self, node: str) -> NodeSummary:
         """Return the summary of a replica: the number of updates that it has seen, and the start of its value."""
-        plain = super().portrait(node)
+        plain = super().node_summary(node)
         value = plain.facts["value"]
         text = "{" + ", ".join(sorted(map(repr, value))) + "}" if isinstance(value, set) else repr(value)
         return replace(plain, facts={**plain.facts, "value": text if len(text) <= 60 else text[:57] + "..."})

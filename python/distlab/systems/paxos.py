@@ -9,7 +9,7 @@ from typing import Any, ClassVar, Self, Unpack
 from .. import units
 from ..cluster.network import Network
 from ..cluster.options import ClusterOptions
-from ..cluster.portrait import LogPortrait, Portrait
+from ..cluster.portrait import LogSummary, NodeSummary
 from ..cluster.scenarios import Limit, MutantScenario
 from ..errors import ParameterError
 from ..units import Duration
@@ -212,16 +212,16 @@ class Paxos(LeaderCluster):
         chosen = {slot: _operation(it) for slot, it in server["chosen"].items()}
         return state | {"chosen": chosen, "machine": contents(server["replica"]["machine"])}
 
-    def portrait(self, node: str) -> Portrait:
+    def node_summary(self, node: str) -> NodeSummary:
         """Return the data that plots and widgets show for a server (role, ballot, promises and log) or a client."""
         if node not in self._servers:
-            return super().portrait(node)
+            return super().node_summary(node)
         live, disk = self._world.state(node, _SHOWN)
         status, ballot = self.status(node), disk["paxos"]["promised"]
         server: Any = {"chosen": {}} if live is None else live["paxos"]["server"]
         role = "" if live is None else status["role"]
         promises = server["role"]["candidate"]["promises"] if "candidate" in server.get("role", ()) else None
-        return Portrait(
+        return NodeSummary(
             role=role,
             tone=TONES.get(role, ""),
             badge=f"B{ballot['round']}",
@@ -240,7 +240,7 @@ _SHOWN = {
 """The parts of a server that its portrait needs."""
 
 
-def _log_portrait(status: Mapping[str, Any], accepted: Mapping[int, Any], chosen: Mapping[int, Any]) -> LogPortrait:
+def _log_portrait(status: Mapping[str, Any], accepted: Mapping[int, Any], chosen: Mapping[int, Any]) -> LogSummary:
     """Return a server's slots, grouped by round. Gaps, and commands learned without accepting them, are in round 0."""
     first, entries = status["snapshot_index"] + 1, []
     for slot in range(first, status["last_index"] + 1):
@@ -248,7 +248,7 @@ def _log_portrait(status: Mapping[str, Any], accepted: Mapping[int, Any], chosen
         command = chosen.get(slot, proposal["command"])
         entries.append((proposal["ballot"]["round"] if command == proposal["command"] else 0, command))
     applied = max(status["applied"], first - 1)
-    return LogPortrait(entries, first, committed=applied, applied=applied, unit="round", words=words)
+    return LogSummary(entries, first, committed=applied, applied=applied, unit="round", words=words)
 
 
 def _ballot(ballot: Mapping[str, Any]) -> tuple[int, str] | None:

@@ -78,6 +78,6 @@ def _pending_event(cluster: Cluster, node: str, label: str) -> int:
 def _toggle_link(cluster: Cluster, a: str, b: str) -> None:
     """Cut the link between two nodes, or repair it if it is cut."""
     if {(a, b), (b, a)} & set(cluster.cuts):
-        cluster.mend(a, b)
+        cluster.restore_link(a, b)
     else:
         cluster.cut(a, b)

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 import numpy as np
 
-from ..cluster.portrait import LogPortrait, Portrait
+from ..cluster.portrait import LogSummary, NodeSummary
 from ..errors import InvariantViolation
 from ..plot._records import NO_NODE
 from . import _encode
@@ -169,7 +169,7 @@ class Recording(Runner):
         self._cuts: list[tuple[int, int]] = []
         self._in_flight: dict[int, Message] = {}
         self._armed: dict[int, dict[int, int]] = {}  # expiry time by node and label
-        self._known_logs: dict[int, LogPortrait] = {}
+        self._known_logs: dict[int, LogSummary] = {}
         self._sketches: dict[int, Any] = {}
         self._numbers: dict[str, int] = {}
         self._edited: set[str] = set()
@@ -331,7 +331,7 @@ class Recording(Runner):
         self._cuts.append((self.position, self.tables.cuts.number(json.dumps(cuts, separators=(",", ":")))))
 
     def _read_nodes(self, nodes: Iterable[int], rewritten: Container[int]) -> None:
-        """Record the portraits of ``nodes``, skipping those whose summary and disk contents are unchanged.
+        """Record the summaries of ``nodes``, skipping those whose summary and disk contents are unchanged.
 
         Only the new entries of a log are read, unless the node's state was edited.
         """
@@ -342,33 +342,33 @@ class Recording(Runner):
                 continue
             self._sketches[node] = sketch
             if known is None or names[node] in self._edited:
-                portrait = self.cluster.portrait(names[node])
+                summary = self.cluster.node_summary(names[node])
             else:
-                portrait = self.cluster._portrait_since(names[node], known)
-            self._states.append((self.position, node, self.tables.states.number(self._state(names[node], portrait))))
-            if portrait.log is not None:
-                self._read_log(node, portrait.log)
+                summary = self.cluster._summary_since(names[node], known)
+            self._states.append((self.position, node, self.tables.states.number(self._state(names[node], summary))))
+            if summary.log is not None:
+                self._read_log(node, summary.log)
         self._edited.clear()
 
-    def _state(self, name: str, portrait: Portrait) -> str:
+    def _state(self, name: str, summary: NodeSummary) -> str:
         """Return the displayed state of a node, without its log entries, as JSON."""
         state: dict[str, Any] = {
             "up": self._world.is_up(name),
             "paused": self._world.is_paused(name),
-            "role": portrait.role,
-            "tone": portrait.tone,
-            "badge": portrait.badge,
-            "below": portrait.below,
-            "facts": [[key, fact_words(it)] for key, it in portrait.facts.items()],
-            "timer": portrait.timer,
-            "votes": [[self._number(it), said] for it, said in portrait.votes.items()],
-            "reached": [[self._number(it), index] for it, index in portrait.reached.items()],
+            "role": summary.role,
+            "tone": summary.tone,
+            "badge": summary.badge,
+            "below": summary.below,
+            "facts": [[key, fact_words(it)] for key, it in summary.facts.items()],
+            "timer": summary.timer,
+            "votes": [[self._number(it), said] for it, said in summary.votes.items()],
+            "reached": [[self._number(it), index] for it, index in summary.reached.items()],
         }
-        if portrait.log is not None:
-            state |= {"committed": portrait.log.committed, "applied": portrait.log.applied, "unit": portrait.log.unit}
+        if summary.log is not None:
+            state |= {"committed": summary.log.committed, "applied": summary.log.applied, "unit": summary.log.unit}
         return json.dumps(state, separators=(",", ":"))
 
-    def _read_log(self, node: int, log: LogPortrait) -> None:
+    def _read_log(self, node: int, log: LogSummary) -> None:
         known = self._known_logs.get(node)
         entries: list[Any] = []
         if known is not None and known.first <= log.first <= known.last + 1:

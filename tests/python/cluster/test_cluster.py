@@ -116,9 +116,9 @@ def test_planned_faults_and_planned_code():
         (lambda c: c.crash("n1"), lambda c: c.recover("n1")),
         (lambda c: c.wipe("n1"), lambda c: c.recover("n1")),
         (lambda c: c.partition(["n0"], ["n1", "n2"]), lambda c: c.heal()),
-        (lambda c: c.cut("n0", "n1", oneway=True), lambda c: c.mend("n0", "n1")),
+        (lambda c: c.cut("n0", "n1", oneway=True), lambda c: c.restore_link("n0", "n1")),
         (lambda c: c.isolate("n1"), lambda c: c.heal()),
-        (lambda c: c.weather("n0", "n1", loss=1.0), lambda c: c.weather("n0", "n1")),
+        (lambda c: c.degrade_link("n0", "n1", loss=1.0), lambda c: c.degrade_link("n0", "n1")),
         (lambda c: c.corrupt(1.0), lambda c: c.corrupt(0.0)),
         (lambda c: c.omit("n0", send=1.0), lambda c: c.omit("n0")),
         (lambda c: c.omit("n1", receive=1.0, peer="n0"), lambda c: c.omit("n1", peer="n0")),
@@ -149,7 +149,7 @@ def test_slow_nodes_disks_and_weather():
     tell(cluster, "n0", "n1", 1)
     assert cluster.run_until(lambda: heard(cluster, "n1") == [1])
     assert cluster.now == pytest.approx(0.006)
-    cluster.slow("n1").weather(delay="20ms")
+    cluster.slow("n1").degrade_link(delay="20ms")
     tell(cluster, "n0", "n1", 2)
     assert cluster.run_until(lambda: len(heard(cluster, "n1")) == 2)
     assert cluster.now == pytest.approx(0.006 + 0.021)
@@ -273,8 +273,8 @@ def test_every_flipped_byte_is_noticed():
         (lambda c: c.partition("n0", "n1"), dl.ParameterTypeError, "groups"),
         (lambda c: c.partition(["n0", "n1"]), dl.ParameterError, "at least two groups"),
         (lambda c: c.cut("n0", "n0"), dl.ParameterError, "another node"),
-        (lambda c: c.weather(loss=1.5), dl.ParameterError, r"loss: expected a number from 0 to 1, got 1\.5"),
-        (lambda c: c.weather(loss="much"), dl.ParameterTypeError, "loss"),
+        (lambda c: c.degrade_link(loss=1.5), dl.ParameterError, r"loss: expected a number from 0 to 1, got 1\.5"),
+        (lambda c: c.degrade_link(loss="much"), dl.ParameterTypeError, "loss"),
         (lambda c: c.slow("n0", factor=0), dl.ParameterError, "factor"),
         (lambda c: c.skew("n0"), dl.ParameterError, "offset"),
         (lambda c: c.pending(colour="red"), dl.ParameterError, "filter"),

@@ -31,7 +31,7 @@ def random_call(raft, rng):
         lambda: raft.at(now + 0.1).do(lambda it: it.pause(it.leader or node)),
         lambda: raft.recover(node).resume(node),
         lambda: raft.partition([node], [other]) if rng.random() < 0.5 else raft.heal(),
-        lambda: raft.weather(loss=0.2, delay=dl.Exponential("5ms")),
+        lambda: raft.degrade_link(loss=0.2, delay=dl.Exponential("5ms")),
         lambda: raft.skew(node, drift_ppm=500.5, offset="-1ms"),
         lambda: raft.nemesis("crash", "lossy", until=now + 1.0),
         lambda: raft.workload(clients=1, rate=50, keys=dl.Zipf(9), until=now + 0.5),

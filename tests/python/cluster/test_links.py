@@ -34,7 +34,7 @@ def test_messages_on_a_fifo_link_keep_their_order(capacity):
 def test_scripted_fates_include_the_delay_of_the_link():
     for capacity in ({"bandwidth": 12.5e6}, {"backbone": 12.5e6}, {"interface": 12.5e6}):
         usual = recorders(2, **capacity)
-        told = recorders(2, **capacity).fates("n0", "n1", ["ok"])
+        told = recorders(2, **capacity).script_messages("n0", "n1", ["ok"])
         for cluster in usual, told:
             cluster.call("n0", ["n1", bytes(10**6)])
         heard = [it.run_for("1s").node("n1").heard for it in (usual, told)]
@@ -42,7 +42,7 @@ def test_scripted_fates_include_the_delay_of_the_link():
 
 
 def test_a_late_message_holds_up_a_fifo_link():
-    late = recorders(2, fifo=True).fates("n0", "n1", ["5ms"])
+    late = recorders(2, fifo=True).script_messages("n0", "n1", ["5ms"])
     late.call("n0", ["n1", "a", "bb"])
     assert late.run_for("1s").node("n1").heard == [("n0", 1, 0.006), ("n0", 2, 0.006)]
 
@@ -51,9 +51,9 @@ def test_a_late_message_holds_up_a_fifo_link():
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_a_snapshot_is_refused_where_a_fate_would_spoil_it(fate):
     bank = dl.Bank(3, seed=1)
-    assert bank.fork().fates("n0", "n1", ["5ms"]).snapshot("n0").wait("5s").consistent
+    assert bank.fork().script_messages("n0", "n1", ["5ms"]).snapshot("n0").wait("5s").consistent
     with pytest.raises(dl.ParameterError):
-        bank.fates("n0", "n1", [fate]).snapshot("n0")
+        bank.script_messages("n0", "n1", [fate]).snapshot("n0")
 
 
 @pytest.mark.parametrize(
@@ -61,8 +61,8 @@ def test_a_snapshot_is_refused_where_a_fate_would_spoil_it(fate):
     [
         lambda it: it.isolate("n2"),
         lambda it: it.cut("n2", "n1"),
-        lambda it: it.weather("n2", "n1", loss=1.0),
-        lambda it: it.fates("n2", "n1", ["lost"]),
+        lambda it: it.degrade_link("n2", "n1", loss=1.0),
+        lambda it: it.script_messages("n2", "n1", ["lost"]),
         lambda it: it.omit("n1", receive=1.0, peer="n2"),
     ],
 )

@@ -194,8 +194,8 @@ class ByStatus(Elected):
 
 
 class ByPortrait(Elected):
-    def portrait(self):
-        return dl.Portrait(role="leader" if self.leads else "follower", badge="x")
+    def node_summary(self):
+        return dl.NodeSummary(role="leader" if self.leads else "follower", badge="x")
 
 
 class ByAttribute(Elected):
@@ -208,7 +208,7 @@ def test_a_fault_may_name_a_role(kind):
     cluster.at("1s").crash("leader").at("2s").recover("leader").run(until="1.5s")
     assert [cluster.status(it)["role"] for it in cluster.nodes] == ["follower", "down", "follower"]
     assert not cluster.run(until="3s").crash("leader").up("n1")
-    assert cluster.portrait("n0").role == "follower"
+    assert cluster.node_summary("n0").role == "follower"
     with pytest.raises(dl.UnknownNode):
         cluster.crash("laeder")
 

@@ -55,16 +55,16 @@ def test_naming_a_client_does_not_list_all_nodes(system):
 def test_planning_forks_only_for_a_new_kind():
     raft = counted(dl.Raft(3))
     for time in range(1, 10):
-        raft.at(time).fates("n0", "n1", ["lost"]).service("1ms").service("2ms", "n0", "append_entries")
+        raft.at(time).script_messages("n0", "n1", ["lost"]).service("1ms").service("2ms", "n0", "append_entries")
     assert raft._world.copies == 1
 
 
 @pytest.mark.parametrize(
     ("verb", "arguments"),
     [
-        ("fates", ("n0", "n0", ["lost"])),
-        ("fates", ("n0", "n9", ["lost"])),
-        ("fates", ("n0", "n1", ["gone"])),
+        ("script_messages", ("n0", "n0", ["lost"])),
+        ("script_messages", ("n0", "n9", ["lost"])),
+        ("script_messages", ("n0", "n1", ["gone"])),
         ("service", ("soon",)),
         ("service", ("1ms", "n9")),
         ("service", ("1ms", "n9", "append_entries")),

@@ -88,12 +88,17 @@ def test_watching_without_on_down_is_an_error():
 
 @pytest.mark.parametrize(
     ("fates", "problem"),
-    [(["gone"], r"fates\[0\]: expected 'ok', 'lost'"), (["ok", -1], r"fates\[1\]"), ("lost", "fates"), (3, "fates")],
+    [
+        (["gone"], r"outcomes\[0\]: expected 'ok', 'lost'"),
+        (["ok", -1], r"outcomes\[1\]"),
+        ("lost", "outcomes"),
+        (3, "outcomes"),
+    ],
 )
 def test_unknown_fates_are_rejected(fates, problem):
     cluster = dl.Cluster.of([Recorder(), Recorder()])
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match=problem):
-        cluster.fates("n0", "n1", fates)
+        cluster.script_messages("n0", "n1", fates)
 
 
 def test_the_loss_of_a_forwarded_message_can_be_scripted():
@@ -101,13 +106,13 @@ def test_the_loss_of_a_forwarded_message_can_be_scripted():
     assert raft.run_until(raft.has_leader)
     leader = raft.leader
     follower = next(name for name in raft.nodes if name != leader)
-    raft.fates(leader, follower, ["lost"] * 3)
+    raft.script_messages(leader, follower, ["lost"] * 3)
     lost = raft.metrics["lost"]
     assert raft.run_for("1s").metrics["lost"] == lost + 3
     with pytest.raises(dl.ParameterError, match="a node other than"):
-        raft.fates(leader, leader, ["lost"])
+        raft.script_messages(leader, leader, ["lost"])
     with pytest.raises(dl.UnexplorableError, match="fates"):
-        raft.fates(leader, follower, ["lost"]).explore()
+        raft.script_messages(leader, follower, ["lost"]).explore()
 
 
 def test_service_times_by_node_and_kind():
@@ -349,11 +354,11 @@ def test_every_fault_method_can_be_scheduled_with_at():
     assert verbs(FaultVerbs) | verbs(Wiring) <= verbs(Schedule)
     now, planned = dl.Raft(3, seed=1).run(until="1s"), dl.Raft(3, seed=1)
     for it in (now, planned.at("1s")):
-        it.fates("n0", "n1", iter(["lost", "twice"])).service("2ms", kind="append_entries")
+        it.script_messages("n0", "n1", iter(["lost", "twice"])).service("2ms", kind="append_entries")
     assert planned.run(until="3s").fingerprint == now.run(until="3s").fingerprint
     for refused in (
-        lambda at: at.fates("n0", "n9", ["lost"]),
-        lambda at: at.fates("n0", "n1", ["gone"]),
+        lambda at: at.script_messages("n0", "n9", ["lost"]),
+        lambda at: at.script_messages("n0", "n1", ["gone"]),
         lambda at: at.service("1ms", kind="votes"),
     ):
         with pytest.raises(dl.DistlabError):

@@ -84,7 +84,7 @@ def test_a_wipe_becomes_a_crash_only_if_the_plan_has_one():
         lambda it: it.at(1).lie("a", slight=True, rate=0.5).at(3).lie("a"),
         lambda it: it.at(1).lie("a", sender="b").at(3).lie("a"),
         lambda it: it.at(1).wander("a", most_ppm=9).at(3).wander("a", step_ppm=0),
-        lambda it: it.at(1).cut("a", "b", oneway=True).at(3).mend("b", "a"),
+        lambda it: it.at(1).cut("a", "b", oneway=True).at(3).restore_link("b", "a"),
     ],
 )
 def test_faults_written_by_hand_keep_their_repairs(write):

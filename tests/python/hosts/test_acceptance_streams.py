@@ -156,5 +156,5 @@ def test_datagrams_are_lost_delayed_and_duplicated_like_messages(cluster):
                 await asyncio.sleep(0.002)
             return [(await loop.sock_recvfrom(sock, 100))[0] for _ in range(4)]
 
-    hosts = cluster().fates("ann", "server", ["lost", "50ms", "twice", "ok"])
+    hosts = cluster().script_messages("ann", "server", ["lost", "50ms", "twice", "ok"])
     assert hosts.execute("ann", datagrams) == [b"c", b"c", b"d", b"b"]

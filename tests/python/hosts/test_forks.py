@@ -74,7 +74,7 @@ def test_scheduled_code_is_not_called_again_but_its_effects_and_the_rest_of_the_
     hosts, calls = make(), []
     hosts.at("0.1s").do(lambda it: calls.append(it.execute("a", asyncio.sleep, 0.1, "first")))
     hosts.at("0.8s").do(lambda it: calls.append(it.crash("b").up("b")))
-    hosts.at("0.9s").service("1ms", kind="syn").fates("a", "b", ["lost"])
+    hosts.at("0.9s").service("1ms", kind="syn").script_messages("a", "b", ["lost"])
     assert_forks(hosts.run(until="0.5s"))
     assert calls == ["first", False, False, False, False]
 
@@ -174,7 +174,7 @@ def test_status_gives_roles_for_faults_the_timeline_and_tables():
         hosts.at("2s").crash("leader").run(until="3s")
         assert [hosts.status(it).get("role") for it in hosts.nodes] == ["down", "follower", None]
         assert {"leader", "follower"} <= set(hosts._timeline()["roles"])
-        assert hosts.state("b")["state"] == hosts.status("b") and hosts.portrait("b").role == "follower"
+        assert hosts.state("b")["state"] == hosts.status("b") and hosts.node_summary("b").role == "follower"
         assert repr(hosts) == "<Hosts of 3 nodes at 3 s, seed 0>" and "follower" in hosts._repr_html_()
     assert dl.Hosts({"a": None}).crash("a").status("a") == {}
 

@@ -38,11 +38,11 @@ def test_messages_wait_for_the_disk_and_a_crash_loses_unsynced_writes(cluster):
 
 
 LOSSES = {
-    "cut": (lambda it: it.cut("b", "a"), lambda it: it.mend("a", "b")),
-    "oneway": (lambda it: it.cut("a", "b", oneway=True), lambda it: it.mend("a", "b", oneway=True)),
+    "cut": (lambda it: it.cut("b", "a"), lambda it: it.restore_link("a", "b")),
+    "oneway": (lambda it: it.cut("a", "b", oneway=True), lambda it: it.restore_link("a", "b", oneway=True)),
     "partition": (lambda it: it.partition(["a"], ["b"]), lambda it: it.heal()),
     "isolate": (lambda it: it.isolate("b"), lambda it: it.heal()),
-    "loss": (lambda it: it.weather("a", "b", loss=1), lambda it: it.weather("a", "b")),
+    "loss": (lambda it: it.degrade_link("a", "b", loss=1), lambda it: it.degrade_link("a", "b")),
 }
 
 
@@ -58,11 +58,11 @@ def test_a_broken_link_drops_messages_and_does_not_keep_them(shared, name):
 
 
 def test_weather_duplicates_and_delays(shared):
-    request(shared.weather(duplicate=1), "a", "send", "b", "twice")
-    began = shared.weather(delay="100ms").now
+    request(shared.degrade_link(duplicate=1), "a", "send", "b", "twice")
+    began = shared.degrade_link(delay="100ms").now
     request(shared, "a", "send", "b", "late")
     assert received_until(shared, "late").count("twice") == 2
-    assert shared.weather().now >= began + 0.1
+    assert shared.degrade_link().now >= began + 0.1
 
 
 def test_a_paused_node_keeps_its_requests_and_shows_its_last_state(shared):

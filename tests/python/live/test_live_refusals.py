@@ -20,7 +20,7 @@ FAULTS = [
     "crash('n0', torn=True)", "crash('n0', corrupt=True)", "slow('n0', factor=2)", "disk_slow('n0', factor=2)",
     "corrupt(0.1)", "omit('n0', send=1)", "lie('n0', slight=True)", "lie('n0', print)", "skew('n0', drift_ppm=1)",
     "wander('n0')", "freeze('n0')", "thaw('n0')", "disk_lies('n0')", "disk_full('n0')", "service('1ms')",
-    "fates('n0', 'n1', ['lost'])", "slow('leader', factor=2)",
+    "script_messages('n0', 'n1', ['lost'])", "slow('leader', factor=2)",
 ]  # fmt: skip
 CALLS = [
     "fork()", "save()", "step()", "explore()", "fingerprint", "fingerprint_of(['n0'])", "watch()", "live()", "run()",
@@ -66,7 +66,7 @@ def test_a_closed_cluster_cannot_run_or_change():
         ("watch()", "check_invariants"),
         ("disk_full('n0')", "disk_full"),
         ("at(1).freeze('n0')", "clock_freeze"),
-        ("at(1).fates('n0', 'n1', ['lost'])", "fates"),
+        ("at(1).script_messages('n0', 'n1', ['lost'])", "script_messages"),
     ],
 )
 def test_a_change_of_the_original_is_never_silently_lost(code, text):

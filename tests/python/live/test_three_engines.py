@@ -151,8 +151,8 @@ def in_the_model_checker(steps):
 def test_the_portrait_of_a_live_node_is_not_read_before_its_start():
     with witnesses().live() as cluster:
         cluster.crash("a").pause("a").recover("a")
-        assert cluster.portrait("a").badge == ""
-        assert cluster.resume("a").run_until(lambda: cluster.portrait("a").badge == "1", timeout="60s")
+        assert cluster.node_summary("a").badge == ""
+        assert cluster.resume("a").run_until(lambda: cluster.node_summary("a").badge == "1", timeout="60s")
 
 
 @pytest.mark.parametrize("script", SCRIPTS)

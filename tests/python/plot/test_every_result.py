@@ -32,7 +32,7 @@ WITHOUT_PLOT = {
         hashing.Placement hashing.MerkleForest hashing.MerkleTree memory.Mmu memory.PageTable
     """,
     "one row or part of a result that has the plot": """
-        Cut Edge Entry LogPortrait Portrait PropertyResult Segment concurrency.Access concurrency.GoroutineState
+        Cut Edge Entry LogSummary NodeSummary PropertyResult Segment concurrency.Access concurrency.GoroutineState
         concurrency.Printed concurrency.Step concurrency.TaskRun hashing.Message hashing.Range hashing.Transfer
         memory.PageTableEntry memory.Victim memory.WalkStep memory.paging.Step plot.FaultInterval
     """,

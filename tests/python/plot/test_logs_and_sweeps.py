@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
-from distlab.portrait import LogPortrait
+from distlab.portrait import LogSummary
 
 matplotlib = pytest.importorskip("matplotlib")
 matplotlib.use("Agg")
@@ -52,7 +52,7 @@ def test_logs_are_drawn_box_by_box_as_in_figure_7():
 
 
 def test_full_boxes_are_committed_and_hatched_ones_in_a_snapshot():
-    log = LogPortrait([(1, ""), (1, ""), (2, ""), (3, "")], first=4, committed=5, applied=4)
+    log = LogSummary([(1, ""), (1, ""), (2, ""), (3, "")], first=4, committed=5, applied=4)
     ax = dl.plot.logs({"a": log})
     assert boxes(ax) == {(0, 2): (False, True), (0, 4): (True, False), (0, 5): (True, False), (0, 6): (False, False), (0, 7): (False, False)}  # fmt: skip
     (applied,) = ax.lines
@@ -114,7 +114,7 @@ def test_steps_rise_to_the_fraction_that_was_answered():
 BAD = {
     "source: expected a cluster, or a mapping": (TypeError, lambda: dl.plot.logs([1, 2])),
     "whose nodes have logs": (ValueError, lambda: dl.plot.logs(dl.Bank(3))),
-    "source: expected a LogPortrait": (TypeError, lambda: dl.plot.logs({"a": "112"})),
+    "source: expected a LogSummary": (TypeError, lambda: dl.plot.logs({"a": "112"})),
     "term: expected an integer": (TypeError, lambda: dl.plot.logs({"a": [1.5]})),
     "first: expected an index up to 2": (ValueError, lambda: dl.plot.logs({"a": [1, 1]}, first=3)),
     "last: expected an integer": (ValueError, lambda: dl.plot.logs({"a": [1, 1]}, last=0)),

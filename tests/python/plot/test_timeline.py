@@ -57,7 +57,7 @@ def random_link_fault(cluster, rng):
             lambda: cluster.partition(*(names[at::count] for at in range(count))),
             lambda: cluster.partition(names[:1], names[1:]),
             lambda: cluster.cut(*names[:2], oneway=oneway),
-            lambda: cluster.mend(*names[:2], oneway=oneway),
+            lambda: cluster.restore_link(*names[:2], oneway=oneway),
             lambda: cluster.isolate(names[0]),
             cluster.heal,
         ]
@@ -102,8 +102,8 @@ def test_overlapping_and_successive_partitions_have_their_own_sides():
 def test_every_fault_lasts_until_its_repair():
     cluster = echoes(3)
     cluster.at(1).slow("n0", factor=10).disk_full("n1").freeze("n2").at(2).slow("n0", factor=2).disk_full("n1", False)
-    cluster.at(3).slow("n0").thaw("n2").weather(loss=0.25).omit("n0", send=1).omit("n1", send=1).pause("n2")
-    cluster.at(4).weather().resume("n2").skew("n1", offset="-2s").weather("n0", delay="1ms").wipe("n2")
+    cluster.at(3).slow("n0").thaw("n2").degrade_link(loss=0.25).omit("n0", send=1).omit("n1", send=1).pause("n2")
+    cluster.at(4).degrade_link().resume("n2").skew("n1", offset="-2s").degrade_link("n0", delay="1ms").wipe("n2")
     assert faults(cluster.run(until=5)) == [
         (1, 2, "n0 slow \N{MULTIPLICATION SIGN}10"),
         (1, 2, "n1 disk full"),
@@ -160,8 +160,8 @@ class ByAttribute(Ticker):
 
 
 class ByPortrait(Ticker):
-    def portrait(self):
-        return dl.Portrait(role="working" if self.works else "resting")
+    def node_summary(self):
+        return dl.NodeSummary(role="working" if self.works else "resting")
 
 
 class ByNote(Ticker):

@@ -96,7 +96,7 @@ def test_final_reads_follow_the_repair_of_all_faults(program, name, valid):
 def test_the_network_model_applies_between_nodes():
     with started("broadcast_once", 2, clock="virtual", network=dl.Network(latency="300ms")) as cluster:
         cluster.workload("broadcast", rate=0)
-        cluster.fates("n0", "n1", ["lost"])
+        cluster.script_messages("n0", "n1", ["lost"])
         for message in (1, 2):
             response(cluster, "n0", "broadcast", message=message)
         assert [response(cluster.run_for("200ms"), "n1", "read")["messages"] for _ in range(2)] == [[], [2]]

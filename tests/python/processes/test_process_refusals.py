@@ -60,7 +60,7 @@ def test_features_of_simulated_nodes_are_refused_and_change_nothing():
 def test_faults_of_services_are_refused():
     with started("kv_proxy") as cluster:
         response(cluster, "n0", "read", key=1)
-        for action in (cluster.crash, cluster.at("1h").isolate, lambda it: cluster.fates("n0", it, ["lost"])):
+        for action in (cluster.crash, cluster.at("1h").isolate, lambda it: cluster.script_messages("n0", it, ["lost"])):
             with pytest.raises(dl.LiveError, match="never fail"):
                 action("lin-kv")
         for malformed in (7, {}, {"crash": 7}, {"crash": {"node": []}}, {"partition": {"groups": 7}}):

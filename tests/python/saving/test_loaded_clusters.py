@@ -213,7 +213,9 @@ def test_a_system_of_a_later_version_is_named():
 
 def test_planned_calls_are_saved():
     cluster = dl.Raft(3, seed=1, trace="full")
-    cluster.at("1s").fates("n0", "n1", ["lost", "5ms"]).service(dl.Exponential("1ms"), node="n0").at("2s").crash("n0")
+    cluster.at("1s").script_messages("n0", "n1", ["lost", "5ms"]).service(dl.Exponential("1ms"), node="n0").at(
+        "2s"
+    ).crash("n0")
     loaded = dl.load(cluster.save())
     assert dl.load(loaded.save()).run(until="3s").fingerprint == cluster.run(until="3s").fingerprint
     assert loaded.run(until="3s").fingerprint == cluster.fingerprint

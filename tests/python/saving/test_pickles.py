@@ -140,8 +140,8 @@ def test_extra_attributes_of_a_tuple_are_kept():
 
 def test_nested_values_have_no_header_of_their_own():
     history = [dl.clocks.Lamport(it, "a") for it in range(100)]
-    assert pickle.dumps(dl.Portrait(facts={"stamps": history})).count(b"distlab save") == 1
-    assert pickle.loads(pickle.dumps(dl.Portrait(facts={"stamps": history}))).facts["stamps"] == history
+    assert pickle.dumps(dl.NodeSummary(facts={"stamps": history})).count(b"distlab save") == 1
+    assert pickle.loads(pickle.dumps(dl.NodeSummary(facts={"stamps": history}))).facts["stamps"] == history
 
 
 def test_latencies_round_trip():

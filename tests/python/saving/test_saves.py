@@ -204,7 +204,7 @@ def by_a_later_version(saved, **names):
 
 
 def test_unknown_data_of_a_newer_version_names_that_version():
-    saved = dl.Raft(3, seed=1).fates("n0", "n1", ["lost"]).save()
+    saved = dl.Raft(3, seed=1).script_messages("n0", "n1", ["lost"]).save()
     assert dl.load(by_a_later_version(saved)).fingerprint == dl.load(saved).fingerprint
     for names in ({"voters": "electo"}, {"told": "tald"}):
         with pytest.raises(dl.SaveFileError, match=r"99\.0\.0"):

@@ -12,6 +12,7 @@ from functools import cache
 from typing import Any
 
 import distlab as dl
+from distlab._aliases import RENAMED_METHODS
 
 MODULES = {
     "": dl,
@@ -81,7 +82,8 @@ def calls() -> Iterator[Call]:
             yield Call(module, name)
             if isinstance(it, type):
                 for method, own in vars(it).items():
-                    if not method.startswith("_") and isinstance(own, types.FunctionType | classmethod | staticmethod):
+                    is_current = not method.startswith("_") and method not in RENAMED_METHODS
+                    if is_current and isinstance(own, types.FunctionType | classmethod | staticmethod):
                         yield Call(module, name, method)
 
 

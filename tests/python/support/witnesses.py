@@ -26,8 +26,8 @@ class Witness(dl.Node):
     def on_down(self, cx, node, incarnation):
         self.log.append(("down", node, incarnation))
 
-    def portrait(self):
-        return dl.Portrait(badge=str(len(self.log)))
+    def node_summary(self):
+        return dl.NodeSummary(badge=str(len(self.log)))
 
     def execute(self, cx, commands):
         for method, *arguments in commands:

@@ -71,7 +71,7 @@ def test_model_checking_with_a_restart(mutant):
 def test_proposers_duel_without_backoff_and_decide_with_it():
     def after_a_second(**options):
         synod = dl.Synod(network=dl.Network(latency="1ms"), **options)
-        synod.weather(src="a1", delay="1ms").weather(src="a2", delay="1ms").propose("p0", "tea")
+        synod.degrade_link(src="a1", delay="1ms").degrade_link(src="a2", delay="1ms").propose("p0", "tea")
         synod.run_for("2.5ms").propose("p1", "coffee")
         return synod.run_for("1s").chosen
 

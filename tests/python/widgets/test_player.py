@@ -136,8 +136,8 @@ def test_logs_edited_by_a_callback_are_shown_correctly(tmp_path):
     scenes = in_node(tmp_path, SCENES, payload=dl.player(cluster, until="0.5s").payload, times=times, branch=0)
     for time, scene in zip(times, scenes, strict=True):
         scene_matches(scene, cluster.run(until=time))
-    assert cluster.portrait("n1").log.entries[0][0] == 0
-    assert len(cluster.portrait("n1").log.entries) > 5
+    assert cluster.node_summary("n1").log.entries[0][0] == 0
+    assert len(cluster.node_summary("n1").log.entries) > 5
 
 
 def test_a_branch_equals_a_fork_with_the_same_action():
@@ -200,7 +200,7 @@ def scene_matches(scene, cluster):
     assert sorted(map(tuple, scene["cuts"])) == sorted(cluster.cuts)
     waiting = world.pending(False)
     for name, node in zip(world.names, scene["nodes"], strict=True):
-        face = cluster.portrait(name)
+        face = cluster.node_summary(name)
         assert (node["up"], node["paused"]) == (cluster.up(name), world.is_paused(name))
         assert (node["role"], node["badge"], node["below"]) == (face.role, face.badge, face.below)
         assert [key for key, _ in node["facts"]] == list(face.facts)
@@ -589,14 +589,14 @@ def test_the_static_image_shows_roles():
 def test_a_candidate_shows_its_votes_and_a_leader_its_match_indices():
     cluster = dl.Raft(3, manual=True)
     cluster.campaign("n0").deliver(dst="n1")
-    face = cluster.portrait("n0")
+    face = cluster.node_summary("n0")
     assert (face.role, face.tone, face.badge, face.below) == ("candidate", "running", "T1", "→ n0")
     assert face.votes == {"n0": True, "n1": None, "n2": None}
     cluster.deliver(dst="n0")
     cluster.propose("n0", ("put", "x", 5))
     cluster.deliver(dst="n1")
     cluster.settle()
-    face = cluster.portrait("n0")
+    face = cluster.node_summary("n0")
     assert (face.role, face.tone, face.timer) == ("leader", "leading", "heartbeat")
     assert [(group, face.log.words(it)) for group, it in face.log.entries] == [(1, "no-op"), (1, "put x 5")]
     assert face.reached == {"n1": 2, "n2": 2}
@@ -607,20 +607,20 @@ def test_a_candidate_shows_its_votes_and_a_leader_its_match_indices():
 class RelayWithLog(Relay):
     """A node that shows its received messages as a log, and sometimes truncates its start or its end."""
 
-    def portrait(self):
+    def node_summary(self):
         last, first = self.heard - self.heard % 5 // 4, 1 + self.heard // 4 * 3
         entries = [(1 + i // 3 + self.heard // 10, f"word {i}") for i in range(first, last + 1)]
-        log = dl.LogPortrait(entries, first=first, committed=first, applied=first, unit="round")
-        return dl.Portrait("relay", "leading", str(self.heard), log=log)
+        log = dl.LogSummary(entries, first=first, committed=first, applied=first, unit="round")
+        return dl.NodeSummary("relay", "leading", str(self.heard), log=log)
 
 
 def test_a_python_node_can_define_its_portrait(tmp_path):
     cluster = dl.Cluster.of({"a": RelayWithLog(), "b": Relay()}, seed=1, network=dl.Network(latency="2ms"))
     show = dl.player(cluster, until="0.4s")
     plain = cluster.fork().run(until="50ms")
-    assert plain.portrait("a").badge == str(plain.node("a").heard) != "0"
-    assert plain.portrait("b").facts == {"heard": plain.node("b").heard}
-    assert cluster.fork().crash("a").portrait("a").log is None
+    assert plain.node_summary("a").badge == str(plain.node("a").heard) != "0"
+    assert plain.node_summary("b").facts == {"heard": plain.node("b").heard}
+    assert cluster.fork().crash("a").node_summary("a").log is None
     if pictures.NODE:
         times = moments(plain, 0.4, 30)
         firsts = set()
@@ -632,11 +632,11 @@ def test_a_python_node_can_define_its_portrait(tmp_path):
         assert len(firsts) > 5
 
     class Wrong(Relay):
-        def portrait(self):
+        def node_summary(self):
             return "me"
 
-    with pytest.raises(dl.ParameterTypeError, match=r"a.portrait\(\): expected a distlab.Portrait"):
-        dl.Cluster.of({"a": Wrong()}).portrait("a")
+    with pytest.raises(dl.ParameterTypeError, match=r"a.portrait\(\): expected a distlab.NodeSummary"):
+        dl.Cluster.of({"a": Wrong()}).node_summary("a")
 
 
 def test_terms_have_the_same_colours_in_the_player_and_in_plots():

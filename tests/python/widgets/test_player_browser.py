@@ -311,7 +311,7 @@ def test_a_click_crashes_a_node_and_shows_the_branch(live):
     assert driven.told.startswith(f"{leader} crashes")
     plain = raft().run(until="0.5s").crash(leader).run(until="0.9s")
     driven.seek(0.9)
-    assert driven.ask("r.states.map((it) => it.role)")[:5] == [plain.portrait(it).role for it in plain.nodes]
+    assert driven.ask("r.states.map((it) => it.role)")[:5] == [plain.node_summary(it).role for it in plain.nodes]
     assert driven.page.locator("option").count() == 2
     driven.ask("(p.chooseBranch(0), 0)")
     driven.settle()

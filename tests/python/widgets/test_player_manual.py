@@ -140,7 +140,7 @@ def test_every_step_is_shown_as_the_core_has_it(tmp_path, show):
         for place, scene in zip(places, scenes, strict=True):
             cluster = show.cluster(place, name)
             assert scene["at"] == place
-            faces = [cluster.portrait(it) for it in cluster.nodes]
+            faces = [cluster.node_summary(it) for it in cluster.nodes]
             assert scene["roles"] == [it.role for it in faces]
             assert scene["logs"] == [[group for group, _ in it.log.entries] for it in faces]
             waiting = [sorted(it["label"] for it in cluster.pending(kind="timer", dst=node)) for node in cluster.nodes]

@@ -16,7 +16,7 @@ from ...checkers.staleness import StaleRead
 from ...cluster import Cluster
 from ...cluster.journal import journaled
 from ...cluster.options import ClusterOptions
-from ...cluster.portrait import Portrait, plain_portrait
+from ...cluster.portrait import NodeSummary, plain_portrait
 from ...cluster.scenarios import Limit
 from ...cluster.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
@@ -373,7 +373,7 @@ class Dynamo(ClientCluster):
         held = {node: self._disk(node, {"copies": {key: True}})["copies"].get(key) for node in self._servers}
         return {node: [] if it is None else [version_of(one) for one in it["siblings"]] for node, it in held.items()}
 
-    def portrait(self, node: str) -> Portrait:
+    def node_summary(self, node: str) -> NodeSummary:
         """Return the node's summary for the interactive views: its role, its status and, if few, its keys and clocks.
 
         Examples
@@ -381,7 +381,7 @@ class Dynamo(ClientCluster):
         >>> import distlab as dl
         >>> shop = dl.Dynamo(["A", "B", "C"], placement="even")
         >>> _ = shop.run_until(shop.client("ann").put("x", "milk")), shop.run_for("10ms")
-        >>> shop.portrait("B").facts["x"]
+        >>> shop.node_summary("B").facts["x"]
         'milk [A1]'
         """
         base = plain_portrait(self, node)

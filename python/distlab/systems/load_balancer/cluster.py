@@ -15,7 +15,7 @@ from ...cluster import Cluster
 from ...cluster.faults import Call
 from ...cluster.journal import journaled
 from ...cluster.options import ClusterOptions
-from ...cluster.portrait import Portrait
+from ...cluster.portrait import NodeSummary
 from ...cluster.scenarios import Limit, MutantScenario
 from ...cluster.workload import Load
 from ...cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
@@ -522,7 +522,7 @@ class LoadBalancer(Measured, Cluster):
             pool.request()
         return Cluster.explore(pool, depth, **{"clock": "frozen", **options})
 
-    def portrait(self, node: str) -> Portrait:
+    def node_summary(self, node: str) -> NodeSummary:
         """Return the summary of a node for plots and the player. Its badge is the number of requests that it holds.
 
         Examples
@@ -530,7 +530,7 @@ class LoadBalancer(Measured, Cluster):
         >>> import distlab as dl
         >>> pool = dl.LoadBalancer(1, work="1s")
         >>> _ = pool.request(), pool.request()
-        >>> face = pool.run_for("0.5s").portrait("s0")
+        >>> face = pool.run_for("0.5s").node_summary("s0")
         >>> face.role, face.badge
         ('busy', '2')
         """
@@ -540,7 +540,7 @@ class LoadBalancer(Measured, Cluster):
             role = "drained" if not self._settings.weights[node] else "busy" if facts["queue"] else "idle"
         held = sum(facts.get(it, 0) for it in ("queue", "outstanding", "waiting", "open"))
         badge = "" if role == "down" else str(held) if held < 100_000 else f"{min(held // 1_000, 9_999)}k"
-        return Portrait(role, "running" if role == "busy" else "calm" if role == "idle" else "", badge, facts=facts)
+        return NodeSummary(role, "running" if role == "busy" else "calm" if role == "idle" else "", badge, facts=facts)
 
     def __repr__(self) -> str:
         count, load = len(self._settings.work), self._present_load()
@@ -554,7 +554,7 @@ class LoadBalancer(Measured, Cluster):
         weights, busy = self._settings.weights, self.utilization()
         counts = {"queue": self.queue_lengths(), "served": self.served(), "refused": self.refused()}
         rows = [
-            [it, self.portrait(it).role, f"{weights[it]:g}", *(of[it] for of in counts.values()), f"{busy[it]:.1%}"]
+            [it, self.node_summary(it).role, f"{weights[it]:g}", *(of[it] for of in counts.values()), f"{busy[it]:.1%}"]
             for it in self.servers
         ]
         return table(["server", "state", "weight", *counts, "utilization"], rows, repr(self))

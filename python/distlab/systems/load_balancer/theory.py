@@ -162,7 +162,8 @@ def undisturbed_until(pool: LoadBalancer) -> float:
     is_traced = trace.level != "off" and not timeline["dropped"]
     if not is_traced and (record.made is None or record.left_out):
         return 0.0
-    times = [units.seconds(it.now_ns) for it in record.deeds if it.name in ("service", "fates", "lie")]
+    changes = ("service", "script_messages", "fates", "lie")  # older journals have "fates"
+    times = [units.seconds(it.now_ns) for it in record.deeds if it.name in changes]
     return float(min([*times, *(time for time, _ in record.plan)], default=math.inf))
 
 

@@ -14,7 +14,7 @@ from ...cluster import Cluster, Op
 from ...cluster.journal import journaled
 from ...cluster.network import Disk
 from ...cluster.options import ClusterOptions
-from ...cluster.portrait import LogPortrait, Portrait
+from ...cluster.portrait import LogSummary, NodeSummary
 from ...cluster.scenarios import Limit
 from ...errors import ParameterError
 from ...units import Duration
@@ -338,19 +338,19 @@ class Raft(LeaderCluster):
         log = fork._world.state(node)[1]["raft"]["log"]
         return int(log["first"]) + len(log["entries"]) - 1
 
-    def portrait(self, node: str) -> Portrait:
+    def node_summary(self, node: str) -> NodeSummary:
         """Return the data that plots and widgets show for a server (role, term, votes and log) or a client.
 
         Examples
         --------
         >>> import distlab as dl
         >>> raft = dl.Raft(3, manual=True).campaign("n0")
-        >>> raft.portrait("n0").votes
+        >>> raft.node_summary("n0").votes
         {'n0': True, 'n1': None, 'n2': None}
         """
         return portrait(self, node)
 
-    def _portrait_since(self, node: str, known: LogPortrait) -> Portrait:
+    def _summary_since(self, node: str, known: LogSummary) -> NodeSummary:
         return portrait(self, node, known)
 
     def _sketch(self, node: str) -> Any:

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
 
-from ...cluster.portrait import FAULT_VERBS, LogPortrait, Portrait, Tone, Verb, plain_portrait
+from ...cluster.portrait import FAULT_VERBS, LogSummary, NodeSummary, Tone, Verb, plain_portrait
 from .membership import Membership
 
 if TYPE_CHECKING:
@@ -25,10 +25,10 @@ _SERVER = {"role": {"leader": {"peers": {"id": True, "match_index": True, "next_
 )
 _DISK = {"term": True, "voted_for": True, "log": {"first": True}, "snapshot": {"last_included_index": True}}
 PARTS: Mapping[str, Any] = {"state": {"raft": {"server": _SERVER}}, "disk": {"raft": _DISK}}
-"""The parts of a server's state that its ``Portrait`` needs besides log entries. They do not grow with the log."""
+"""The parts of a server's state that its ``NodeSummary`` needs besides log entries. They do not grow with the log."""
 
 
-def portrait(raft: Raft, node: str, known: LogPortrait | None = None) -> Portrait:
+def portrait(raft: Raft, node: str, known: LogSummary | None = None) -> NodeSummary:
     """Return the displayed summary of a server (term, votes, log) or client, without log entries in ``known``."""
     if node not in raft.nodes:
         return plain_portrait(raft, node)
@@ -41,7 +41,7 @@ def portrait(raft: Raft, node: str, known: LogPortrait | None = None) -> Portrai
     peers = role["leader"]["peers"] if isinstance(role, Mapping) else []
     role = "leader" if isinstance(role, Mapping) else role
     kept, entries = _entries(raft, node, first, known)
-    log = LogPortrait(
+    log = LogSummary(
         entries=entries,
         first=first,
         committed=max(server["commit"], first - 1),
@@ -57,7 +57,7 @@ def portrait(raft: Raft, node: str, known: LogPortrait | None = None) -> Portrai
         facts["sends next"] = {peer["id"]: peer["next_index"] for peer in peers if peer["id"] != node}
     if disk["snapshot"] is not None:
         facts["snapshot up to"] = disk["snapshot"]["last_included_index"]
-    return Portrait(
+    return NodeSummary(
         role="" if live is None else role.replace("_", "-"),
         tone=TONES.get(role, ""),
         badge=f"T{disk['term']}",
@@ -70,13 +70,13 @@ def portrait(raft: Raft, node: str, known: LogPortrait | None = None) -> Portrai
     )
 
 
-def _entries(raft: Raft, node: str, first: int, known: LogPortrait | None) -> tuple[int, list[tuple[int, Any]]]:
+def _entries(raft: Raft, node: str, first: int, known: LogSummary | None) -> tuple[int, list[tuple[int, Any]]]:
     """Return the number of leading entries that are unchanged since ``known``, and the entries after them.
 
     A log changes only by truncation and appending, and a truncated entry never returns. So if one entry is unchanged,
     all earlier ones are too. The search for such an entry starts at the end and doubles its step.
     """
-    known = known if known is not None and known.first <= first else LogPortrait(first=first)
+    known = known if known is not None and known.first <= first else LogSummary(first=first)
     index, step = known.last + 1, 1
     while True:
         index, step = max(index - step, first), 2 * step

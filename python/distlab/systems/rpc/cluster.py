@@ -244,7 +244,7 @@ class Rpc(Cluster):
     --------
     >>> import distlab as dl
     >>> rpc = dl.Rpc("arith", nodes=["ann"], retry=dl.Retry("100ms", factor=2), latency="10ms")
-    >>> _ = rpc.fates("server", "ann", ["lost"])
+    >>> _ = rpc.script_messages("server", "ann", ["lost"])
     >>> call = rpc.client("ann").call("ArithService.Multiply", {"A": 7, "B": 8})
     >>> rpc.run_until(call), call.result, call.status, call.attempts, call.latency
     (True, 56, 'ok', 2, 0.12)

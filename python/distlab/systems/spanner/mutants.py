@@ -52,7 +52,7 @@ def _delay_commits(bank: Any) -> None:
     clients = [bank.client(f"c{number}") for number in range(8)]
     for client in clients:
         for node in bank.replicas("g1"):
-            bank.weather(client.name, node, delay=("100ms", "400ms"))
+            bank.degrade_link(client.name, node, delay=("100ms", "400ms"))
     for number in range(40):
         ops = [("put", f"{key}{number}", number) for key in "AB"]
         bank.at(0.5 + number / 10).do(lambda it, name=f"c{number % 8}", ops=ops: it.client(name).transaction(ops))

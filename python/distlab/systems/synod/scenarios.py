@@ -25,7 +25,7 @@ def _schedule(proposers: Sequence[str], fates: Mapping[str, str], restarts: Mapp
     """Make each of ``proposers`` run one ballot, 50 ms apart, and restart nodes at the given times."""
     synod.tolerance = replace(synod.tolerance, load=None)
     for link, listed in fates.items():
-        synod.fates(*link.split(), listed.split())
+        synod.script_messages(*link.split(), listed.split())
     for index, (proposer, value) in enumerate(zip(proposers, ("tea", "coffee", "milk"), strict=False)):
         synod.at(0.05 * index).do(methodcaller("propose", proposer, value))
     for node, time in restarts.items():

@@ -218,7 +218,7 @@ def test_aborting_on_a_missing_acknowledgement_violates_agreement():
         put(cluster)
         cluster.run(until="16ms").crash("db2")
         cluster.cut("tc", "db0").cut("tc", "db1")  # as if it crashed after deciding, before sending anything
-        cluster.mend("tc", "db0", oneway=True).mend("tc", "db1", oneway=True)
+        cluster.restore_link("tc", "db0", oneway=True).restore_link("tc", "db1", oneway=True)
         cluster.run(until="21ms").cut("tc", "db0").cut("tc", "db1")
         if splits:
             with pytest.raises(dl.InvariantViolation, match="Agreement"):

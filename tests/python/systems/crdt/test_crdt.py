@@ -29,7 +29,7 @@ def test_a_two_phase_set_cannot_add_again(kind, value):
 
 @pytest.mark.parametrize("causal", [True, False])
 def test_operations_diverge_without_causal_order(causal):
-    cart = dl.Crdt(ship="operations", causal=causal).fates("n0", "n2", ["20ms"])
+    cart = dl.Crdt(ship="operations", causal=causal).script_messages("n0", "n2", ["20ms"])
     cart.update("n0", "add", "milk")
     cart.run_for("5ms").update("n1", "remove", "milk")
     assert cart.run_for("5ms").status("n2")["held_back"] == causal
@@ -93,7 +93,7 @@ def stormy(kind, ship):
 @pytest.mark.parametrize("kind", dl.Crdt.kinds)
 def test_a_run_continues_the_same_in_every_copy(kind, ship):
     cluster = stormy(kind, ship)
-    assert cluster.state("n0")["disk"] and cluster.pending() and cluster.portrait("n0").badge
+    assert cluster.state("n0")["disk"] and cluster.pending() and cluster.node_summary("n0").badge
     copies = [cluster.fork(), dl.load(cluster.save()), cluster.again()]
     cluster.run()
     for it in copies:

@@ -232,8 +232,8 @@ def test_portraits_show_clocks():
     ann = shop.client("ann")
     assert shop.run_until(ann.put("x", "milk")) and shop.run_until(ann.put("x", "tea", context=None))
     shop.run_for("1s")
-    assert shop.portrait("B").facts["x"] == "milk [A1] and tea [A2]"
-    assert shop.portrait("ann").role == "client"
+    assert shop.node_summary("B").facts["x"] == "milk [A1] and tea [A2]"
+    assert shop.node_summary("ann").role == "client"
     for key in "pqrst":
         ann.put(key, 1)
-    assert "x" not in shop.run_for("1s").portrait("B").facts
+    assert "x" not in shop.run_for("1s").node_summary("B").facts

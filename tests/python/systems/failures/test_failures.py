@@ -215,7 +215,7 @@ def test_one_pause_does_not_inflate_the_phi_timeout():
 @pytest.mark.parametrize("model", ["normal", "exponential"])
 def test_a_duplicated_heartbeat_is_ignored(model):
     beats = dl.Heartbeats(2, every="1s", detector=dl.Phi(8, model=model), network=DELAY, check_invariants=True)
-    assert beats.fates("n0", "n1", ["twice"]).run(until="300s").quality().mistakes == 0
+    assert beats.script_messages("n0", "n1", ["twice"]).run(until="300s").quality().mistakes == 0
     doubled = dl.Network(latency="10ms", duplicate=0.2)
     for seed in range(20):
         beats = dl.Heartbeats(3, every="1s", detector=dl.Phi(8, model=model), network=doubled, seed=seed)
@@ -231,7 +231,7 @@ def test_phi_suspicions_end_after_random_faults(model):
 def test_a_reordered_heartbeat_is_ignored():
     """The sixth heartbeat arrives after the seventh and is ignored, so it does not shorten the next interval."""
     beats = dl.Heartbeats(2, every="1s", detector=dl.Phi(8, pause="1s"), network=DELAY)
-    beats.fates("n0", "n1", [*["ok"] * 4, "1001ms"]).at("30.5s").crash("n0")
+    beats.script_messages("n0", "n1", [*["ok"] * 4, "1001ms"]).at("30.5s").crash("n0")
     (found,) = beats.run(until="60s").quality().suspicions["start"]
     intervals = ["0.75s", "1.25s"] + ["1s"] * 4 + ["2s"] + ["1s"] * 24
     assert found == pytest.approx(30.001 + dl.Phi(8, pause="1s").timeout(intervals), abs=1e-3)
@@ -259,7 +259,9 @@ def test_two_outages_in_a_row_count_as_the_shorter_one():
     """Two outages that are separated by a single heartbeat look like a sender that has become slow."""
     beats = dl.Heartbeats(2, every="1s", detector=dl.Phi(8), network=DELAY, check_invariants=True)
     # The first heartbeat has already been sent.
-    beats.fates("n0", "n1", [*["ok"] * 10, *["lost"] * 2, "ok", *["lost"] * 100, *["ok"] * 20, *["lost"] * 99])
+    beats.script_messages(
+        "n0", "n1", [*["ok"] * 10, *["lost"] * 2, "ok", *["lost"] * 100, *["ok"] * 20, *["lost"] * 99]
+    )
     found = beats.run(until="150s").quality().suspicions
     last = found["start"][found["observer"] == "n1"][-1]
     assert last - 133.001 == pytest.approx(dl.Phi(8).timeout(["1s"] * 6 + ["3s"] + ["1s"] * 19), abs=1e-3)
@@ -411,8 +413,8 @@ def test_local_health_reduces_the_suspicions_of_a_slow_member():
     """All acks to one member arrive after its timeout, so it should conclude that it is slow itself."""
 
     def accused(patience):
-        swim = dl.Swim(10, seed=5, patience=patience, helpers=3).weather("n0", delay="600ms")
-        swim.weather(None, "n0", delay="600ms").run(until="120s")
+        swim = dl.Swim(10, seed=5, patience=patience, helpers=3).degrade_link("n0", delay="600ms")
+        swim.degrade_link(None, "n0", delay="600ms").run(until="120s")
         return sum(row["node"] == "n0" for row in swim.trace.rows("note", "suspects"))
 
     assert accused(8) < accused(0)

@@ -32,7 +32,7 @@ class CaseRunner:
         self.gfs = dl.Gfs(**case["gfs"], network=dl.Network(latency=case.get("latency", "1ms")), seed=1)
         for name, more in case.get("far", {}).items():
             self.gfs.client(name)
-            self.gfs.weather(name, None, delay=more).weather(None, name, delay=more)
+            self.gfs.degrade_link(name, None, delay=more).degrade_link(None, name, delay=more)
         self.ops: dict[int, dl.GfsOp] = {}
         self.deaf: list[str] = []
 

@@ -185,10 +185,10 @@ def test_a_portrait_shows_gaps_and_promises():
     paxos = elected(5)
     for value, reaching in enumerate([None, [], None]):
         append(paxos, value, reaching=reaching)
-    log = paxos.portrait("n1").log
+    log = paxos.node_summary("n1").log
     assert [(group, log.words(it)) for group, it in log.entries] == [(1, "append x 0"), (0, "gap"), (1, "append x 2")]
     assert log.committed == 1
     paxos.campaign("n1").deliver(dst="n4")
     paxos.deliver(label="promise")
-    assert paxos.portrait("n1").votes == {"n0": None, "n1": True, "n2": None, "n3": None, "n4": True}
-    assert paxos.crash("n1").portrait("n1").log.entries == log.entries
+    assert paxos.node_summary("n1").votes == {"n0": None, "n1": True, "n2": None, "n3": None, "n4": True}
+    assert paxos.crash("n1").node_summary("n1").log.entries == log.entries

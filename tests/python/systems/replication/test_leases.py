@@ -44,7 +44,7 @@ def test_a_wiped_server_confirms_no_read_however_often_it_restarts() -> None:
     cluster.join("n2").cut("n0", "n2").cut("bob", "n2").run_for("1s")
     assert cluster.run_until(ann.put("x", 2))
     cluster.crash("n1").wipe("n1").run_for("1s").cut("cfg", "n1").cut("n1", "n2")
-    cluster.recover("n1").crash("n1").recover("n1").mend("n0", "n1")
+    cluster.recover("n1").crash("n1").recover("n1").restore_link("n0", "n1")
     assert not cluster.run_until(bob.get("x"), timeout="1s")
 
 

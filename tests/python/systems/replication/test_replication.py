@@ -113,7 +113,7 @@ def split_brain(given: Any) -> Any:
     )
     a, b = cluster.client("a"), cluster.client("b")
     cluster.cut("cfg", "b", oneway=True)
-    cluster.at(ms(given["b_told_from"])).mend("cfg", "b", oneway=True)
+    cluster.at(ms(given["b_told_from"])).restore_link("cfg", "b", oneway=True)
     ops = {}
     events = [
         (given["at"], lambda: cluster.suspect(given["suspected"])),
@@ -316,7 +316,7 @@ def test_a_slow_replica_with_a_large_backlog_catches_up() -> None:
     """Each request for missing entries retransmits the backlog, so one per client retry would overload it."""
     plan = dl.Plan()
     plan.at("1s").cut("n0", "n2", oneway=True).at("3s").slow("n2", extra="1ms")
-    plan.at("5s").mend("n0", "n2", oneway=True).at("5.2s").slow("n2")
+    plan.at("5s").restore_link("n0", "n2", oneway=True).at("5.2s").slow("n2")
     replicas = dl.endure(dl.ActiveReplication(3, seed=1), plan, until="6s")
     counts = replicas.message_counts()
     assert counts["forward"] < 2 * counts["request"]

@@ -40,8 +40,8 @@ def delivered(case):
         latency=ms(case["latency"]),
         check_invariants=True,
     )
-    rpc.fates("ann", "server", map(fate, case.get("to_server", [])))
-    rpc.fates("server", "ann", map(fate, case.get("to_client", [])))
+    rpc.script_messages("ann", "server", map(fate, case.get("to_server", [])))
+    rpc.script_messages("server", "ann", map(fate, case.get("to_client", [])))
     if "crash" in case:
         down, up = map(ms, case["crash"])
         rpc.at(down).crash("server").at(up).recover("server")
@@ -79,7 +79,7 @@ def connected(case):
     }
     tcp = dl.Tcp(**programs, latency=ms(case.get("latency", 50)), check_invariants=True, **options)
     for name, fates in case.get("fates", {}).items():
-        tcp.fates(name, "b" if name == "a" else "a", map(fate, fates))
+        tcp.script_messages(name, "b" if name == "a" else "a", map(fate, fates))
     forgets = case.get("forgets", {})
     for name, time in forgets.items() if isinstance(forgets, dict) else [forgets]:
         tcp.at(ms(time)).crash(name).recover(name)

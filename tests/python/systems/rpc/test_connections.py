@@ -50,7 +50,7 @@ def test_idle_client_learns_at_once_that_the_server_is_killed():
 def test_lost_fin_is_made_up_for_by_a_reset_of_the_next_probe():
     rpc = go(compute="60s")
     call = rpc.client("ann").call(*ADD)
-    kill(rpc.run_for("1s").fates("server", "ann", ["lost"])).run()
+    kill(rpc.run_for("1s").script_messages("server", "ann", ["lost"])).run()
     assert (call.status, call.error, round(call.latency)) == ("info", "connection reset by peer", 15)
 
 
@@ -109,7 +109,7 @@ def test_retried_call_fails_only_if_none_of_its_requests_has_left():
 
 
 def test_request_that_waits_for_the_handshake_may_still_run_after_its_deadline():
-    rpc = go().fates("ann", "server", ["lost"])
+    rpc = go().script_messages("ann", "server", ["lost"])
     assert ended(rpc, deadline="0.5s") == ("info", "deadline", 500) and rpc.run().service_state() == 1
 
 

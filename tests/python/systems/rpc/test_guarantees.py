@@ -37,7 +37,7 @@ def requests(rpc):
 def test_hedged_request_overtakes_a_slow_first_one():
     retry = dl.Retry("1s", hedge="50ms")
     rpc = dl.Rpc("counter", clients=["ann"], retry=retry, latency="10ms", check_invariants=True)
-    rpc.fates("ann", "server", ["300ms"])
+    rpc.script_messages("ann", "server", ["300ms"])
     call = rpc.client("ann").call("Counter.Add", 1)
     assert rpc.run_until(call)
     assert (call.result, call.attempts, round(call.latency, 6)) == (1, 2, 0.07)
@@ -53,7 +53,9 @@ def test_no_hedged_request_if_the_reply_is_in_time():
 
 def test_last_hedged_request_gets_a_full_timeout():
     retry = dl.Retry("100ms", tries=2, hedge="90ms")
-    rpc = dl.Rpc("counter", semantics="at-most-once", retry=retry, latency="10ms").fates("c0", "server", ["lost"])
+    rpc = dl.Rpc("counter", semantics="at-most-once", retry=retry, latency="10ms").script_messages(
+        "c0", "server", ["lost"]
+    )
     call = rpc.client("c0").call("Counter.Add", 1)
     assert rpc.run_until(call) and (call.status, round(call.latency, 6)) == ("ok", 0.11)
 
@@ -95,7 +97,9 @@ def test_a_cancelled_call_stops_its_method_and_those_that_it_waits_for():
 
 @pytest.mark.parametrize("semantics", ["maybe", "at-least-once", "at-most-once", "exactly-once"])
 def test_cancellation_stops_every_execution_of_the_call(semantics):
-    rpc = dl.Rpc("counter", latency="10ms", compute="1s", semantics=semantics).fates("c0", "server", ["twice"])
+    rpc = dl.Rpc("counter", latency="10ms", compute="1s", semantics=semantics).script_messages(
+        "c0", "server", ["twice"]
+    )
     call = rpc.client("c0").call("Counter.Add", 1)
     rpc.run_for("90ms" if semantics == "maybe" else "500ms")
     call.cancel()
@@ -146,7 +150,7 @@ def test_waits_are_spread_by_the_jitter():
     waits = []
     for seed in range(100):
         rpc = dl.Rpc("counter", latency="10ms", retry=dl.Retry("1s", jitter=0.2), seed=seed)
-        call = rpc.fates("c0", "server", ["lost"]).client("c0").call("Counter.Add", 1)
+        call = rpc.script_messages("c0", "server", ["lost"]).client("c0").call("Counter.Add", 1)
         assert rpc.run_until(call)
         waits.append(call.latency - 0.02)
     assert 0.8 <= min(waits) < 0.83 and 1.17 < max(waits) <= 1.2
@@ -177,7 +181,7 @@ class Till(dl.Service):
 )
 def test_a_call_that_has_paid_never_fails(semantics, to_server, to_client, status):
     rpc = dl.Rpc(Till(), clients=["ann"], semantics=semantics, latency="10ms", check_invariants=True)
-    rpc.fates("ann", "server", to_server).fates("server", "ann", to_client)
+    rpc.script_messages("ann", "server", to_server).script_messages("server", "ann", to_client)
     call = rpc.client("ann").call("Till.pay", 7)
     assert rpc.run().service_state() == {"cash": 3} and call.status == status
 
@@ -187,7 +191,7 @@ def test_a_call_that_has_failed_never_pays(semantics):
     """A duplicate of the failed request arrives when there is enough cash, with or without a restart."""
     for crashes in (False, True):
         rpc = dl.Rpc(Till(), clients=["ann", "bob"], semantics=semantics, latency="10ms", check_invariants=True)
-        call = rpc.fates("ann", "server", ["twice"]).client("ann").call("Till.pay", 12)
+        call = rpc.script_messages("ann", "server", ["twice"]).client("ann").call("Till.pay", 12)
         rpc.run_for("0.2ms")
         rpc.client("bob").call("Till.pay", -10)
         if crashes:
@@ -256,11 +260,11 @@ def test_the_stack_of_a_repeated_request_shows_the_method_that_answered():
         assert server(call) == [10, None, 10, None]  # the method is still running
         rpc.run()
         assert server(call) == [10, 260, 10, 260]
-    rpc = dl.Rpc("arith", **options).fates("server", "ann", ["lost"])
+    rpc = dl.Rpc("arith", **options).script_messages("server", "ann", ["lost"])
     call = rpc.client("ann").call(*MULTIPLY)
     rpc.run()
     assert server(call) == [10, 110, 10, 10]  # the reply was resent, but the method ran once
-    rpc = dl.Rpc("arith", semantics="at-least-once", **options).fates("server", "ann", ["95ms"])
+    rpc = dl.Rpc("arith", semantics="at-least-once", **options).script_messages("server", "ann", ["95ms"])
     call = rpc.client("ann").call(*MULTIPLY)
     rpc.run()
     assert server(call) == [10, 10, 10, 10] and round(call.latency * 1000) == 115  # the first reply wins
@@ -403,7 +407,7 @@ def test_corrupt_request_does_not_fail_its_call(semantics):
     call = rpc.client("ann").call("Counter.Add", 1)
     (message,) = rpc.run(until="5ms").messages
     request = message["message"]["rpc"]["request"]
-    rpc.fates("ann", "server", ["1ms"])
+    rpc.script_messages("ann", "server", ["1ms"])
     rpc.inject("ann", "server", {"rpc": {"request": {**request, "bytes": request["bytes"][:-20]}}})
     rpc.run()
     assert rpc.service_state() == 1 and call.status == ("info" if semantics == "maybe" else "ok")
@@ -642,7 +646,7 @@ def test_reordering_causes_a_spurious_retransmission():
     """Three duplicate ACKs do not always mean a loss."""
     size = 10_000
     tcp = dl.Tcp([("connect",), ("send", size)], [("listen",), ("recv", size)], latency="50ms", check_invariants=True)
-    segments = tcp.fates("a", "b", ["ok", "ok", "20ms"]).run().segments
+    segments = tcp.script_messages("a", "b", ["ok", "ok", "20ms"]).run().segments
     data = [it.seq for it in segments if it.src == "a" and it.bytes]
     assert len(data) == 11 and data.count(data[0]) == 2  # the delayed first segment is retransmitted
     assert not tcp.errors and tcp.steps["b"][-1].status == "ok"
@@ -652,7 +656,7 @@ def test_reordering_causes_a_spurious_retransmission():
 @pytest.mark.parametrize("size", [67, 50_000])
 def test_bytes_that_get_lost_after_the_last_step_are_an_error(closes, size):
     tcp = dl.Tcp([("connect",), ("send", size), *closes], [("listen",), ("recv", size)], check_invariants=True)
-    tcp.fates("a", "b", ["ok", "ok", *["lost"] * 400])
+    tcp.script_messages("a", "b", ["ok", "ok", *["lost"] * 400])
     assert tcp.run().errors == {"a": "timed out"}
     assert {it.status for it in tcp.steps["a"]} == {"ok"}
 
@@ -675,7 +679,7 @@ def test_partition_either_delivers_all_bytes_or_reports_an_error():
 
 def test_losing_only_the_fin_is_not_an_error():
     tcp = dl.Tcp([("connect",), ("send", 67), ("close",)], [("listen",), ("recv", 67)])
-    assert tcp.fates("a", "b", ["ok", "ok", "ok", *["lost"] * 40]).run().errors == {}
+    assert tcp.script_messages("a", "b", ["ok", "ok", "ok", *["lost"] * 40]).run().errors == {}
 
 
 @pytest.mark.parametrize(

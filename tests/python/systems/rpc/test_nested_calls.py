@@ -189,7 +189,7 @@ def test_method_resumes_after_a_restart_even_if_its_client_is_gone():
 
 
 def test_at_most_once_rejects_a_nested_call_retried_after_a_restart():
-    rpc = shop(semantics="at-most-once").fates("ledger", "shop", ["lost"])
+    rpc = shop(semantics="at-most-once").script_messages("ledger", "shop", ["lost"])
     call = rpc.client("ann").call("Shop.order")
     rpc.at("25ms").crash("ledger").at("26ms").recover("ledger")
     rpc.run()

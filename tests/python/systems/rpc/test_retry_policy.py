@@ -110,7 +110,7 @@ def test_retryable_error_sends_the_next_hedged_request_at_once():
 def test_call_that_took_effect_before_its_retryable_errors_does_not_fail():
     rpc = dl.Rpc(Store(), semantics="at-least-once", retry=dl.Retry("100ms", on="UNAVAILABLE"), latency="1ms")
     called(rpc, "Store.toggle")
-    call = rpc.fates("server", "ann", ["lost"]).client("ann").call("Store.add", 1)
+    call = rpc.script_messages("server", "ann", ["lost"]).client("ann").call("Store.add", 1)
     rpc.run_for("50ms").client("bob").call("Store.toggle")
     assert rpc.run().service_state()["total"] == 1
     assert (call.status, call.error, call.attempts) == ("info", "UNAVAILABLE: closed", 6)
@@ -163,16 +163,16 @@ def budgeted(services, **options):
 def test_each_server_has_its_own_budget():
     rpc = budgeted({"down": "arith", "well": "counter"}).crash("down")
     assert [called(rpc, "ArithService.Multiply", {}).attempts for _ in range(3)] == [4, 1, 1]
-    call = called(rpc.fates("ann", "well", ["lost"]), *ADD)
+    call = called(rpc.script_messages("ann", "well", ["lost"]), *ADD)
     assert (call.status, call.attempts) == ("ok", 2)
 
 
 @pytest.mark.parametrize(("divisor", "attempts"), [(0, 1), (1, 2)])
 def test_only_successes_refill_the_budget(divisor, attempts):
-    rpc = budgeted("arith").fates("ann", "server", ["lost"] * 5)
+    rpc = budgeted("arith").script_messages("ann", "server", ["lost"] * 5)
     for b in [1] * 2 + [divisor] * 30:
         called(rpc, "ArithService.Divide", {"A": 7, "B": b})
-    assert called(rpc.fates("ann", "server", ["lost"]), "ArithService.Divide", {"B": 1}).attempts == attempts
+    assert called(rpc.script_messages("ann", "server", ["lost"]), "ArithService.Divide", {"B": 1}).attempts == attempts
 
 
 def test_only_retryable_errors_spend_the_budget():

@@ -23,7 +23,9 @@ def transfer(congestion, segments=130, lost=(), mss=1_000, **options):
     """Run a transfer of full segments. ``lost`` has numbers of data segments from 0 on, counting retransmissions."""
     programs = [("connect",), ("send", segments * mss)], [("listen",), ("recv", segments * mss)]
     tcp = dl.Tcp(*programs, congestion=congestion, mss=mss, check_invariants=True, **options)
-    tcp.fates("a", "b", ["ok", "ok", *("lost" if it in lost else "ok" for it in range(max(lost, default=0) + 1))])
+    tcp.script_messages(
+        "a", "b", ["ok", "ok", *("lost" if it in lost else "ok" for it in range(max(lost, default=0) + 1))]
+    )
     assert tcp.run().steps["b"][-1].status == "ok"
     return tcp
 
@@ -129,7 +131,9 @@ def test_only_the_first_partial_ack_restarts_the_timer():
 def test_newreno_ignores_the_duplicates_that_its_own_retransmissions_cause():
     def recoveries(congestion):
         programs = [("connect",), ("send", 60_000)], [("listen",), ("recv", 60_000)]
-        tcp = dl.Tcp(*programs, congestion=congestion).fates("b", "a", ["ok", *["1s"] * 10])  # a spurious timeout
+        tcp = dl.Tcp(*programs, congestion=congestion).script_messages(
+            "b", "a", ["ok", *["1s"] * 10]
+        )  # a spurious timeout
         return tcp.run().congestion_window()["phase"].count("fast recovery")
 
     assert recoveries("newreno") == 0 < recoveries("reno")
@@ -145,7 +149,7 @@ def test_lost_retransmission_lowers_the_threshold_twice(congestion):
 @pytest.mark.parametrize("congestion", CONTROLS)
 def test_lost_syn_reduces_the_initial_window_but_not_the_threshold(congestion):
     tcp = dl.Tcp([("connect",), ("send", 24_000)], [("listen",), ("eof",)], congestion=congestion, ssthresh=8_000)
-    assert bursts(tcp.fates("a", "b", ["lost"]).run(until=5)) == [1, 2, 4, 8, 9]
+    assert bursts(tcp.script_messages("a", "b", ["lost"]).run(until=5)) == [1, 2, 4, 8, 9]
 
 
 # -- restart after idle ---------------------------------------------------------------------------------------
@@ -169,7 +173,7 @@ def test_received_data_does_not_prevent_the_restart():
 
 def test_restart_never_raises_the_window():
     a = [("connect",), ("send", 1_000), ("wait", "20s"), ("send", 2_000), ("send", 4_000)]
-    tcp = dl.Tcp(a, [("listen",), ("recv", 7_000)], congestion="reno").fates("a", "b", ["ok", "ok", "lost"])
+    tcp = dl.Tcp(a, [("listen",), ("recv", 7_000)], congestion="reno").script_messages("a", "b", ["ok", "ok", "lost"])
     assert bursts(tcp.run())[:3] == [1, 1, 2]
 
 

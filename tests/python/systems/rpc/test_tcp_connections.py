@@ -41,7 +41,7 @@ def test_fin_leaves_as_soon_as_the_window_opens():
 
 def test_probe_recovers_a_lost_window_update_for_a_fin():
     tcp = slow_reader(10_000, "5s")
-    tcp.at("4.9s").fates("b", "a", ["lost"])
+    tcp.at("4.9s").script_messages("b", "a", ["lost"])
     assert all_ok(tcp.run())
     assert [it.time for it in tcp.segments if it.src == "a" and "F" in it.flags] == [pytest.approx(7.3)]
 
@@ -55,7 +55,7 @@ def test_sender_gives_up_on_unanswered_window_probes():
 
 def test_backoff_of_window_probes_does_not_delay_a_later_retransmission():
     tcp = slow_reader(11_000)
-    tcp.at("3600.01s").fates("a", "b", ["lost"])
+    tcp.at("3600.01s").script_messages("a", "b", ["lost"])
     assert data_times(tcp.run())[-2:] == [3600.05, 3601.05]
 
 
@@ -82,7 +82,7 @@ def test_emptied_buffer_of_one_segment_is_advertised_at_once():
 def test_hosts_with_full_windows_do_not_answer_each_others_acks():
     program = [("send", 3_000), ("recv", 3_000)]
     tcp = dl.Tcp(["connect", *program], ["connect", *program], window=3, latency="1ms")
-    tcp.fates("a", "b", ["ok", "ok", "lost"]).fates("b", "a", ["ok", "ok", "lost"])
+    tcp.script_messages("a", "b", ["ok", "ok", "lost"]).script_messages("b", "a", ["ok", "ok", "lost"])
     assert all_ok(tcp.run()) and len(tcp.segments) == 18
 
 
@@ -144,19 +144,19 @@ def test_half_close_keeps_the_invariants_in_every_order_of_events():
 
 def test_simultaneous_open_is_no_timeout():
     tcp = dl.Tcp(["connect", ("send", 10), "close"], ["connect", ("recv", 10), "eof", "close"])
-    first, second = data_times(tcp.fates("a", "b", ["ok", "ok", "lost"]).run())[:2]
+    first, second = data_times(tcp.script_messages("a", "b", ["ok", "ok", "lost"]).run())[:2]
     assert second - first == pytest.approx(1)
 
 
 def test_simultaneous_open_with_an_expired_timer_raises_the_timeout():
     tcp = dl.Tcp(["connect", ("send", 10)], ["connect", ("recv", 10)])
-    tcp.fates("b", "a", ["ok", "lost"]).fates("a", "b", ["ok", "ok", "ok", "lost"])
+    tcp.script_messages("b", "a", ["ok", "lost"]).script_messages("a", "b", ["ok", "ok", "ok", "lost"])
     first, second = data_times(tcp.run())
     assert second - first == pytest.approx(3)
 
 
 def test_reset_of_a_simultaneous_open_is_a_refusal():
-    tcp = dl.Tcp(["connect"], ["connect"]).fates("a", "b", ["lost"])
+    tcp = dl.Tcp(["connect"], ["connect"]).script_messages("a", "b", ["lost"])
     tcp.at("10ms").crash("b").recover("b")
     assert tcp.run().errors == {"a": "refused"} and "SYN-RECEIVED" in tcp.states["a"]
 
@@ -213,7 +213,9 @@ def test_invalid_estimate_is_rejected_by_name(call, message):
 def test_connection_starts_from_a_given_estimate():
     def lose(*fates):
         options = {"srtt": "350ms", "rttvar": "40ms", "min_rto": "1ms", "latency": "135ms"}
-        return dl.Tcp(["connect", ("send", 1)], ["listen", ("recv", 1)], **options).fates("a", "b", fates).run()
+        return (
+            dl.Tcp(["connect", ("send", 1)], ["listen", ("recv", 1)], **options).script_messages("a", "b", fates).run()
+        )
 
     assert data_times(lose("ok", "ok", "lost")) == [0.27, 0.27 + 0.54]  # the handshake is a sample of 270 ms
     assert data_times(lose("lost", "ok", "ok", "lost")) == [0.78, 3.78]  # the SYN is repeated after 510 ms

@@ -130,12 +130,12 @@ def test_later_proposals(dl_seed):
 def test_majority(dl_seed):
     """A proposal waits until a majority is up, although messages arrive twice, and then completes."""
     for size in (3, 4, 5):
-        cluster = make(dl_seed, size).weather(duplicate=1.0)
+        cluster = make(dl_seed, size).degrade_link(duplicate=1.0)
         for i in range(size - size // 2):
             cluster.crash(f"a{i}")
         op = propose(cluster, "p0")
         require(cluster.run_for("2s"), still_pending, op.number)
-        wait_for(cluster.weather().recover("a0"), op)
+        wait_for(cluster.degrade_link().recover("a0"), op)
 
 
 @points(10, runs=10)
@@ -231,7 +231,7 @@ def test_random_faults(dl_seed):
     """Proposers agree under random crashes, partitions, loss, duplication and delay, and finish after the repair."""
     rng = random.Random(dl_seed)
     cluster = make(dl_seed, rng.choice([3, 4, 5]), disk=dl.Disk(sync=("1ms", "3ms")))
-    cluster.weather(loss=rng.choice([0.05, 0.3]), duplicate=0.2, delay=("0ms", rng.choice(["20ms", "150ms"])))
+    cluster.degrade_link(loss=rng.choice([0.05, 0.3]), duplicate=0.2, delay=("0ms", rng.choice(["20ms", "150ms"])))
     crashes = dl.Hazard("crash", every=("10ms", "150ms"), lasts=("1ms", "50ms"))
     partitions = dl.Hazard("partition", every=("100ms", "500ms"), lasts=("50ms", "300ms"))
     cluster.nemesis(crashes, partitions, until="1.5s", most_down=len(cluster.nodes))
@@ -239,7 +239,7 @@ def test_random_faults(dl_seed):
         for proposer in filter(cluster.up, VALUES):
             propose(cluster, proposer, f"{VALUES[proposer]} {turn}")
         cluster.run_for("0.6s")
-    cluster.weather()
+    cluster.degrade_link()
     wait_for(cluster, *[propose(cluster, proposer) for proposer in VALUES])
 
 
