@@ -614,7 +614,7 @@ class RelayWithLog(Relay):
         return dl.NodeSummary("relay", "leading", str(self.heard), log=log)
 
 
-def test_a_python_node_can_define_its_portrait(tmp_path):
+def test_a_python_node_can_define_its_summary(tmp_path):
     cluster = dl.Cluster.of({"a": RelayWithLog(), "b": Relay()}, seed=1, network=dl.Network(latency="2ms"))
     show = dl.player(cluster, until="0.4s")
     plain = cluster.fork().run(until="50ms")
@@ -635,7 +635,7 @@ def test_a_python_node_can_define_its_portrait(tmp_path):
         def node_summary(self):
             return "me"
 
-    with pytest.raises(dl.ParameterTypeError, match=r"a.portrait\(\): expected a distlab.NodeSummary"):
+    with pytest.raises(dl.ParameterTypeError, match=r"a.node_summary\(\): expected a distlab.NodeSummary"):
         dl.Cluster.of({"a": Wrong()}).node_summary("a")
 
 
