@@ -577,8 +577,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
             Whether crashed nodes eventually recover and partitions eventually heal. This affects only ``eventually``
             properties.
         crashable, byzantine, partitionable : list of str, optional
-            The nodes that may crash, send false messages, or be partitioned; all nodes by default. ``liars``, the old
-            name of ``byzantine``, also works.
+            The nodes that may crash, send false messages, or be partitioned; all nodes by default.
         history : bool
             Whether states include the order in which operations were invoked and completed, for properties that read
             ``view.history``.
