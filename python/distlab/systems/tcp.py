@@ -256,14 +256,6 @@ class Tcp(Cluster):
         The trace level. ``segments`` needs a full trace.
     **options
         As for :class:`distlab.Cluster`.
-    least
-        The old name of ``min_rto``.
-    most
-        The old name of ``max_rto``.
-    tries
-        The old name of ``syn_retries``.
-    repeats
-        The old name of ``data_retries``.
 
     Raises
     ------
@@ -284,7 +276,7 @@ class Tcp(Cluster):
     >>> import distlab as dl
     >>> tcp = dl.Tcp(a=[("connect",), ("send", 67), ("recv", 34), ("close",)],
     ...              b=[("listen",), ("recv", 67), ("send", 34), ("eof",), ("close",)], latency="50ms")
-    >>> _ = tcp.fates("a", "b", ["lost"])
+    >>> _ = tcp.script_messages("a", "b", ["lost"])
     >>> for segment in tcp.run().segments[:4]: print(segment)
     0.000000 a > b: Flags [S], seq 100, win 10000, length 0
     1.000000 a > b: Flags [S], seq 100, win 10000, length 0

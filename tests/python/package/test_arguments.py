@@ -122,7 +122,7 @@ LEFT_OUT = {
     *(f"Plan.{it}" for it in ("append", "extend", "insert", "sort")),  # inherited from list
     *("Hosts.load_from", "Hosts.save", "Hosts.snapshot"),  # always refused, whatever their arguments
     *("Compaction.of", "Relation", "WalkCache.to_data"),
-    *("Content.generated", "Content.load", "Content.zeros", "Latency", "LogPortrait", "LogSnapshot.of"),
+    *("Content.generated", "Content.load", "Content.zeros", "Latency", "LogSummary", "LogSnapshot.of"),
     *("LogSnapshot.to_data", "EqualPartitions.reweight", "Service.apply", "Service.call", "Geometry.of"),
     *(f"Node.{it}" for it in ("on_call", "on_down", "on_message", "on_start", "on_timer")),
 }
@@ -236,8 +236,6 @@ def call_with(call: Call, parameter: inspect.Parameter, value: Any) -> Any:
     """Make the call with `value` for `parameter`, and valid values for all other parameters."""
     function, bound = prepared(call)
     bound.arguments.update(ALSO.get(str(call).removeprefix(f"{call.module}."), {}))
-    for old in [old for old, new in call.aliases.items() if new == parameter.name]:
-        bound.arguments[old] = bound.signature.parameters[old].default  # the example may have passed it by position
     bound.arguments[parameter.name] = (value,) if parameter.kind is parameter.VAR_POSITIONAL else value
     return function(*bound.args, **bound.kwargs)
 

@@ -12,6 +12,7 @@ from functools import cache
 from typing import Any
 
 import distlab as dl
+from distlab._aliases import RENAMED_METHODS
 
 MODULES = {
     "": dl,
@@ -61,12 +62,12 @@ class Call:
         return getattr(self.it.__init__ if isinstance(self.it, type) else self.it, "__aliases__", {})
 
     def parameters(self) -> list[inspect.Parameter]:
-        """Return the parameters, each under its current name only."""
+        """Return the parameters, without ``self`` and ``**options``."""
         try:
             found = inspect.signature(self.it).parameters.values()
         except ValueError:  # Enumerations have no signature.
             return []
-        return [it for it in found if it.name not in ("self", *self.aliases) and it.kind is not it.VAR_KEYWORD]
+        return [it for it in found if it.name != "self" and it.kind is not it.VAR_KEYWORD]
 
 
 def calls() -> Iterator[Call]:
@@ -81,7 +82,8 @@ def calls() -> Iterator[Call]:
             yield Call(module, name)
             if isinstance(it, type):
                 for method, own in vars(it).items():
-                    if not method.startswith("_") and isinstance(own, types.FunctionType | classmethod | staticmethod):
+                    is_current = not method.startswith("_") and method not in RENAMED_METHODS
+                    if is_current and isinstance(own, types.FunctionType | classmethod | staticmethod):
                         yield Call(module, name, method)
 
 

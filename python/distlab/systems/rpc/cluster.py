@@ -161,8 +161,6 @@ class RpcClient:
         reply : {bool, int, float, str, list, dict}, optional
             The expected type of the result. If it has another type, the call ends with ``"info"``, since the method has
             run; over TCP the client then reads nothing more from this connection, as in Go.
-        attempt
-            The old name of ``timeout``.
 
         Examples
         --------
@@ -228,8 +226,6 @@ class Rpc(Cluster):
         The trace level. ``RpcCall.stack`` needs a full trace.
     **options
         As for :class:`distlab.Cluster`.
-    clients
-        The old name of ``nodes``.
 
     Raises
     ------
@@ -248,7 +244,7 @@ class Rpc(Cluster):
     --------
     >>> import distlab as dl
     >>> rpc = dl.Rpc("arith", nodes=["ann"], retry=dl.Retry("100ms", factor=2), latency="10ms")
-    >>> _ = rpc.fates("server", "ann", ["lost"])
+    >>> _ = rpc.script_messages("server", "ann", ["lost"])
     >>> call = rpc.client("ann").call("ArithService.Multiply", {"A": 7, "B": 8})
     >>> rpc.run_until(call), call.result, call.status, call.attempts, call.latency
     (True, 56, 'ok', 2, 0.12)
