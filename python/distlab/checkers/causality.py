@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Self, TypeAlias, cast, overload
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
-from .. import _core, units
+from .. import _core, _deferred, units
 from .._saved import Savable
 from ..clocks import Relation, Vector
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
@@ -176,10 +176,8 @@ class Causality(Savable):
         >>> dl.causality(dl.Raft(3, seed=1, trace="full").run_for("0.3s").trace).plot().has_data()
         True
         """
-        from .. import plot
-
         order: dict[str, Any] = {"axis": "order"}
-        return plot.spacetime(self.trace, ax=ax, **(order | options))
+        return _deferred.plot.spacetime(self.trace, ax=ax, **(order | options))
 
     def __repr__(self) -> str:
         events = int((self.place > 0).sum())

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Self
 import numpy as np
 from numpy.typing import NDArray
 
-from .. import _core, units
+from .. import _core, _deferred, units
 from .._expect import FLAG, LIST, NONE, PATH, expect
 from .._saved import Savable, savable, written
 from ..errors import HistoryError, ParameterTypeError
@@ -720,9 +720,7 @@ class History(Savable):
         process. ``strong-session-serializable`` does, and ``strict-serializable`` also requires real-time order.
         ``set-full`` and ``bank`` are the checkers of Jepsen's tests of those names.
         """
-        from .verdict import check
-
-        return check(self, model, spec, **options)
+        return _deferred.verdict.check(self, model, spec, **options)
 
     def staleness(self) -> list[StaleRead]:
         """Return the stale reads of a multi-value store such as Dynamo, with the missed writes and their age.
@@ -743,27 +741,19 @@ class History(Savable):
         >>> [(stale.read.process, stale.missed[0].argument, stale.since) for stale in h.staleness()]
         [('b', 1, 2.0)]
         """
-        from .staleness import stale_reads
-
-        return stale_reads(self)
+        return _deferred.staleness.stale_reads(self)
 
     def classify(self, spec: Any = None, **options: Any) -> Classification:
         """Check the history against all consistency models: see :func:`distlab.classify`."""
-        from .verdict import classify
-
-        return classify(self, spec, **options)
+        return _deferred.verdict.classify(self, spec, **options)
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot latencies over time: :func:`distlab.plot.latency_series`. :meth:`intervals` plots the operations."""
-        from .. import plot
-
-        return plot.latency_series(self.columns, ax, **options)
+        return _deferred.plot.latency_series(self.columns, ax, **options)
 
     def intervals(self, ax: Any = None, **options: Any) -> Any:
         """Plot the operations as bars, one row for each process: :func:`distlab.plot.history_intervals`."""
-        from .. import plot
-
-        return plot.history_intervals(self, ax, **options)
+        return _deferred.plot.history_intervals(self, ax, **options)
 
     def __repr__(self) -> str:
         counted = ", ".join(f"{count} {name}" for name, count in self.counts().items())

@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from .. import _core, units
+from .. import _core, _deferred, units
 from .._expect import FLAG, INTEGER, MAPPING, NONE, TEXT, expect, instance_of
 from .._saved import Savable, savable
 from ..errors import BudgetExceeded, ConsistencyViolation, HistoryError, ParameterError, ParameterTypeError
@@ -226,9 +226,7 @@ class Verdict(Savable):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the witness or the counterexample: :func:`distlab.plot.verdict`."""
-        from .. import plot
-
-        return plot.verdict(self, ax, **options)
+        return _deferred.plot.verdict(self, ax, **options)
 
     @property
     def _outcome(self) -> str:
@@ -668,9 +666,7 @@ class Classification(Savable, Mapping[str, Verdict]):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot which models hold and which fail: :func:`distlab.plot.ladder`."""
-        from .. import plot
-
-        return plot.ladder(self, ax, **options)
+        return _deferred.plot.ladder(self, ax, **options)
 
     def __repr__(self) -> str:
         if self.vacuous:

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self, Unpack, cast
 
-from .. import units
+from .. import _deferred, units
 from .._core import World, nanoseconds
 from .._room import fits
 from .._saved import refuse_later, write_whole
@@ -740,23 +740,19 @@ _classes: dict[str, type[Cluster]] = {}
 
 def _opened_with_systems(source: bytes | str | os.PathLike[str], nodes: Sequence[type]) -> tuple[World, dict[str, Any]]:
     """Open a saved cluster. If it names an unknown class, which may be a system's, import all systems and try again."""
-    from ..systems import import_all
-
     if isinstance(source, str | os.PathLike):  # a pipe can be read only once
         source = units.path(source, "source").read_bytes()
     classes = units.listed(nodes, "nodes", "a list of classes")
     with suppress(SerializationError):
         return opened(source, classes)
-    import_all()
+    _deferred.systems.import_all()
     return opened(source, classes)
 
 
 def _class_of_protocol(protocol: str) -> type[Cluster]:
     """Return the cluster class of a protocol."""
-    from ..systems import import_all
-
     if protocol and protocol not in _classes:
-        import_all()
+        _deferred.systems.import_all()
     if protocol and protocol not in _classes:
         raise SaveFileError(f"this is a saved cluster of {protocol}, a system that this version does not know")
     return _classes[protocol] if protocol else Cluster
@@ -764,9 +760,7 @@ def _class_of_protocol(protocol: str) -> type[Cluster]:
 
 def _guessed_class(cluster: Cluster) -> type[Cluster]:
     """Guess the class of a saved cluster whose file does not name its system, as in version 0.1.0."""
-    from ..systems import import_all
-
-    import_all()
+    _deferred.systems.import_all()
     return next((it for it in _classes.values() if it._is_saved(cluster)), Cluster)
 
 

@@ -6,6 +6,7 @@ import os
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar, Self, cast
 
+from .. import _deferred
 from ..errors import LiveError
 
 if TYPE_CHECKING:
@@ -62,9 +63,7 @@ class GoingLive:
         ...     raft.run_until(raft.client("ann").put("x", 1))
         True
         """
-        from ..live.cluster import start
-
-        return cast("Self", start(cast("Cluster", self), folder, hosts))
+        return cast("Self", _deferred.live_cluster.start(cast("Cluster", self), folder, hosts))
 
     def process(self, node: str) -> dict[str, Any]:
         """Return the ``pid``, the ``address`` as (host, port) and the ``folder`` of a node of a live cluster.

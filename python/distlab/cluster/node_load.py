@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Self
 import numpy as np
 from numpy.typing import NDArray
 
-from .. import units
+from .. import _deferred, units
 from .._core import World, nanoseconds
 from .._saved import Savable
 from ..checkers.records import table
@@ -218,9 +218,7 @@ class NodeLoad(Savable):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the load of each node over time: :func:`distlab.plot.node_load`."""
-        from .. import plot
-
-        return plot.node_load(self, ax, **options)
+        return _deferred.plot.node_load(self, ax, **options)
 
     def __len__(self) -> int:
         return len(self.nodes) * len(self._durations)

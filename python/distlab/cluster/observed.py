@@ -9,7 +9,7 @@ from contextlib import suppress
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, ClassVar, Self, cast
 
-from .. import units
+from .. import _deferred, units
 from .._core import World
 from ..checkers.history import History
 from ..checkers.records import Trace
@@ -133,9 +133,7 @@ class Observed(Journal):
         >>> [label.get_text() for label in ax.get_yticklabels()]
         ['n0', 'n1', 'n2']
         """
-        from .. import plot
-
-        return plot.timeline(self, ax, **{"seed": self.seed, **options})
+        return _deferred.plot.timeline(self, ax, **{"seed": self.seed, **options})
 
     def plot_ring(self, at: Duration | None = None, ax: Any = None, **options: Any) -> Any:
         """Plot the nodes in a ring, with their roles and the messages in flight: :func:`distlab.plot.cluster_ring`.
@@ -157,10 +155,8 @@ class Observed(Journal):
         >>> raft.now
         0.0
         """
-        from .. import plot
-
         cluster = cast("Cluster", self)
-        return plot.cluster_ring(cluster if at is None else cluster.fork().run(at), ax, **options)
+        return _deferred.plot.cluster_ring(cluster if at is None else cluster.fork().run(at), ax, **options)
 
     def node(self, name: str) -> Any:
         """Return the object of a node written in Python, or None while it is down. Do not change it."""

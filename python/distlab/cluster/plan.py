@@ -11,7 +11,7 @@ from operator import itemgetter
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self, SupportsIndex, TypeVar, overload
 
-from .. import units
+from .. import _deferred, units
 from .._core import nanoseconds, paired_faults, shrink_plan
 from .._expect import CALLABLE, FLAG, PATH, expect
 from .._saved import Savable, write_whole
@@ -349,9 +349,7 @@ class Plan(Savable, list[tuple[float, Any]]):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the faults by node and time: :func:`distlab.plot.plan`."""
-        from .. import plot
-
-        return plot.plan(self, ax, **options)
+        return _deferred.plot.plan(self, ax, **options)
 
     def to_code(self) -> str:
         """Return Python code that creates the plan."""

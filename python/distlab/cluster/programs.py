@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any
 
+from .. import _deferred
 from .._usercode.digests import name_of
 from ..errors import ParameterError
 
@@ -63,9 +64,7 @@ def begin(kind: str, given: str, machine: int, machines: int) -> Generator[Any, 
     function = _preferred.get({}).get(name) or _known.get(kind) or _given.get(name)
     if function is None:
         raise ParameterError("nodes", kind, "the function of this name, passed as load(..., nodes=[function])")
-    from ..systems.dsm import programs  # the only system whose nodes run programs
-
-    return _with_json_result(programs.begin(function, json.loads(given), machine, machines))
+    return _with_json_result(_deferred.dsm_programs.begin(function, json.loads(given), machine, machines))
 
 
 def _with_json_result(program: Generator[Any, Any, Any]) -> Generator[Any, Any, str | None]:

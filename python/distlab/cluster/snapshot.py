@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Literal, cast
 
 import numpy as np
 
+from .. import _deferred
 from .._core import World
 from .._room import fits
 from ..checkers.causality import Causality
@@ -292,8 +293,6 @@ class Snapshot:
         >>> raft.snapshot("n0", algorithm="lai_yang").wait().plot().has_data()
         True
         """
-        from .. import plot
-
         order = Causality(self.cluster.trace)
         cut = self.cut(order)
         if options.get("axis", "time") == "time":
@@ -302,7 +301,7 @@ class Snapshot:
             times = order.trace.columns["time"][is_beside_cut]
             margin = 0.25 * float(np.ptp(times)) or 1e-3
             options.setdefault("window", (max(float(times.min()) - margin, 0), float(times.max()) + margin))
-        return plot.spacetime(order.trace, ax=ax, cut=cut, **options)
+        return _deferred.plot.spacetime(order.trace, ax=ax, cut=cut, **options)
 
     def __repr__(self) -> str:
         algorithm = self.algorithm.replace("_", "-")

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from .. import units
+from .. import _deferred, units
 from .._core import nanoseconds
 from .._room import collected
 from .._setting import Setting
@@ -543,11 +543,9 @@ class Load:
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the latencies over time, with faults and a changing rate: :func:`distlab.plot.latency_series`."""
-        from .. import plot
-
         run = self._cluster
-        usual = {"faults": plot.fault_intervals(run, run.now, detailed=True), "seed": run.seed}
-        return plot.latency_series(self, ax, **{**usual, **options})
+        usual = {"faults": _deferred.plot.fault_intervals(run, run.now, detailed=True), "seed": run.seed}
+        return _deferred.plot.latency_series(self, ax, **{**usual, **options})
 
     def __len__(self) -> int:
         return len(self.status)

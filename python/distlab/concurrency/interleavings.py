@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
+from .. import _deferred
 from .._saved import Savable, savable
 from ..errors import BudgetExceeded, ConcurrencyError, ParameterError
 from ..errors.vacuous import warn_vacuous
@@ -88,9 +89,7 @@ class Interleaving(Savable):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot which goroutine takes each step: :func:`distlab.plot.interleaving`."""
-        from .. import plot
-
-        return plot.interleaving(self, ax, **options)
+        return _deferred.plot.interleaving(self, ax, **options)
 
     def __len__(self) -> int:
         return len(self.steps)
@@ -301,14 +300,12 @@ class Samples(_Findings):
         >>> [it.get_text() for it in dl.Goroutines(source).sample(5).plot().get_yticklabels()]
         ["'hi', exit"]
         """
-        from .. import plot
-
         ranked = sorted(self.counts.items(), key=lambda it: -it[1])
         counts = {f"{printed!r}, {ended}": count for (printed, ended), count in ranked}
         if self.unfinished:
             counts["abandoned after max_steps"] = self.unfinished
         defaults: dict[str, Any] = {"xlabel": "interleavings"}
-        return plot.bars(counts, ax, **(defaults | options))
+        return _deferred.plot.bars(counts, ax, **(defaults | options))
 
     def __repr__(self) -> str:
         return f"<Samples: {_summary(self)}; {self.orders:,} interleavings>"

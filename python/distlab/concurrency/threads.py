@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 from typing import Any, Literal, NamedTuple
 
+from .. import _deferred
 from .._core import nanoseconds, schedule_tasks
 from .._expect import INTEGER, LIST, MAPPING, NONE, TEXT, expect
 from .._saved import Savable, savable
@@ -192,9 +193,7 @@ class Threads(Savable):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the schedule as a Gantt chart: :func:`distlab.plot.tasks`."""
-        from .. import plot
-
-        return plot.tasks(self, ax, **options)
+        return _deferred.plot.tasks(self, ax, **options)
 
     def __repr__(self) -> str:
         cores = f"{self.cores} core{'s' if self.cores > 1 else ''}"

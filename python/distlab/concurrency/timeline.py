@@ -8,6 +8,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from .. import _deferred
 from .._core import GoRun
 from .._saved import Savable
 from ..units import SECOND
@@ -70,9 +71,7 @@ class Timeline(Savable):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the timeline: :func:`distlab.plot.goroutines`."""
-        from .. import plot
-
-        return plot.goroutines(self, ax, **options)
+        return _deferred.plot.goroutines(self, ax, **options)
 
     def __repr__(self) -> str:
         return f"<Timeline of {len(self):,} turns of {len(np.unique(self.goroutine)):,} goroutines>"

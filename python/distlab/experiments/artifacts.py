@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from .. import _deferred
 from .._saved import write_whole, written
 from .._usercode.watchdog import was_stopped
 from ..cluster.journal import MANUAL
@@ -126,16 +127,12 @@ def _replay(cluster: Cluster, path: Path, error: BaseException | None, command: 
 
 def _diagram(counterexample: Counterexample, path: Path) -> None:
     """Write a space-time diagram of a counterexample, whose steps are not part of the explored cluster's own run."""
-    from ..widgets import spacetime
-
     title = f"Counterexample to {counterexample.property}; each second stands for one step"
-    spacetime(counterexample._trace_by_steps(), title=title).to_html(path)
+    _deferred.widgets.spacetime(counterexample._trace_by_steps(), title=title).to_html(path)
 
 
 def _view(cluster: Cluster, path: Path) -> None:
     """Write a player. If that fails for Python nodes, as when a handler raises, write a space-time diagram."""
-    from ..widgets import spacetime
-
     try:
         (_manual_page if cluster.manual else _page)(cluster, path)
     except _HANDLER_ERRORS as error:
@@ -145,28 +142,24 @@ def _view(cluster: Cluster, path: Path) -> None:
         traced = record._replace(made=(record.made[0], record.made[1] | {"trace": "full"}))
         with watching() as repeated, suppress(*_HANDLER_ERRORS):
             traced.again(cluster._world.events + 1)
-        spacetime(repeated.clusters[0], title=path.parent.name).to_html(path)
+        _deferred.widgets.spacetime(repeated.clusters[0], title=path.parent.name).to_html(path)
 
 
 def _manual_page(cluster: Cluster, path: Path) -> None:
     """Write an HTML player with a step for each call since the cluster entered manual mode."""
-    from ..widgets import player
-
     record = cluster._run_record()
     first = max((at + 1 for at, it in enumerate(record.deeds) if it.events != MANUAL), default=0)
     start = record._replace(deeds=record.deeds[:first]).again(cluster._world.events + 1)
     script = [(it.code(Source()), it.do) for it in record.deeds[first:]]
-    player(start, script=script, events=MAX_EVENTS, title=path.parent.name).to_html(path)
+    _deferred.widgets.player(start, script=script, events=MAX_EVENTS, title=path.parent.name).to_html(path)
 
 
 def _page(cluster: Cluster, path: Path) -> None:
     """Write an HTML player of the last events, by repeating the run up to that point and recording the rest."""
-    from ..widgets import player
-
     again = cluster._run_record().again(cluster._world.events - MAX_EVENTS)
     try:
         again.watch(False)
         until, title = max(cluster.now, again.now), path.parent.name
-        player(again, until, events=MAX_EVENTS + 100, title=title).to_html(path)
+        _deferred.widgets.player(again, until, events=MAX_EVENTS + 100, title=title).to_html(path)
     finally:
         again._release()

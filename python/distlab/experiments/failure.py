@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
-from .. import units
+from .. import _deferred, units
 from .._saved import Savable
 from .._usercode.watchdog import was_stopped
 from ..checkers.broadcast import BroadcastReport, BroadcastVerdict
@@ -183,9 +183,7 @@ class Failure(Savable):
         >>> found.failures[0].plot().get_xlabel()
         'time (s)'
         """
-        from .. import plot
-
-        return plot.failure(self, ax, **options)
+        return _deferred.plot.failure(self, ax, **options)
 
 
 @dataclass(frozen=True)

@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from .. import units
+from .. import _deferred, units
 from .._aliases import with_defaults
 from .._core import nanoseconds
 from .._expect import FLAG, INTEGER, LIST, NONE, expect
@@ -85,11 +85,9 @@ class Scorecard(Savable):
         >>> card.plot().get_xlabel()
         'runs until found'
         """
-        from .. import plot
-
         runs = {it.mutant + ("" if it.found else " (not found)"): it.runs for it in self.scores}
         defaults: dict[str, Any] = {"xlabel": "runs until found", "title": self.name}
-        return plot.bars(runs or {"no mutant": 0}, ax, **(defaults | options))
+        return _deferred.plot.bars(runs or {"no mutant": 0}, ax, **(defaults | options))
 
     def __repr__(self) -> str:
         width = max((len(it.mutant) for it in self.scores), default=0)

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from threading import Event
 from typing import TYPE_CHECKING, Any
 
-from .. import _hash_seed, units
+from .. import _deferred, _hash_seed, units
 from .._aliases import aliases
 from .._core import nanoseconds
 from .._expect import CALLABLE, FLAG, INTEGER, LIST, MAPPING, NONE, expect
@@ -122,14 +122,12 @@ class Swarm(Savable):
         >>> [label.get_text() for label in swarm.plot().get_yticklabels()]
         ['passed']
         """
-        from .. import plot
-
         counts = {"vacuous" if self.vacuous else "passed": self.runs - len(self.failures) - len(self.unknown)}
         counts |= Counter(f"failed: {it.broken}" for it in self.failures)
         counts |= Counter("checker gave up" for _ in self.unknown)
         title = f"never reached: {', '.join(self.missing)}" if self.missing else None
         defaults: dict[str, Any] = {"xlabel": "runs", "title": title}
-        return plot.bars(counts, ax, **(defaults | options))
+        return _deferred.plot.bars(counts, ax, **(defaults | options))
 
     def __repr__(self) -> str:
         if self.vacuous and not self.missing:

@@ -14,7 +14,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from .. import units
+from .. import _deferred, units
 from .._expect import FLAG, INTEGER, LIST, MAPPING, NONE, PATH, expect
 from .._room import collected, fits
 from ..checkers.records import table
@@ -130,9 +130,7 @@ class Sweep(Columns):
 
         See :func:`distlab.plot.sweep`.
         """
-        from .. import plot
-
-        return plot.sweep(self, x, y, by, ax, **options)
+        return _deferred.plot.sweep(self, x, y, by, ax, **options)
 
     def __repr__(self) -> str:
         varied = ", ".join(f"{len(values)} {name}" for name, values in self.grid.items())

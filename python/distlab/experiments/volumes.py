@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from .. import units
+from .. import _deferred, units
 from .._aliases import aliases
 from .._core import nanoseconds, volumes_throughput, volumes_unavailable
 from .._expect import INTEGER, LIST, NONE, TEXT, expect
@@ -127,9 +127,7 @@ class Throughput(NamedTuple):
         >>> dl.chain_throughput(until="2s", every="1s").plot().get_ylabel()
         'requests per second'
         """
-        from .. import plot
-
-        return plot.volume_throughput(self, ax, **options)
+        return _deferred.plot.volume_throughput(self, ax, **options)
 
 
 @aliases(servers="nodes", patience="timeout")

@@ -14,7 +14,7 @@ from typing import Any
 
 import numpy as np
 
-from .. import units
+from .. import _deferred, units
 from .._core import decode, load_data, save_data
 from .._expect import INTEGER, LIST, NONE, PATH, TEXT, expect
 from .._saved import sealed, unsealed, write_whole
@@ -248,12 +248,10 @@ class Counterexample:
         An exploration has no time, so the axis counts steps. See :func:`distlab.plot.spacetime` and
         :func:`distlab.plot.behavior`.
         """
-        from .. import plot
-
         if not self._is_cluster:
-            return plot.behavior(self, ax, **options)
+            return _deferred.plot.behavior(self, ax, **options)
         usual = {"seed": self.system.seed, "window": (0.0, len(self.actions) + 0.9)}
-        drawn = plot.spacetime(self._trace_by_steps(), ax=ax, **{**usual, **options})
+        drawn = _deferred.plot.spacetime(self._trace_by_steps(), ax=ax, **{**usual, **options})
         drawn.set_xlabel("step")
         return drawn
 
@@ -334,13 +332,13 @@ class Counterexample:
 
 
 def _opened(content: bytes, spec: Spec | BuiltIn | None = None, nodes: Sequence[type] = ()) -> Counterexample:
-    from ..cluster import load
-
     saved = _of_format_1(content) if content.lstrip().startswith(b"{") else load_data(_KIND, content, nodes)
     cluster = saved.pop("cluster")
     if cluster is None and spec is None:
         raise ParameterError("spec", spec, "the specification that was explored")
-    return Counterexample(spec if cluster is None else load(cluster, nodes), saved.pop("property"), **saved)
+    return Counterexample(
+        spec if cluster is None else _deferred.cluster.load(cluster, nodes), saved.pop("property"), **saved
+    )
 
 
 def _of_format_1(content: bytes) -> dict[str, Any]:
@@ -367,9 +365,7 @@ def _made(system: Any, known: Mapping[str, Any]) -> Counterexample:
 
 def _restored(saved: bytes, known: Mapping[str, Any]) -> Counterexample:
     """Restore a counterexample from a pickle of version 0.1.0."""
-    from ..cluster import load
-
-    return _made(load(saved), known)
+    return _made(_deferred.cluster.load(saved), known)
 
 
 def unpacked(text: str) -> bytes:

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple, cast
 import numpy as np
 from numpy.typing import NDArray
 
-from .. import _core, units
+from .. import _core, _deferred, units
 from .._expect import CALLABLE, LIST, expect
 from .._extras import optional
 from .._process import cores
@@ -157,9 +157,7 @@ class StateGraph(Savable):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the graph, by distance from the initial states: :func:`distlab.plot.state_graph`."""
-        from .. import plot
-
-        return plot.state_graph(self, ax, **options)
+        return _deferred.plot.state_graph(self, ax, **options)
 
     def __len__(self) -> int:
         return len(self.states)
@@ -276,9 +274,7 @@ class Exploration(Savable):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the number of new states by depth: :func:`distlab.plot.exploration`."""
-        from .. import plot
-
-        return plot.exploration(self, ax, **options)
+        return _deferred.plot.exploration(self, ax, **options)
 
     def __repr__(self) -> str:
         summary = {True: "all properties hold", False: "fails", None: "unknown, no violation found"}[self.ok]

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 import numpy.typing as npt
 
+from .. import _deferred
 from .._room import fits
 from .._saved import Savable
 from ..errors import ParameterError, ParameterTypeError
@@ -74,9 +75,7 @@ class Comparison(Savable):
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
         """Plot balance, keys moved, lookup time and memory: see :func:`distlab.plot.comparison`."""
-        from .. import plot
-
-        return plot.comparison(self, ax, **options)
+        return _deferred.plot.comparison(self, ax, **options)
 
     def row(self, scheme: str) -> dict[str, float]:
         """Return the row of one placement scheme."""

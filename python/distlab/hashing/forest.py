@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Literal
 import numpy as np
 import numpy.typing as npt
 
-from .. import _core
+from .. import _core, _deferred
 from .._room import fits
 from .._saved import Savable
 from ..errors import ParameterError, ParameterTypeError, TreeMismatch, UnknownNode
@@ -103,11 +103,9 @@ class ForestDiff(Savable):
         >>> sorted(int(bar.get_width()) for bar in here.diff(there).plot().patches)
         [0, 0, 0, 1]
         """
-        from .. import plot
-
         counts = {f"range up to {span.last:#x}": len(diff.keys) for span, diff in self.ranges.items()}
         defaults: dict[str, Any] = {"xlabel": "differing keys"}
-        return plot.bars(counts or {"no common range": 0}, ax, **(defaults | options))
+        return _deferred.plot.bars(counts or {"no common range": 0}, ax, **(defaults | options))
 
     def __repr__(self) -> str:
         differing = sum(1 for diff in self.ranges.values() if diff)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 import numpy.typing as npt
 
+from .. import _deferred
 from .._room import fits
 from .._saved import Savable
 from ..errors import UnknownNode
@@ -104,9 +105,7 @@ class Load(Savable):
         >>> dl.hashing.HashRing(10, vnodes=8).load(range(1000)).plot().get_ylabel()
         'keys'
         """
-        from .. import plot
-
-        return plot.key_load(self, ax, **options)
+        return _deferred.plot.key_load(self, ax, **options)
 
     def __repr__(self) -> str:
         total = int(self.counts.sum())
@@ -181,9 +180,7 @@ class Movement(Savable):
         >>> dl.hashing.Jump(3).moved(dl.hashing.Jump(4), range(1000)).plot().get_xlabel()
         'server'
         """
-        from .. import plot
-
-        return plot.key_movement(self, ax, **options)
+        return _deferred.plot.key_movement(self, ax, **options)
 
     def __repr__(self) -> str:
         return f"<Movement of {self.moved} of {self.keys} keys ({self.fraction:.2%}), {self.unnecessary} unnecessary>"

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 import numpy as np
 import numpy.typing as npt
 
-from .. import _core
+from .. import _core, _deferred
 from .._saved import Savable, savable
 from ..errors import ParameterError, ParameterTypeError
 from ..units import called, choice, text
@@ -125,9 +125,7 @@ class TreeDiff(Savable):
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
         """Plot the nodes that were compared: see :func:`distlab.plot.merkle_descent`."""
-        from .. import plot
-
-        return plot.merkle_descent(self, ax, **options)
+        return _deferred.plot.merkle_descent(self, ax, **options)
 
     def __len__(self) -> int:
         return len(self.missing_here) + len(self.missing_there) + len(self.different)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Literal
 import numpy as np
 import numpy.typing as npt
 
-from .. import _core, units
+from .. import _core, _deferred, units
 from .._saved import Savable
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from ..frames import Columns
@@ -130,9 +130,7 @@ class MovementPlan(Savable):
         >>> plan.plot().get_xlabel()
         'time (s)'
         """
-        from .. import plot
-
-        return plot.transfers(self, ax, **options)
+        return _deferred.plot.transfers(self, ax, **options)
 
     def __repr__(self) -> str:
         lost = f", {self.lost_bytes} bytes lost" if self.lost_bytes else ""

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Literal
 import numpy as np
 import numpy.typing as npt
 
-from .. import _core
+from .. import _core, _deferred
 from .._room import fits
 from .._saved import Savable
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
@@ -417,9 +417,7 @@ class HashRing(Placement):
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
         """Plot which server owns which part of the ring: see :func:`distlab.plot.ring`."""
-        from .. import plot
-
-        return plot.ring(self, ax, **options)
+        return _deferred.plot.ring(self, ax, **options)
 
     @staticmethod
     def _servers(nodes: Nodes, weights: Weights, racks: Racks) -> Servers:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from .. import _core, units
+from .. import _core, _deferred, units
 from .._room import collected
 from .._saved import Savable, savable
 from ..errors import ParameterError, ParameterTypeError
@@ -246,9 +246,7 @@ class DynamoFigure(Savable):
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
         """Plot the figure: see :func:`distlab.plot.dynamo_efficiency`."""
-        from .. import plot
-
-        return plot.dynamo_efficiency(self, ax, **options)
+        return _deferred.plot.dynamo_efficiency(self, ax, **options)
 
     def __repr__(self) -> str:
         known = np.isfinite(self.published)

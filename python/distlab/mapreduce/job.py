@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeVar
 
 import numpy as np
 
-from .. import units
+from .. import _deferred, units
 from .._aliases import aliases
 from .._core import Content, nanoseconds
 from .._saved import Savable
@@ -89,13 +89,11 @@ class LocalRun(Savable):
         >>> dl.Job("word_count", reduces=2).local({"a": "x y x"}).plot().get_xlabel()
         'intermediate pairs'
         """
-        from .. import plot
-
         sizes = {
             f"reduce task {at}": sum(map(len, parts)) for at, parts in enumerate(zip(*self.intermediate, strict=True))
         }
         defaults: dict[str, Any] = {"xlabel": "intermediate pairs"}
-        return plot.bars(sizes or {"no reduce task": 0}, ax, **(defaults | options))
+        return _deferred.plot.bars(sizes or {"no reduce task": 0}, ax, **(defaults | options))
 
     def __repr__(self) -> str:
         pairs = sum(map(len, self.output))

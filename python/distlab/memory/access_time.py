@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias, ge
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
+from .. import _deferred
 from .._core import emat_parts, emat_solve, emat_times
 from .._room import fits
 from .._saved import savable
@@ -68,9 +69,7 @@ class EmatParts(NamedTuple):
         >>> [float(bar.get_width()) for bar in dl.memory.emat.parts(h=0.75, t=5, m=100, n=3).plot().patches]
         [100.0, 5.0, 75.0]
         """
-        from .. import plot
-
-        return plot.emat_breakdown(self, ax, **options)
+        return _deferred.plot.emat_breakdown(self, ax, **options)
 
 
 class Emat:
@@ -274,9 +273,7 @@ class Emat:
         >>> dl.memory.emat.plot(against="n", h=0.9, t=5, m=100, parts=True).get_xlabel()
         'page table levels n'
         """
-        from .. import plot
-
-        return plot.emat_curve(ax, **options)
+        return _deferred.plot.emat_curve(ax, **options)
 
     def __repr__(self) -> str:
         return "distlab.memory.emat"

@@ -6,6 +6,7 @@ import copy
 import html
 from typing import TYPE_CHECKING, Any, Literal, Self, TypeAlias
 
+from .. import _deferred
 from .._core import Contiguous, Paged
 from ..errors import ParameterError
 from ..units import Size
@@ -182,9 +183,7 @@ class ContiguousMemory(_Memory):
         >>> dl.memory.ContiguousMemory(8).plot().get_xlim() == (0, 8)
         True
         """
-        from .. import plot
-
-        return plot.memory_layout(self, ax, **options)
+        return _deferred.plot.memory_layout(self, ax, **options)
 
     def __repr__(self) -> str:
         shown = f"[{', '.join(it or '0' for it in self.layout())}] " if self.size <= 16 else ""
@@ -301,9 +300,7 @@ class PagedMemory(_Memory):
         >>> dl.memory.PagedMemory(8, page_size=2).plot().get_xlim() == (0, 8)
         True
         """
-        from .. import plot
-
-        return plot.memory_layout(self, ax, **options)
+        return _deferred.plot.memory_layout(self, ax, **options)
 
     def __repr__(self) -> str:
         frames = self.size // self.page_size

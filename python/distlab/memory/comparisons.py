@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
-from .. import _core
+from .. import _core, _deferred
 from .._room import range_fits
 from .._saved import Savable
 from ..errors import ParameterError, ParameterTypeError
@@ -72,9 +72,7 @@ class _Comparison(Savable):
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
         """Plot one result against the varied parameters: see :func:`distlab.plot.mmu_comparison`."""
-        from .. import plot
-
-        return plot.mmu_comparison(self, ax, **options)
+        return _deferred.plot.mmu_comparison(self, ax, **options)
 
 
 @dataclass(frozen=True, eq=False, repr=False)

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias, overload
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
-from .. import _core
+from .. import _core, _deferred
 from .._saved import Savable
 from ..errors import ParameterError, ParameterTypeError
 from . import _arguments as arguments
@@ -194,9 +194,7 @@ class Simulation(_Equal):
         >>> dl.memory.paging.simulate([1, 2, 1, 3, 2], frames=2).plot().get_ylabel()
         'page faults so far'
         """
-        from .. import plot
-
-        return plot.page_faults(self, ax, **options)
+        return _deferred.plot.page_faults(self, ax, **options)
 
     def __repr__(self) -> str:
         counts = f"{self.faults:,} faults in {len(self):,} references ({self.miss_ratio:.2%})"
@@ -250,9 +248,7 @@ class Series(_Equal):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the miss ratio against the number of frames: see :func:`distlab.plot.miss_ratio_curves`."""
-        from .. import plot
-
-        return plot.miss_ratio_curves({self.policy: (self.frames, self.miss_ratio)}, ax, **options)
+        return _deferred.plot.miss_ratio_curves({self.policy: (self.frames, self.miss_ratio)}, ax, **options)
 
     def __repr__(self) -> str:
         sizes = f"{self.frames.min():,} to {self.frames.max():,} frames"
@@ -437,9 +433,7 @@ class Comparison(_Equal):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot a miss ratio curve for each policy: see :func:`distlab.plot.miss_ratio_curves`."""
-        from .. import plot
-
-        return plot.miss_ratio_curves(self, ax, **options)
+        return _deferred.plot.miss_ratio_curves(self, ax, **options)
 
     def __repr__(self) -> str:
         sizes = f"{self.frames.min():,} to {self.frames.max():,} frames"
@@ -539,9 +533,7 @@ class Curve(_Equal):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the miss ratio against the number of frames: see :func:`distlab.plot.miss_ratio_curves`."""
-        from .. import plot
-
-        return plot.miss_ratio_curves(self, ax, **options)
+        return _deferred.plot.miss_ratio_curves(self, ax, **options)
 
     def __repr__(self) -> str:
         return f"<LRU's miss ratio curve of {self.references:,} references to {self.pages:,} pages>"

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 import numpy as np
 from numpy.typing import NDArray
 
+from .. import _deferred
 from .._saved import Savable
 from ..errors import ParameterError
 
@@ -141,11 +142,9 @@ class Counters(Savable):
         >>> dl.memory.Mmu().replay([0, 8, 4096]).counters.plot().get_yticklabels()[0].get_text()
         'accesses'
         """
-        from .. import plot
-
         counts = {name: it for name, it in self.as_dict().items() if it and not name.endswith("_ns")}
         defaults: dict[str, Any] = {"xlabel": "events", "logarithmic": True}
-        return plot.bars(counts or {"accesses": 0}, ax, **(defaults | options))
+        return _deferred.plot.bars(counts or {"accesses": 0}, ax, **(defaults | options))
 
 
 @dataclass(frozen=True, eq=False)
@@ -220,14 +219,12 @@ class Replay(Savable):
         >>> [line.get_label() for line in replay.plot(against="h").lines]
         ['formula', 'simulated MMU']
         """
-        from .. import plot
-
         if against is None:
-            return plot.emat_breakdown(self, ax, **options)
+            return _deferred.plot.emat_breakdown(self, ax, **options)
         terms: dict[str, Any] = {**self._terms(), "simulated": self}
         if "fault_rate" in options:
             del terms["p"]
-        return plot.emat_curve(ax, against=against, **(terms | options))
+        return _deferred.plot.emat_curve(ax, against=against, **(terms | options))
 
     @property
     def emat_ns(self) -> float:
@@ -355,9 +352,7 @@ class Timetable(Savable):
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
         """Plot which process ran when: see :func:`distlab.plot.timetable`."""
-        from .. import plot
-
-        return plot.timetable(self, ax, **options)
+        return _deferred.plot.timetable(self, ax, **options)
 
     @property
     def utilisation(self) -> float:

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, Literal, Protocol, TypeAlias
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
-from .. import _core
+from .. import _core, _deferred
 from .._saved import Savable, replacing
 from ..errors import ParameterError, ParameterTypeError, TraceError
 from . import _arguments as arguments
@@ -261,9 +261,7 @@ class MemoryTrace(Savable):
         >>> dl.memory.MemoryTrace([0, 4096, 8]).plot().get_ylabel()
         'page (2 of 4 KiB)'
         """
-        from .. import plot
-
-        return plot.reference_pattern(self, ax, **options)
+        return _deferred.plot.reference_pattern(self, ax, **options)
 
     def __repr__(self) -> str:
         counts = ", ".join(_counted(*it) for it in self._counts())
@@ -372,9 +370,7 @@ class RequestTrace(Savable):
         >>> dl.memory.RequestTrace([7, 3, 7]).plot().get_ylabel()
         'requests'
         """
-        from .. import plot
-
-        return plot.popularity(self, ax, **options)
+        return _deferred.plot.popularity(self, ax, **options)
 
     def __repr__(self) -> str:
         return (

@@ -6,6 +6,7 @@ import html
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
+from .. import _deferred
 from .._saved import Savable
 from . import _arguments as arguments
 
@@ -290,9 +291,7 @@ class Translation(Savable):
 
     def plot(self, ax: Axes | None = None) -> Axes:
         """Plot the page table walk: see :func:`distlab.plot.page_walk`."""
-        from .. import plot
-
-        return plot.page_walk(self, ax)
+        return _deferred.plot.page_walk(self, ax)
 
     @property
     def page_bits(self) -> int:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from numpy.typing import ArrayLike
 
-from .. import units
+from .. import _deferred, units
 from .._core import nanoseconds
 from .._saved import Savable
 from ..errors import ParameterError
@@ -183,9 +183,7 @@ class Prediction(Savable):
         >>> dl.queueing.mm1(rate=80, work="10ms").plot().get_ylabel()
         'mean latency'
         """
-        from .. import plot
-
-        return plot.prediction(self, ax, **options)
+        return _deferred.plot.prediction(self, ax, **options)
 
     def __repr__(self) -> str:
         if self._shape:

@@ -8,6 +8,7 @@ from typing import Any, ClassVar
 import numpy as np
 from numpy.typing import NDArray
 
+from .. import _deferred
 from ..cluster import Cluster
 from ..frames import Columns
 
@@ -99,9 +100,7 @@ class Quality(Columns):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot a timeline of correct and false suspicions: :func:`distlab.plot.suspicions`."""
-        from .. import plot
-
-        return plot.suspicions(self, ax, **options)
+        return _deferred.plot.suspicions(self, ax, **options)
 
     def __repr__(self) -> str:
         found = "no crash detected" if np.isnan(self.detection) else f"detection after {self.detection:.3g} s"

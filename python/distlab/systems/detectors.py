@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from statistics import fmean, pstdev
 from typing import Any, Literal, Protocol
 
-from .. import units
+from .. import _deferred, units
 from .._aliases import aliases, with_new_names
 from .._core import nanoseconds
 from .._setting import Setting
@@ -258,9 +258,7 @@ class Phi(_HeartbeatDetector):
 
     def plot(self, intervals: Iterable[Duration] = (), ax: Any = None, **options: Any) -> Any:
         """Plot phi over the time since the last heartbeat: :func:`distlab.plot.phi`."""
-        from .. import plot
-
-        return plot.phi(self, intervals, ax, **options)
+        return _deferred.plot.phi(self, intervals, ax, **options)
 
     def to_data(self) -> dict[str, Any]:
         threshold, normal = self._threshold(), self._is_normal()

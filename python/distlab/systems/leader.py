@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Self
 
-from .. import units
+from .. import _deferred, units
 from ..cluster import Op
 from ..errors import ParameterError, UnknownNode
 from .store import StoreCluster, machine_spec, operation
@@ -64,15 +64,11 @@ class LeaderCluster(StoreCluster):
 
     def timeline(self) -> dict[str, Any]:
         """Return all changes of roles as columns ``time`` (seconds), ``node``, ``role`` and ``term``, and ``names``."""
-        from .. import plot
-
-        changes: dict[str, Any] = plot.role_changes(self.trace.columns)
+        changes: dict[str, Any] = _deferred.plot.role_changes(self.trace.columns)
         return changes
 
     def plot_timeline(self, ax: Any = None, **options: Any) -> Any:
         """Plot the role of every server over time: :func:`distlab.plot.timeline`."""
-        from .. import plot
-
-        faults = plot.fault_intervals(self.trace.columns, self.now)
+        faults = _deferred.plot.fault_intervals(self.trace.columns, self.now)
         usual = {"faults": faults, "until": self.now, "seed": self.seed}
-        return plot.timeline(self.timeline(), ax, **{**usual, **options})
+        return _deferred.plot.timeline(self.timeline(), ax, **{**usual, **options})

@@ -10,7 +10,7 @@ from typing import Any, ClassVar, Literal, NamedTuple, Self, SupportsIndex, Unpa
 
 import numpy as np
 
-from .. import units
+from .. import _deferred, units
 from .._aliases import aliases
 from .._core import nanoseconds
 from .._saved import Savable, savable
@@ -158,9 +158,7 @@ class Segments(Savable, list[Segment]):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the segments as arrows between the hosts, with time running down: :func:`distlab.plot.segments`."""
-        from .. import plot
-
-        return plot.segments(self, ax, **options)
+        return _deferred.plot.segments(self, ax, **options)
 
 
 def captured(trace: Trace) -> Segments:

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from .. import _deferred
 from ..checkers.records import Trace
 from ..frames import Columns
 
@@ -64,9 +65,7 @@ class CongestionWindow(Columns):
         >>> import distlab as dl
         >>> ax = dl.Tcp(congestion="reno").run().congestion_window().plot()
         """
-        from .. import plot
-
-        return plot.congestion_window(self, ax, **options)
+        return _deferred.plot.congestion_window(self, ax, **options)
 
 
 class _Change(NamedTuple):

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 import distlab as dl
+from distlab import _deferred
 
 PACKAGE = Path(dl.__file__).parent
 LOADERS = {
@@ -52,3 +53,40 @@ def test_modules_do_not_import_public_names_from_the_top():
                 found += [(path.name, it.name) for it in ast.parse(line).body[0].names]
     assert found
     assert [it for it in found if it[1] not in modules] == []
+
+
+def deferred_names(source):
+    """Return the names that a module takes from ``_deferred`` inside functions, and those that it takes on import."""
+    tree = ast.parse(source)
+    bodies = (part for node in ast.walk(tree) if isinstance(node, ast.FunctionDef) for part in node.body)
+    in_functions = {node for part in bodies for node in ast.walk(part)}
+    late, early = set(), set()
+    for node in ast.walk(tree):
+        match node:
+            case ast.Attribute(ast.Name("_deferred"), name):
+                (late if node in in_functions else early).add(name)
+            case ast.ImportFrom("_deferred" | "distlab._deferred", names):
+                early.update(alias.name for alias in names)
+    return late, early
+
+
+def test_deferred_modules_are_all_used_and_only_inside_functions():
+    sources = (path.read_text(encoding="utf-8") for path in PACKAGE.rglob("*.py") if path.stem != "_deferred")
+    late, early = zip(*(deferred_names(source) for source in sources if "_deferred" in source), strict=True)
+    assert set().union(*early) == set()
+    assert set().union(*late) == set(_deferred._full_names())
+
+
+@pytest.mark.parametrize(
+    "code",
+    ["from .._deferred import plot", "class A:\n    draw = _deferred.plot.bars", "def f(a=_deferred.plot):\n    pass"],
+)
+def test_a_deferred_module_that_is_used_on_import_is_found(code):
+    assert deferred_names(code) == (set(), {"plot"})
+
+
+def test_only_listed_modules_are_deferred():
+    for name, full_name in _deferred._full_names().items():
+        assert getattr(_deferred, name).__name__ == full_name
+    assert _deferred.plot is dl.plot
+    assert not hasattr(_deferred, "cli")

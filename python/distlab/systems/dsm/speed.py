@@ -9,7 +9,7 @@ from typing import Any
 
 import numpy as np
 
-from ... import units
+from ... import _deferred, units
 from ..._saved import Savable
 from ...errors import ParameterError
 from ...units import Duration
@@ -60,9 +60,7 @@ class SpeedUp(Savable):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the speed-up over the number of machines: :func:`distlab.plot.speed_up`."""
-        from ... import plot
-
-        return plot.speed_up(self, ax, **options)
+        return _deferred.plot.speed_up(self, ax, **options)
 
     def __repr__(self) -> str:
         pairs = ", ".join(f"{count}: {it:.2f}" for count, it in zip(self.machines, self.speed_ups, strict=True))

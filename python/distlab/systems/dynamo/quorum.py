@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 import numpy as np
 from numpy.typing import NDArray
 
-from ... import units
+from ... import _deferred, units
 from ..._core import nanoseconds, quorum_trials
 from ..._room import fits
 from ..._saved import Savable
@@ -257,9 +257,7 @@ class Staleness(Savable):
         >>> dl.Quorum(3, r=1, w=1).simulate(dl.Exponential("5ms"), trials=100).plot().get_ylabel()
         'probability of a fresh read'
         """
-        from ... import plot
-
-        return plot.staleness(self, ax, **options)
+        return _deferred.plot.staleness(self, ax, **options)
 
     def __repr__(self) -> str:
         return (

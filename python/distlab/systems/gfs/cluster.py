@@ -8,7 +8,7 @@ from typing import Any, ClassVar, Literal, Unpack, cast
 
 import numpy as np
 
-from ... import units
+from ... import _deferred, units
 from ..._aliases import aliases
 from ..._core import Content, nanoseconds
 from ...checkers.history import History
@@ -518,9 +518,7 @@ class Gfs(Cluster):
 
     def plot_layout(self, ax: Any = None, **options: Any) -> Any:
         """Plot the placement of chunks on chunkservers: :func:`distlab.plot.chunk_layout`."""
-        from ... import plot
-
-        return plot.chunk_layout(self, ax, **options)
+        return _deferred.plot.chunk_layout(self, ax, **options)
 
     def stale_reads(self) -> list[GfsOp]:
         """Return the reads that returned stale data.

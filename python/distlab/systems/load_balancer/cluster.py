@@ -9,7 +9,7 @@ from typing import Any, ClassVar, Literal, Self, Unpack
 
 from numpy.typing import ArrayLike
 
-from ... import units
+from ... import _deferred, units
 from ...checkers.records import table
 from ...cluster import Cluster
 from ...cluster.faults import Call
@@ -489,9 +489,7 @@ class LoadBalancer(Measured, Cluster):
         >>> pool.run().plot(show="latency").get_ylabel()
         'latency'
         """
-        from ... import plot
-
-        return plot.load_balancer(self, ax, **options)
+        return _deferred.plot.load_balancer(self, ax, **options)
 
     # -- model checking and display -------------------------------------------------------------------
 

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ... import units
+from ... import _deferred, units
 from ..._saved import Savable
 from ...checkers.records import Latency, table
 from ...cluster.network import Network
@@ -92,9 +92,7 @@ class PolicyComparison(Savable):
         >>> dl.compare_policies(["random"], [0.3, 0.6], requests=300).plot().get_ylabel()
         'mean latency'
         """
-        from ... import plot
-
-        return plot.policies(self, ax, **options)
+        return _deferred.plot.policies(self, ax, **options)
 
     def __repr__(self) -> str:
         loads = f"utilization {self.utilization.min():g} to {self.utilization.max():g}"

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from ... import units
+from ... import _deferred, units
 from ...cluster import Op
 from ...errors import ParameterError
 from ...frames import Columns
@@ -32,9 +32,7 @@ class Tasks(Columns):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot a timeline of the tasks on each machine: :func:`distlab.plot.job_tasks`."""
-        from ... import plot
-
-        return plot.job_tasks(self, ax, **options)
+        return _deferred.plot.job_tasks(self, ax, **options)
 
 
 class Rates(Columns):
@@ -42,9 +40,7 @@ class Rates(Columns):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the rates over time, as in figure 3 of the MapReduce paper: :func:`distlab.plot.job_rates`."""
-        from ... import plot
-
-        return plot.job_rates(self, ax, **options)
+        return _deferred.plot.job_rates(self, ax, **options)
 
 
 class JobOp(Op):

@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ... import units
+from ... import _deferred, units
 from ..._saved import Savable, savable
 from ...checkers.records import Trace, table
 from ...errors import ParameterError
@@ -60,9 +60,7 @@ class CallStack(Savable, list[Layer]):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the layers over time: :func:`distlab.plot.call_stack`."""
-        from ... import plot
-
-        return plot.call_stack(self, ax, **options)
+        return _deferred.plot.call_stack(self, ax, **options)
 
     def _texts(self) -> list[list[str]]:
         def time(it: float) -> str:

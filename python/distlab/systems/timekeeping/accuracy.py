@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from ... import units
+from ... import _deferred, units
 from ..._core import nanoseconds
 from ..._expect import FLAG, LIST, NONE, expect, instance_of
 from ..._saved import Savable, savable
@@ -168,9 +168,7 @@ class ClockErrors(Savable):
         >>> dl.clock_errors(dl.Ntp((1, 1), seed=1), "20s", every="5s").plot().has_data()
         True
         """
-        from ... import plot
-
-        return plot.clock_error(self, ax, **options)
+        return _deferred.plot.clock_error(self, ax, **options)
 
     def __repr__(self) -> str:
         span = f"from {self.time[0]:g} s to {self.time[-1]:g} s"
