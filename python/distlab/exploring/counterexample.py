@@ -336,9 +336,8 @@ def _opened(content: bytes, spec: Spec | BuiltIn | None = None, nodes: Sequence[
     cluster = saved.pop("cluster")
     if cluster is None and spec is None:
         raise ParameterError("spec", spec, "the specification that was explored")
-    return Counterexample(
-        spec if cluster is None else _deferred.cluster.load(cluster, nodes), saved.pop("property"), **saved
-    )
+    system = spec if cluster is None else _deferred.cluster.load(cluster, nodes)
+    return Counterexample(system, saved.pop("property"), **saved)
 
 
 def _of_format_1(content: bytes) -> dict[str, Any]:
