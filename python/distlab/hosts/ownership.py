@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import atexit
+import sys
 import weakref
+from collections.abc import Callable
 from contextlib import suppress
 from functools import cache
 from typing import Any, cast
@@ -47,8 +49,9 @@ class Owner:
             self._site.close(collects=self._site_reference() is not None)
 
     def __del__(self) -> None:
-        with suppress(ClusterBusy):  # a daemon thread is still running the cluster at exit
-            self()
+        if self.alive:  # a closed owner may outlive this module's globals when the interpreter exits
+            with suppress(ClusterBusy):  # a daemon thread is still running the cluster at exit
+                self()
 
 
 @cache
@@ -73,8 +76,10 @@ def _new_stand_in() -> Life:
     return life
 
 
-def _on_unreachable(reference: weakref.ref[Owner]) -> None:
+def _on_unreachable(reference: weakref.ref[Owner], is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
     """Prepare for the finalizers of a dropped cluster. The collector calls them later, in an unknown order."""
+    if is_finalizing():  # this module's globals may have been cleared
+        return
     _open.pop(reference, None)
     if running.collecting:
         finalizers.mute_this_collection()

@@ -359,3 +359,13 @@ def test_many_clusters_in_a_row_leak_nothing(tmp_path):
         assert all(new - old <= most for old, new, most in zip(before, after, (3, 0, 500))), (before, after)
     """
     run_script(code, tmp_path)
+
+
+@pytest.mark.parametrize("ending", ["close()", "run_for('1s')"])
+def test_a_cluster_that_outlives_the_modules_of_hosts_is_freed_quietly(tmp_path, ending):
+    code = f"""
+        os.hosts = dl.Hosts({{"a": None}})
+        os.hosts.{ending}
+        sys.modules_in_use = list(sys.modules.values())  # the exit clears the globals of these, the latest first
+    """
+    run_script(code, tmp_path)
