@@ -8,6 +8,8 @@ in which every handler returns in time is not affected, so runs stay determinist
 from __future__ import annotations
 
 import ctypes
+import gc
+import operator
 import os
 import sys
 import threading
@@ -15,13 +17,25 @@ import time
 import traceback
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
+from types import FrameType
 from typing import Any
 
 from .. import units
 from .._core import reset_watchdog, running_handlers
 from ..errors import LivelockError
 
-__all__ = ["WATCHERS", "Watcher", "cpu_seconds", "explained", "is_debugged", "start", "time_limit", "was_stopped"]
+__all__ = [
+    "WATCHERS",
+    "Watcher",
+    "cpu_seconds",
+    "explained",
+    "frames_of",
+    "is_debugged",
+    "start",
+    "time_limit",
+    "was_stopped",
+]
 
 DEFAULT_LIMIT = "5s"
 """CPU time that one call of a handler may use, unless its class sets ``handler_time_limit``."""
@@ -119,9 +133,31 @@ def cpu_seconds(thread: int, native: int | None = None) -> float:
 
 def is_debugged(thread: int) -> bool:
     """Return whether a thread is waiting in a debugger."""
-    frame = sys._current_frames().get(thread)
-    modules = (str(it.f_globals.get("__name__")) for it, _ in traceback.walk_stack(frame)) if frame else ()
+    modules = (str(frame.f_globals.get("__name__")) for frame in frames_of(thread))
     return any(name in ("bdb", "pdb") or "pydev" in name for name in modules)
+
+
+def frames_of(thread: int) -> list[FrameType]:
+    """Return the frames of a thread that may be running, innermost first. Do not read their ``f_back``."""
+    frames = []
+    frame = _without_collection(sys._current_frames).get(thread)
+    while frame is not None:
+        frames.append(frame)
+        frame = _without_collection(partial(getattr, frame, "f_back"))
+    return frames
+
+
+def _without_collection(builtin: Callable[[], Any]) -> Any:
+    """Call a built-in function that creates frame objects, with the garbage collector disabled.
+
+    In CPython 3.11 a new frame object can start a collection, whose finalizers let other threads run. If the frame's
+    function returns meanwhile, the interpreter crashes.
+    """
+    if not gc.isenabled():
+        return builtin()
+    # No bytecode runs between these calls, so no other thread finds the collector disabled.
+    _, result, _ = map(operator.call, (gc.disable, builtin, gc.enable))
+    return result
 
 
 def explained(error: BaseException, owner: Any, handler: str) -> BaseException:

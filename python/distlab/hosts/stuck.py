@@ -60,20 +60,20 @@ def watch(life: Life, cluster_thread: int, turn: _Turn) -> None:
         return
     reading = watchdog.cpu_seconds(thread, None if active is None else active.real_native_id)
     used, turn.readings[thread] = max(reading - turn.readings.get(thread, reading), 0), reading
-    frame = sys._current_frames().get(thread)
-    if frame is None or watchdog.is_debugged(thread):
+    frames = watchdog.frames_of(thread)
+    if not frames or watchdog.is_debugged(thread):
         return
-    is_importing = any("importlib._bootstrap" in it.f_code.co_filename for it, _ in traceback.walk_stack(frame))
+    is_importing = any("importlib._bootstrap" in frame.f_code.co_filename for frame in frames)
     weight = 1 / IMPORT_FACTOR if is_importing else 1
     turn.cpu_seconds += used * weight
     turn.real_seconds += watchdog.POLL_SECONDS * weight
     if turn.cpu_seconds > limit or turn.real_seconds > watchdog.BLOCKING_FACTOR * max(limit, 0.25):
         name = "its event loop" if active is None else f"thread {getattr(active.public, 'name', 'MainThread')!r}"
-        life.halt(_report(life, name, frame, turn, limit))
+        life.halt(_report(life, name, frames, turn, limit))
 
 
-def _report(life: Life, where: str, frame: FrameType, turn: _Turn, limit: float) -> LivelockError:
-    stack = list(traceback.extract_stack(frame))
+def _report(life: Life, where: str, frames: list[FrameType], turn: _Turn, limit: float) -> LivelockError:
+    stack = list(traceback.StackSummary.extract((frame, frame.f_lineno) for frame in reversed(frames)))
     own = [index for index, it in enumerate(stack) if it.filename.startswith(_OWN_FOLDER)]
     stack = [it for it in stack[own[0] if own else 0 :] if not it.filename.startswith(_OWN_FOLDER)] or stack
     if turn.cpu_seconds > turn.real_seconds / 50:

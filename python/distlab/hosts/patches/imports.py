@@ -9,11 +9,11 @@ from __future__ import annotations
 
 import contextvars
 import sys
-import traceback
 from asyncio.events import _get_running_loop, _set_running_loop
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
+from ..._usercode.watchdog import frames_of
 from ..current import outside_hosts, running
 from ..threads import HostThread
 from .redirect import switch
@@ -60,8 +60,7 @@ def _import_shared(life: Life, load: Callable[..., Any], *arguments: Any) -> Any
 
 def _waits_for(real_thread: int | None, life: Life) -> bool:
     """Return whether a real thread runs the life's cluster, and so waits for the life's running thread."""
-    frame = None if real_thread is None else sys._current_frames().get(real_thread)
-    return frame is not None and any(
-        it.f_code is HostThread.resume.__code__ and it.f_locals["self"].life is life
-        for it, _ in traceback.walk_stack(frame)
+    return real_thread is not None and any(
+        frame.f_code is HostThread.resume.__code__ and frame.f_locals["self"].life is life
+        for frame in frames_of(real_thread)
     )
