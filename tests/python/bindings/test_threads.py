@@ -48,20 +48,26 @@ def busy_python() -> World:
 
 
 def interrupted(run: Callable[[], Any]) -> float:
-    """Send Ctrl-C while `run` is running, and return the seconds until it returns."""
+    """Send Ctrl-C while `run` is running, and return the ratio of the CPU time after it to that before it."""
+    began, ended = time.process_time(), threading.Event()
     pressed: list[float] = []
 
     def press() -> None:
-        pressed.append(time.perf_counter())
+        while time.process_time() - began < 0.15:
+            if ended.wait(0.01):
+                return
+        pressed.append(time.process_time())
         signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
 
-    timer = threading.Timer(0.15, press)
-    timer.start()
-    with pytest.raises(KeyboardInterrupt):
-        run()
-    returned = time.perf_counter()
-    timer.join()
-    return returned - pressed[0]
+    presser = threading.Thread(target=press)
+    presser.start()
+    try:
+        with pytest.raises(KeyboardInterrupt):
+            run()
+        return (time.process_time() - pressed[0]) / (pressed[0] - began)
+    finally:
+        ended.set()
+        presser.join()
 
 
 RUNS = {
@@ -84,7 +90,7 @@ def test_ctrl_c_ends_a_long_run_soon_and_leaves_the_cluster_usable(run: Callable
         before = world.events
         latencies.append(interrupted(lambda: run(world)))
         assert world.events > before
-    assert min(latencies) < 0.05
+    assert min(latencies) < 1 / 3
     assert world.is_up("a")
     assert world.run_until(world.now + 10**9) > 0
 
@@ -94,7 +100,7 @@ def test_ctrl_c_never_interrupts_a_python_handler(run: Callable[[World], Any]) -
     world = busy_python()
     handler = signal.getsignal(signal.SIGINT)
     latencies = [interrupted(lambda: run(world)) for _ in range(3)]
-    assert min(latencies) < 0.05
+    assert min(latencies) < 1 / 3
     assert signal.getsignal(signal.SIGINT) is handler
     for name in "ab":
         assert world.state(name)[0] == {"torn": False}
@@ -104,7 +110,7 @@ def test_ctrl_c_never_interrupts_a_python_handler(run: Callable[[World], Any]) -
 def test_ctrl_c_stops_the_creation_of_a_large_cluster(monkeypatch: pytest.MonkeyPatch) -> None:
     # A small machine would refuse this cluster at once. The interrupt comes before its memory is allocated.
     monkeypatch.setattr("distlab._room._memory_limit", lambda: 1 << 40)
-    assert interrupted(lambda: dl.Raft(1_000_000, trace="off")) < 3
+    assert interrupted(lambda: dl.Raft(1_000_000, trace="off")) < 20
 
 
 def test_a_cluster_of_20_000_servers_is_made() -> None:

@@ -3,7 +3,6 @@
 import _thread
 import pickle
 import threading
-import time
 
 import matplotlib as mpl
 import numpy as np
@@ -336,11 +335,11 @@ def endless():
 
 def test_a_check_obeys_its_time_limit_and_interrupts():
     history = endless()
-    began = time.monotonic()
-    verdict = history.check("sequential", time_limit="300ms", shrink=False)
+    verdict = history.check("sequential", time_limit="1s", shrink=False)
     if verdict.ok is not None:
         pytest.skip("the checker solved this history within the time limit")
-    assert time.monotonic() - began < 20
+    shorter = history.check("sequential", time_limit="1ms", shrink=False)
+    assert shorter.ok is None and shorter.states < verdict.states
     threading.Timer(0.3, _thread.interrupt_main).start()
     with pytest.raises(KeyboardInterrupt):
         history.check("sequential", time_limit="60s", shrink=False)

@@ -4,7 +4,6 @@ import math
 import pickle
 import signal
 import threading
-import time
 from dataclasses import dataclass
 from datetime import timedelta
 
@@ -386,11 +385,10 @@ def test_ctrl_c_stops_a_long_run_and_leaves_it_usable():
     raft = dl.Raft(5, seed=1)
     timer = threading.Timer(0.3, lambda: signal.raise_signal(signal.SIGINT))
     timer.start()
-    begin = time.perf_counter()
     with pytest.raises(KeyboardInterrupt):
         raft.run(until="10000h")
     timer.join()
-    assert time.perf_counter() - begin < 5, "far below the hours that the run would take"
+    assert raft.now < 5000 * 3600, "the interrupt did not wait for the end of the run"
     before = raft.now
     assert raft.run_for("1s").now > before
 

@@ -68,9 +68,13 @@ def test_rows_are_filtered_before_they_are_built():
         "names": ["a"],
     }
     trace = dl.Trace(columns)
-    begin = time.perf_counter()
+    hundredth = dl.Trace({name: column[: n // 100] for name, column in columns.items()})
+    begin = time.process_time()
+    hundredth.rows()
+    unfiltered = 100 * (time.process_time() - begin)
+    begin = time.process_time()
     rows = trace.rows(kind="crash")
-    assert time.perf_counter() - begin < 1
+    assert time.process_time() - begin < unfiltered / 4
     assert [row["id"] for row in rows] == [5, 70_000]
     assert rows[0] == {"time": 5e-6, "id": 5, "cause": 0, "kind": "crash", "label": "x", "node": "a", "peer": None}
 

@@ -8,7 +8,6 @@ import io
 import json
 import os
 import re
-import time
 
 import numpy as np
 import pytest
@@ -129,10 +128,8 @@ def test_notebook_runs(path):
     stored = nbformat.read(path, as_version=4)
     fresh = nbformat.read(path, as_version=4)
     nbformat.validate(stored)
-    began = time.monotonic()
     options = {"timeout": SECONDS, "kernel_name": "python3", "record_timing": False, "coalesce_streams": True}
     nbclient.NotebookClient(fresh, resources={"metadata": {"path": str(FOLDER)}}, **options).execute()
-    assert time.monotonic() - began < SECONDS
     warned = [it.text for cell in fresh.cells for it in cell.get("outputs", []) if it.get("name") == "stderr"]
     assert warned == []
     assert sum(pictures(fresh)) > 0

@@ -2,7 +2,6 @@
 
 import signal
 import threading
-import time
 
 import pytest
 
@@ -94,10 +93,7 @@ class Endless(dl.Spec):
 
 @pytest.mark.parametrize("system", [specs.TwoPhase(12), Endless()], ids=["core", "python"])
 def test_ctrl_c_ends_an_exploration(system):
-    pressed = []
-
     def press():
-        pressed.append(time.perf_counter())
         signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
 
     timer = threading.Timer(0.3, press)

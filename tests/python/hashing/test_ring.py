@@ -866,20 +866,23 @@ def test_concurrent_changes_are_not_lost():
 def test_ctrl_c_interrupts_the_call():
     scheme = H.Rendezvous(1000)
     keys = np.zeros(20_000_000, np.uint64)
+    start = time.process_time()
+    scheme.lookup_many(keys[:20_000])
+    uninterrupted = 1000 * (time.process_time() - start)
 
     def interrupt(*_):
         raise KeyboardInterrupt
 
     old = signal.signal(signal.SIGALRM, interrupt)
     signal.setitimer(signal.ITIMER_REAL, 0.05)
-    start = time.monotonic()
+    start = time.process_time()
     try:
         with pytest.raises(KeyboardInterrupt):
             scheme.lookup_many(keys)
     finally:
         signal.setitimer(signal.ITIMER_REAL, 0)
         signal.signal(signal.SIGALRM, old)
-    assert time.monotonic() - start < 20  # Without the interrupt, the calls would take longer.
+    assert time.process_time() - start < uninterrupted / 4
 
 
 def test_comparing_takes_no_weights():
