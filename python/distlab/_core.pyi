@@ -409,7 +409,7 @@ class World:
         """How many events nodes have handled, also available while the world runs."""
 
     def close(self) -> None:
-        """Release the lives of hosts. The world can still be read, but running or changing it is an error."""
+        """Release the incarnations of hosts. The world can still be read, but running or changing it is an error."""
     def cancel(self) -> None:
         """Stop a run in another thread. That run returns soon, as if no events were left."""
 
@@ -747,7 +747,7 @@ class Content:
 
 @final
 class Kernel:
-    """The network stack of one life of a host. No call blocks; errors are raised as ``OSError``.
+    """The network stack of one incarnation of a host. No call blocks; errors are raised as ``OSError``.
 
     Sockets are named by handles, which start at 1. An address is a pair of an IPv4 address as a number, and a port.
     """

@@ -39,6 +39,7 @@ MOVED = {
     "exports": "checkers.exports",
     "faults": "cluster.faults",
     "history": "checkers.history",
+    "hosts.life": "hosts.incarnation",
     "judging": "checkers",
     "membership": "systems.raft.membership",
     "mutual_exclusion": "systems.mutual_exclusion",

@@ -1,4 +1,4 @@
-"""Conversions between a life's clock, in nanoseconds since its start, and the seconds that programs see."""
+"""Conversions between an incarnation's clock, in nanoseconds since its start, and the seconds that programs see."""
 
 from __future__ import annotations
 

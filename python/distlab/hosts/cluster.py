@@ -50,21 +50,22 @@ _METHODS = {"update": "write", "insert": "write"}
 class Hosts(Cluster):
     """A cluster whose nodes run unchanged Python programs, with simulated sockets, threads, clocks and files.
 
-    A program starts with each life of its host, the first time in this constructor. An ``async def`` runs on the host's
-    own event loop. A plain ``def`` runs in a thread, and may call ``asyncio.run``. If a program returns, the tasks,
-    threads and servers that it started go on. If it raises an exception, its host crashes, and the call that ran the
-    cluster raises that exception.
+    A program starts with each incarnation of its host, the first time in this constructor. An ``async def`` runs on the
+    host's own event loop. A plain ``def`` runs in a thread, and may call ``asyncio.run``. If a program returns, the
+    tasks, threads and servers that it started go on. If it raises an exception, its host crashes, and the call that ran
+    the cluster raises that exception.
 
     Parameters
     ----------
     programs : mapping of str to callable or None
         The program of each host: a function without arguments, or None for no program.
     client : callable, optional
-        Creates the object that serves requests, once for each life of a host that gets one: see :meth:`workload`.
+        Creates the object that serves requests, once for each incarnation of a host that gets one: see
+        :meth:`workload`.
     timeout : duration
         The time after which a request ends with an unknown outcome.
     private : sequence of str
-        The packages that are imported anew for each life, so that hosts do not share their globals.
+        The packages that are imported anew for each incarnation, so that hosts do not share their globals.
     handler_time_limit : duration or None
         The real CPU time for which a host may run without waiting. Then, or when it has been blocked by something that
         is not simulated for four times as long, it is stopped with a :class:`LivelockError`. None sets no limit.
@@ -260,10 +261,10 @@ class Hosts(Cluster):
 
     def _obstacle(self, host: str, job: Job) -> str:
         """Return the end of the message for a job that has timed out."""
-        lives = self._site.hosts[host].lives
+        incarnations = self._site.hosts[host].incarnations
         if self.up(host) and self._world.is_paused(host):
             return f", because host {host!r} is paused"
-        if job.life is None or not self.up(host) or job.life is not lives[-1]:
+        if job.incarnation is None or not self.up(host) or job.incarnation is not incarnations[-1]:
             return f", because host {host!r} has crashed"
         return f" on host {host!r}"
 

@@ -13,13 +13,13 @@ from typing import TYPE_CHECKING, NoReturn
 from ..errors import NotSimulated
 
 if TYPE_CHECKING:
-    from .life import Life
+    from .incarnation import Incarnation
     from .threads import HostThread
 
 __all__ = [
     "Killed",
     "callers",
-    "current_life",
+    "current_incarnation",
     "in_finalizer",
     "outside_hosts",
     "refuse",
@@ -28,19 +28,19 @@ __all__ = [
 
 
 class _Running(threading.local):
-    life: Life | None = None
-    """The life whose code this thread is running, or None outside of hosts."""
+    incarnation: Incarnation | None = None
+    """The incarnation whose code this thread is running, or None outside of hosts."""
     thread: HostThread | None = None
     """The host's thread that this is, or None on the thread that runs the cluster and the hosts' own loops."""
-    importer: Life | None = None
-    """The life for which this thread is importing a shared module, which runs as code outside of hosts does."""
+    importer: Incarnation | None = None
+    """The incarnation for which this thread is importing a shared module, which runs as code outside of hosts does."""
     collecting: bool = False
     """Whether the cyclic collector is running. Finalizers may then belong to any host, and must have no effect."""
 
 
 running = _Running()
 
-_SCHEDULERS = (f"{__package__}.life", f"{__package__}.unwinding")
+_SCHEDULERS = (f"{__package__}.incarnation", f"{__package__}.unwinding")
 """The modules through which the thread that runs the cluster enters a host."""
 
 _IMPORT_ADVICE = (
@@ -50,25 +50,25 @@ _IMPORT_ADVICE = (
 
 
 class Killed(BaseException):
-    """Unwinds a thread or task of a life that has ended. Not an ``Exception``, which programs catch."""
+    """Unwinds a thread or task of an incarnation that has ended. Not an ``Exception``, which programs catch."""
 
 
-def current_life() -> Life:
-    """Return the life that is running. An object of a host that is used outside of hosts is refused."""
-    if (life := running.life) is None:
+def current_incarnation() -> Incarnation:
+    """Return the incarnation that is running. An object of a host that is used outside of hosts is refused."""
+    if (incarnation := running.incarnation) is None:
         raise NotSimulated("using a host's socket, event loop or thread from outside", advice="Use hosts.execute")
-    return life
+    return incarnation
 
 
 @contextmanager
 def outside_hosts() -> Iterator[None]:
     """Run a block as code outside of hosts runs: on the real clock, and without drawing from a host's streams."""
-    life, thread = running.life, running.thread
+    incarnation, thread = running.incarnation, running.thread
     try:
-        running.life = running.thread = None
+        running.incarnation = running.thread = None
         yield
     finally:
-        running.life, running.thread = life, thread
+        running.incarnation, running.thread = incarnation, thread
 
 
 def callers() -> Iterator[FrameType]:
@@ -87,10 +87,10 @@ def in_finalizer() -> bool:
 
 def refuse(what: str, advice: str = "") -> NoReturn:
     """Raise :class:`NotSimulated` in the program, and again from the call that runs the cluster."""
-    life = running.life or running.importer or current_life()
-    if running.life is None:
+    incarnation = running.incarnation or running.importer or current_incarnation()
+    if running.incarnation is None:
         advice = _IMPORT_ADVICE
-    error = NotSimulated(what, life.host.name, advice)
+    error = NotSimulated(what, incarnation.host.name, advice)
     if not running.collecting:  # the collector runs at any time, and must not decide how a run ends
-        life.fail(error)
+        incarnation.fail(error)
     raise error

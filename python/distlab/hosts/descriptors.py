@@ -13,7 +13,7 @@ from .current import refuse
 from .threads import Waiters, wake_all
 
 if TYPE_CHECKING:
-    from .life import Life
+    from .incarnation import Incarnation
     from .loop import Loop
     from .polling import Poller
 
@@ -52,9 +52,9 @@ def os_error(number: int) -> OSError:
     return OSError(number, os.strerror(number))
 
 
-def next_descriptor(life: Life) -> int:
-    """Return a descriptor that is new in the cluster, so that one of another life never names an open socket."""
-    return FIRST_DESCRIPTOR + next(life.host.site.descriptor_numbers)
+def next_descriptor(incarnation: Incarnation) -> int:
+    """Return a descriptor that is new in the cluster, so that one of another incarnation never names an open socket."""
+    return FIRST_DESCRIPTOR + next(incarnation.host.site.descriptor_numbers)
 
 
 class Watch:
@@ -63,7 +63,9 @@ class Watch:
     __slots__ = ("reader", "readiness", "writer")
 
     def __init__(self, socket: OpenSocket) -> None:
-        self.readiness = partial(socket.life.kernel.readiness, socket.handle) if socket.is_plain else socket.readiness
+        self.readiness = (
+            partial(socket.incarnation.kernel.readiness, socket.handle) if socket.is_plain else socket.readiness
+        )
         self.reader: Handle | None = None
         self.writer: Handle | None = None
 
@@ -74,31 +76,31 @@ class OpenSocket:
     is_plain = True
     """Whether :meth:`send` and :meth:`receive` only call the kernel, so that a fast path may skip them."""
 
-    def __init__(self, life: Life, handle: int, family: int, kind: int) -> None:
-        self.life, self.handle, self.family, self.kind = life, handle, family, kind
+    def __init__(self, incarnation: Incarnation, handle: int, family: int, kind: int) -> None:
+        self.incarnation, self.handle, self.family, self.kind = incarnation, handle, family, kind
         self.options: dict[str, int | bytes] = {}  # by name
         self.aborts = False  # whether closing resets the connection
         self.blocking = True  # the opposite of O_NONBLOCK
         self.listening = False
-        self.dropped_sends = 0  # since the end of the life
+        self.dropped_sends = 0  # since the end of the incarnation
         self.timeouts: dict[int, float | None] = {}  # SO_RCVTIMEO and SO_SNDTIMEO, by the events that they wait for
         self.inheritable: set[int] = set()  # the descriptors without FD_CLOEXEC
         self.watches: dict[Loop, Watch] = {}
         self.pollers: dict[tuple[Poller, int], None] = {}  # each with the descriptor that it has registered
         self.waiters: Waiters = {}
         self._descriptors = 0
-        life.sockets[handle] = self
+        incarnation.sockets[handle] = self
 
     def new_descriptor(self) -> int:
         """Return another descriptor for this socket."""
-        descriptor = next_descriptor(self.life)
-        self.life.descriptors[descriptor] = self
+        descriptor = next_descriptor(self.incarnation)
+        self.incarnation.descriptors[descriptor] = self
         self._descriptors += 1
         return descriptor
 
     def close(self, descriptor: int) -> None:
         """Release a descriptor. The socket is closed with its last one."""
-        if self.life.descriptors.pop(descriptor, None) is None:
+        if self.incarnation.descriptors.pop(descriptor, None) is None:
             raise os_error(errno.EBADF)
         self._descriptors -= 1
         if not self._descriptors:
@@ -107,35 +109,35 @@ class OpenSocket:
 
     def release(self) -> None:
         """Close the socket of the kernel."""
-        del self.life.sockets[self.handle]
-        self.life.kernel.close(self.handle, self.aborts)
+        del self.incarnation.sockets[self.handle]
+        self.incarnation.kernel.close(self.handle, self.aborts)
         for watch in self.watches.values():
             watch.reader = watch.writer = None
 
     def send(self, data: bytes, address: Address | None) -> int:
         """Send without blocking, and return the number of bytes taken."""
-        return self.life.kernel.send(self.handle, data, address)
+        return self.incarnation.kernel.send(self.handle, data, address)
 
     def receive(self, size: int, peek: bool) -> tuple[bytes, Address | None]:
         """Receive without blocking, and return the bytes with the sender of a datagram."""
-        return self.life.kernel.receive_from(self.handle, size, peek)
+        return self.incarnation.kernel.receive_from(self.handle, size, peek)
 
     def unread(self) -> int:
         """Return the number of unread bytes of a stream, or the size of the next datagram."""
-        return self.life.kernel.unread(self.handle)
+        return self.incarnation.kernel.unread(self.handle)
 
     def take_error(self) -> int:
         """Return the number of the pending error, or 0, and clear it."""
-        return self.life.kernel.take_error(self.handle)
+        return self.incarnation.kernel.take_error(self.handle)
 
     def shutdown(self, read: bool, write: bool) -> None:
         """End one or both directions."""
         self.listening &= not read
-        self.life.kernel.shutdown(self.handle, read, write)
+        self.incarnation.kernel.shutdown(self.handle, read, write)
 
     def readiness(self) -> int:
         """Return the bits that ``poll`` would report."""
-        return self.life.kernel.readiness(self.handle)
+        return self.incarnation.kernel.readiness(self.handle)
 
     def notify(self) -> None:
         """Tell the loops, pollers and threads that wait for this socket to test it again."""
@@ -148,31 +150,34 @@ class OpenSocket:
             wake_all(self.waiters)
 
 
-def refuse_foreign(owner: Life, what: str) -> None:
-    """Refuse the use of an object that another life has created."""
+def refuse_foreign(owner: Incarnation, what: str) -> None:
+    """Refuse the use of an object that another incarnation has created."""
     refuse(
-        f"using {what} of life {owner.number} of host {owner.host.name!r}",
+        f"using {what} of incarnation {owner.number} of host {owner.host.name!r}",
         "Hosts share modules and their globals. Create it in the program, or list its package in `private`",
     )
 
 
-def descriptor_of(life: Life, file: Any) -> int:
-    """Return a descriptor, or that of an object with ``fileno()``. A socket of another life is refused."""
+def descriptor_of(incarnation: Incarnation, file: Any) -> int:
+    """Return a descriptor, or that of an object with ``fileno()``. A socket of another incarnation is refused."""
     if not isinstance(file, int):
         if not hasattr(file, "fileno"):
             raise TypeError("argument must be an int, or have a fileno() method.")
-        if isinstance(socket := getattr(file, "_open_socket", None), OpenSocket) and socket.life is not life:
-            refuse_foreign(socket.life, "a socket")
+        if (
+            isinstance(socket := getattr(file, "_open_socket", None), OpenSocket)
+            and socket.incarnation is not incarnation
+        ):
+            refuse_foreign(socket.incarnation, "a socket")
         file = operator.index(file.fileno())
     if file < 0:
         raise ValueError(f"file descriptor cannot be a negative integer ({file})")
     return int(file)
 
 
-def find_socket(life: Life, file: Any) -> OpenSocket:
+def find_socket(incarnation: Incarnation, file: Any) -> OpenSocket:
     """Return the socket of a descriptor, or of an object with ``fileno()``. A real descriptor is refused."""
-    descriptor = file if isinstance(file, int) else descriptor_of(life, file)
-    if (socket := life.descriptors.get(descriptor)) is not None:
+    descriptor = file if isinstance(file, int) else descriptor_of(incarnation, file)
+    if (socket := incarnation.descriptors.get(descriptor)) is not None:
         return socket
     if 0 <= descriptor < FIRST_DESCRIPTOR:
         refuse("a real socket or descriptor", "Create sockets inside the program, not before the cluster")

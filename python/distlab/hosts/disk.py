@@ -1,8 +1,8 @@
 """The folder of a host: its syncs, and what a crash does to it.
 
 The patches in ``patches/files.py`` report each change before it is made. A program whose clock has run ahead (see
-``life.py``) changes real files before the simulator has reached that time. A crash first undoes those changes, names
-included. Otherwise a crash during the sync in "write, fsync, rename" would keep the rename and lose the sync.
+``incarnation.py``) changes real files before the simulator has reached that time. A crash first undoes those changes,
+names included. Otherwise a crash during the sync in "write, fsync, rename" would keep the rename and lose the sync.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from .file_versions import HEAD_BYTES, PAST, FileVersions
 from .threads import Waiters, sleep, wait_until, wake_all
 
 if TYPE_CHECKING:
-    from .life import Life
+    from .incarnation import Incarnation
 
 __all__ = ["Crash", "HostDisk", "in_any_folder", "is_any_hosts_file"]
 
@@ -38,7 +38,7 @@ class Crash(NamedTuple):
     kind: str  # "kill", "power loss" or "wipe"
     torn: bool
     corrupt: bool
-    reached_ns: int | None  # the time that the life had reached, or None if the host was down
+    reached_ns: int | None  # the time that the incarnation had reached, or None if the host was down
 
 
 class _NameChange(NamedTuple):
@@ -104,23 +104,23 @@ class HostDisk:
             file = self.files[inode] = FileVersions(path, status.st_size)
             file.head = self.read(inode, 0, HEAD_BYTES) if status.st_size else b""
 
-    def before_change(self, life: Life, status: os.stat_result, start: int, end: int | None) -> None:
+    def before_change(self, incarnation: Incarnation, status: os.stat_result, start: int, end: int | None) -> None:
         """Prepare for a write to a range of a tracked file. Without an end, the file is being cut at ``start``."""
         inode = inode_of(status)
         file = self.files[inode]
-        _, durable, reached_ns = life.kernel.sync_progress()
+        _, durable, reached_ns = incarnation.kernel.sync_progress()
         file.forget_before(durable)
         file.last_change = next(self._numbers)
-        if life.now_ns > reached_ns and not file.is_mapped:
-            file.begin_change(life.now_ns, status.st_size)
+        if incarnation.now_ns > reached_ns and not file.is_mapped:
+            file.begin_change(incarnation.now_ns, status.st_size)
         file.save(start, end, partial(self.read, inode))
         if end is None and start < status.st_size:
             file.mark_cut()
 
-    def after_change(self, life: Life, status: os.stat_result, start: int) -> None:
+    def after_change(self, incarnation: Incarnation, status: os.stat_result, start: int) -> None:
         """Note the result of a change that :meth:`before_change` has announced, and give the file the host's time."""
         if (path := self._find(inode_of(status))) is not None:
-            os.utime(path, ns=(status.st_atime_ns, life.now_ns + life.wall_offset_ns))
+            os.utime(path, ns=(status.st_atime_ns, incarnation.now_ns + incarnation.wall_offset_ns))
         if min(start, status.st_size) < HEAD_BYTES:
             self.files[inode_of(status)].head = self.read(inode_of(status), 0, HEAD_BYTES)
 
@@ -148,25 +148,25 @@ class HostDisk:
 
     # -- syncs ----------------------------------------------------------------------------------------
 
-    def sync(self, life: Life, inodes: Iterable[Inode]) -> None:
+    def sync(self, incarnation: Incarnation, inodes: Iterable[Inode]) -> None:
         """Make a sync of the engine that covers some files, and wait for it."""
-        number, kernel, is_loop = next(self._numbers), life.kernel, running.thread is None
-        duration_ns = kernel.sync(number, life.now_ns, is_loop)
+        number, kernel, is_loop = next(self._numbers), incarnation.kernel, running.thread is None
+        duration_ns = kernel.sync(number, incarnation.now_ns, is_loop)
         acknowledged, durable, _ = kernel.sync_progress()
         with outside_hosts():
             for inode in inodes:
                 if (file := self.files.get(inode)) is not None and (path := self._find(inode)) is not None:
                     file.forget_before(durable)
                     joins_after = acknowledged if duration_ns is None else None
-                    file.add_sync(number, life.now_ns, os.stat(path).st_size, joins_after)
+                    file.add_sync(number, incarnation.now_ns, os.stat(path).st_size, joins_after)
                     if file.is_mapped:
                         self.map(inode)
         if duration_ns is None:
             return
         if is_loop:
-            end_ns = life.now_ns + duration_ns
+            end_ns = incarnation.now_ns + duration_ns
             sleep(duration_ns / 1e9)
-            life.run_ahead(max(end_ns, life.now_ns))
+            incarnation.run_ahead(max(end_ns, incarnation.now_ns))
         else:
             wait_until(lambda: kernel.sync_progress()[0] >= number, [self._waiters], None, "os.fsync")
 
@@ -177,14 +177,18 @@ class HostDisk:
     # -- changes of names -----------------------------------------------------------------------------
 
     def change_name(
-        self, life: Life, change: Callable[[], object], undo: Callable[[], object], removes: str | None = None
+        self,
+        incarnation: Incarnation,
+        change: Callable[[], object],
+        undo: Callable[[], object],
+        removes: str | None = None,
     ) -> None:
         """Call ``change``, which creates, moves or removes a name. What has the name ``removes`` loses it."""
-        reached_ns, changes = life.kernel.sync_progress()[2], self._name_changes
+        reached_ns, changes = incarnation.kernel.sync_progress()[2], self._name_changes
         while changes and changes[0].time_ns <= reached_ns:
             self._confirm(changes.popleft())
         status = None if removes is None else stat_or_none(removes)
-        if life.now_ns <= reached_ns:
+        if incarnation.now_ns <= reached_ns:
             change()
             self._forget_if_last(status)
             return
@@ -199,8 +203,10 @@ class HostDisk:
                 os.unlink(removed[1])
             raise
         if removes is not None and status is not None and removed is None:
-            changes.append(_NameChange(life.now_ns, partial(os.mkdir, removes, stat.S_IMODE(status.st_mode)), None))
-        changes.append(_NameChange(life.now_ns, undo, removed))
+            changes.append(
+                _NameChange(incarnation.now_ns, partial(os.mkdir, removes, stat.S_IMODE(status.st_mode)), None)
+            )
+        changes.append(_NameChange(incarnation.now_ns, undo, removed))
 
     def _confirm(self, change: _NameChange) -> None:
         if change.removed is not None:
@@ -248,7 +254,7 @@ class HostDisk:
         old_files, self.files = self.files, {}
         renewed: dict[Inode, str] = {}
         for path, status in list(_walk(self.path)):
-            # New inodes free the files from the crashed life's mappings, and from the locks of C code.
+            # New inodes free the files from the crashed incarnation's mappings, and from the locks of C code.
             inode, copy = inode_of(status), self._spare_name()
             if inode in renewed:
                 os.link(renewed[inode], copy)
@@ -279,7 +285,7 @@ class HostDisk:
         self.files[inode].head = self.read(inode, 0, HEAD_BYTES)
 
     def cut_off(self) -> None:
-        """Cut the running life off from its files, before it is unwound."""
+        """Cut the running incarnation off from its files, before it is unwound."""
         if self._process == os.getpid():  # a forked child shares its locks with the parent
             self.handles.release_locks()
         self.handles.cut_off()

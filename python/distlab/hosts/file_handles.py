@@ -17,13 +17,13 @@ if sys.platform != "win32":
 __all__ = ["FileHandles", "Inode", "inode_of", "revoked", "stat_or_none"]
 
 MAX_RESERVED = 16
-"""Number of descriptors of a host's crashed lives that stay open on the null device. Older ones are closed."""
+"""Number of descriptors of a host's crashed incarnations that stay open on the null device. Older ones are closed."""
 
 Inode = tuple[int, int]
 """The device and the number of an inode."""
 
 revoked: set[int] = set()
-"""The descriptors that were closed for an ended life. Their numbers may be in use again, so it must not touch them."""
+"""The descriptors that were closed for an ended incarnation. It must not touch their numbers, which may be reused."""
 
 
 def inode_of(status: os.stat_result) -> Inode:

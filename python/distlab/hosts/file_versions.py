@@ -20,7 +20,7 @@ HEAD_BYTES = 100
 """Length of the start of a file by which writes of C code are noticed. Databases keep their header there."""
 
 PAST = -1
-"""A time before the start of the current life."""
+"""A time before the start of the current incarnation."""
 
 
 @dataclass(slots=True)
@@ -99,7 +99,7 @@ class FileVersions:
                 self._versions.popleft()
 
     def undo_after(self, reached_ns: int, file: BinaryIO) -> None:
-        """Undo the changes and syncs after a time. The remaining versions then belong to a past life."""
+        """Undo the changes and syncs after a time. The remaining versions then belong to a past incarnation."""
         versions = self._versions
         while len(versions) > 1 and versions[-1].time_ns > reached_ns:
             _restore(versions.pop(), file)

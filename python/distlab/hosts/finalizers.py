@@ -1,7 +1,7 @@
 """Keeps the finalizers that the cyclic collector calls from affecting a run, or the world outside.
 
-The collector runs at any time, and finds the garbage of any host. If it interrupts a host, a stand-in life that has
-already ended takes the host's place meanwhile. Finalizers then read its clock, draw its random numbers and open its
+The collector runs at any time, and finds the garbage of any host. If it interrupts a host, a stand-in incarnation that
+has already ended takes the host's place meanwhile. Finalizers then read its clock, draw its random numbers and open its
 dead sockets. The stand-in also serves the collections that free the remains of a closed cluster, which are muted.
 
 A collection outside of hosts may also find the garbage of an open cluster, which cannot be told from other garbage. Its
@@ -23,7 +23,7 @@ from .silence import mute, muted, unmute
 
 if TYPE_CHECKING:
     from .host import Site
-    from .life import Life
+    from .incarnation import Incarnation
 
 __all__ = ["Finalizers", "finalizers"]
 
@@ -39,15 +39,15 @@ class Finalizers:
     def __init__(self) -> None:
         self.promotions = 0  # the number of collections that have moved objects to the oldest generation
         self.open_sites: weakref.WeakSet[Site] = weakref.WeakSet()
-        self._new_stand_in: Callable[[], Life] | None = None
-        self._stand_in: Life | None = None
-        self._outer: tuple[Life | None] | None = None  # the interrupted life, while the stand-in has its place
+        self._new_stand_in: Callable[[], Incarnation] | None = None
+        self._stand_in: Incarnation | None = None
+        self._outer: tuple[Incarnation | None] | None = None  # the interrupted one, while the stand-in has its place
         self._outer_loop: tuple[Any] | None = None  # the interrupted loop, while the collection is muted
         self._remains: int | None = None  # the generation whose next collection frees the remains of a cluster
         self._running = running  # outlives the module's globals when the interpreter exits
 
-    def use_stand_ins(self, new_stand_in: Callable[[], Life]) -> None:
-        """Set the function that creates a life that has ended."""
+    def use_stand_ins(self, new_stand_in: Callable[[], Incarnation]) -> None:
+        """Set the function that creates an incarnation that has ended."""
         self._new_stand_in, self._stand_in = new_stand_in, new_stand_in()
 
     def on_collection(self, phase: str, details: dict[str, int]) -> None:
@@ -59,8 +59,8 @@ class Finalizers:
             if self._remains is not None and details["generation"] >= self._remains:
                 self._remains = None
                 self.mute_this_collection()
-            elif state.life is not None:
-                self._replace_life()
+            elif state.incarnation is not None:
+                self._replace_incarnation()
         else:
             self.after_collection(phase, details)
 
@@ -73,8 +73,8 @@ class Finalizers:
             _set_running_loop(self._outer_loop[0])
             unmute()
         if self._outer is not None:
-            state.life = self._outer[0]
-        if details["generation"] == _OLDEST and state.life is None:
+            state.incarnation = self._outer[0]
+        if details["generation"] == _OLDEST and state.incarnation is None:
             for site in list(self.open_sites):
                 site.may_have_garbage = False
         state.collecting, self._outer, self._outer_loop = False, None, None
@@ -85,33 +85,33 @@ class Finalizers:
             advice = "The garbage collector may be freeing an object of a host. Close the object, or the cluster, first"
             raise NotSimulated(f"{call} in a finalizer", advice=advice)
 
-    def _replace_life(self) -> Life | None:
+    def _replace_incarnation(self) -> Incarnation | None:
         if self._outer is None and self._stand_in is not None:
-            self._outer, self._running.life = (self._running.life,), None
+            self._outer, self._running.incarnation = (self._running.incarnation,), None
             used = self._stand_in
             if self._new_stand_in is not None and (used.threads or used.sockets or used.loops[1:]):
                 self._stand_in = self._new_stand_in()
-            self._running.life = self._stand_in
+            self._running.incarnation = self._stand_in
         return self._stand_in
 
     def mute_this_collection(self) -> None:
         """Treat the garbage of the collection that is running as the remains of a cluster."""
-        if self._outer_loop is None and (life := self._replace_life()) is not None:
+        if self._outer_loop is None and (incarnation := self._replace_incarnation()) is not None:
             self._outer_loop = (_get_running_loop(),)
-            _set_running_loop(life.loop)  # without one, code that retries after any error would never wait
+            _set_running_loop(incarnation.loop)  # without one, code that retries after any error would never wait
             mute()
 
     @contextmanager
     def in_stand_in(self) -> Iterator[None]:
         """Run a block that frees the objects of hosts as the stand-in, and muted."""
-        life, loop = self._running.life, _get_running_loop()
+        incarnation, loop = self._running.incarnation, _get_running_loop()
         try:
-            self._running.life = stand_in = self._stand_in
+            self._running.incarnation = stand_in = self._stand_in
             _set_running_loop(None if stand_in is None else stand_in.loop)
             with muted():
                 yield
         finally:
-            self._running.life = life
+            self._running.incarnation = incarnation
             _set_running_loop(loop)
 
     def collect_remains(self, promotions: int) -> None:

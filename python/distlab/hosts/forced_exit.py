@@ -1,4 +1,4 @@
-"""Ends code of an ended life that catches every exception and tries again, by raising one on each of its lines."""
+"""Ends code of an ended incarnation that catches every exception and retries, by raising one on each of its lines."""
 
 from __future__ import annotations
 

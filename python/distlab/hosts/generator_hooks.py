@@ -22,11 +22,11 @@ _owners: dict[int, Callable[[], Any]] = {}
 
 
 def _on_start(generator: AsyncGenerator[Any, Any]) -> None:
-    if (life := running.life) is None:
+    if (incarnation := running.incarnation) is None:
         _owners.pop(id(generator), None)
     else:
-        _owners[id(generator)] = weakref.ref(life.loop)
-        life.loop._asyncgen_firstiter_hook(generator)
+        _owners[id(generator)] = weakref.ref(incarnation.loop)
+        incarnation.loop._asyncgen_firstiter_hook(generator)
 
 
 def _on_drop(generator: AsyncGenerator[Any, Any], owners: dict[int, Callable[[], Any]] = _owners) -> None:

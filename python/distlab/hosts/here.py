@@ -7,12 +7,13 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from .. import units
+from .._aliases import aliases
 from ..errors import HandlerError, ParameterTypeError, SerializationError
 from .arguments import check_function
 from .current import running
 
 if TYPE_CHECKING:
-    from .life import Life
+    from .incarnation import Incarnation
 
 __all__ = ["Here", "here"]
 
@@ -25,32 +26,35 @@ class Here:
     >>> import distlab as dl
     >>> def program():
     ...     me = dl.here()
-    ...     me.status = lambda: {"role": "leader", "life": me.life}
+    ...     me.status = lambda: {"role": "leader", "incarnation": me.incarnation}
     ...     me.note("started")
     >>> hosts = dl.Hosts({"a": program}).crash("a").recover("a").run_for("1s")
     >>> hosts.status("a"), hosts.metrics["notes"]
-    ({'role': 'leader', 'life': 2}, {'started': 2})
+    ({'role': 'leader', 'incarnation': 2}, {'started': 2})
     """
 
-    __slots__ = ("_life",)
+    __slots__ = ("_incarnation",)
 
-    def __init__(self, life: Life) -> None:
-        self._life = life
+    @aliases(life="incarnation")
+    def __init__(self, incarnation: Incarnation) -> None:
+        self._incarnation = incarnation
 
     @property
     def name(self) -> str:
         """The name of the host."""
-        return self._life.host.name
+        return self._incarnation.host.name
 
     @property
-    def life(self) -> int:
-        """The incarnation: 1 after the first start, and one more after each restart."""
-        return self._life.number
+    def incarnation(self) -> int:
+        """The number of the incarnation: 1 after the first start, and one more after each restart."""
+        return self._incarnation.number
+
+    life = incarnation  # the old name
 
     @property
     def directory(self) -> str:
         """The path of the host's own temporary folder. A crash loses what was written there but not synced."""
-        return self._life.host.disk.path
+        return self._incarnation.host.disk.path
 
     @property
     def status(self) -> Callable[[], Mapping[str, Any]] | None:
@@ -58,7 +62,7 @@ class Here:
 
         It is called after each event of the host, so it should be cheap. It must not wait or change anything.
         """
-        return self._life.status
+        return self._incarnation.status
 
     @status.setter
     def status(self, function: Callable[[], Mapping[str, Any]] | None) -> None:
@@ -67,8 +71,8 @@ class Here:
             check_function(function, (), "status", allowed)
         if inspect.iscoroutinefunction(function):
             raise ParameterTypeError("status", function, allowed)
-        self._life.status = function
-        self._life.kernel.set_has_status(function is not None)
+        self._incarnation.status = function
+        self._incarnation.kernel.set_has_status(function is not None)
 
     def note(self, label: str, number: int = 0) -> None:
         """Record a notable event, which appears in traces and plots and is counted in the metrics.
@@ -80,13 +84,13 @@ class Here:
         {'ready': 1}
         """
         label, number = units.text(label, "label", "a text"), units.count(number, "number", least=0)
-        self._life.emit(lambda cx: cx.note(label, number))
+        self._incarnation.emit(lambda cx: cx.note(label, number))
 
     def __reduce_ex__(self, protocol: Any) -> NoReturn:
         raise SerializationError("here", repr(self), "data", "a running host cannot be pickled or copied: use its name")
 
     def __repr__(self) -> str:
-        return f"<Host {self.name!r}, life {self.life}>"
+        return f"<Host {self.name!r}, incarnation {self.incarnation}>"
 
 
 def here() -> Here:
@@ -103,6 +107,6 @@ def here() -> Here:
     >>> dl.Hosts({"a": None}).execute("a", lambda: dl.here().name)
     'a'
     """
-    if running.life is None:
+    if running.incarnation is None:
         raise HandlerError("dl.here() works only in code that runs on a host of dl.Hosts")
-    return Here(running.life)
+    return Here(running.incarnation)

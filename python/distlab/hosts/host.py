@@ -15,8 +15,8 @@ from ..errors import ParameterTypeError
 from .current import outside_hosts, running
 from .disk import Crash, HostDisk
 from .finalizers import finalizers
+from .incarnation import Incarnation
 from .launching import start_program
-from .life import Life
 from .patches import separate_modules_for
 from .serving import Server
 from .silence import muted
@@ -33,7 +33,7 @@ class Site:
         self.time_limit = time_limit  # real seconds for one turn of a host
         self.hosts: dict[str, Host] = {}
         self.errors: list[tuple[str, BaseException]] = []
-        self.jobs: dict[int, Callable[[Life], object]] = {}  # functions of execute that have not started yet
+        self.jobs: dict[int, Callable[[Incarnation], object]] = {}  # functions of execute that have not started yet
         self.job_numbers = itertools.count()
         self.descriptor_numbers = itertools.count()
         self.has_roles = False  # whether the status of any host has had a role
@@ -51,22 +51,29 @@ class Site:
 
     def unhandled(self) -> list[tuple[str, BaseException]]:
         """Return the reported exceptions, and then those of tasks that no code has asked for, with their hosts."""
-        loops = [(host.name, it) for host in self.hosts.values() for life in host.lives for it in life.loops]
+        loops = [
+            (host.name, it)
+            for host in self.hosts.values()
+            for incarnation in host.incarnations
+            for it in incarnation.loops
+        ]
         return self.errors + [(name, it) for name, loop in loops for it in loop.tasks.unretrieved()]
 
     def close(self, *, collects: bool = True) -> None:
-        """End all lives, and free their tasks, threads and files. ``collects`` also frees their reference cycles."""
+        """End all incarnations, and free their tasks, threads and files. ``collects`` also frees their cycles."""
         with outside_hosts():
             self.errors, hosts = self.unhandled(), list(self.hosts.values())
             try:
                 for host in hosts:
-                    host.end_life()
+                    host.end_incarnation()
                     host.disk.cut_off()
-                directories = [it.working_directory for host in hosts for it in host.lives if it.working_directory.path]
+                directories = [
+                    it.working_directory for host in hosts for it in host.incarnations if it.working_directory.path
+                ]
                 with muted():
                     for host in hosts:
-                        while host.lives:
-                            unwind(host.lives.pop())
+                        while host.incarnations:
+                            unwind(host.incarnations.pop())
                 with finalizers.in_stand_in(), next(iter(directories), nullcontext()):
                     self.jobs.clear()
                     for _, error in self.errors:
@@ -80,47 +87,47 @@ class Site:
 
 
 class Host:
-    """A node that runs a program. The native module calls :meth:`boot`, and then the methods of the life."""
+    """A node that runs a program. The native module calls :meth:`boot`, and then the methods of the incarnation."""
 
     runs_programs = True  # tells the native module that this is a host
 
     def __init__(self, site: Site, name: str, ip: int, program: Callable[[], Any] | None) -> None:
         self.site, self.name, self.ip, self.program = site, name, ip, program
         self.disk = HostDisk()
-        self.lives: list[Life] = []  # crashed ones are kept, so that none of their code runs
+        self.incarnations: list[Incarnation] = []  # crashed ones are kept, so that none of their code runs
 
-    def boot(self, cx: Context, kernel: Kernel, number: int) -> Life:
-        """Start a new life, whose first turn starts the program."""
-        life = Life(self, cx, kernel, number)
-        self.lives.append(life)
+    def boot(self, cx: Context, kernel: Kernel, number: int) -> Incarnation:
+        """Start a new incarnation, whose first turn starts the program."""
+        incarnation = Incarnation(self, cx, kernel, number)
+        self.incarnations.append(incarnation)
         if (program := self.program) is not None:
-            life.at(0, lambda: start_program(life, program))
-        return life
+            incarnation.at(0, lambda: start_program(incarnation, program))
+        return incarnation
 
     def crash(self, cx: Context, kind: str, torn: bool, corrupt: bool, reached_ns: int | None) -> None:
-        """End the running life, which had reached the time ``reached_ns``, or None if the host was down."""
-        self.end_life()
+        """End the running incarnation, which had reached the time ``reached_ns``, or None if the host was down."""
+        self.end_incarnation()
         _, surviving = cx.disk or ("fsync", 0)
         with outside_hosts():
             self.disk.crash(Crash(kind, torn, corrupt, reached_ns), surviving, partial(cx.choose, 2**32 - 1))
 
-    def end_life(self) -> None:
-        """Mark the latest life as ended, without running any of its code."""
-        if self.lives:
-            self.lives[-1].ended = True
+    def end_incarnation(self) -> None:
+        """Mark the latest incarnation as ended, without running any of its code."""
+        if self.incarnations:
+            self.incarnations[-1].ended = True
 
-    def serve(self, life: Life, op: int, request: Any) -> None:
+    def serve(self, incarnation: Incarnation, op: int, request: Any) -> None:
         """Start serving a request."""
-        if life.client is None:
-            life.client = Server(life, self.site.client, self.site.timeout)
-        life.client.serve(op, request)
+        if incarnation.client is None:
+            incarnation.client = Server(incarnation, self.site.client, self.site.timeout)
+        incarnation.client.serve(op, request)
 
-    def on_message(self, life: Life, message: Any) -> None:
+    def on_message(self, incarnation: Incarnation, message: Any) -> None:
         """Start the job that the message ``("execute", number)`` names, or wake the threads that wait for a sync."""
         if message[0] == "synced":
             self.disk.on_synced()
         elif (start := self.site.jobs.pop(message[1], None)) is not None:  # the message may have been duplicated
-            start(life)
+            start(incarnation)
 
     def report(self, error: BaseException) -> None:
         """Record an exception that no code of the program has handled."""
@@ -128,20 +135,20 @@ class Host:
 
     def status(self) -> dict[str, Any]:
         """Return the status that the program reports. Reading it does not affect the run."""
-        if not self.lives or (life := self.lives[-1]).status is None:
+        if not self.incarnations or (incarnation := self.incarnations[-1]).status is None:
             return {}
-        outer, outer_loop, readings = running.life, _get_running_loop(), life.readings
-        generators = life.random, life.entropy
+        outer, outer_loop, readings = running.incarnation, _get_running_loop(), incarnation.readings
+        generators = incarnation.random, incarnation.entropy
         try:
-            running.life, life.readings = life, -(2**62)
-            life.random = life.entropy = self.site.spare_random
-            _set_running_loop(life.loop)
-            with life.working_directory:
-                status = life.status()
+            running.incarnation, incarnation.readings = incarnation, -(2**62)
+            incarnation.random = incarnation.entropy = self.site.spare_random
+            _set_running_loop(incarnation.loop)
+            with incarnation.working_directory:
+                status = incarnation.status()
         finally:
-            life.threading.give_back()
-            running.life, life.readings = outer, readings
-            life.random, life.entropy = generators
+            incarnation.threading.give_back()
+            running.incarnation, incarnation.readings = outer, readings
+            incarnation.random, incarnation.entropy = generators
             _set_running_loop(outer_loop)
         if not isinstance(status, Mapping):
             raise ParameterTypeError(f"status() of host {self.name!r}", status, "a dict")

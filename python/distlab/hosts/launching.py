@@ -13,7 +13,7 @@ from .current import Killed
 from .threads import HostThread
 
 if TYPE_CHECKING:
-    from .life import Life
+    from .incarnation import Incarnation
 
 __all__ = ["Done", "Job", "describe", "launch", "start_program"]
 
@@ -21,10 +21,12 @@ Done = Callable[[Any, BaseException | None], object]
 """Receives a function's result and None, or None and its exception."""
 
 
-def launch(life: Life, function: Callable[..., Any], arguments: tuple[Any, ...], done: Done) -> Callable[[], object]:
+def launch(
+    incarnation: Incarnation, function: Callable[..., Any], arguments: tuple[Any, ...], done: Done
+) -> Callable[[], object]:
     """Start an ``async def`` on the host's loop, or a plain function in a thread. An awaitable result is awaited.
 
-    The function has its own copy of the life's context variables. Returns a function that cancels its task.
+    The function has its own copy of the incarnation's context variables. Returns a function that cancels its task.
     """
     tasks: list[asyncio.Task[None]] = []
 
@@ -47,19 +49,19 @@ def launch(life: Life, function: Callable[..., Any], arguments: tuple[Any, ...],
             done(None, error)
         else:
             if inspect.isawaitable(result):
-                tasks.append(life.loop.create_task(on_loop(lambda: result), context=contextvars.copy_context()))
+                tasks.append(incarnation.loop.create_task(on_loop(lambda: result), context=contextvars.copy_context()))
             else:
                 done(result, None)
 
-    context = life.context.copy()
+    context = incarnation.context.copy()
     if inspect.iscoroutinefunction(function):
-        tasks.append(life.loop.create_task(on_loop(lambda: function(*arguments)), context=context))
+        tasks.append(incarnation.loop.create_task(on_loop(lambda: function(*arguments)), context=context))
     else:
-        HostThread(life, lambda: context.run(in_thread))
+        HostThread(incarnation, lambda: context.run(in_thread))
     return lambda: [it.cancel() for it in tasks]
 
 
-def start_program(life: Life, program: Callable[[], Any]) -> None:
+def start_program(incarnation: Incarnation, program: Callable[[], Any]) -> None:
     """Start a host's program. If it raises an exception, so does the call that runs the cluster."""
 
     def done(result: Any, error: BaseException | None) -> None:
@@ -71,9 +73,9 @@ def start_program(life: Life, program: Callable[[], Any]) -> None:
             if not exited.code:
                 return
         if error is not None:
-            life.fail(error)
+            incarnation.fail(error)
 
-    launch(life, program, (), done)
+    launch(incarnation, program, (), done)
 
 
 class Job:
@@ -85,18 +87,18 @@ class Job:
         Not empty until the function has ended. The simulator tests it after every event, without running Python code.
     is_awaited : bool
         Whether ``execute`` is still waiting for the outcome.
-    life : Life or None
-        The life in which the function was started.
+    incarnation : Incarnation or None
+        The incarnation in which the function was started.
     """
 
     def __init__(self, number: int, function: Callable[..., Any], arguments: tuple[Any, ...]) -> None:
         self.number, self._function, self._arguments = number, function, arguments
         self.unfinished, self.is_awaited = [None], True
-        self.life: Life | None = None
+        self.incarnation: Incarnation | None = None
         self.result: Any = None
         self.error: BaseException | None = None
 
-    def start(self, life: Life) -> None:
+    def start(self, incarnation: Incarnation) -> None:
         """Start the function. It ends for the caller when the simulator has reached the time of its end."""
 
         def end(result: Any, error: BaseException | None) -> None:
@@ -104,10 +106,10 @@ class Job:
                 self.result, self.error = result, error
                 self.unfinished.clear()
             elif error is not None:
-                life.report(error)
+                incarnation.report(error)
 
-        self.life = life
-        launch(life, self._function, self._arguments, lambda *outcome: life.emit(lambda _: end(*outcome)))
+        self.incarnation = incarnation
+        launch(incarnation, self._function, self._arguments, lambda *outcome: incarnation.emit(lambda _: end(*outcome)))
 
 
 def describe(function: Any) -> str:

@@ -1,7 +1,8 @@
 """Locks and condition variables on a host.
 
-Programs use the real lock objects, whenever those were created, but each life has its own state for each of them, as
-a process would. So a lock in a shared module never makes one host wait for another, and a crash leaves no lock held.
+Programs use the real lock objects, whenever those were created, but each incarnation has its own state for each of
+them, as a process would. So a lock in a shared module never makes one host wait for another, and a crash leaves no lock
+held.
 
 Threads outside of hosts may use the same lock. To exclude them, the running code also holds the real lock, until it
 releases the lock or waits.
@@ -18,7 +19,7 @@ from typing import Any
 
 from ..errors import DistlabError, NotSimulated
 from .current import refuse, running
-from .life import Alarm, Life
+from .incarnation import Alarm, Incarnation
 from .threads import HostThread, Waiters, wait_until, wake_all
 
 __all__ = ["METHODS", "poll_failed", "wait_for_change", "wait_for_notification"]
@@ -53,25 +54,25 @@ def _seconds(blocking: Any, timeout: Any) -> float | None:
     return None if seconds < 0 else seconds
 
 
-def _acquire(life: Life, lock: Any, blocking: Any = True, timeout: Any = -1) -> bool:
-    table, thread = life.threading, running.thread
+def _acquire(incarnation: Incarnation, lock: Any, blocking: Any = True, timeout: Any = -1) -> bool:
+    table, thread = incarnation.threading, running.thread
     seconds = None if blocking is True and type(timeout) is int and timeout == -1 else _seconds(blocking, timeout)
     held = table.held.get(lock)
     if held is None:
-        if not life.ended and not _borrow(life, lock, seconds):
+        if not incarnation.ended and not _borrow(incarnation, lock, seconds):
             return False
         table.held[lock] = _Held(thread)
         return True
-    if (held.owner is thread and type(lock) is not _Lock) or (life.readings < 0 and seconds != 0):
+    if (held.owner is thread and type(lock) is not _Lock) or (incarnation.readings < 0 and seconds != 0):
         # A status function gets any lock, because it must not let the holder run.
         held.count += 1
         return True
     if seconds == 0:
-        return poll_failed(life)
-    return _wait_for(life, lock, held, seconds)
+        return poll_failed(incarnation)
+    return _wait_for(incarnation, lock, held, seconds)
 
 
-def _wait_for(life: Life, lock: Any, held: _Held, seconds: float | None) -> bool:
+def _wait_for(incarnation: Incarnation, lock: Any, held: _Held, seconds: float | None) -> bool:
     """Acquire a lock that is in use. A release hands it to the thread that has waited longest."""
     thread = running.thread
     held.waiters[thread] = None
@@ -80,18 +81,18 @@ def _wait_for(life: Life, lock: Any, held: _Held, seconds: float | None) -> bool
             return False
     finally:
         held.waiters.pop(thread, None)
-    return life.ended or _borrow(life, lock, None)
+    return incarnation.ended or _borrow(incarnation, lock, None)
 
 
-def poll_failed(life: Life) -> bool:
+def poll_failed(incarnation: Incarnation) -> bool:
     """Count a failed attempt like a reading of the clock, so that code that spins on it lets the others run."""
-    life.read_clock()
+    incarnation.read_clock()
     return False
 
 
-def _borrow(life: Life, lock: Any, seconds: float | None) -> bool:
+def _borrow(incarnation: Incarnation, lock: Any, seconds: float | None) -> bool:
     """Take the real lock. Returns False if the outside holds it and the caller does not want to wait."""
-    acquire, borrowed = _real(lock)["acquire"], life.threading.borrowed
+    acquire, borrowed = _real(lock)["acquire"], incarnation.threading.borrowed
     if lock in borrowed:
         return True
     give_back = borrowed[lock] = MethodType(_give_back, lock)  # first, in case Ctrl+C comes right after the call
@@ -113,14 +114,19 @@ def _give_back(lock: Any) -> None:
         return
 
 
-def _release(life: Life, lock: Any) -> None:
-    table = life.threading
+def _release(incarnation: Incarnation, lock: Any) -> None:
+    table = incarnation.threading
     held = table.held.get(lock)
     if held is None:
-        if not life.ended:
+        if not incarnation.ended:
             _real(lock)["release"](lock)  # the outside has acquired it, or this raises the usual error
         return
-    if type(lock) is not _Lock and held.owner is not running.thread and not life.ended and life.readings >= 0:
+    if (
+        type(lock) is not _Lock
+        and held.owner is not running.thread
+        and not incarnation.ended
+        and incarnation.readings >= 0
+    ):
         raise RuntimeError("cannot release un-acquired lock")
     held.count -= 1
     if held.count > 0:
@@ -137,34 +143,34 @@ def _release(life: Life, lock: Any) -> None:
         del table.held[lock]
 
 
-def _exit(life: Life, lock: Any, *exception: object) -> None:
-    _release(life, lock)
+def _exit(incarnation: Incarnation, lock: Any, *exception: object) -> None:
+    _release(incarnation, lock)
 
 
-def _locked(life: Life, lock: Any) -> bool:
-    return lock in life.threading.held or bool(_real(lock)["locked"](lock))
+def _locked(incarnation: Incarnation, lock: Any) -> bool:
+    return lock in incarnation.threading.held or bool(_real(lock)["locked"](lock))
 
 
-def _recursion_count(life: Life, lock: Any) -> int:
-    held = life.threading.held.get(lock)
+def _recursion_count(incarnation: Incarnation, lock: Any) -> int:
+    held = incarnation.threading.held.get(lock)
     return held.count if held is not None and held.owner is running.thread else 0
 
 
-def _is_owned(life: Life, lock: Any) -> bool:
-    return _recursion_count(life, lock) > 0
+def _is_owned(incarnation: Incarnation, lock: Any) -> bool:
+    return _recursion_count(incarnation, lock) > 0
 
 
-def _release_save(life: Life, lock: Any) -> tuple[int, int]:
-    if not (count := _recursion_count(life, lock)):
+def _release_save(incarnation: Incarnation, lock: Any) -> tuple[int, int]:
+    if not (count := _recursion_count(incarnation, lock)):
         raise RuntimeError("cannot release un-acquired lock")
-    life.threading.held[lock].count = 1
-    _release(life, lock)
+    incarnation.threading.held[lock].count = 1
+    _release(incarnation, lock)
     return count, _thread.get_ident()
 
 
-def _acquire_restore(life: Life, lock: Any, state: tuple[int, int]) -> None:
-    _acquire(life, lock)
-    life.threading.held[lock].count = state[0]
+def _acquire_restore(incarnation: Incarnation, lock: Any, state: tuple[int, int]) -> None:
+    _acquire(incarnation, lock)
+    incarnation.threading.held[lock].count = state[0]
 
 
 METHODS: dict[str, Callable[..., Any]] = {
@@ -177,50 +183,50 @@ METHODS: dict[str, Callable[..., Any]] = {
     "_release_save": _release_save,
     "_acquire_restore": _acquire_restore,
 }
-"""The methods of ``Lock`` and ``RLock`` on a host. Each takes the life, the lock and the arguments of the call."""
+"""The methods of ``Lock`` and ``RLock`` on a host. Each takes the incarnation, the lock and the call's arguments."""
 
 
 class _Notification:
     """Stands in a condition variable's list of waiters, in place of a lock."""
 
-    __slots__ = ("is_sent", "is_shared", "life", "waiters")
+    __slots__ = ("incarnation", "is_sent", "is_shared", "waiters")
 
-    def __init__(self, life: Life, is_shared: bool) -> None:
-        self.life, self.is_shared, self.is_sent = life, is_shared, False
+    def __init__(self, incarnation: Incarnation, is_shared: bool) -> None:
+        self.incarnation, self.is_shared, self.is_sent = incarnation, is_shared, False
         self.waiters: Waiters = {}
 
     def release(self) -> None:
         """Notify the waiter."""
-        life = self.life
-        if life.ended:
+        incarnation = self.incarnation
+        if incarnation.ended:
             raise RuntimeError("the waiter has crashed")  # makes Condition.notify go on to the next one
         if running.collecting:
             return
         self.is_sent = True
-        if running.life is life:
+        if running.incarnation is incarnation:
             wake_all(self.waiters)
         elif not self.is_shared:
-            name = life.host.name
+            name = incarnation.host.name
             what = f"waking a thread of host {name!r} from elsewhere, through an event or queue that it created,"
             advice = f"Use hosts.execute({name!r}, ...), or create the object outside of hosts"
-            if running.life is not None:
+            if running.incarnation is not None:
                 refuse(what, advice)
             # Condition.notify would swallow NotSimulated, which is a RuntimeError.
             raise DistlabError(str(NotSimulated(what, advice=advice)))
 
 
-def wait_for_notification(life: Life, condition: Any, is_shared: bool, timeout: float | None) -> bool:
+def wait_for_notification(incarnation: Incarnation, condition: Any, is_shared: bool, timeout: float | None) -> bool:
     """Do what ``Condition.wait`` does."""
     if not condition._is_owned():
         raise RuntimeError("cannot wait on un-acquired lock")
     seconds = None if timeout is None else _seconds(True, timeout) if timeout > 0 else 0
-    waiter = _Notification(life, is_shared)
+    waiter = _Notification(incarnation, is_shared)
     condition._waiters.append(waiter)
     state = condition._release_save()
     try:
         if seconds == 0:
-            return poll_failed(life) or waiter.is_sent
-        return wait_for_change(life, lambda: waiter.is_sent, waiter.waiters, seconds, is_shared)
+            return poll_failed(incarnation) or waiter.is_sent
+        return wait_for_change(incarnation, lambda: waiter.is_sent, waiter.waiters, seconds, is_shared)
     finally:
         with suppress(ValueError):
             condition._waiters.remove(waiter)
@@ -228,13 +234,13 @@ def wait_for_notification(life: Life, condition: Any, is_shared: bool, timeout: 
 
 
 def wait_for_change(
-    life: Life, condition: Callable[[], bool], waiters: Waiters, seconds: float | None, is_shared: bool
+    incarnation: Incarnation, condition: Callable[[], bool], waiters: Waiters, seconds: float | None, is_shared: bool
 ) -> bool:
     """Wait like :func:`wait_until`, and also poll the condition if other hosts or the outside may make it true.
 
     The simulator cannot know when they do. The interval is a sixteenth of the time waited so far, from 1 ms to 1 s.
     """
-    what, thread, since_ns = "a wait for an event, queue or future", running.thread, life.now_ns
+    what, thread, since_ns = "a wait for an event, queue or future", running.thread, incarnation.now_ns
     if thread is None or not is_shared:
         return wait_until(condition, [waiters], seconds, what)
 
@@ -244,9 +250,9 @@ def wait_for_change(
         nonlocal alarm
         if condition():
             thread.wake()
-        alarm = life.at(life.now_ns + min(max((life.now_ns - since_ns) // 16, 10**6), 10**9), poll)
+        alarm = incarnation.at(incarnation.now_ns + min(max((incarnation.now_ns - since_ns) // 16, 10**6), 10**9), poll)
 
-    alarm = life.at(since_ns + 10**6, poll)
+    alarm = incarnation.at(since_ns + 10**6, poll)
     try:
         return wait_until(condition, [waiters], seconds, what)
     finally:

@@ -21,14 +21,14 @@ from heapq import heapify, heappop, heappush
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from .clock import BOOT_SECONDS, NEVER, after, due_at, monotonic_seconds
-from .current import current_life, in_finalizer, refuse, running
+from .current import current_incarnation, in_finalizer, refuse, running
 from .descriptors import READ_EVENTS, WRITE_EVENTS, Watch, find_socket
 from .tasks import GeneratorList, TaskList
 from .threads import Waiters, sleep, wait_until, wake_all
 from .transport import SocketTransport
 
 if TYPE_CHECKING:
-    from .life import Life
+    from .incarnation import Incarnation
 
 __all__ = ["BUSY_NS", "BUSY_TURNS", "Loop", "OwnLoop"]
 
@@ -53,10 +53,10 @@ class Loop(_Base):  # type: ignore[misc]
     _check_running = BaseEventLoop._check_running  # type: ignore[attr-defined]
 
     def __init__(self, selector: object = None) -> None:
-        self._attach(current_life())
+        self._attach(current_incarnation())
 
-    def _attach(self, life: Life) -> None:
-        self.life = life
+    def _attach(self, incarnation: Incarnation) -> None:
+        self.incarnation = incarnation
         self.tasks = TaskList()
         self._timers: list[tuple[int, int, int, TimerHandle]] = []  # instant, serial number, time of firing, handle
         self._cancelled_timers = 0
@@ -70,21 +70,21 @@ class Loop(_Base):  # type: ignore[misc]
         self._transports: weakref.WeakValueDictionary[int, Any] = weakref.WeakValueDictionary()
         self._signal_handlers: dict[int, _Callback] = {}
         self._unix_server_sockets: dict[object, int] = {}
-        life.loops.append(self)
+        incarnation.loops.append(self)
 
     def __del__(self) -> None:
         """Do nothing, because the loop holds no real resource."""
 
     def accepts_calls(self) -> bool:
         """Return whether a call may have an effect. One from outside or from another host is refused."""
-        caller = running.life
-        if caller is self.life:
+        caller = running.incarnation
+        if caller is self.incarnation:
             return not running.collecting
         if (caller is None or not caller.ended) and not in_finalizer():
             advice = "Hosts share modules. Keep no loop, task or queue in a global, or list its package in `private`"
-            if caller is not None and caller.host is self.life.host:
+            if caller is not None and caller.host is self.incarnation.host:
                 refuse("using an event loop from before the restart", advice)
-            refuse(f"using the event loop of host {self.life.host.name!r}", advice)
+            refuse(f"using the event loop of host {self.incarnation.host.name!r}", advice)
         return False
 
     def _check_closed(self) -> None:
@@ -92,7 +92,7 @@ class Loop(_Base):  # type: ignore[misc]
             raise RuntimeError("Event loop is closed")
 
     def is_closed(self) -> bool:
-        return bool(self._closed or (self.life.ended and running.life is not self.life))
+        return bool(self._closed or (self.incarnation.ended and running.incarnation is not self.incarnation))
 
     def stop(self) -> None:
         if self.accepts_calls():
@@ -105,10 +105,10 @@ class Loop(_Base):  # type: ignore[misc]
         self._timers.clear()
         self._maybe_ready.clear()
         self._signal_handlers.clear()
-        for it in list(self.life.sockets.values()):
+        for it in list(self.incarnation.sockets.values()):
             it.watches.pop(self, None)
-        if not self.life.ended and not self.tasks.release_finished() and not self._transports:
-            self.life.loops.remove(self)
+        if not self.incarnation.ended and not self.tasks.release_finished() and not self._transports:
+            self.incarnation.loops.remove(self)
 
     # -- running --------------------------------------------------------------------------------------
 
@@ -125,7 +125,7 @@ class Loop(_Base):  # type: ignore[misc]
                     del watches[watch]
                 if writer is not None and events & WRITE_EVENTS:
                     ready.append(writer)
-        while timers and timers[0][2] <= self.life.now_ns:
+        while timers and timers[0][2] <= self.incarnation.now_ns:
             ready.append(heappop(timers)[3])
         if not (count := len(ready)):
             return False
@@ -148,28 +148,28 @@ class Loop(_Base):  # type: ignore[misc]
 
     def _run_timed(self, handle: Handle) -> None:
         """Run a callback in debug mode, and log it if it blocks the loop for long."""
-        began_ns = self.life.now_ns
+        began_ns = self.incarnation.now_ns
         self._current_handle: Handle | None = handle
         try:
             handle._run()
         finally:
             self._current_handle = None
-        if (seconds := (self.life.now_ns - began_ns) / 1e9) >= self.slow_callback_duration:
+        if (seconds := (self.incarnation.now_ns - began_ns) / 1e9) >= self.slow_callback_duration:
             task = getattr(getattr(handle, "_callback", None), "__self__", None)
             logger.warning("Executing %r took %.3f seconds", task if asyncio.isfuture(task) else handle, seconds)
 
     def _run_once(self) -> None:
         """Run one iteration of a loop in a thread, or wait until there is work."""
-        life = self.life
-        life.readings = 0
-        life.wake_waiters()
+        incarnation = self.incarnation
+        incarnation.readings = 0
+        incarnation.wake_waiters()
         if self.run_ready():
             self._busy_turns += 1
             if self._busy_turns % BUSY_TURNS == 0:
                 sleep(BUSY_NS / 1e9)
         elif not self._stopping:
             self._busy_turns, due_ns = 0, self.next_timer_ns()
-            timeout = None if due_ns >= NEVER else (due_ns - life.now_ns) / 1e9
+            timeout = None if due_ns >= NEVER else (due_ns - incarnation.now_ns) / 1e9
 
             def has_work() -> bool:
                 return bool(self._ready or self._maybe_ready or self._stopping or self.next_timer_ns() < due_ns)
@@ -182,11 +182,21 @@ class Loop(_Base):  # type: ignore[misc]
     # -- callbacks and timers -------------------------------------------------------------------------
 
     def time(self) -> float:
-        life = self.life
-        return monotonic_seconds(life.read_clock() if running.life is life and not running.collecting else life.now_ns)
+        incarnation = self.incarnation
+        return monotonic_seconds(
+            incarnation.read_clock()
+            if running.incarnation is incarnation and not running.collecting
+            else incarnation.now_ns
+        )
 
     def call_soon(self, callback: _Callback, *args: Any, context: Context | None = None) -> Handle:
-        if self._debug or self._closed or self._idle or running.life is not self.life or running.collecting:
+        if (
+            self._debug
+            or self._closed
+            or self._idle
+            or running.incarnation is not self.incarnation
+            or running.collecting
+        ):
             self._check_call(callback, "call_soon")
             return self._enqueue(Handle(callback, args, self, context))
         handle: Any = _allocate(Handle)  # Handle.__init__ without its two calls, on the hottest path
@@ -218,7 +228,7 @@ class Loop(_Base):  # type: ignore[misc]
     def call_later(self, delay: float, callback: _Callback, *args: Any, context: Context | None = None) -> TimerHandle:
         if delay is None:
             raise TypeError("delay must not be None")
-        now_ns = self.life.now_ns
+        now_ns = self.incarnation.now_ns
         when = monotonic_seconds(now_ns) + delay
         if 0 < delay < NEVER / 2e9:
             instant_ns = due_ns = after(now_ns, delay)
@@ -239,7 +249,7 @@ class Loop(_Base):  # type: ignore[misc]
             if handle._source_traceback:
                 del handle._source_traceback[-1]
         if self.accepts_calls():
-            heappush(self._timers, (instant_ns, next(self.life.serials), due_ns, handle))
+            heappush(self._timers, (instant_ns, next(self.incarnation.serials), due_ns, handle))
             if self._idle:
                 wake_all(self._idle)
         return handle  # type: ignore[no-any-return]
@@ -267,13 +277,13 @@ class Loop(_Base):  # type: ignore[misc]
         return future
 
     def _asyncgen_finalizer_hook(self, generator: AsyncGenerator[Any, Any]) -> None:
-        if running.life is self.life and not running.collecting and not self.life.ended:
+        if running.incarnation is self.incarnation and not running.collecting and not self.incarnation.ended:
             super()._asyncgen_finalizer_hook(generator)
-        elif not self.life.ended:
+        elif not self.incarnation.ended:
             self._asyncgens.keep(generator)
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
-        if self.life.ended or running.collecting or running.life is not self.life:
+        if self.incarnation.ended or running.collecting or running.incarnation is not self.incarnation:
             return
         # Whether an object is freed by the collector or by its reference count can depend on the collector's timing,
         # so a finalizer never reaches the program's handler.
@@ -285,7 +295,7 @@ class Loop(_Base):  # type: ignore[misc]
 
     def default_exception_handler(self, context: dict[str, Any]) -> None:
         error = context.get("exception")
-        self.life.report(RuntimeError(context.get("message")) if error is None else error)
+        self.incarnation.report(RuntimeError(context.get("message")) if error is None else error)
 
     # -- sockets --------------------------------------------------------------------------------------
 
@@ -297,7 +307,7 @@ class Loop(_Base):  # type: ignore[misc]
 
     def find_watch(self, fd: Any) -> Watch | None:
         """Return this loop's callbacks for a descriptor, or for an object with ``fileno()``."""
-        found = self.life.descriptors.get(fd if isinstance(fd, int) else fd.fileno())
+        found = self.incarnation.descriptors.get(fd if isinstance(fd, int) else fd.fileno())
         return None if found is None else found.watches.get(self)
 
     def _add_reader(self, fd: Any, callback: _Callback, *args: Any) -> Handle:
@@ -318,7 +328,7 @@ class Loop(_Base):  # type: ignore[misc]
         self._check_closed()
         if (number := fd if isinstance(fd, int) else fd.fileno()) < 0:
             raise ValueError(f"Invalid file descriptor: {number}")
-        watched = find_socket(self.life, number)
+        watched = find_socket(self.incarnation, number)
         if (watch := watched.watches.get(self)) is None:
             watch = watched.watches[self] = Watch(watched)
         if (previous := getattr(watch, side)) is not None:
@@ -338,7 +348,7 @@ class Loop(_Base):  # type: ignore[misc]
     def _make_socket_transport(
         self, sock: Any, protocol: Any, waiter: Any = None, *, extra: Any = None, server: Any = None
     ) -> Any:
-        if getattr(sock, "_fast_life", None) is not self.life:
+        if getattr(sock, "_fast_incarnation", None) is not self.incarnation:
             return super()._make_socket_transport(sock, protocol, waiter, extra=extra, server=server)
         self._ensure_fd_no_transport(sock)
         return SocketTransport(self, sock, protocol, waiter, extra, server)
@@ -405,14 +415,14 @@ class Loop(_Base):  # type: ignore[misc]
 
 
 class OwnLoop(Loop):
-    """The loop of a host's ``async def`` functions. The scheduler drives it, and it runs as long as the life."""
+    """The loop of a host's ``async def`` functions. The scheduler drives it, and it runs as long as the incarnation."""
 
-    def __init__(self, life: Life) -> None:
+    def __init__(self, incarnation: Incarnation) -> None:
         self._is_attached = False
-        self._attach(life)
+        self._attach(incarnation)
         self._is_attached = True
-        self.task_numbers = itertools.count(1)  # for the default names of the tasks of all the life's loops
-        self.policy: Any = None  # the life's event loop policy, once it is needed
+        self.task_numbers = itertools.count(1)  # for the default names of the tasks of all the incarnation's loops
+        self.policy: Any = None  # the incarnation's event loop policy, once it is needed
 
     def is_running(self) -> bool:
         return self._is_attached and not self.is_closed()
@@ -443,12 +453,12 @@ class _Registrations:
         return selectors.SelectorKey(fd, fd, events, (watch.reader, watch.writer))
 
     def get_map(self) -> dict[int, selectors.SelectorKey]:
-        watches = {fd: self._loop.find_watch(fd) for fd in self._loop.life.descriptors}
+        watches = {fd: self._loop.find_watch(fd) for fd in self._loop.incarnation.descriptors}
         return {fd: self.get_key(fd) for fd, it in watches.items() if it is not None and (it.reader or it.writer)}
 
 
 def _instant_of(when: float) -> int:
-    """Return the time that is nearest to a reading of ``loop.time``. It is negative before the start of the life."""
+    """Return the time that is nearest to a reading of ``loop.time``. It is negative before the host's start."""
     time_ns = (when - BOOT_SECONDS) * 1e9
     return round(time_ns) if -NEVER < time_ns < NEVER else NEVER if time_ns > 0 else -NEVER
 

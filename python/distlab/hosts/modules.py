@@ -1,4 +1,4 @@
-"""The private modules of a life: its part of ``sys.modules``, and the locks that guard their imports."""
+"""The private modules of an incarnation: its part of ``sys.modules``, and the locks that guard their imports."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _bootstrap: Any = sys.modules["_frozen_importlib"]
 
 
 class PrivateModules:
-    """The copies of the private packages that one life has imported."""
+    """The copies of the private packages that one incarnation has imported."""
 
     def __init__(self, packages: Iterable[str]) -> None:
         self.packages = frozenset(packages)
@@ -35,7 +35,7 @@ class PrivateModules:
 
 
 class ImportLock:
-    """Makes a thread wait while another thread of its life imports a module. It acts as importlib's own lock does."""
+    """Makes a thread wait while another thread of its incarnation imports a module. It acts like importlib's lock."""
 
     def __init__(self, name: str, waiting: dict[HostThread | None, ImportLock]) -> None:
         self._name, self._waiting = name, waiting

@@ -15,7 +15,7 @@ from ..errors import ClusterBusy
 from .current import running
 from .finalizers import finalizers
 from .host import Site
-from .life import Life
+from .incarnation import Incarnation
 
 __all__ = ["Owner"]
 
@@ -67,13 +67,13 @@ class _NoChoices:
         return 0
 
 
-def _new_stand_in() -> Life:
-    """Return an ended life of a host that belongs to no cluster."""
+def _new_stand_in() -> Incarnation:
+    """Return an ended incarnation of a host that belongs to no cluster."""
     host = Site(None, 1.0, (), None).add("finalizer", None)
     host.disk.close()
-    life = Life(host, cast(Context, _NoChoices()), Kernel.detached(), 1)
-    life.ended = True
-    return life
+    incarnation = Incarnation(host, cast(Context, _NoChoices()), Kernel.detached(), 1)
+    incarnation.ended = True
+    return incarnation
 
 
 def _on_unreachable(reference: weakref.ref[Owner], is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:

@@ -13,7 +13,7 @@ from typing import TypeVar
 
 from .current import refuse
 from .descriptors import ERROR, HANG_UP, READABLE, WRITABLE, Address, OpenSocket, os_error
-from .life import Life
+from .incarnation import Incarnation
 
 __all__ = ["UNIX", "EventCounter", "PipeEnd", "open_pipe", "open_socket_pair"]
 
@@ -46,11 +46,11 @@ class _StreamEnd(OpenSocket):
     def shutdown(self, read: bool, write: bool) -> None:
         for end, directions in (self, (read, write)), (self.twin, (False, read)):
             with contextlib.suppress(OSError):  # the connection may have ended already
-                self.life.kernel.shutdown(end.handle, *directions)
+                self.incarnation.kernel.shutdown(end.handle, *directions)
 
     def release(self) -> None:
         while self.unread():  # TCP would reset the connection, and lose bytes that this end has written
-            self.life.kernel.receive(self.handle, _BUFFER_SIZE)
+            self.incarnation.kernel.receive(self.handle, _BUFFER_SIZE)
             self.twin.is_reset = True
         self.aborts = False
         super().release()
@@ -87,7 +87,7 @@ class _DatagramEnd(OpenSocket):
     used = 0  # bytes of the receive buffer
 
     def send(self, data: bytes, address: Address | None) -> int:
-        if self.twin.handle not in self.life.sockets:
+        if self.twin.handle not in self.incarnation.sockets:
             raise os_error(errno.ECONNREFUSED)
         if self.twin.used >= _BUFFER_SIZE:
             refuse("more than 256 KB of unread datagrams in a socket pair", "Use a pair of stream sockets")
@@ -106,11 +106,11 @@ class EventCounter(OpenSocket):
 
     is_plain = False
 
-    def __init__(self, life: Life, count: int, is_semaphore: bool) -> None:
-        super().__init__(life, life.kernel.open(True), socket.AF_UNSPEC, socket.SOCK_DGRAM)
+    def __init__(self, incarnation: Incarnation, count: int, is_semaphore: bool) -> None:
+        super().__init__(incarnation, incarnation.kernel.open(True), socket.AF_UNSPEC, socket.SOCK_DGRAM)
         self._count, self._is_semaphore = 0, is_semaphore
-        life.kernel.bind(self.handle, _ANY_PORT)
-        life.kernel.connect(self.handle, life.kernel.local(self.handle))
+        incarnation.kernel.bind(self.handle, _ANY_PORT)
+        incarnation.kernel.connect(self.handle, incarnation.kernel.local(self.handle))
         self.send(count.to_bytes(8, sys.byteorder), None)
 
     def send(self, data: bytes, address: Address | None) -> int:
@@ -137,12 +137,12 @@ class EventCounter(OpenSocket):
 _End = TypeVar("_End", bound=_StreamEnd)
 
 
-def open_socket_pair(life: Life, kind: int) -> tuple[OpenSocket, OpenSocket]:
+def open_socket_pair(incarnation: Incarnation, kind: int) -> tuple[OpenSocket, OpenSocket]:
     """Return two connected Unix sockets."""
     if kind == socket.SOCK_STREAM:
-        return _connect_streams(life, _StreamEnd, UNIX)
-    kernel = life.kernel
-    first, second = (_DatagramEnd(life, kernel.open(True), UNIX, kind) for _ in range(2))
+        return _connect_streams(incarnation, _StreamEnd, UNIX)
+    kernel = incarnation.kernel
+    first, second = (_DatagramEnd(incarnation, kernel.open(True), UNIX, kind) for _ in range(2))
     first.twin, second.twin = second, first
     for end in first, second:
         kernel.bind(end.handle, _ANY_PORT)
@@ -151,21 +151,21 @@ def open_socket_pair(life: Life, kind: int) -> tuple[OpenSocket, OpenSocket]:
     return first, second
 
 
-def open_pipe(life: Life) -> tuple[PipeEnd, PipeEnd]:
+def open_pipe(incarnation: Incarnation) -> tuple[PipeEnd, PipeEnd]:
     """Return the reading and the writing end of a new pipe."""
-    reader, writer = _connect_streams(life, PipeEnd, socket.AF_UNSPEC)
+    reader, writer = _connect_streams(incarnation, PipeEnd, socket.AF_UNSPEC)
     writer.writes = True
     return reader, writer
 
 
-def _connect_streams(life: Life, end: type[_End], family: int) -> tuple[_End, _End]:
-    kernel = life.kernel
+def _connect_streams(incarnation: Incarnation, end: type[_End], family: int) -> tuple[_End, _End]:
+    kernel = incarnation.kernel
     listener, client = kernel.open(False), kernel.open(False)
     kernel.bind(listener, _ANY_PORT)
     kernel.listen(listener, 0)
     with contextlib.suppress(BlockingIOError):  # a handshake within a host completes during the call
         kernel.connect(client, kernel.local(listener))
-    first, second = (end(life, it, family, socket.SOCK_STREAM) for it in (client, kernel.accept(listener)[0]))
+    first, second = (end(incarnation, it, family, socket.SOCK_STREAM) for it in (client, kernel.accept(listener)[0]))
     kernel.close(listener, False)
     first.twin, second.twin = second, first
     return first, second

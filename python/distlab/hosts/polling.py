@@ -22,7 +22,7 @@ from .descriptors import (
     next_descriptor,
     os_error,
 )
-from .life import Life
+from .incarnation import Incarnation
 from .threads import Waiters, wait_until, wake_all
 from .transfers import is_dropped, require_alive
 
@@ -33,13 +33,16 @@ _ONE_SHOT, _EDGE_TRIGGERED = 1 << 30, 1 << 31
 _DEFAULT_EVENTS = READABLE | _PRIORITY | WRITABLE
 
 
-def select(life: Life, readers: Any, writers: Any, exceptional: Any, timeout: Any = None, /) -> tuple[list[Any], ...]:
+def select(
+    incarnation: Incarnation, readers: Any, writers: Any, exceptional: Any, timeout: Any = None, /
+) -> tuple[list[Any], ...]:
     """Wait until one of the descriptors is ready, as ``select.select`` does."""
     if timeout is not None and (timeout := _checked_timeout(timeout)) < 0:
         raise ValueError("timeout must be non-negative")
-    require_alive(life)
+    require_alive(incarnation)
     groups = [
-        [(it, find_socket(life, descriptor_of(life, it))) for it in files] for files in (readers, writers, exceptional)
+        [(it, find_socket(incarnation, descriptor_of(incarnation, it))) for it in files]
+        for files in (readers, writers, exceptional)
     ]
     ready: list[list[Any]] = []
 
@@ -50,7 +53,7 @@ def select(life: Life, readers: Any, writers: Any, exceptional: Any, timeout: An
         ]
         return any(ready)
 
-    _wait(life, find_ready, [target.waiters for group in groups for _, target in group], timeout, "select")
+    _wait(incarnation, find_ready, [target.waiters for group in groups for _, target in group], timeout, "select")
     return tuple(ready)
 
 
@@ -64,11 +67,11 @@ def _checked_timeout(timeout: Any) -> float:
 
 
 def _wait(
-    life: Life, condition: Callable[[], bool], queues: Iterable[Waiters], timeout: float | None, what: str
+    incarnation: Incarnation, condition: Callable[[], bool], queues: Iterable[Waiters], timeout: float | None, what: str
 ) -> None:
     """Wait for descriptors. The call counts as a reading of the clock, so that a loop that only polls takes time."""
-    life.read_clock()
-    life.wake_waiters()
+    incarnation.read_clock()
+    incarnation.wake_waiters()
     wait_until(condition, queues, timeout, what)
 
 
@@ -82,8 +85,8 @@ class _Registration:
 class Poller:
     """A set of registered descriptors. A wait tests only the descriptors that may be ready."""
 
-    def __init__(self, life: Life) -> None:
-        self._life = life
+    def __init__(self, incarnation: Incarnation) -> None:
+        self._incarnation = incarnation
         self._registered: dict[int, _Registration] = {}
         self._maybe_ready: dict[int, None] = {}
         self._waiters: Waiters = {}
@@ -95,7 +98,7 @@ class Poller:
 
     def _set(self, descriptor: int, target: OpenSocket | None, events: int) -> None:
         previous = self._registered.get(descriptor)
-        number = next(self._life.serials) if previous is None else previous.number
+        number = next(self._incarnation.serials) if previous is None else previous.number
         self._registered[descriptor] = _Registration(target, events, number)
         self.poll_soon(descriptor)
 
@@ -107,7 +110,7 @@ class Poller:
     def _events(self, descriptor: int) -> int:
         """Return the events of a descriptor that its registration asks for."""
         registration = self._registered[descriptor]
-        if registration.target is None or descriptor not in self._life.descriptors:
+        if registration.target is None or descriptor not in self._incarnation.descriptors:
             return _INVALID
         registration.target.pollers[self, descriptor] = None
         events = registration.target.readiness()
@@ -115,7 +118,7 @@ class Poller:
         return 0 if registration.events is None else events & (registration.events | ERROR | HANG_UP)
 
     def _wait_for_events(self, timeout: float | None, what: str) -> list[tuple[int, int]]:
-        require_alive(self._life, f"a {what} object")
+        require_alive(self._incarnation, f"a {what} object")
         ready: list[tuple[int, int]] = []
 
         def find_ready() -> bool:
@@ -123,7 +126,7 @@ class Poller:
             self._maybe_ready = dict.fromkeys(it for it, _ in ready)
             return bool(ready)
 
-        _wait(self._life, find_ready, [self._waiters], timeout, what)
+        _wait(self._incarnation, find_ready, [self._waiters], timeout, what)
         return ready
 
 
@@ -136,23 +139,23 @@ class Poll(Poller):
             raise ValueError("value must be positive")
         if eventmask > 0xFFFF:
             raise OverflowError("Python int too large for C unsigned short")
-        if not is_dropped(self._life, "a poll object"):
-            descriptor = descriptor_of(self._life, fd)
-            is_closed = descriptor >= FIRST_DESCRIPTOR and descriptor not in self._life.descriptors
+        if not is_dropped(self._incarnation, "a poll object"):
+            descriptor = descriptor_of(self._incarnation, fd)
+            is_closed = descriptor >= FIRST_DESCRIPTOR and descriptor not in self._incarnation.descriptors
             if is_closed and descriptor in self._registered:
                 return
-            self._set(descriptor, None if is_closed else find_socket(self._life, descriptor), eventmask)
+            self._set(descriptor, None if is_closed else find_socket(self._incarnation, descriptor), eventmask)
 
     def modify(self, fd: Any, eventmask: int, /) -> None:
         """Change the events of a registered descriptor."""
-        if descriptor_of(self._life, fd) not in self._registered:
+        if descriptor_of(self._incarnation, fd) not in self._registered:
             raise os_error(errno.ENOENT)
         self.register(fd, eventmask)
 
     def unregister(self, fd: Any, /) -> None:
         """Remove a descriptor."""
-        if not is_dropped(self._life, "a poll object"):
-            self._remove(descriptor_of(self._life, fd))
+        if not is_dropped(self._incarnation, "a poll object"):
+            self._remove(descriptor_of(self._incarnation, fd))
 
     def poll(self, timeout: float | None = None, /) -> list[tuple[int, int]]:
         """Wait up to ``timeout`` milliseconds, and return the ready descriptors with their events."""
@@ -170,14 +173,14 @@ class Poll(Poller):
 class Epoll(Poller):
     """The object that ``select.epoll`` returns on a host."""
 
-    def __init__(self, life: Life, sizehint: int = -1, flags: int = 0) -> None:
+    def __init__(self, incarnation: Incarnation, sizehint: int = -1, flags: int = 0) -> None:
         if operator.index(sizehint) <= 0 and sizehint != -1:
             raise ValueError("negative sizehint")
         if operator.index(flags) not in (0, 0x80000):  # EPOLL_CLOEXEC
             raise OSError("invalid flags")
-        require_alive(life)
-        super().__init__(life)
-        self._descriptor, self.closed = next_descriptor(life), False
+        require_alive(incarnation)
+        super().__init__(incarnation)
+        self._descriptor, self.closed = next_descriptor(incarnation), False
 
     def __enter__(self) -> Self:
         self._require_open()
@@ -188,7 +191,7 @@ class Epoll(Poller):
 
     def close(self) -> None:
         """Remove all descriptors, and make further calls fail."""
-        if not self.closed and not is_dropped(self._life, "an epoll object"):
+        if not self.closed and not is_dropped(self._incarnation, "an epoll object"):
             self.closed = True
             for descriptor in list(self._registered):
                 self._remove(descriptor)
@@ -240,10 +243,10 @@ class Epoll(Poller):
     def _find(self, fd: Any, is_registered: bool) -> tuple[int, OpenSocket] | None:
         """Return a descriptor with its socket, or None if the call is dropped."""
         self._require_open()
-        if is_dropped(self._life, "an epoll object"):
+        if is_dropped(self._incarnation, "an epoll object"):
             return None
-        descriptor = descriptor_of(self._life, fd)
-        target = find_socket(self._life, descriptor)
+        descriptor = descriptor_of(self._incarnation, fd)
+        target = find_socket(self._incarnation, descriptor)
         if (descriptor in self._registered) != is_registered:
             raise os_error(errno.ENOENT if is_registered else errno.EEXIST)
         return descriptor, target

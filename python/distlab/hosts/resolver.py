@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from .descriptors import Address
-    from .life import Life
+    from .incarnation import Incarnation
 
 __all__ = [
     "LOCALHOST",
@@ -56,9 +56,9 @@ def numeric_address(text: str) -> int | None:
         return None
 
 
-def resolve(life: Life, name: str) -> int:
+def resolve(incarnation: Incarnation, name: str) -> int:
     """Return the IPv4 address of a host's name, of ``localhost``, or of an address in text. Case is ignored."""
-    hosts, folded = life.host.site.hosts, name.removesuffix(".").lower()
+    hosts, folded = incarnation.host.site.hosts, name.removesuffix(".").lower()
     if folded == "localhost":
         return LOCALHOST
     if name in hosts:
@@ -71,14 +71,14 @@ def resolve(life: Life, name: str) -> int:
     raise unknown_name()
 
 
-def name_of(life: Life, ip: int) -> str | None:
+def name_of(incarnation: Incarnation, ip: int) -> str | None:
     """Return the name of an IPv4 address, or None if it has none."""
     if ip == LOCALHOST:
         return "localhost"
-    return next((it.name for it in life.host.site.hosts.values() if it.ip == ip), None)
+    return next((it.name for it in incarnation.host.site.hosts.values() if it.ip == ip), None)
 
 
-def parse_address(life: Life, address: Any, caller: str) -> Address:
+def parse_address(incarnation: Incarnation, address: Any, caller: str) -> Address:
     """Return the kernel's form of a pair ``(host, port)``. ``caller`` names the method in an error."""
     if not isinstance(address, tuple):
         raise TypeError(f"{caller}(): AF_INET address must be tuple, not {type(address).__name__}")
@@ -87,7 +87,7 @@ def parse_address(life: Life, address: Any, caller: str) -> Address:
     name, port = host_text(address[0]), operator.index(address[1])
     if not 0 <= port <= 65535:
         raise OverflowError(f"{caller}(): port must be 0-65535.")
-    return resolve(life, name), port
+    return resolve(incarnation, name), port
 
 
 def show_address(address: Address) -> tuple[str, int]:

@@ -13,7 +13,7 @@ from .clock import after
 from .launching import launch
 
 if TYPE_CHECKING:
-    from .life import Life
+    from .incarnation import Incarnation
 
 __all__ = ["Server", "class_of", "lacks_method", "split_request"]
 
@@ -46,10 +46,10 @@ def lacks_method(kind: type, method: str) -> ParameterError:
 
 
 class Server:
-    """The requests of one life, and its client object, which the first of them creates."""
+    """The requests of one incarnation, and its client object, which the first of them creates."""
 
-    def __init__(self, life: Life, create: Callable[[], Any], timeout: float) -> None:
-        self.life, self.timeout, self._create = life, timeout, create
+    def __init__(self, incarnation: Incarnation, create: Callable[[], Any], timeout: float) -> None:
+        self.incarnation, self.timeout, self._create = incarnation, timeout, create
         self._client: list[Any] = []  # empty until it is created
         self._waiting: list[Request] = []  # the requests that arrived while it was being created
         self._responded_ns, self._in_a_row = -1, 0
@@ -63,7 +63,7 @@ class Server:
         self._waiting.append(request)
         if len(self._waiting) == 1:
             is_blocking = _is_blocking(class_of(self._create))
-            launch(self.life, self._create if is_blocking else self._create_on_loop, (), self._created)
+            launch(self.incarnation, self._create if is_blocking else self._create_on_loop, (), self._created)
 
     async def _create_on_loop(self) -> Any:
         """Create the client where a loop is running, as sessions and connection pools of asyncio require."""
@@ -83,7 +83,7 @@ class Server:
 
     def delay_ns(self, began_ns: int) -> int:
         """Return the time to add to a request that began at ``began_ns`` and ends now."""
-        now_ns = self.life.now_ns
+        now_ns = self.incarnation.now_ns
         self._in_a_row = self._in_a_row + 1 if self._responded_ns == began_ns == now_ns else 0
         delay_ns = REQUEST_NS if self._in_a_row > FREE_REQUESTS else 0
         self._responded_ns = now_ns + delay_ns
@@ -102,9 +102,9 @@ class Request:
     """A request in flight. It gets one response: when its method ends, or at the timeout."""
 
     def __init__(self, server: Server, op: int, call: Any) -> None:
-        self._server, self._life, self._op, self._call = server, server.life, op, call
-        self._began_ns = self._life.now_ns
-        self._alarm = self._life.at(after(self._began_ns, server.timeout), self._time_out)
+        self._server, self._incarnation, self._op, self._call = server, server.incarnation, op, call
+        self._began_ns = self._incarnation.now_ns
+        self._alarm = self._incarnation.at(after(self._began_ns, server.timeout), self._time_out)
         self._cancel: Callable[[], object] | None = None
         self._has_responded = False
 
@@ -114,24 +114,24 @@ class Request:
             return
         name, arguments = split_request(self._call) or ("", ())
         if callable(method := getattr(client, name, None)):
-            self._cancel = launch(self._life, method, arguments, self.end)
+            self._cancel = launch(self._incarnation, method, arguments, self.end)
         else:
-            self._life.fail(lacks_method(type(client), name))
+            self._incarnation.fail(lacks_method(type(client), name))
 
     def end(self, result: Any, error: BaseException | None) -> None:
         """Respond with the outcome of the method, and report an exception that is not an expected failure."""
         if error is None:
             self._respond(result, "ok")
         elif isinstance(error, CallFailed) and error.status not in ("fail", "info"):
-            self._life.fail(ParameterError("CallFailed.status", error.status, "'fail' or 'info'"))
+            self._incarnation.fail(ParameterError("CallFailed.status", error.status, "'fail' or 'info'"))
         elif isinstance(error, CallFailed):
             self._respond(None, error.status)
         elif isinstance(error, KeyboardInterrupt):
-            self._life.fail(error)
+            self._incarnation.fail(error)
         else:
             is_cancelled = self._has_responded and not isinstance(error, Exception)
             if not is_cancelled and not isinstance(error, OSError):
-                self._life.report(error)
+                self._incarnation.report(error)
             self._respond(None, "info")
 
     def _time_out(self) -> None:
@@ -143,12 +143,12 @@ class Request:
     def _respond(self, result: Any, outcome: Any) -> None:
         if self._has_responded:
             return
-        life, self._has_responded, self._alarm.action = self._life, True, None
+        incarnation, self._has_responded, self._alarm.action = self._incarnation, True, None
         reply = partial(self._reply, result, outcome)
         if delay_ns := self._server.delay_ns(self._began_ns):
-            life.at(life.now_ns + delay_ns, lambda: life.emit(reply))
+            incarnation.at(incarnation.now_ns + delay_ns, lambda: incarnation.emit(reply))
         else:
-            life.emit(reply)
+            incarnation.emit(reply)
 
     def _reply(self, result: Any, outcome: Any, cx: Context) -> None:
         try:

@@ -1,4 +1,4 @@
-"""Discards the output, log records, warnings and unraisable exceptions of ended lives, while their remains are freed.
+"""Discards the output, log records, warnings and unraisable exceptions of ended incarnations while they are freed.
 
 The hooks are in place only meanwhile, and pass on all that other threads do.
 """
@@ -18,7 +18,7 @@ __all__ = ["mute", "muted", "unmute"]
 
 
 def _is_muted() -> bool:
-    return (life := running.life) is not None and life.ended
+    return (incarnation := running.incarnation) is not None and incarnation.ended
 
 
 class _Hook:
@@ -96,7 +96,7 @@ def unmute() -> None:
 
 @contextmanager
 def muted() -> Iterator[None]:
-    """Discard the output of ended lives during a block."""
+    """Discard the output of ended incarnations during a block."""
     mute()
     try:
         yield

@@ -96,7 +96,7 @@ def get_option(target: OpenSocket, level: int, option: int, size: int) -> int | 
         raise OSError("getsockopt buflen out of range")
     name = _find(target, operator.index(level), operator.index(option), errno.EOPNOTSUPP)
     if name == "SO_ERROR":
-        require_alive(target.life)
+        require_alive(target.incarnation)
         value: int | bytes = target.take_error()
     elif name in _INITIAL:
         value = target.options.get(name, _INITIAL[name])
@@ -149,7 +149,7 @@ def _set_structure(target: OpenSocket, name: str, raw: bytes) -> bytes:
 
 def _configure_kernel(target: OpenSocket, changed: str) -> None:
     """Pass the group of options that contains ``changed`` to the kernel, if the kernel implements it."""
-    kernel, handle = target.life.kernel, target.handle
+    kernel, handle = target.incarnation.kernel, target.handle
 
     def value(name: str) -> int:
         return int(target.options.get(name, _INITIAL[name]))

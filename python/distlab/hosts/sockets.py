@@ -11,9 +11,9 @@ from collections.abc import Iterable
 from typing import Any
 
 from . import transfers
-from .current import current_life, refuse, running
+from .current import current_incarnation, refuse, running
 from .descriptors import READ_EVENTS, Address, OpenSocket, find_socket, os_error
-from .life import Life
+from .incarnation import Incarnation
 from .pipes import UNIX
 from .resolver import parse_address, show_address
 from .socket_options import get_option, set_option
@@ -40,7 +40,7 @@ def socket_kind(kind: int) -> int:
     return kind
 
 
-def _open_socket(life: Life, family: int, kind: int, protocol: int) -> OpenSocket:
+def _open_socket(incarnation: Incarnation, family: int, kind: int, protocol: int) -> OpenSocket:
     """Create a socket, as the system call ``socket`` does."""
     if family == UNIX:
         refuse("a Unix socket with a path", "Use TCP on localhost, or socket.socketpair")
@@ -51,7 +51,7 @@ def _open_socket(life: Life, family: int, kind: int, protocol: int) -> OpenSocke
         refuse(f"a socket of the family {socket.AddressFamily(family).name}", "Hosts have IPv4")
     if protocol not in (0, _PROTOCOLS[kind]):
         raise os_error(errno.EPROTONOSUPPORT)
-    return OpenSocket(life, life.kernel.open(kind == socket.SOCK_DGRAM), family, kind)
+    return OpenSocket(incarnation, incarnation.kernel.open(kind == socket.SOCK_DGRAM), family, kind)
 
 
 class SimulatedSocket(socket.socket):
@@ -65,27 +65,27 @@ class SimulatedSocket(socket.socket):
     _wait_limit: float | None = None
     _protocol = 0
     _hash = 0
-    _fast_life: Life | bool = False
-    """The life that may call the kernel directly: set while the socket is open and plain."""
+    _fast_incarnation: Incarnation | bool = False
+    """The incarnation that may call the kernel directly: set while the socket is open and plain."""
     _io_refs: int
     _closed: bool
 
     def __init__(self, family: int = -1, type: int = -1, proto: int = -1, fileno: int | None = None) -> None:  # noqa: A002
-        life = current_life()
-        require_alive(life)
+        incarnation = current_incarnation()
+        require_alive(incarnation)
         family, kind, proto = operator.index(family), operator.index(type), operator.index(proto)
         kind = socket.SOCK_STREAM if kind == -1 else kind
         if fileno is None:
             proto = 0 if proto == -1 else proto
-            fileno = _open_socket(life, socket.AF_INET if family == -1 else family, kind, proto).new_descriptor()
+            fileno = _open_socket(incarnation, socket.AF_INET if family == -1 else family, kind, proto).new_descriptor()
         elif operator.index(fileno) < 0:
             raise ValueError("negative file descriptor")
-        target = find_socket(life, fileno)
+        target = find_socket(incarnation, fileno)
         if target.family == socket.AF_UNSPEC:
             raise os_error(errno.ENOTSOCK)
-        self._open_socket, self._descriptor, self._hash = target, fileno, next(life.serials)
+        self._open_socket, self._descriptor, self._hash = target, fileno, next(incarnation.serials)
         self._protocol = proto if proto != -1 else 0 if target.family == UNIX else _PROTOCOLS[target.kind]
-        self._fast_life = target.is_plain and life
+        self._fast_incarnation = target.is_plain and incarnation
         self._io_refs, self._closed = 0, False
         self._wait_limit = 0.0 if kind & NON_BLOCKING else socket.getdefaulttimeout()
         target.blocking &= self._wait_limit is None
@@ -94,7 +94,7 @@ class SimulatedSocket(socket.socket):
         return self._hash
 
     def __del__(self) -> None:
-        if self._descriptor >= 0 and self._is_in_own_life() and self._io_refs <= 0:
+        if self._descriptor >= 0 and self._is_in_own_incarnation() and self._io_refs <= 0:
             with contextlib.suppress(OSError):
                 SimulatedSocket._real_close(self)
 
@@ -134,7 +134,7 @@ class SimulatedSocket(socket.socket):
                 raise OverflowError("timeout doesn't fit into C timeval")
             if timeout < 0:
                 raise ValueError("Timeout value out of range")
-        if not is_dropped(self._open_socket.life):
+        if not is_dropped(self._open_socket.incarnation):
             self._wait_limit = timeout
             self._target().blocking = timeout is None
 
@@ -147,7 +147,7 @@ class SimulatedSocket(socket.socket):
     def setsockopt(self, level: int, option: int, value: Any, size: int | None = None, /) -> None:
         if size is not None and value is not None:
             raise TypeError("setsockopt() takes 4 arguments only if the third is None")
-        if not is_dropped(self._open_socket.life):
+        if not is_dropped(self._open_socket.incarnation):
             set_option(self._target(), level, option, value if size is None else b"")
 
     def getsockopt(self, level: int, option: int, size: int = 0, /) -> Any:
@@ -155,30 +155,30 @@ class SimulatedSocket(socket.socket):
 
     def getsockname(self) -> Any:
         target = self._target()
-        return "" if target.family == UNIX else show_address(target.life.kernel.local(target.handle))
+        return "" if target.family == UNIX else show_address(target.incarnation.kernel.local(target.handle))
 
     def getpeername(self) -> Any:
         target = self._target()
-        return "" if target.family == UNIX else show_address(target.life.kernel.peer(target.handle))
+        return "" if target.family == UNIX else show_address(target.incarnation.kernel.peer(target.handle))
 
     # -- connections ----------------------------------------------------------------------------------
 
     def bind(self, address: Any, /) -> None:
         parsed, target = self._parse(address, "bind"), self._live_target()
-        target.life.kernel.bind(target.handle, parsed)
+        target.incarnation.kernel.bind(target.handle, parsed)
 
     def listen(self, backlog: int = 128, /) -> None:
         backlog, target = min(max(operator.index(backlog), 0), _MAX_BACKLOG), self._live_target()
-        target.life.kernel.listen(target.handle, backlog)
+        target.incarnation.kernel.listen(target.handle, backlog)
         target.listening = True
 
     def _accept(self) -> tuple[int, Any]:
         target = self._live_target()
-        life = target.life
+        incarnation = target.incarnation
         handle, peer = Call(target, READ_EVENTS, self._wait_limit).repeat(
-            "accept", lambda: life.kernel.accept(target.handle)
+            "accept", lambda: incarnation.kernel.accept(target.handle)
         )
-        accepted = OpenSocket(life, handle, target.family, target.kind)
+        accepted = OpenSocket(incarnation, handle, target.family, target.kind)
         accepted.options, accepted.timeouts, accepted.aborts = (
             dict(target.options),
             dict(target.timeouts),
@@ -200,39 +200,41 @@ class SimulatedSocket(socket.socket):
 
     def shutdown(self, how: int, /) -> None:
         how = operator.index(how)
-        if not is_dropped(self._open_socket.life):
+        if not is_dropped(self._open_socket.incarnation):
             target = self._target()
             if how not in (socket.SHUT_RD, socket.SHUT_WR, socket.SHUT_RDWR):
                 raise os_error(errno.EINVAL)
             target.shutdown(how != socket.SHUT_WR, how != socket.SHUT_RD)
 
     def close(self) -> None:
-        if self._descriptor >= 0 and self._is_in_own_life():  # elsewhere the caller is usually a finalizer
+        if self._descriptor >= 0 and self._is_in_own_incarnation():  # elsewhere the caller is usually a finalizer
             super().close()
 
     def _decref_socketios(self) -> None:
-        if self._is_in_own_life():
+        if self._is_in_own_incarnation():
             super()._decref_socketios()  # type: ignore[misc]
 
     def _real_close(self) -> None:
-        descriptor, self._descriptor, self._fast_life = self._descriptor, -1, False
+        descriptor, self._descriptor, self._fast_incarnation = self._descriptor, -1, False
         if descriptor >= 0:
             self._open_socket.close(descriptor)
 
     def detach(self) -> int:
         descriptor = self._descriptor
-        if not is_dropped(self._open_socket.life):
-            self._descriptor, self._fast_life, self._closed = -1, False, True
+        if not is_dropped(self._open_socket.incarnation):
+            self._descriptor, self._fast_incarnation, self._closed = -1, False, True
         return descriptor
 
     # -- sending --------------------------------------------------------------------------------------
 
     def send(self, data: Any, flags: int = 0, /) -> int:
         target = self._open_socket
-        life = target.life
-        if running.life is self._fast_life and not (flags or target.blocking or running.collecting or life.ended):
+        incarnation = target.incarnation
+        if running.incarnation is self._fast_incarnation and not (
+            flags or target.blocking or running.collecting or incarnation.ended
+        ):
             try:
-                return life.kernel.send(target.handle, data if type(data) is bytes else _first_bytes(data))
+                return incarnation.kernel.send(target.handle, data if type(data) is bytes else _first_bytes(data))
             except BlockingIOError:
                 pass
         return transfers.send(self._target(), data, self._wait_limit, operator.index(flags))
@@ -244,7 +246,7 @@ class SimulatedSocket(socket.socket):
         if len(arguments) not in (1, 2):
             raise TypeError(f"sendto() takes 2 or 3 arguments ({len(arguments) + 1} given)")
         flags = operator.index(arguments[0]) if len(arguments) == 2 else 0
-        address = None if is_dropped(self._open_socket.life) else self._parse(arguments[-1], "sendto")
+        address = None if is_dropped(self._open_socket.incarnation) else self._parse(arguments[-1], "sendto")
         return transfers.send(self._target(), data, self._wait_limit, flags, address)
 
     def sendmsg(
@@ -256,7 +258,7 @@ class SimulatedSocket(socket.socket):
             size += len(parts[-1])
             if size >= MAX_WRITE and not target.blocking:
                 break
-        if list(ancillary) and not is_dropped(target.life):
+        if list(ancillary) and not is_dropped(target.incarnation):
             refuse("ancillary data in sendmsg")
         if address is None:
             return SimulatedSocket.send(self, b"".join(parts), flags)
@@ -269,10 +271,14 @@ class SimulatedSocket(socket.socket):
 
     def recv(self, size: int, flags: int = 0, /) -> bytes:
         target = self._open_socket
-        life = target.life
-        if running.life is self._fast_life and not (flags or running.collecting or life.ended) and size > 0:
+        incarnation = target.incarnation
+        if (
+            running.incarnation is self._fast_incarnation
+            and not (flags or running.collecting or incarnation.ended)
+            and size > 0
+        ):
             try:
-                return life.kernel.receive(target.handle, size)
+                return incarnation.kernel.receive(target.handle, size)
             except BlockingIOError:
                 pass
         if _checked_size(size, "recv") == 0:
@@ -320,24 +326,24 @@ class SimulatedSocket(socket.socket):
 
     # -- checks ---------------------------------------------------------------------------------------
 
-    def _is_in_own_life(self) -> bool:
-        return running.life is self._open_socket.life and not running.collecting
+    def _is_in_own_incarnation(self) -> bool:
+        return running.incarnation is self._open_socket.incarnation and not running.collecting
 
     def _target(self) -> OpenSocket:
         """Return the open socket, or raise ``EBADF`` if the descriptor is closed."""
-        if self._descriptor not in self._open_socket.life.descriptors:
+        if self._descriptor not in self._open_socket.incarnation.descriptors:
             raise os_error(errno.EBADF)
         return self._open_socket
 
     def _live_target(self) -> OpenSocket:
-        require_alive(self._open_socket.life)
+        require_alive(self._open_socket.incarnation)
         return self._target()
 
     def _parse(self, address: Any, caller: str) -> Address:
-        require_alive(self._open_socket.life)
+        require_alive(self._open_socket.incarnation)
         if self._open_socket.family == UNIX:
             refuse("a Unix socket with a path", "Use TCP on localhost")
-        return parse_address(self._open_socket.life, address, caller)
+        return parse_address(self._open_socket.incarnation, address, caller)
 
 
 def _first_bytes(data: Any) -> bytes:

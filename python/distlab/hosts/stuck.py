@@ -20,7 +20,7 @@ from typing import Any
 from .._usercode import watchdog
 from ..errors import LivelockError
 from .current import Killed, running
-from .life import Life
+from .incarnation import Incarnation
 from .threads import raise_in_thread
 
 __all__ = ["install"]
@@ -30,7 +30,7 @@ IMPORT_FACTOR = 20
 
 _SHOWN_FRAMES = 12
 _OWN_FOLDER = str(Path(__file__).parent)
-_outer_traces: dict[Life, Any] = {}  # the trace functions that _KilledAgain has replaced
+_outer_traces: dict[Incarnation, Any] = {}  # the trace functions that _KilledAgain has replaced
 
 
 @dataclass
@@ -45,18 +45,18 @@ class _Turn:
 
 def install() -> None:
     """Make the watchdog treat the turns of hosts as this module does."""
-    watchdog.WATCHERS[Life] = watchdog.Watcher(_Turn, watch, explain)
+    watchdog.WATCHERS[Incarnation] = watchdog.Watcher(_Turn, watch, explain)
 
 
-def watch(life: Life, cluster_thread: int, turn: _Turn) -> None:
-    """Halt a life whose turn has exceeded its limit, and interrupt its own loop until the turn ends."""
-    active = life.threading.active
-    if life.halted is not None:
+def watch(incarnation: Incarnation, cluster_thread: int, turn: _Turn) -> None:
+    """Halt an incarnation whose turn has exceeded its limit, and interrupt its own loop until the turn ends."""
+    active = incarnation.threading.active
+    if incarnation.halted is not None:
         if active is None:  # otherwise the scheduler interrupts the thread that it waits for
-            _interrupt(life, cluster_thread, turn)
+            _interrupt(incarnation, cluster_thread, turn)
         return
     thread = cluster_thread if active is None else active.real_ident
-    if thread is None or (limit := life.host.site.time_limit) is None:
+    if thread is None or (limit := incarnation.host.site.time_limit) is None:
         return
     reading = watchdog.cpu_seconds(thread, None if active is None else active.real_native_id)
     used, turn.readings[thread] = max(reading - turn.readings.get(thread, reading), 0), reading
@@ -69,10 +69,10 @@ def watch(life: Life, cluster_thread: int, turn: _Turn) -> None:
     turn.real_seconds += watchdog.POLL_SECONDS * weight
     if turn.cpu_seconds > limit or turn.real_seconds > watchdog.BLOCKING_FACTOR * max(limit, 0.25):
         name = "its event loop" if active is None else f"thread {getattr(active.public, 'name', 'MainThread')!r}"
-        life.halt(_report(life, name, frames, turn, limit))
+        incarnation.halt(_report(incarnation, name, frames, turn, limit))
 
 
-def _report(life: Life, where: str, frames: list[FrameType], turn: _Turn, limit: float) -> LivelockError:
+def _report(incarnation: Incarnation, where: str, frames: list[FrameType], turn: _Turn, limit: float) -> LivelockError:
     stack = list(traceback.StackSummary.extract((frame, frame.f_lineno) for frame in reversed(frames)))
     own = [index for index, it in enumerate(stack) if it.filename.startswith(_OWN_FOLDER)]
     stack = [it for it in stack[own[0] if own else 0 :] if not it.filename.startswith(_OWN_FOLDER)] or stack
@@ -83,35 +83,37 @@ def _report(life: Life, where: str, frames: list[FrameType], turn: _Turn, limit:
         what = f"was blocked for {turn.real_seconds:.3g} s of real time by something that is not simulated"
         cause = "That may be a lock, queue or descriptor in C code, or a lock's method that was bound outside of hosts"
     detail = (
-        f"host {life.host.name!r} is stuck: {where} {what}. {cause}. If it only needs longer, pass a larger "
+        f"host {incarnation.host.name!r} is stuck: {where} {what}. {cause}. If it only needs longer, pass a larger "
         "handler_time_limit to Hosts, or None. It was stopped here (most recent call last):\n"
         + "".join(traceback.format_list(stack[-_SHOWN_FRAMES:])).rstrip()
     )
-    return LivelockError(life.host.name, where, detail, stack[-1].lineno)
+    return LivelockError(incarnation.host.name, where, detail, stack[-1].lineno)
 
 
-def explain(life: Life, error: BaseException) -> BaseException:
+def explain(incarnation: Incarnation, error: BaseException) -> BaseException:
     """Return the exception to report for one that has ended a turn. The simulator then crashes the host."""
-    if running.life is life:  # the exception has hit the code that leaves the host
-        running.life = None
-    if _get_running_loop() is life.loop:
+    if running.incarnation is incarnation:  # the exception has hit the code that leaves the host
+        running.incarnation = None
+    if _get_running_loop() is incarnation.loop:
         _set_running_loop(None)
-    if life in _outer_traces:
-        sys.settrace(_outer_traces.pop(life))
-    life.threading.give_back()
+    if incarnation in _outer_traces:
+        sys.settrace(_outer_traces.pop(incarnation))
+    incarnation.threading.give_back()
     if isinstance(error, KeyboardInterrupt):
-        life.halt(error)
-    if isinstance(life.halted, KeyboardInterrupt):
-        life.halted.add_note(f"host {life.host.name!r} was interrupted in the middle of its code, and has crashed")
-        life.host.report(life.halted)
-    return life.halted or error
+        incarnation.halt(error)
+    if isinstance(incarnation.halted, KeyboardInterrupt):
+        incarnation.halted.add_note(
+            f"host {incarnation.host.name!r} was interrupted in the middle of its code, and has crashed"
+        )
+        incarnation.host.report(incarnation.halted)
+    return incarnation.halted or error
 
 
 class _Interruption:
-    """Raises ``Killed`` when its truth is tested, if a halted life is running. A C function can do that test."""
+    """Raises ``Killed`` when its truth is tested, if a halted incarnation is running. A C function can do that test."""
 
     def __bool__(self) -> bool:
-        if running.life is not None and running.life.halted is not None:
+        if running.incarnation is not None and running.incarnation.halted is not None:
             raise Killed
         return False
 
@@ -123,11 +125,11 @@ class _KilledAgain(Killed):
     """For a program that catches ``Killed`` and goes on: a trace function raises it again in the ``except`` clause."""
 
     def __init__(self) -> None:
-        if (life := running.life) is None or life.halted is None:
+        if (incarnation := running.incarnation) is None or incarnation.halted is None:
             return
-        _outer_traces.setdefault(life, sys.gettrace())
+        _outer_traces.setdefault(incarnation, sys.gettrace())
         for frame, _ in traceback.walk_stack(sys._getframe(1)):
-            if frame.f_code is Life.turn.__code__:
+            if frame.f_code is Incarnation.turn.__code__:
                 break
             if not frame.f_code.co_filename.startswith(_OWN_FOLDER):
                 frame.f_trace = _raise_in_next_line
@@ -140,14 +142,14 @@ def _raise_in_next_line(frame: FrameType, event: str, argument: object) -> Any:
     return _raise_in_next_line
 
 
-def _interrupt(life: Life, thread: int, turn: _Turn) -> None:
+def _interrupt(incarnation: Incarnation, thread: int, turn: _Turn) -> None:
     turn.attempts += 1
     if turn.attempts % 4 != 0:
         raise_in_thread(thread, Killed if turn.attempts < 5 else _KilledAgain)
     elif thread == threading.main_thread().ident and hasattr(signal, "SIGURG"):
         _interrupt_lock(thread)
     if turn.attempts == 30:
-        print(f"distlab cannot interrupt a host: {life.halted}", file=sys.stderr, flush=True)
+        print(f"distlab cannot interrupt a host: {incarnation.halted}", file=sys.stderr, flush=True)
 
 
 def _interrupt_lock(main_thread: int) -> None:

@@ -11,7 +11,7 @@ from typing import Any, cast
 
 from ..errors import NotSimulated
 from .current import Killed, refuse, running
-from .life import Life
+from .incarnation import Incarnation
 from .threads import HostThread, wait_until
 
 __all__ = ["all_threads", "current_ident", "current_thread", "main_thread", "native_id", "start", "start_function"]
@@ -25,21 +25,21 @@ _private: Any = threading  # for the module's private names
 class _Handle:
     """Tells a ``Thread`` when it has ended. Acts as its lock up to Python 3.12, and as its handle in later versions."""
 
-    def __init__(self, life: Life, thread: HostThread | None, ident: int) -> None:
-        self._life, self._thread, self.ident = life, thread, ident
+    def __init__(self, incarnation: Incarnation, thread: HostThread | None, ident: int) -> None:
+        self._incarnation, self._thread, self.ident = incarnation, thread, ident
 
     def is_done(self) -> bool:
-        return self._life.ended or (self._thread is not None and self._thread.finished)
+        return self._incarnation.ended or (self._thread is not None and self._thread.finished)
 
     def join(self, timeout: float | None = None) -> None:
-        thread, name = self._thread, self._life.host.name
-        if self._life.ended and running.life is self._life and thread is not None:
+        thread, name = self._thread, self._incarnation.host.name
+        if self._incarnation.ended and running.incarnation is self._incarnation and thread is not None:
             wait_until(lambda: thread.finished, [], timeout, "joining a thread")  # unwinds the caller
         if self.is_done() or timeout == 0:
             return
-        if running.life is None:
+        if running.incarnation is None:
             raise NotSimulated("joining a thread from outside", name, f"Use hosts.execute({name!r}, thread.join)")
-        if running.life is not self._life:
+        if running.incarnation is not self._incarnation:
             refuse(f"joining a thread of host {name!r}")
         wait_until(self.is_done, [] if thread is None else [thread.joiners], timeout, "joining a thread")
 
@@ -68,9 +68,9 @@ class _DummyThread(_private._DummyThread):  # type: ignore[misc]
     __hash__ = _MainThread.__hash__
 
 
-def current_ident(life: Life) -> int:
+def current_ident(incarnation: Incarnation) -> int:
     """Return the identifier of the running thread, which is the same in every run."""
-    return life.threading.loop_ident if (thread := running.thread) is None else thread.ident
+    return incarnation.threading.loop_ident if (thread := running.thread) is None else thread.ident
 
 
 def native_id(ident: int) -> int:
@@ -78,58 +78,58 @@ def native_id(ident: int) -> int:
     return 2**22 + (ident & 0xFF_FFFF)
 
 
-def _attach(public: Any, life: Life, thread: HostThread | None) -> None:
+def _attach(public: Any, incarnation: Incarnation, thread: HostThread | None) -> None:
     """Make a ``Thread`` stand for a thread of a host, or for its own loop."""
-    ident = life.threading.loop_ident if thread is None else thread.ident
+    ident = incarnation.threading.loop_ident if thread is None else thread.ident
     public._ident, public._native_id = ident, native_id(ident)
-    setattr(public, _HANDLE, _Handle(life, thread, ident))
+    setattr(public, _HANDLE, _Handle(incarnation, thread, ident))
     _private._dangling.discard(public)  # a fork would reset it like a real thread
     public._started.set()
     if thread is None:
-        life.threading.loop_thread = public
+        incarnation.threading.loop_thread = public
     else:
         thread.public = public
 
 
-def _public(life: Life, thread: HostThread | None) -> Thread:
+def _public(incarnation: Incarnation, thread: HostThread | None) -> Thread:
     """Return the ``Thread`` of a thread. One that ``Thread.start`` has not started gets it on demand."""
-    public: Any = life.threading.loop_thread if thread is None else thread.public
+    public: Any = incarnation.threading.loop_thread if thread is None else thread.public
     if public is None:
         is_main = thread is None or thread.main is thread
         public = object.__new__(_MainThread if is_main else _DummyThread)
-        vars(public)["_hash"] = life.threading.loop_ident if thread is None else thread.ident
+        vars(public)["_hash"] = incarnation.threading.loop_ident if thread is None else thread.ident
         Thread.__init__(public, name="MainThread" if is_main else _private._newname("Dummy-%d"), daemon=not is_main)
-        _attach(public, life, thread)
+        _attach(public, incarnation, thread)
     return cast(Thread, public)
 
 
-def current_thread(life: Life) -> Thread:
+def current_thread(incarnation: Incarnation) -> Thread:
     """Return the running thread."""
-    return _public(life, running.thread)
+    return _public(incarnation, running.thread)
 
 
 def _current_main() -> HostThread | None:
     return None if running.thread is None else running.thread.main
 
 
-def main_thread(life: Life) -> Thread:
+def main_thread(incarnation: Incarnation) -> Thread:
     """Return the thread of the program or job that the running thread descends from, or that of the own loop."""
-    return _public(life, _current_main())
+    return _public(incarnation, _current_main())
 
 
-def all_threads(life: Life) -> list[Thread]:
+def all_threads(incarnation: Incarnation) -> list[Thread]:
     """Return the main thread, and the living threads that the host has started, in that order."""
-    started = [it.public for it in life.threads if it.public is not None and it.main is not it]
-    return [main_thread(life), *started]
+    started = [it.public for it in incarnation.threads if it.public is not None and it.main is not it]
+    return [main_thread(incarnation), *started]
 
 
-def _start(life: Life, body: Callable[[], object]) -> HostThread:
-    thread = HostThread(life, body)
+def _start(incarnation: Incarnation, body: Callable[[], object]) -> HostThread:
+    thread = HostThread(incarnation, body)
     thread.main = _current_main()
     return thread
 
 
-def start_function(life: Life, function: Any, arguments: Any, options: Any = None, /) -> int:
+def start_function(incarnation: Incarnation, function: Any, arguments: Any, options: Any = None, /) -> int:
     """Do what ``_thread.start_new_thread`` does."""
     if not callable(function):
         raise TypeError("first arg must be callable")
@@ -137,10 +137,10 @@ def start_function(life: Life, function: Any, arguments: Any, options: Any = Non
         raise TypeError("2nd arg must be a tuple")
     if options is not None and not isinstance(options, dict):
         raise TypeError("optional 3rd arg must be a dictionary")
-    return _start(life, lambda: function(*arguments, **options or {})).ident
+    return _start(incarnation, lambda: function(*arguments, **options or {})).ident
 
 
-def start(life: Life, public: Any) -> None:
+def start(incarnation: Incarnation, public: Any) -> None:
     """Do what ``Thread.start`` does. The new thread first runs when the caller waits."""
     if not public._initialized:
         raise RuntimeError("thread.__init__() not called")
@@ -149,10 +149,10 @@ def start(life: Life, public: Any) -> None:
     context = getattr(public, "_context", None) if sys.version_info >= (3, 14) else None
     if context is None:
         context = copy_context() if getattr(sys.flags, "thread_inherit_context", False) else Context()
-    _attach(public, life, _start(life, lambda: _run(life, public, context)))
+    _attach(public, incarnation, _start(incarnation, lambda: _run(incarnation, public, context)))
 
 
-def _run(life: Life, public: Thread, context: Context) -> None:
+def _run(incarnation: Incarnation, public: Thread, context: Context) -> None:
     if (trace := threading.gettrace()) is not None:
         sys.settrace(trace)
     if (profile := threading.getprofile()) is not None:
@@ -163,6 +163,6 @@ def _run(life: Life, public: Thread, context: Context) -> None:
         raise
     except BaseException as error:
         if not isinstance(error, SystemExit):
-            life.report(error)
-        if (hook := life.threading.excepthook) is not None and not life.ended:
+            incarnation.report(error)
+        if (hook := incarnation.threading.excepthook) is not None and not incarnation.ended:
             hook(threading.ExceptHookArgs((type(error), error, error.__traceback__, public)))

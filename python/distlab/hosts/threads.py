@@ -15,13 +15,13 @@ from weakref import WeakKeyDictionary, ref
 
 from ..errors import HandlerError, NotSimulated
 from .clock import NEVER, after
-from .current import Killed, current_life, outside_hosts, refuse, running
+from .current import Killed, current_incarnation, outside_hosts, refuse, running
 from .forced_exit import force_exit
 
 if TYPE_CHECKING:
     from threading import Thread
 
-    from .life import Life
+    from .incarnation import Incarnation
 
 __all__ = [
     "HostThread",
@@ -38,10 +38,10 @@ MAX_THREADS = 1_000
 """Number of threads that one host may have at a time."""
 
 MAX_KILLS = 20
-"""Number of times that code of an ended life may catch ``Killed`` and wait again before its exit is forced."""
+"""Number of times that code of an ended incarnation may catch ``Killed`` and wait again before its exit is forced."""
 
 GRACE_SECONDS = 1.0
-"""Real time that a thread of an ended life gets to unwind, before it is interrupted and then left behind."""
+"""Real time that a thread of an ended incarnation gets to unwind, before it is interrupted and then left behind."""
 
 POLL_SECONDS = 0.1
 """Real time after which the scheduler, while a thread runs, looks whether it should stop waiting for it."""
@@ -57,13 +57,13 @@ _forks = [0]  # the number of forks that led to this process; threads from befor
 
 
 class ThreadTable:
-    """The state that a process keeps about its threads and locks, for one life."""
+    """The state that a process keeps about its threads and locks, for one incarnation."""
 
-    def __init__(self, life: Life) -> None:
-        # Identifiers differ between hosts and lives, because shared modules use them as keys.
-        self.idents = itertools.count((life.host.ip & 0xFFFF) << 40 | (life.number & 0xFFFF) << 24 | 1)
+    def __init__(self, incarnation: Incarnation) -> None:
+        # Identifiers differ between hosts and incarnations, because shared modules use them as keys.
+        self.idents = itertools.count((incarnation.host.ip & 0xFFFF) << 40 | (incarnation.number & 0xFFFF) << 24 | 1)
         self.loop_ident = next(self.idents)  # of the host's own loop, which has no thread to itself
-        self.identity = object()  # marks the objects that this life has created, without keeping it alive
+        self.identity = object()  # marks the objects that this incarnation has created, without keeping it alive
         self.loop_thread: Thread | None = None
         self.thread_numbers, self.executor_numbers = itertools.count(1), itertools.count()  # for default names
         self.stack_size = 0  # as the program has set it, without any effect
@@ -71,7 +71,7 @@ class ThreadTable:
         self.active: HostThread | None = None  # the thread that is running, unless the host's own loop is
         self.held: dict[Any, Any] = {}  # the state of each lock that is held
         self.getters: WeakKeyDictionary[Any, Waiters] = WeakKeyDictionary()  # the waiters of each SimpleQueue
-        self.copies: dict[int, Any] = {}  # this life's versions of shared objects, by the shared object's id
+        self.copies: dict[int, Any] = {}  # this incarnation's versions of shared objects, by the shared object's id
         self.borrowed: dict[Any, Callable[[], object]] = {}  # undo the running code's effects on shared objects
 
     def give_back(self) -> None:
@@ -89,10 +89,10 @@ class HostThread:
     A thread that the simulator starts for a program or a job is a main thread, to itself and the threads it starts.
     """
 
-    def __init__(self, life: Life, body: Callable[[], object]) -> None:
-        if len(life.threads) >= MAX_THREADS:
+    def __init__(self, incarnation: Incarnation, body: Callable[[], object]) -> None:
+        if len(incarnation.threads) >= MAX_THREADS:
             refuse(f"running more than {MAX_THREADS:,} threads on a host", "Use a pool, or let threads end")
-        self.life, self.finished, self.ident = life, False, next(life.threading.idents)
+        self.incarnation, self.finished, self.ident = incarnation, False, next(incarnation.threading.idents)
         self.joiners: Waiters = {}
         self.main: HostThread | None = self  # None stands for the host's own loop
         self.public: Thread | None = None  # the object that the program knows this thread by
@@ -104,27 +104,27 @@ class HostThread:
         # Python raises an interrupt only at a call or loop, so this flag always agrees with the signal sent next to it.
         self._is_running = False
         self._resumed, self._parked = _Signal(), _Signal()
-        life.threads.append(self)
+        incarnation.threads.append(self)
         self.wake()
 
     def _run(self) -> None:
-        life, body, self._body = self.life, self._body, None
+        incarnation, body, self._body = self.incarnation, self._body, None
         try:
             self.real_ident, self.real_native_id = _thread.get_ident(), _thread.get_native_id()
-            running.life, running.thread = life, self
+            running.incarnation, running.thread = incarnation, self
             if body is not None:
                 Context().run(body)
         except (Killed, SystemExit):
             pass
         except BaseException as error:
-            life.report(error)
+            incarnation.report(error)
         finally:
             try:
                 # Whatever is freed only with the real thread would be finalized while other code runs.
                 del body
                 self._free_locals()
                 self.public = self.public if self.main is self else None
-                life.threading.give_back()
+                incarnation.threading.give_back()
             finally:
                 try:
                     self._finish()
@@ -140,20 +140,20 @@ class HostThread:
         if not self.finished:
             self.finished, self._body = True, None
             wake_all(self.joiners)
-            self.life.threads.remove(self)
+            self.incarnation.threads.remove(self)
 
     def wake(self) -> None:
         """Make the thread runnable."""
         if not self._is_queued and not self.finished:
             self._is_queued = True
-            self.life.runnable.append(self)
+            self.incarnation.runnable.append(self)
 
     def resume(self) -> None:
         """Run the thread until it waits or ends. Only the scheduler calls this."""
         self._is_queued = False
         if self.finished or self._is_lost:
             return
-        table = self.life.threading
+        table = self.incarnation.threading
         if table.borrowed:
             table.give_back()
         try:
@@ -161,7 +161,7 @@ class HostThread:
             if self._hand_over() and not self._parked.receive(True, POLL_SECONDS):
                 self._await_parking()
         except BaseException as error:  # Ctrl+C, or the watchdog
-            self.life.halt(error)
+            self.incarnation.halt(error)
             try:
                 self._await_parking()
             except BaseException:  # Ctrl+C once more
@@ -173,16 +173,16 @@ class HostThread:
 
     def _hand_over(self) -> bool:
         """Let the real thread run. Returns False if there is none."""
-        life = self.life
+        incarnation = self.incarnation
         if self._body is None and self._forks == _forks[0] and not sys.is_finalizing():
             self._is_running = True
             self._resumed.send()
             return True
         if self._body is None:
             advice = "Threads do not survive os.fork. Create the cluster in the child process"
-            life.fail(NotSimulated("continuing a thread of the parent process", life.host.name, advice))
-        elif not life.ended:
-            outer, running.life, self._forks = running.life, None, _forks[0]
+            incarnation.fail(NotSimulated("continuing a thread of the parent process", incarnation.host.name, advice))
+        elif not incarnation.ended:
+            outer, running.incarnation, self._forks = running.incarnation, None, _forks[0]
             try:
                 self._is_running = True
                 _thread.start_new_thread(_run_and_let_go, ([self],))
@@ -190,21 +190,21 @@ class HostThread:
             except RuntimeError as error:
                 self._is_running = False
                 advice = f"The system says: {error}. Close clusters that are no longer needed, to free their threads"
-                life.fail(NotSimulated("one more thread", life.host.name, advice))
+                incarnation.fail(NotSimulated("one more thread", incarnation.host.name, advice))
             finally:
-                running.life = outer
+                running.incarnation = outer
         self._finish()
         return False
 
     def _await_parking(self) -> None:
-        """Wait until the thread parks. If the life has ended and it does not, interrupt it, and then abandon it."""
-        seconds = 0.0  # since the life has ended
+        """Wait until the thread parks. If its incarnation has ended and it does not, interrupt and then abandon it."""
+        seconds = 0.0  # since the incarnation has ended
         while self._is_running and not self._parked.receive(True, POLL_SECONDS) and self._is_running:
-            seconds += POLL_SECONDS * self.life.ended
-            if seconds > GRACE_SECONDS * (2 if self.life.halted is None else 1):
+            seconds += POLL_SECONDS * self.incarnation.ended
+            if seconds > GRACE_SECONDS * (2 if self.incarnation.halted is None else 1):
                 self._abandon()
                 return
-            if seconds > GRACE_SECONDS or self.life.halted is not None:
+            if seconds > GRACE_SECONDS or self.incarnation.halted is not None:
                 raise_in_thread(self.real_ident, Killed)
         self._parked.receive(False)
         if seconds > 0:
@@ -217,29 +217,29 @@ class HostThread:
             raise_in_thread(self.real_ident, _Freeze)
             self._parked.receive(True, POLL_SECONDS)  # gives it time to get there
         _reset_interrupt_flag()
-        for lock in self.life.threading.borrowed:
+        for lock in self.incarnation.threading.borrowed:
             if isinstance(lock, _thread.RLock):
                 lock._at_fork_reinit()  # type: ignore[attr-defined]  # no other thread may release it
 
     def park(self) -> None:
         """Return control to the scheduler until the thread is woken. Only the thread itself calls this."""
-        life = self.life
+        incarnation = self.incarnation
         if running.collecting:
             raise Killed  # a finalizer runs at any time, so it must not let other code run
-        if life.ended:
+        if incarnation.ended:
             self._kills += 1
             if self._kills == MAX_KILLS:
                 force_exit()
             if self._kills <= MAX_KILLS:
                 raise Killed
-        if life.threading.borrowed:
-            life.threading.give_back()
+        if incarnation.threading.borrowed:
+            incarnation.threading.give_back()
         try:
             self._is_running = False
             self._parked.send()
         finally:
             self._resumed.receive()
-        if life.ended:
+        if incarnation.ended:
             raise Killed
 
     def pause(self) -> None:
@@ -256,7 +256,7 @@ def _run_and_let_go(box: list[HostThread]) -> None:
     try:
         thread._run()
     finally:
-        running.life = running.thread = None
+        running.incarnation = running.thread = None
         thread._is_running = False
         del thread
         send()
@@ -268,12 +268,12 @@ class _Signal:
     __slots__ = ("receive", "send")
 
     def __init__(self) -> None:
-        outer, running.life = running.life, None  # outside of hosts, a lock's methods are the real ones
+        outer, running.incarnation = running.incarnation, None  # outside of hosts, a lock's methods are the real ones
         try:
             lock = _thread.allocate_lock()
             self.receive, self.send = lock.acquire, lock.release
         finally:
-            running.life = outer
+            running.incarnation = outer
         self.receive()
 
 
@@ -328,11 +328,11 @@ def wait_until(condition: Callable[[], object], queues: Iterable[Waiters], timeo
         return True
     if timeout is not None and timeout <= 0:
         return False
-    life, thread = current_life(), running.thread
-    end_ns = NEVER if timeout is None else after(life.now_ns, timeout)
+    incarnation, thread = current_incarnation(), running.thread
+    end_ns = NEVER if timeout is None else after(incarnation.now_ns, timeout)
     if thread is not None:
         return _wait_in_thread(thread, condition, list(queues), end_ns)
-    if not _run_threads_until(life, condition, life.now_ns):
+    if not _run_threads_until(incarnation, condition, incarnation.now_ns):
         advice = "It would stop the whole host. Await it, or move it to a thread with asyncio.to_thread"
         refuse(f"{what} that blocks the event loop", advice)
     return True
@@ -340,41 +340,41 @@ def wait_until(condition: Callable[[], object], queues: Iterable[Waiters], timeo
 
 def sleep(seconds: float) -> None:
     """Stop the calling thread, or the host's own loop, for a time. The host's other threads go on."""
-    life, thread = current_life(), running.thread
+    incarnation, thread = current_incarnation(), running.thread
     if running.collecting:
         return
     if thread is None:
-        end_ns = after(life.now_ns, seconds)
+        end_ns = after(incarnation.now_ns, seconds)
         if seconds > 0:
-            _run_threads_until(life, bool, end_ns)
-            life.run_ahead(max(end_ns, life.now_ns))
+            _run_threads_until(incarnation, bool, end_ns)
+            incarnation.run_ahead(max(end_ns, incarnation.now_ns))
         else:
-            let_others_run(life)
-            life.read_clock()
+            let_others_run(incarnation)
+            incarnation.read_clock()
     elif seconds > 0:
-        _wait_in_thread(thread, bool, [], after(life.now_ns, seconds))
+        _wait_in_thread(thread, bool, [], after(incarnation.now_ns, seconds))
     else:
         thread.pause()
 
 
-def let_others_run(life: Life) -> None:
+def let_others_run(incarnation: Incarnation) -> None:
     """Let the host's other threads run once, for code that spins. The count of its clock readings goes on."""
-    readings = life.readings
+    readings = incarnation.readings
     if running.thread is not None:
         running.thread.pause()
-    elif life.ended and not running.collecting:
+    elif incarnation.ended and not running.collecting:
         raise Killed
     elif not running.collecting and readings >= 0:
-        life.wake_waiters()
-        life.run_threads()
-    life.readings = readings
+        incarnation.wake_waiters()
+        incarnation.run_threads()
+    incarnation.readings = readings
 
 
 def _wait_in_thread(thread: HostThread, condition: Callable[[], object], queues: list[Waiters], end_ns: int) -> bool:
-    life = thread.life
-    alarm = life.at(end_ns, thread.wake) if end_ns < NEVER else None
+    incarnation = thread.incarnation
+    alarm = incarnation.at(end_ns, thread.wake) if end_ns < NEVER else None
     try:
-        while life.now_ns < end_ns:
+        while incarnation.now_ns < end_ns:
             for queue in queues:
                 queue[thread] = None
             thread.park()
@@ -388,26 +388,26 @@ def _wait_in_thread(thread: HostThread, condition: Callable[[], object], queues:
             queue.pop(thread, None)
 
 
-def _run_threads_until(life: Life, condition: Callable[[], object], end_ns: int) -> bool:
+def _run_threads_until(incarnation: Incarnation, condition: Callable[[], object], end_ns: int) -> bool:
     """Run the threads while the host's own loop is blocked, until the condition holds or the time is ``end_ns``."""
-    if life.readings < 0:
-        raise HandlerError(f"the status function of host {life.host.name!r} must not wait or sleep")
+    if incarnation.readings < 0:
+        raise HandlerError(f"the status function of host {incarnation.host.name!r} must not wait or sleep")
     is_sleep = condition is bool  # any other wait goes on while threads can run, even if they spin on the clock
     rounds = 0  # without rest
     while not condition():
-        if life.ended or running.collecting:
+        if incarnation.ended or running.collecting:
             raise Killed
-        life.wake_waiters()
-        if life.run_threads():
+        incarnation.wake_waiters()
+        if incarnation.run_threads():
             rounds += 1
-        elif (alarm_ns := life.next_alarm_ns()) > end_ns or alarm_ns == NEVER:
+        elif (alarm_ns := incarnation.next_alarm_ns()) > end_ns or alarm_ns == NEVER:
             return False
         else:
             rounds = 0
-            life.run_ahead(max(alarm_ns, life.now_ns))
-        if rounds >= BUSY_ROUNDS and life.now_ns < end_ns:
+            incarnation.run_ahead(max(alarm_ns, incarnation.now_ns))
+        if rounds >= BUSY_ROUNDS and incarnation.now_ns < end_ns:
             rounds = 0
-            life.run_ahead(min(life.now_ns + BUSY_ROUNDS_NS, end_ns))
-        elif (life.now_ns > end_ns or rounds >= BUSY_ROUNDS) if is_sleep else rounds >= MAX_ROUNDS:
+            incarnation.run_ahead(min(incarnation.now_ns + BUSY_ROUNDS_NS, end_ns))
+        elif (incarnation.now_ns > end_ns or rounds >= BUSY_ROUNDS) if is_sleep else rounds >= MAX_ROUNDS:
             return bool(condition())
     return True

@@ -13,9 +13,9 @@ from collections.abc import Callable
 from typing import Any, TypeVar
 
 from .clock import after
-from .current import current_life, in_finalizer, running
+from .current import current_incarnation, in_finalizer, running
 from .descriptors import READ_EVENTS, READ_HANG_UP, WRITE_EVENTS, Address, OpenSocket, os_error, refuse_foreign
-from .life import Life
+from .incarnation import Incarnation
 from .threads import wait_until
 
 __all__ = ["MAX_WRITE", "Call", "byte_view", "connect", "is_dropped", "receive", "require_alive", "scatter", "send"]
@@ -24,32 +24,32 @@ MAX_WRITE = 256 * 1024 + 1
 """The most that the kernel takes in one write, in bytes. No more of a buffer needs to be copied."""
 
 MAX_DROPPED_SENDS = 1_000
-"""Number of sends of an ended life that are dropped silently. Further ones unwind the caller."""
+"""Number of sends of an ended incarnation that are dropped silently. Further ones unwind the caller."""
 
 DONT_WAIT = getattr(socket, "MSG_DONTWAIT", 0x40)
 
 _R = TypeVar("_R")
 
 
-def is_dropped(owner: Life, what: str = "a socket") -> bool:
+def is_dropped(owner: Incarnation, what: str = "a socket") -> bool:
     """Return True if the caller is a finalizer or is being unwound, so that its call must have no effect.
 
-    A call from another life, or from outside of hosts, is refused.
+    A call from another incarnation, or from outside of hosts, is refused.
     """
-    if running.collecting or (owner.ended if running.life is None else running.life.ended):
+    if running.collecting or (owner.ended if running.incarnation is None else running.incarnation.ended):
         return True
-    if running.life is owner:
+    if running.incarnation is owner:
         return False
     if not in_finalizer():
-        current_life()
+        current_incarnation()
         refuse_foreign(owner, what)
     return True
 
 
-def require_alive(owner: Life, what: str = "a socket") -> None:
+def require_alive(owner: Incarnation, what: str = "a socket") -> None:
     """Fail a call that cannot be dropped because it has a result. Code that is being unwound gets ``Killed``."""
     if is_dropped(owner, what):
-        if running.life is not None and running.life.ended and not running.collecting:
+        if running.incarnation is not None and running.incarnation.ended and not running.collecting:
             wait_until(bool, [], None, what)
         raise os_error(errno.EBADF)
 
@@ -82,7 +82,7 @@ class Call:
         self.target, self._events, self._has_timeout = target, events, bool(timeout)
         self.blocks = target.blocking and not flags & DONT_WAIT
         seconds = timeout or target.timeouts.get(events)
-        self._end_ns = None if seconds is None else after(target.life.now_ns, seconds)
+        self._end_ns = None if seconds is None else after(target.incarnation.now_ns, seconds)
 
     def repeat(self, what: str, attempt: Callable[[], _R]) -> _R:
         """Return the result of ``attempt``, which is repeated when the socket is ready if it would block."""
@@ -91,20 +91,20 @@ class Call:
                 return attempt()
             except BlockingIOError:
                 if not (self.blocks or self._has_timeout):
-                    self.target.life.read_clock()  # lets time pass if the program polls in a loop
+                    self.target.incarnation.read_clock()  # lets time pass if the program polls in a loop
                     raise
             self.wait(what, lambda: self.target.readiness() & self._events)
 
     def wait(self, what: str, condition: Callable[[], object]) -> None:
         """Block until a condition on the socket holds, or raise the error for the end of the deadline."""
-        seconds = None if self._end_ns is None else (self._end_ns - self.target.life.now_ns) / 1e9
+        seconds = None if self._end_ns is None else (self._end_ns - self.target.incarnation.now_ns) / 1e9
         if not wait_until(condition, [self.target.waiters], seconds, what):
             raise TimeoutError("timed out") if self._has_timeout else os_error(errno.EAGAIN)
 
 
 def connect(target: OpenSocket, address: Address, timeout: float | None) -> None:
     """Connect a socket, and wait for the result of the handshake unless the socket is non-blocking."""
-    kernel = target.life.kernel
+    kernel = target.incarnation.kernel
     try:
         kernel.connect(target.handle, address)
     except BlockingIOError as error:
@@ -133,10 +133,10 @@ def send(
 ) -> int:
     """Send bytes and return their number. A blocking socket takes all; with ``whole``, anything less is an error."""
     with byte_view(data) as view:
-        if is_dropped(target.life):
-            target.dropped_sends += target.life.ended
+        if is_dropped(target.incarnation):
+            target.dropped_sends += target.incarnation.ended
             if target.dropped_sends > MAX_DROPPED_SENDS:
-                require_alive(target.life)
+                require_alive(target.incarnation)
             return len(view)
         if flags & socket.MSG_OOB:
             raise os_error(errno.EOPNOTSUPP)
@@ -160,7 +160,7 @@ def receive(
     target: OpenSocket, size: int, timeout: float | None = None, flags: int = 0
 ) -> tuple[bytes, Address | None]:
     """Return up to ``size`` bytes, with the sender if they are a datagram."""
-    require_alive(target.life)
+    require_alive(target.incarnation)
     call, peek = Call(target, READ_EVENTS, timeout, flags), bool(flags & socket.MSG_PEEK)
     if target.kind == socket.SOCK_DGRAM:
         return call.repeat("recv", lambda: _receive_datagram(target, size, peek, call.blocks or bool(timeout)))

@@ -19,7 +19,11 @@ class SocketTransport(_Base):  # type: ignore[misc]
     """A transport on a plain simulated socket."""
 
     def __init__(self, loop: Any, sock: Any, *arguments: Any) -> None:
-        self._life, self._kernel, self._handle = loop.life, loop.life.kernel, sock._open_socket.handle
+        self._incarnation, self._kernel, self._handle = (
+            loop.incarnation,
+            loop.incarnation.kernel,
+            sock._open_socket.handle,
+        )
         super().__init__(loop, sock, *arguments)
 
     def set_protocol(self, protocol: Any) -> None:
@@ -27,7 +31,7 @@ class SocketTransport(_Base):  # type: ignore[misc]
         super().set_protocol(protocol)
 
     def _read_ready(self) -> None:
-        if self._has_buffered_protocol or self._conn_lost or self._closing or self._life.ended:
+        if self._has_buffered_protocol or self._conn_lost or self._closing or self._incarnation.ended:
             super()._read_ready()
             return
         try:
@@ -48,9 +52,15 @@ class SocketTransport(_Base):  # type: ignore[misc]
             self._fatal_error(error, "Fatal error: protocol.data_received() call failed.")
 
     def write(self, data: Any) -> None:
-        life = self._life
-        is_special = self._buffer or self._conn_lost or self._eof or self._empty_waiter is not None or life.ended
-        if type(data) is bytes and data and not is_special and running.life is life and not running.collecting:
+        incarnation = self._incarnation
+        is_special = self._buffer or self._conn_lost or self._eof or self._empty_waiter is not None or incarnation.ended
+        if (
+            type(data) is bytes
+            and data
+            and not is_special
+            and running.incarnation is incarnation
+            and not running.collecting
+        ):
             try:
                 sent = self._kernel.send(self._handle, data)
             except BlockingIOError:

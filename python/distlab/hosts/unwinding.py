@@ -1,4 +1,4 @@
-"""Frees the remains of a life, by unwinding its threads, tasks and asynchronous generators."""
+"""Frees the remains of an incarnation, by unwinding its threads, tasks and asynchronous generators."""
 
 from __future__ import annotations
 
@@ -15,39 +15,39 @@ from typing import Any
 from .current import Killed, running
 from .forced_exit import bounded
 from .generator_hooks import GENERATOR_HOOKS
-from .life import Life
+from .incarnation import Incarnation
 from .tasks import swap_current_task
 from .threads import MAX_KILLS
 
 __all__ = ["release_locals", "unwind"]
 
 MAX_PASSES = 3
-"""Maximum number of passes over the threads and tasks of a life, since unwinding one may start others."""
+"""Maximum number of passes over the threads and tasks of an incarnation, since unwinding one may start others."""
 
 
-def unwind(life: Life) -> None:
-    """End a life, run the ``finally`` blocks of its code, and release its objects. None of that has an effect."""
-    life.ended = True
-    outer_life, outer_thread = running.life, running.thread
+def unwind(incarnation: Incarnation) -> None:
+    """End an incarnation, run its ``finally`` blocks, and release its objects. None of that has an effect."""
+    incarnation.ended = True
+    outer_incarnation, outer_thread = running.incarnation, running.thread
     outer_loop, outer_hooks = _get_running_loop(), sys.get_asyncgen_hooks()
     outer_task = None if outer_loop is None else swap_current_task(outer_loop, None)
     try:
-        running.life, running.thread = life, None
-        _set_running_loop(life.loop)
+        running.incarnation, running.thread = incarnation, None
+        _set_running_loop(incarnation.loop)
         sys.set_asyncgen_hooks(*GENERATOR_HOOKS)
-        with life.working_directory:
-            _unwind_code(life)
-            _release_objects(life)
+        with incarnation.working_directory:
+            _unwind_code(incarnation)
+            _release_objects(incarnation)
     finally:
-        life.threading.give_back()
-        running.life, running.thread = outer_life, outer_thread
+        incarnation.threading.give_back()
+        running.incarnation, running.thread = outer_incarnation, outer_thread
         _set_running_loop(outer_loop)
         if outer_task is not None:
             swap_current_task(outer_loop, outer_task)
         sys.set_asyncgen_hooks(*outer_hooks)
 
 
-def _unwind_code(life: Life) -> None:
+def _unwind_code(incarnation: Incarnation) -> None:
     seen: dict[int, object] = {}  # holds the generators, which the unwinding of their tasks would drop
 
     def is_new(it: object) -> bool:
@@ -55,10 +55,10 @@ def _unwind_code(life: Life) -> None:
 
     for _ in range(MAX_PASSES):
         count = len(seen)
-        generators = [it for loop in life.loops for it in list(loop._asyncgens) if is_new(it)]
-        for thread in filter(is_new, list(life.threads)):
+        generators = [it for loop in incarnation.loops for it in list(loop._asyncgens) if is_new(it)]
+        for thread in filter(is_new, list(incarnation.threads)):
             thread.resume()
-        for task in [it for loop in life.loops for it in loop.tasks if is_new(it)]:
+        for task in [it for loop in incarnation.loops for it in loop.tasks if is_new(it)]:
             task._log_destroy_pending = task._log_traceback = False  # type: ignore[attr-defined]
             if not task.done() and (coroutine := task.get_coro()) is not None:
                 _repeat_until_quiet(partial(_in_context, task, coroutine.close))
@@ -70,7 +70,7 @@ def _unwind_code(life: Life) -> None:
 
 def _in_context(task: Any, function: Callable[[], object]) -> None:
     """Call a function with the task's context variables, so that the caller's stay as they are."""
-    context = task.get_context() if hasattr(task, "get_context") else task.get_loop().life.context
+    context = task.get_context() if hasattr(task, "get_context") else task.get_loop().incarnation.context
     context.copy().run(function)
 
 
@@ -119,18 +119,18 @@ def _no_variables() -> Iterator[None]:
     yield
 
 
-def _release_objects(life: Life) -> None:
-    """Drop the life's references to its program. A recorded exception may keep the life itself for much longer."""
-    for loop in life.loops:
+def _release_objects(incarnation: Incarnation) -> None:
+    """Drop the incarnation's references to its program. A recorded exception may keep the incarnation alive."""
+    for loop in incarnation.loops:
         for transport in list(loop._transports.values()):
             transport._sock, transport._closing = None, True  # one that a global holds warns of nothing later
         _clear_containers(loop.tasks)
         _clear_containers(loop)
-    life.client = life.status = None
-    loops, threads = list(life.loops), list(life.threads)
-    _clear_containers(life)
-    life.loops += loops
-    life.threads += threads
+    incarnation.client = incarnation.status = None
+    loops, threads = list(incarnation.loops), list(incarnation.threads)
+    _clear_containers(incarnation)
+    incarnation.loops += loops
+    incarnation.threads += threads
 
 
 def _clear_containers(owner: object) -> None:

@@ -1,4 +1,4 @@
-"""The working directory of a life. A process has only one, so it is changed while the life runs, and then restored."""
+"""The working directory of an incarnation. A process has only one, so it is changed for each turn, and restored."""
 
 from __future__ import annotations
 
@@ -11,16 +11,16 @@ __all__ = ["WorkingDirectory"]
 
 
 class WorkingDirectory:
-    """The directory that a life has chosen with ``os.chdir``. As a context manager, it applies during a block."""
+    """The directory that an incarnation chose with ``os.chdir``. As a context manager, it applies during a block."""
 
     __slots__ = ("_outer", "path")
 
     def __init__(self) -> None:
-        self.path: str | None = None  # None until the life first changes its directory
-        self._outer: str | None = None  # the directory of the process, while the life's has its place
+        self.path: str | None = None  # None until the incarnation first changes its directory
+        self._outer: str | None = None  # the directory of the process, while the incarnation's has its place
 
     def change(self, path: str | int) -> None:
-        """Change the directory of the running life."""
+        """Change the directory of the running incarnation."""
         with outside_hosts():
             outer = self._outer or os.getcwd()
             os.chdir(path)

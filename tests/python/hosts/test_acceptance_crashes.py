@@ -37,7 +37,7 @@ def test_a_crash_runs_no_code_and_close_unwinds_the_remains_silently():
             say("last words of a thread")
 
     async def victim():
-        say(f"{dl.here().name} {dl.here().life}")
+        say(f"{dl.here().name} {dl.here().incarnation}")
         try:
             await asyncio.to_thread(worker)
         finally:

@@ -1,4 +1,4 @@
-"""The ends of lives: a crash runs no code, closing frees everything silently, and finalizers do not affect a run."""
+"""The ends of incarnations: a crash runs no code, closing frees all silently, and finalizers do not affect a run."""
 
 import asyncio
 import contextlib

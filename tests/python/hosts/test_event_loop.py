@@ -435,7 +435,7 @@ def test_calls_from_outside_and_from_another_host_are_refused(call):
             hosts.execute("b", call, loop)
 
 
-def test_the_loop_of_an_earlier_life_is_closed_and_refused():
+def test_the_loop_of_an_earlier_incarnation_is_closed_and_refused():
     with dl.Hosts({"a": None}) as hosts:
         loop = hosts.execute("a", own_loop)
         assert hosts.crash("a").recover("a").execute("a", loop.is_closed)

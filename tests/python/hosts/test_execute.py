@@ -152,7 +152,7 @@ def test_a_crash_ends_the_function_and_a_pause_delays_it():
         with pytest.raises(TimeoutError, match="is paused"):
             hosts.pause("a").execute("a", int, timeout="1s")
         hosts.at("9s").resume("a")
-        assert (hosts.execute("a", lambda: dl.here().life), hosts.now) == (2, 9.0)
+        assert (hosts.execute("a", lambda: dl.here().incarnation), hosts.now) == (2, 9.0)
 
 
 def test_faults_of_the_network_do_not_keep_a_function_from_starting():
@@ -211,3 +211,12 @@ def test_a_closed_cluster_can_be_read_and_forked_but_not_run():
         with pytest.raises(dl.ClusterHalted, match="closed"):
             run()
     assert hosts.fork().run_for("1s").now == 2
+
+
+def test_the_old_names_of_incarnations_still_work():
+    from distlab.hosts.incarnation import Incarnation
+    from distlab.hosts.life import Life
+
+    assert Life is Incarnation
+    with dl.Hosts({"a": None}) as hosts:
+        assert hosts.crash("a").recover("a").execute("a", lambda: (dl.here().life, dl.here().incarnation)) == (2, 2)

@@ -50,7 +50,7 @@ def restarted(hosts, **crash):
 
 
 def once(program):
-    return lambda: program() if dl.here().life == 1 else None
+    return lambda: program() if dl.here().incarnation == 1 else None
 
 
 def after_crash(program, seed=0, **crash):
@@ -172,7 +172,7 @@ def test_files_get_the_time_of_their_host():
         assert hosts.execute("a", ages) == [2, 1, 1]
 
 
-def test_each_life_has_a_working_directory_of_its_own():
+def test_each_incarnation_has_a_working_directory_of_its_own():
     def program():
         os.chdir(home())
         time.sleep(1)
@@ -285,7 +285,7 @@ def test_other_paths_lose_nothing(tmp_path):
     assert (tmp_path / "shared").read_text() == "kept"
 
 
-def test_a_database_loses_nothing_and_is_not_locked_by_the_crashed_life():
+def test_a_database_loses_nothing_and_is_not_locked_by_the_crashed_incarnation():
     def program():
         (home() / "db").touch()
         database = sqlite3.connect(home() / "db", isolation_level=None)
@@ -308,26 +308,26 @@ def test_a_crash_releases_a_lock_and_a_thread_waits_for_one_in_simulated_time(tm
             fcntl.flock(file, fcntl.LOCK_EX)
             time.sleep(seconds)
 
-    with dl.Hosts({"a": lambda: hold(100 if dl.here().life == 1 else 2)}) as hosts:
+    with dl.Hosts({"a": lambda: hold(100 if dl.here().incarnation == 1 else 2)}) as hosts:
         hosts.crash("a").recover("a").execute("a", hold, 0)
         assert hosts.now == pytest.approx(2, abs=0.02)
 
 
-def test_a_handler_of_a_crashed_life_in_a_shared_logger_writes_nowhere():
+def test_a_handler_of_a_crashed_incarnation_in_a_shared_logger_writes_nowhere():
     logger = logging.Logger("shared")
 
     def program():
         logger.addHandler(logging.FileHandler(home() / "log"))
-        logger.warning("life %d", dl.here().life)
+        logger.warning("incarnation %d", dl.here().incarnation)
 
     with dl.Hosts({"a": program}) as hosts:
-        assert restarted(hosts, lose_unsynced=False) == {"log": b"life 1\nlife 2\n"}
+        assert restarted(hosts, lose_unsynced=False) == {"log": b"incarnation 1\nincarnation 2\n"}
     for handler in logger.handlers:
         handler.close()
 
 
 @pytest.mark.skipif(not os.path.exists("/proc/self/fd"), reason="counts descriptors in /proc")
-def test_crashed_lives_keep_few_descriptors_open():
+def test_crashed_incarnations_keep_few_descriptors_open():
     def program():
         os.open(home() / "raw", os.O_CREAT | os.O_WRONLY)
         with open(home() / "buffered", "ab") as file:

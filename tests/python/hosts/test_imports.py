@@ -68,7 +68,7 @@ def shops():
     return dl.Hosts({"a": None, "b": None}, private=["shop"], seed=1)
 
 
-def test_each_life_has_its_own_copy_for_its_loop_and_threads(write):
+def test_each_incarnation_has_its_own_copy_for_its_loop_and_threads(write):
     write(**SHOP)
     with shops() as hosts:
         assert [hosts.execute(it, sell) for it in "aab"] + [hosts.execute("a", sell_on_the_loop)] == [1, 2, 1, 3]
@@ -86,7 +86,7 @@ def test_the_outsides_copy_is_invisible_and_untouched(write):
         assert sharing.execute("a", sell) == 4
 
 
-def test_lazy_imports_and_pickles_use_the_lifes_copy(write):
+def test_lazy_imports_and_pickles_use_the_incarnations_copy(write):
     def order_class():
         cls = import_module("shop").lazily()
         assert pickle.loads(pickle.dumps(cls(5))) == cls(5)
@@ -133,7 +133,7 @@ def test_a_private_module_runs_on_the_host_and_its_other_threads_wait_for_it(wri
         assert hosts.execute("b", import_twice) == [("b", 1005)] * 2
 
 
-def test_an_import_that_waits_or_crashes_does_not_hold_up_other_lives(write):
+def test_an_import_that_waits_or_crashes_does_not_hold_up_other_incarnations(write):
     write(shop="import time\ntime.sleep(5)\nready = time.time() % 100")
     with dl.Hosts({"a": lambda: import_module("shop"), "b": None}, private=["shop"]) as hosts:
         hosts.run_for("1s").crash("a")

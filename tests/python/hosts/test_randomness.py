@@ -43,7 +43,7 @@ def two_hosts(seed=1):
 
 
 @pytest.mark.parametrize("draw", SOURCES.values(), ids=SOURCES)
-def test_draws_depend_on_the_seed_the_host_and_the_life_alone(draw):
+def test_draws_depend_on_the_seed_the_host_and_the_incarnation_alone(draw):
     def draws(seed):
         draw()  # outside of hosts; gauss now has a value in its cache
         state = random.getstate()
@@ -102,7 +102,7 @@ def test_a_temporary_name_that_an_earlier_run_has_taken_does_not_change_the_run(
     assert len(set(names)) == 3 and len(set(draws)) == 1
 
 
-def test_each_life_has_a_process_id_of_its_own():
+def test_each_incarnation_has_a_process_id_of_its_own():
     def pids():
         with two_hosts() as hosts:
             return [hosts.execute(it, os.getpid) for it in "ab"] + [

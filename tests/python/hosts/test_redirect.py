@@ -43,7 +43,7 @@ def test_code_that_the_interpreter_has_specialized_is_redirected(create, argumen
     source = f"lambda: [function({', '.join(map(repr, arguments))}) for _ in range(200)]"  # calls with * stay generic
     calls = eval(source, {"function": function})
     real, before = calls(), description(function)
-    original = redirect_builtin(function, lambda life, *given: (life.host.name, given))
+    original = redirect_builtin(function, lambda incarnation, *given: (incarnation.host.name, given))
     assert on_host(calls) == [("a", arguments)] * 200
     assert calls() == real and on_host(original, *arguments) == real[0] and description(function) == before
 

@@ -16,7 +16,7 @@ class Client:
         time.sleep(0.1)
 
     async def identify(self):
-        return [dl.here().name, dl.here().life, vars(self).setdefault("born", time.time())]
+        return [dl.here().name, dl.here().incarnation, vars(self).setdefault("born", time.time())]
 
     async def fail(self, kind):
         raise {
@@ -87,7 +87,7 @@ def test_an_unknown_status_or_a_result_that_is_not_data_is_an_error(hosts):
         served(hosts, "leak")
 
 
-def test_each_life_has_one_client_object(hosts):
+def test_each_incarnation_has_one_client_object(hosts):
     first, second = served(hosts, "identify").result, served(hosts.run_for("1s"), "identify").result
     third = served(hosts.crash("a").recover("a"), "identify").result
     assert first == second and third == ["a", 2, first[2] + 1]

@@ -15,7 +15,7 @@ def execute(function):
         return hosts.execute("a", function)
 
 
-def test_each_life_has_its_own_handlers_which_any_thread_may_set():
+def test_each_incarnation_has_its_own_handlers_which_any_thread_may_set():
     def swap():
         return signal.signal(signal.SIGTERM, print), signal.getsignal(signal.SIGTERM)
 

@@ -298,7 +298,7 @@ def test_refusals(program, thing):
         hosts.execute("client", program)
 
 
-def test_socket_acts_only_in_its_own_life():
+def test_socket_acts_only_in_its_own_incarnation():
     class Connection:
         def __del__(self):
             sock.shutdown(socket.SHUT_RDWR)
@@ -311,10 +311,10 @@ def test_socket_acts_only_in_its_own_life():
         sock.close()
         hosts.execute("server", sock.close)
         assert hosts.execute("client", lambda: (sock.send(b"own"), sock.recv(99))) == (3, b"own")
-        with pytest.raises(dl.NotSimulated, match="life 1 of host 'client'"):
+        with pytest.raises(dl.NotSimulated, match="incarnation 1 of host 'client'"):
             hosts.execute("server", select.select, [sock], [], [])
-        with pytest.raises(dl.NotSimulated, match="life 1 of host 'client'"):
-            hosts.crash("client").recover("client").execute("client", sock.send, b"next life")
+        with pytest.raises(dl.NotSimulated, match="incarnation 1 of host 'client'"):
+            hosts.crash("client").recover("client").execute("client", sock.send, b"next incarnation")
 
 
 @on_host

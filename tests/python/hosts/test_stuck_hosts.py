@@ -47,7 +47,7 @@ def sleepy():
 
 def placed(place, function):
     async def main():
-        if dl.here().life > 1:
+        if dl.here().incarnation > 1:
             return
         await asyncio.sleep(0.1)
         if place == "thread":

@@ -113,7 +113,7 @@ def test_a_swarm_that_tested_nothing_says_so_and_shows_the_errors():
 def test_the_status_must_converge_and_come_to_rest():
     def program():
         me = dl.here()
-        me.status = lambda: {"life": me.life, "restarts": me.life - 1, "same": 1}
+        me.status = lambda: {"incarnation": me.incarnation, "restarts": me.incarnation - 1, "same": 1}
         return asyncio.sleep(0.1)
 
     def endured(**tolerance):
@@ -122,7 +122,7 @@ def test_the_status_must_converge_and_come_to_rest():
         return dl.endure(hosts, [(1, {"crash": {"node": "a"}})])
 
     endured(alike=("same",))
-    for name, tolerance in ("converges", {"alike": ("life",)}), ("comes to rest", {"idle": ("restarts",)}):
+    for name, tolerance in ("converges", {"alike": ("incarnation",)}), ("comes to rest", {"idle": ("restarts",)}):
         with pytest.raises(dl.InvariantViolation) as caught:
             endured(**tolerance)
         assert caught.value.invariant == name
@@ -215,8 +215,8 @@ import asyncio, pytest
 import distlab as dl
 
 async def program():
-    life = dl.here().life
-    dl.here().status = lambda: {"life": life}
+    incarnation = dl.here().incarnation
+    dl.here().status = lambda: {"incarnation": incarnation}
     while True:
         await asyncio.sleep(0.5)
 
@@ -225,7 +225,7 @@ def test_never_restarts(dl_seed):
     with dl.Hosts({"a": program}, seed=dl_seed) as hosts:
         hosts.execute("a", asyncio.sleep, 0.1)
         hosts.nemesis("crash", "pause", until="9s", most_down=1)
-        assert hosts.run(until="10s").status("a")["life"] == 1
+        assert hosts.run(until="10s").status("a")["incarnation"] == 1
 """
 
 

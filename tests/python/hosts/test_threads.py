@@ -148,18 +148,18 @@ def test_lock_from_before_the_cluster_excludes_threads_in_order_but_not_other_ho
 
 
 @pytest.mark.parametrize("make", [threading.Lock, threading.RLock])
-def test_lock_that_a_crashed_thread_held_is_free_outside_and_in_the_next_life(make):
-    locks, lives = [], []
+def test_lock_that_a_crashed_thread_held_is_free_outside_and_in_the_next_incarnation(make):
+    locks, incarnations = [], []
 
     def main():
         locks[:] = locks or [make()]
         with locks[0]:
-            lives.append(dl.here().life)
+            incarnations.append(dl.here().incarnation)
             time.sleep(1e6)
 
     with dl.Hosts({"a": main}) as hosts:
         hosts.run_for("1s").crash("a").recover("a").run_for("1s")
-        assert lives == [1, 2] and type(locks[0]) is type(make()) and locks[0].acquire(False)
+        assert incarnations == [1, 2] and type(locks[0]) is type(make()) and locks[0].acquire(False)
     locks[0].release()  # unwinding has not released it for us
 
 

@@ -15,7 +15,7 @@ from types import FunctionType
 from typing import Any
 
 from ..current import running
-from ..life import Life
+from ..incarnation import Incarnation
 from ..loop import Loop
 from .builtin_classes import set_class_attribute
 from .python_functions import redirect_function
@@ -39,11 +39,11 @@ def _task_initializer(real: Callable[..., None]) -> Callable[..., None]:
 
     @wraps(real)
     def initialize(task: Any, /, *arguments: Any, **options: Any) -> None:
-        life = state.life
-        loop = None if life is None else options.get("loop") or asyncio.get_event_loop()
+        incarnation = state.incarnation
+        loop = None if incarnation is None else options.get("loop") or asyncio.get_event_loop()
         if isinstance(loop, Loop) and loop.accepts_calls():
             if options.get("name") is None:
-                options["name"] = f"Task-{next(loop.life.loop.task_numbers)}"
+                options["name"] = f"Task-{next(loop.incarnation.loop.task_numbers)}"
             loop.tasks.add(task)  # first, because an eager task starts at once
             try:
                 real(task, *arguments, **options)
@@ -70,19 +70,19 @@ def _gather_initializer(real: Callable[..., None]) -> Callable[..., None]:
     return initialize
 
 
-def _all_tasks(life: Life, loop: Any = None) -> set[asyncio.Task[Any]]:
+def _all_tasks(incarnation: Incarnation, loop: Any = None) -> set[asyncio.Task[Any]]:
     loop = asyncio.get_running_loop() if loop is None else loop
     return {it for it in loop.tasks if not it.done()} if isinstance(loop, Loop) else set()
 
 
 def _redirect_as_completed() -> None:
-    def at_once(life: Life, fs: Any, *, timeout: float | None = None) -> Any:
+    def at_once(incarnation: Incarnation, fs: Any, *, timeout: float | None = None) -> Any:
         if not asyncio.isfuture(fs) and not inspect.isawaitable(fs):  # for those, the original raises TypeError
             fs = [asyncio.ensure_future(it) for it in dict.fromkeys(fs)]
         return real(fs, timeout=timeout)
 
-    def lazily(life: Life, fs: Any, *, timeout: float | None = None) -> Iterator[Any]:
-        yield from at_once(life, fs, timeout=timeout)
+    def lazily(incarnation: Incarnation, fs: Any, *, timeout: float | None = None) -> Iterator[Any]:
+        yield from at_once(incarnation, fs, timeout=timeout)
 
     redirect_function(asyncio.as_completed, at_once if sys.version_info >= (3, 13) else lazily)
     real = _tasks.as_completed.__wrapped__

@@ -17,7 +17,7 @@ from ..threads import sleep
 from .redirect import redirect_builtin
 
 if TYPE_CHECKING:
-    from ..life import Life
+    from ..incarnation import Incarnation
 
 __all__ = ["install", "wall_ns"]
 
@@ -50,24 +50,24 @@ def install() -> None:
     _redirect_calendar()
 
 
-def wall_ns(life: Life) -> int:
-    """Read the life's wall clock, and return the Unix time in nanoseconds."""
-    return life.read_clock() + life.wall_offset_ns
+def wall_ns(incarnation: Incarnation) -> int:
+    """Read the incarnation's wall clock, and return the Unix time in nanoseconds."""
+    return incarnation.read_clock() + incarnation.wall_offset_ns
 
 
-def _wall(life: Life) -> float:
-    return (life.read_clock() + life.wall_offset_ns) / 1_000_000_000
+def _wall(incarnation: Incarnation) -> float:
+    return (incarnation.read_clock() + incarnation.wall_offset_ns) / 1_000_000_000
 
 
-def _steady(life: Life) -> float:
-    return monotonic_seconds(life.read_clock())
+def _steady(incarnation: Incarnation) -> float:
+    return monotonic_seconds(incarnation.read_clock())
 
 
-def _steady_ns(life: Life) -> int:
-    return BOOT_SECONDS * 10**9 + life.read_clock()
+def _steady_ns(incarnation: Incarnation) -> int:
+    return BOOT_SECONDS * 10**9 + incarnation.read_clock()
 
 
-def _sleep(_: Life, seconds: Any, /) -> None:
+def _sleep(_: Incarnation, seconds: Any, /) -> None:
     if not isinstance(seconds, float):
         seconds = operator.index(seconds)
     elif math.isnan(seconds):
@@ -79,27 +79,37 @@ def _sleep(_: Life, seconds: Any, /) -> None:
     sleep(seconds)
 
 
-def _redirect_by_clock(function: object, wall: Callable[[Life], float], steady: Callable[[Life], float]) -> None:
-    def read(life: Life, clock: Any, /) -> Any:
+def _redirect_by_clock(
+    function: object, wall: Callable[[Incarnation], float], steady: Callable[[Incarnation], float]
+) -> None:
+    def read(incarnation: Incarnation, clock: Any, /) -> Any:
         clock = operator.index(clock)
-        return wall(life) if clock in _WALL_CLOCKS else steady(life) if clock in _STEADY_CLOCKS else real(clock)
+        return (
+            wall(incarnation)
+            if clock in _WALL_CLOCKS
+            else steady(incarnation)
+            if clock in _STEADY_CLOCKS
+            else real(clock)
+        )
 
     real = redirect_builtin(function, read)
 
 
 def _redirect_calendar() -> None:
     def default_to_now(function: object) -> Callable[..., Any]:
-        def convert(life: Life, seconds: Any = None, /) -> Any:
-            return real(wall_ns(life) // 10**9 if seconds is None else seconds)
+        def convert(incarnation: Incarnation, seconds: Any = None, /) -> Any:
+            return real(wall_ns(incarnation) // 10**9 if seconds is None else seconds)
 
         real = redirect_builtin(function, convert)
         return real
 
-    def local_now(life: Life) -> tuple[Any]:
-        return (localtime(wall_ns(life) // 10**9),)
+    def local_now(incarnation: Incarnation) -> tuple[Any]:
+        return (localtime(wall_ns(incarnation) // 10**9),)
 
     default_to_now(time.gmtime)
     default_to_now(time.ctime)
     localtime = default_to_now(time.localtime)
-    asctime = redirect_builtin(time.asctime, lambda life, *when: asctime(*when or local_now(life)))
-    strftime = redirect_builtin(time.strftime, lambda life, form, /, *when: strftime(form, *when or local_now(life)))
+    asctime = redirect_builtin(time.asctime, lambda incarnation, *when: asctime(*when or local_now(incarnation)))
+    strftime = redirect_builtin(
+        time.strftime, lambda incarnation, form, /, *when: strftime(form, *when or local_now(incarnation))
+    )

@@ -11,7 +11,7 @@ from .clocks import wall_ns
 from .redirect import redirect_class_method
 
 if TYPE_CHECKING:
-    from ..life import Life
+    from ..incarnation import Incarnation
 
 _IMMUTABLE = 1 << 8  # Py_TPFLAGS_IMMUTABLETYPE, which the module's fallback classes in Python lack
 _UTCNOW_WARNING = (
@@ -27,23 +27,23 @@ def install() -> None:
     from_timestamp = vars(datetime_class)["fromtimestamp"]  # the real now() does not call a subclass's either
     utc = _builtin_subclass(_builtin_subclass(object, "tzinfo"), "timezone").utc
 
-    def now(life: Life, cls: type, /, tz: Any = None) -> Any:
-        return from_timestamp(cls, _timestamp(life), tz)
+    def now(incarnation: Incarnation, cls: type, /, tz: Any = None) -> Any:
+        return from_timestamp(cls, _timestamp(incarnation), tz)
 
-    def utcnow(life: Life, cls: type, /) -> Any:
+    def utcnow(incarnation: Incarnation, cls: type, /) -> Any:
         if sys.version_info >= (3, 12):
             warnings.warn(_UTCNOW_WARNING, DeprecationWarning, stacklevel=2)
-        it = now(life, datetime_class, utc)
+        it = now(incarnation, datetime_class, utc)
         return cls(it.year, it.month, it.day, it.hour, it.minute, it.second, it.microsecond, None)
 
     redirect_class_method(datetime_class, "now", now)
     redirect_class_method(datetime_class, "utcnow", utcnow)
-    redirect_class_method(date_class, "today", lambda life, cls: cls.fromtimestamp(_timestamp(life)))
+    redirect_class_method(date_class, "today", lambda incarnation, cls: cls.fromtimestamp(_timestamp(incarnation)))
 
 
-def _timestamp(life: Life) -> float:
+def _timestamp(incarnation: Incarnation) -> float:
     """Return the Unix time, rounded down to microseconds."""
-    return wall_ns(life) // 1000 / 1e6
+    return wall_ns(incarnation) // 1000 / 1e6
 
 
 def _builtin_subclass(base: type, name: str) -> Any:

@@ -23,7 +23,7 @@ from typing import Any
 from .. import transfers
 from ..current import refuse
 from ..descriptors import FIRST_DESCRIPTOR, OpenSocket, descriptor_of, find_socket, os_error
-from ..life import Life
+from ..incarnation import Incarnation
 from ..pipes import EventCounter, PipeEnd, open_pipe
 from ..sockets import SimulatedSocket
 from ..transfers import byte_view, is_dropped, require_alive
@@ -62,7 +62,11 @@ def install() -> None:
         fcntl = importlib.import_module("fcntl")
         _redirect(fcntl.fcntl, _fcntl)
         _redirect(fcntl.ioctl, _ioctl)
-    creators: dict[str, Callable[..., Any]] = {"pipe": lambda life: _pipe(life, 0), "pipe2": _pipe, "eventfd": _eventfd}
+    creators: dict[str, Callable[..., Any]] = {
+        "pipe": lambda incarnation: _pipe(incarnation, 0),
+        "pipe2": _pipe,
+        "eventfd": _eventfd,
+    }
     for name, simulated in creators.items():
         if hasattr(os, name):
             redirect_builtin(getattr(os, name), simulated)
@@ -71,30 +75,30 @@ def install() -> None:
 def _redirect(function: Any, simulated: Callable[..., Any]) -> None:
     """Call ``simulated`` with the open socket and the arguments if the first of them is a simulated descriptor."""
 
-    def dispatch(life: Life, *arguments: Any, **options: Any) -> Any:
+    def dispatch(incarnation: Incarnation, *arguments: Any, **options: Any) -> Any:
         file = arguments[0] if arguments else options.get("fd")
         if not (isinstance(file, SimulatedSocket) or (isinstance(file, int) and file >= FIRST_DESCRIPTOR)):
             return real(*arguments, **options)
         if not arguments:
             del options["fd"]
-        if simulated is _close and is_dropped(life):
+        if simulated is _close and is_dropped(incarnation):
             return None  # the descriptor may be one of another host
-        descriptor = descriptor_of(life, file)
-        return simulated(find_socket(life, descriptor), descriptor, *arguments[1:], **options)
+        descriptor = descriptor_of(incarnation, file)
+        return simulated(find_socket(incarnation, descriptor), descriptor, *arguments[1:], **options)
 
     real = redirect_builtin(function, dispatch)
 
 
-def _pipe(life: Life, flags: int, /) -> tuple[int, int]:
-    require_alive(life)
-    reader, writer = open_pipe(life)
+def _pipe(incarnation: Incarnation, flags: int, /) -> tuple[int, int]:
+    require_alive(incarnation)
+    reader, writer = open_pipe(incarnation)
     reader.blocking = writer.blocking = not operator.index(flags) & _NON_BLOCKING
     return reader.new_descriptor(), writer.new_descriptor()
 
 
-def _eventfd(life: Life, initval: int, flags: int = 0) -> int:
-    require_alive(life)
-    counter = EventCounter(life, operator.index(initval), bool(operator.index(flags) & os.EFD_SEMAPHORE))
+def _eventfd(incarnation: Incarnation, initval: int, flags: int = 0) -> int:
+    require_alive(incarnation)
+    counter = EventCounter(incarnation, operator.index(initval), bool(operator.index(flags) & os.EFD_SEMAPHORE))
     counter.blocking = not flags & _NON_BLOCKING
     return counter.new_descriptor()
 
@@ -128,7 +132,7 @@ def _close(target: OpenSocket, descriptor: int) -> None:
 
 
 def _duplicate(target: OpenSocket, _: int) -> int:
-    require_alive(target.life)
+    require_alive(target.incarnation)
     return target.new_descriptor()
 
 
@@ -138,12 +142,12 @@ def _status(target: OpenSocket, _: int) -> os.stat_result:
 
 
 def _set_blocking(target: OpenSocket, _: int, blocking: bool, /) -> None:
-    if not is_dropped(target.life):
+    if not is_dropped(target.incarnation):
         target.blocking = bool(blocking)
 
 
 def _set_inheritable(target: OpenSocket, descriptor: int, inheritable: bool, /) -> None:
-    if not is_dropped(target.life):
+    if not is_dropped(target.incarnation):
         (target.inheritable.add if inheritable else target.inheritable.discard)(descriptor)
 
 

@@ -1,7 +1,7 @@
 """Replaces asyncio's event loop policy and the creation of selector event loops.
 
-Each life has a policy of its own, so ``asyncio.run`` in a host's thread gets a simulated loop whatever policy the
-outside has set, and a policy or loop that a program sets stays on its host.
+Each incarnation has a policy of its own, so ``asyncio.run`` in a host's thread gets a simulated loop whatever policy
+the outside has set, and a policy or loop that a program sets stays on its host.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from functools import cache
 from typing import Any
 
 from ..current import running
-from ..life import Life
+from ..incarnation import Incarnation
 from ..loop import Loop
 from .python_functions import redirect_function
 
@@ -39,20 +39,20 @@ class _HostPolicy(_DefaultPolicy):  # type: ignore[misc]
     _loop_factory = Loop
 
 
-def _get_policy(life: Life) -> Any:
-    if life.loop.policy is None:
-        life.loop.policy = _HostPolicy()
-    return life.loop.policy
+def _get_policy(incarnation: Incarnation) -> Any:
+    if incarnation.loop.policy is None:
+        incarnation.loop.policy = _HostPolicy()
+    return incarnation.loop.policy
 
 
-def _set_policy(life: Life, policy: Any) -> None:
+def _set_policy(incarnation: Incarnation, policy: Any) -> None:
     if policy is not None and not isinstance(policy, _AbstractPolicy):
         raise TypeError(f"policy must be an instance of AbstractEventLoopPolicy or None, not '{type(policy).__name__}'")
-    life.loop.policy = policy
+    incarnation.loop.policy = policy
 
 
 def _new_loop(cls: Any, *arguments: Any, **options: Any) -> Any:
-    is_unchanged = running.life is None or issubclass(cls, Loop)
+    is_unchanged = running.incarnation is None or issubclass(cls, Loop)
     return object.__new__(cls if is_unchanged else _simulated_class(cls))
 
 

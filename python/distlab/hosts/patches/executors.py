@@ -1,6 +1,6 @@
 """Replaces the parts of ``ThreadPoolExecutor`` that tie it to the process: its threads, their number and their names.
 
-An executor in a shared module serves each life with threads of that life, and the outside with real ones.
+An executor in a shared module serves each incarnation with threads of that incarnation, and the outside with real ones.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from functools import wraps
 from typing import Any
 
 from ..current import running
-from ..life import Life
+from ..incarnation import Incarnation
 from .redirect import redirect_attribute
 from .simple_queues import PrivateQueue
 
@@ -29,14 +29,20 @@ def install() -> None:
     """Install the patch."""
 
     def create(
-        life: Life, pool: Any, /, max_workers: Any = None, thread_name_prefix: str = "", *rest: Any, **options: Any
+        incarnation: Incarnation,
+        pool: Any,
+        /,
+        max_workers: Any = None,
+        thread_name_prefix: str = "",
+        *rest: Any,
+        **options: Any,
     ) -> None:
-        prefix = thread_name_prefix or f"ThreadPoolExecutor-{next(life.threading.executor_numbers)}"
+        prefix = thread_name_prefix or f"ThreadPoolExecutor-{next(incarnation.threading.executor_numbers)}"
         real_create(pool, DEFAULT_WORKERS if max_workers is None else max_workers, prefix, *rest, **options)
         pool._work_queue = PrivateQueue()
-        setattr(pool, _CREATOR, life.threading.identity)
+        setattr(pool, _CREATOR, incarnation.threading.identity)
 
-    def add_thread(life: Life, pool: Any) -> None:
+    def add_thread(incarnation: Incarnation, pool: Any) -> None:
         count = len(pool._threads)
         real_add_thread(pool)
         for thread in pool._threads if len(pool._threads) > count else ():
@@ -51,7 +57,7 @@ def install() -> None:
 
 def _is_not_unwinding(record: logging.LogRecord) -> bool:
     """Drop what a worker logs about the exception that unwinds it."""
-    return running.life is None or not running.life.ended
+    return running.incarnation is None or not running.incarnation.ended
 
 
 def _use_own_version(name: str) -> None:
@@ -59,28 +65,28 @@ def _use_own_version(name: str) -> None:
 
     @wraps(real)
     def method(pool: Any, /, *arguments: Any, **options: Any) -> Any:
-        life = state.life
-        if getattr(pool, _CREATOR, None) is not (None if life is None else life.threading.identity):
-            pool = _version_for(life, pool)
+        incarnation = state.incarnation
+        if getattr(pool, _CREATOR, None) is not (None if incarnation is None else incarnation.threading.identity):
+            pool = _version_for(incarnation, pool)
         return real(pool, *arguments, **options)
 
     setattr(ThreadPoolExecutor, name, method)
 
 
-def _version_for(life: Life | None, pool: Any) -> Any:
-    """Return the copy of another creator's executor that a life, or the outside, uses."""
-    if life is None:
+def _version_for(incarnation: Incarnation | None, pool: Any) -> Any:
+    """Return the copy of another creator's executor that an incarnation, or the outside, uses."""
+    if incarnation is None:
         return vars(pool).get(_OUTSIDE) or vars(pool).setdefault(_OUTSIDE, _without_threads(pool, None))
-    if id(pool) not in life.threading.copies:
-        life.threading.copies[id(pool)] = pool, _without_threads(pool, life)
-    return life.threading.copies[id(pool)][1]
+    if id(pool) not in incarnation.threading.copies:
+        incarnation.threading.copies[id(pool)] = pool, _without_threads(pool, incarnation)
+    return incarnation.threading.copies[id(pool)][1]
 
 
-def _without_threads(pool: Any, life: Life | None) -> Any:
+def _without_threads(pool: Any, incarnation: Incarnation | None) -> Any:
     fresh = copy.copy(pool)
-    fresh._work_queue = queue.SimpleQueue() if life is None else PrivateQueue()
+    fresh._work_queue = queue.SimpleQueue() if incarnation is None else PrivateQueue()
     fresh._threads, fresh._idle_semaphore, fresh._shutdown_lock = set(), threading.Semaphore(0), threading.Lock()
-    if getattr(pool, _CREATOR, None) is not None:  # what one life did to it does not concern the others
+    if getattr(pool, _CREATOR, None) is not None:  # what one incarnation did to it does not concern the others
         fresh._shutdown = fresh._broken = False
-    setattr(fresh, _CREATOR, None if life is None else life.threading.identity)
+    setattr(fresh, _CREATOR, None if incarnation is None else incarnation.threading.identity)
     return fresh

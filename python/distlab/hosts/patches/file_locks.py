@@ -10,7 +10,7 @@ from collections.abc import Callable
 from operator import index
 from typing import Any
 
-from ..life import Life
+from ..incarnation import Incarnation
 from ..threads import wait_until
 from .file_names import wrap
 from .files import descriptor_of
@@ -30,9 +30,9 @@ def install() -> None:
         wrap(fcntl.flock, _flock)
 
 
-def _flock(real: Callable[[int, int], None], life: Life, file: Any, operation: int, /) -> None:
+def _flock(real: Callable[[int, int], None], incarnation: Incarnation, file: Any, operation: int, /) -> None:
     descriptor, operation = descriptor_of(file), index(operation)
-    if life.ended:
+    if incarnation.ended:
         return
     is_held = False
 
@@ -48,4 +48,4 @@ def _flock(real: Callable[[int, int], None], life: Life, file: Any, operation: i
 
     while not wait_until(lambda: is_held or attempt(), [], RETRY_SECONDS, "fcntl.flock"):
         pass
-    life.host.disk.handles.add_lock(descriptor)
+    incarnation.host.disk.handles.add_lock(descriptor)

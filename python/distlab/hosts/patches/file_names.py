@@ -1,7 +1,7 @@
 """Wraps the functions of ``os`` that create, move and remove names, so that a crash can undo them in a host's folder.
 
-It undoes only the changes that were made ahead of the simulator's time. An ended life changes no host's folder.
-``os.chdir`` changes the working directory of the life alone.
+It undoes only the changes that were made ahead of the simulator's time. An ended incarnation changes no host's folder.
+``os.chdir`` changes the working directory of the incarnation alone.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from typing import Any
 from ..current import outside_hosts
 from ..disk import in_any_folder
 from ..file_handles import inode_of, stat_or_none
-from ..life import Life
+from ..incarnation import Incarnation
 from .redirect import redirect_builtin
 
 if sys.platform == "darwin":
@@ -33,7 +33,8 @@ def install() -> None:
     redirect_builtin(os.chdir, _change_directory)
     if hasattr(os, "fchdir"):
         redirect_builtin(
-            os.fchdir, lambda life, fd: _change_directory(life, fd if isinstance(fd, int) else fd.fileno())
+            os.fchdir,
+            lambda incarnation, fd: _change_directory(incarnation, fd if isinstance(fd, int) else fd.fileno()),
         )
     wrap(os.mkdir, partial(_create, 0, "path", "dir_fd", os.rmdir))
     wrap(os.link, partial(_create, 1, "dst", "dst_dir_fd", os.unlink))
@@ -41,7 +42,7 @@ def install() -> None:
 
 
 def wrap(function: Any, wrapper: Callable[..., Any]) -> None:
-    """On a host, call ``wrapper`` in place of a built-in function, with the original, the life and the arguments."""
+    """On a host, call ``wrapper`` in place of a built-in, with the original, the incarnation and the arguments."""
     real = redirect_builtin(function, lambda *arguments, **options: wrapper(real, *arguments, **options))
 
 
@@ -73,24 +74,28 @@ def _argument(arguments: tuple[Any, ...], options: dict[str, Any], position: int
 
 
 def _change(
-    life: Life, call: Callable[[], object], paths: list[str], undo: Callable[[], object], removes: str | None = None
+    incarnation: Incarnation,
+    call: Callable[[], object],
+    paths: list[str],
+    undo: Callable[[], object],
+    removes: str | None = None,
 ) -> None:
-    disk = life.host.disk
-    if life.ended:
+    disk = incarnation.host.disk
+    if incarnation.ended:
         if not any(map(in_any_folder, paths)):
             call()
     elif any(map(disk.contains, paths)) and all(paths):
-        disk.change_name(life, call, undo, removes if removes and disk.contains(removes) else None)
+        disk.change_name(incarnation, call, undo, removes if removes and disk.contains(removes) else None)
     else:
         call()
 
 
-def _change_directory(life: Life, /, path: Any) -> None:
-    if not life.ended:
-        life.working_directory.change(path)
+def _change_directory(incarnation: Incarnation, /, path: Any) -> None:
+    if not incarnation.ended:
+        incarnation.working_directory.change(path)
 
 
-def _rename(real: Callable[..., None], life: Life, /, *arguments: Any, **options: Any) -> None:
+def _rename(real: Callable[..., None], incarnation: Incarnation, /, *arguments: Any, **options: Any) -> None:
     with outside_hosts():
         source = resolve(_argument(arguments, options, 0, "src"), options.get("src_dir_fd"))
         target = resolve(_argument(arguments, options, 1, "dst"), options.get("dst_dir_fd"))
@@ -99,15 +104,19 @@ def _rename(real: Callable[..., None], life: Life, /, *arguments: Any, **options
             real(*arguments, **options)  # does nothing
             return
         undo = partial(os.rename, target, source)
-        _change(life, partial(real, *arguments, **options), [source, target], undo, target)
-        if moved is not None and not life.ended and (file := life.host.disk.files.get(inode_of(moved))) is not None:
+        _change(incarnation, partial(real, *arguments, **options), [source, target], undo, target)
+        if (
+            moved is not None
+            and not incarnation.ended
+            and (file := incarnation.host.disk.files.get(inode_of(moved))) is not None
+        ):
             file.path = target
 
 
-def _remove(real: Callable[..., None], life: Life, /, *arguments: Any, **options: Any) -> None:
+def _remove(real: Callable[..., None], incarnation: Incarnation, /, *arguments: Any, **options: Any) -> None:
     with outside_hosts():
         path = resolve(_argument(arguments, options, 0, "path"), options.get("dir_fd"))
-        _change(life, partial(real, *arguments, **options), [path], lambda: None, path)
+        _change(incarnation, partial(real, *arguments, **options), [path], lambda: None, path)
 
 
 def _create(
@@ -116,11 +125,11 @@ def _create(
     folder_name: str,
     remove: Callable[[str], None],
     real: Callable[..., None],
-    life: Life,
+    incarnation: Incarnation,
     /,
     *arguments: Any,
     **options: Any,
 ) -> None:
     with outside_hosts():
         path = resolve(_argument(arguments, options, position, name), options.get(folder_name))
-        _change(life, partial(real, *arguments, **options), [path], partial(remove, path))
+        _change(incarnation, partial(real, *arguments, **options), [path], partial(remove, path))

@@ -20,7 +20,7 @@ from typing import Any, TypeVar
 from ..current import outside_hosts, running
 from ..disk import in_any_folder, is_any_hosts_file
 from ..file_handles import inode_of, revoked, stat_or_none
-from ..life import Life
+from ..incarnation import Incarnation
 from .builtin_classes import set_class_attribute
 from .file_names import resolve, wrap
 
@@ -63,7 +63,9 @@ def install() -> None:
         "utime": _set_times,
         "fsync": _fsync,
         "fdatasync": _fsync,
-        "sync": lambda real, life: None if life.ended else life.host.disk.sync(life, list(life.host.disk.files)),
+        "sync": lambda real, incarnation: (
+            None if incarnation.ended else incarnation.host.disk.sync(incarnation, list(incarnation.host.disk.files))
+        ),
         **{name: partial(_write_descriptor, describe) for name, describe in _WRITES.items()},
     }
     for name, wrapper in wrappers.items():
@@ -73,8 +75,8 @@ def install() -> None:
 
     @wraps(real)
     def initialize(self: FileIO, /, *arguments: Any, **options: Any) -> None:
-        life = state.life
-        if life is None or not (life.ended or life.host.disk.exists):
+        incarnation = state.incarnation
+        if incarnation is None or not (incarnation.ended or incarnation.host.disk.exists):
             real(self, *arguments, **options)
             return
         if len(arguments) < 4 and options.get("opener") is None:
@@ -82,7 +84,7 @@ def install() -> None:
         elif len(arguments) == 4 and arguments[3] is None:
             arguments = (*arguments[:3], _opener)
         real(self, *arguments, **options)
-        _watch(life, self)
+        _watch(incarnation, self)
 
     set_class_attribute(FileIO, "__init__", initialize)
 
@@ -105,16 +107,23 @@ def _opener(path: Any, flags: int) -> int:
 
 
 def _open(
-    real: Callable[..., int], life: Life, /, path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | None = None
+    real: Callable[..., int],
+    incarnation: Incarnation,
+    /,
+    path: Any,
+    flags: int,
+    mode: int = 0o777,
+    *,
+    dir_fd: int | None = None,
 ) -> int:
-    disk, flags = life.host.disk, index(flags)
-    if not (life.ended or disk.exists):
+    disk, flags = incarnation.host.disk, index(flags)
+    if not (incarnation.ended or disk.exists):
         return real(path, flags, mode, dir_fd=dir_fd)
     with outside_hosts():
         name = resolve(path, dir_fd, follow=True)
-    if life.ended and flags & (_WRITING | os.O_CREAT | os.O_TRUNC) and in_any_folder(name):
+    if incarnation.ended and flags & (_WRITING | os.O_CREAT | os.O_TRUNC) and in_any_folder(name):
         path, flags, dir_fd = os.devnull, os.O_RDWR, None
-    if life.ended or not disk.contains(name):
+    if incarnation.ended or not disk.contains(name):
         descriptor = real(path, flags, mode, dir_fd=dir_fd)
         revoked.discard(descriptor)
         return descriptor
@@ -125,7 +134,7 @@ def _open(
 
     with outside_hosts():
         if is_new := bool(flags & os.O_CREAT) and stat_or_none(name) is None:
-            disk.change_name(life, call, partial(os.unlink, name))
+            disk.change_name(incarnation, call, partial(os.unlink, name))
         else:
             call()
         descriptor, status = opened[0], os.fstat(opened[0])
@@ -133,43 +142,43 @@ def _open(
         if flags & _WRITING and stat.S_ISREG(status.st_mode) and status.st_nlink:
             disk.track(name, status, is_new)
             if is_new:
-                os.utime(descriptor, ns=(life.now_ns + life.wall_offset_ns,) * 2)
+                os.utime(descriptor, ns=(incarnation.now_ns + incarnation.wall_offset_ns,) * 2)
             elif flags & os.O_TRUNC:
-                _change(life, status, 0, None, partial(os.ftruncate, descriptor, 0))
+                _change(incarnation, status, 0, None, partial(os.ftruncate, descriptor, 0))
         elif is_new or not status.st_nlink:
             disk.files.pop(inode_of(status), None)  # of a deleted file whose inode is used again
     return descriptor
 
 
-def _close(real: Callable[[int], None], life: Life, /, fd: int) -> None:
-    if not (life.ended and fd in revoked):
-        life.host.disk.handles.discard(fd)
+def _close(real: Callable[[int], None], incarnation: Incarnation, /, fd: int) -> None:
+    if not (incarnation.ended and fd in revoked):
+        incarnation.host.disk.handles.discard(fd)
         real(fd)
 
 
-def _watch(life: Life, file: FileIO) -> None:
+def _watch(incarnation: Incarnation, file: FileIO) -> None:
     """Make a file object report its changes. Buffered files look up its methods by name, so they find these."""
-    disk, descriptor = life.host.disk, file.fileno()
+    disk, descriptor = incarnation.host.disk, file.fileno()
     if file.closefd:
         disk.handles.set_owner(file)
-    if not file.writable() or _tracked(life, descriptor) is None:
+    if not file.writable() or _tracked(incarnation, descriptor) is None:
         return
-    file_reference, life_reference = weakref.ref(file), weakref.ref(life)
+    file_reference, incarnation_reference = weakref.ref(file), weakref.ref(incarnation)
 
     def write(data: Any, /) -> int:
-        file, life = file_reference(), life_reference()
-        if file is None or life is None or life.ended or running.collecting:
+        file, incarnation = file_reference(), incarnation_reference()
+        if file is None or incarnation is None or incarnation.ended or running.collecting:
             return _length(data)
         call = partial(FileIO.write, file, data)
-        return _write(life, file.fileno(), None, _length(data), call)
+        return _write(incarnation, file.fileno(), None, _length(data), call)
 
     def truncate(size: int | None = None, /) -> int:
-        file, life = file_reference(), life_reference()
-        if file is None or life is None or life.ended or running.collecting:
+        file, incarnation = file_reference(), incarnation_reference()
+        if file is None or incarnation is None or incarnation.ended or running.collecting:
             return size or 0
         size = FileIO.tell(file) if size is None else index(size)
-        status, call = _tracked(life, file.fileno()), partial(FileIO.truncate, file, size)
-        return call() if status is None or size < 0 else _change(life, status, size, None, call)
+        status, call = _tracked(incarnation, file.fileno()), partial(FileIO.truncate, file, size)
+        return call() if status is None or size < 0 else _change(incarnation, status, size, None, call)
 
     for method in (write, truncate):
         if getattr(type(file), method.__name__) is getattr(FileIO, method.__name__):
@@ -182,24 +191,26 @@ def _watch(life: Life, file: FileIO) -> None:
 # -- writing ----------------------------------------------------------------------------------------------
 
 
-def _tracked(life: Life, descriptor: int) -> os.stat_result | None:
+def _tracked(incarnation: Incarnation, descriptor: int) -> os.stat_result | None:
     """Return the status of an open file if it has an undo log."""
-    files = life.host.disk.files
+    files = incarnation.host.disk.files
     status = stat_or_none(descriptor) if files else None
     return status if status is not None and inode_of(status) in files else None
 
 
-def _change(life: Life, status: os.stat_result, start: int, end: int | None, call: Callable[[], _R]) -> _R:
+def _change(
+    incarnation: Incarnation, status: os.stat_result, start: int, end: int | None, call: Callable[[], _R]
+) -> _R:
     with outside_hosts():
-        life.host.disk.before_change(life, status, start, end)
+        incarnation.host.disk.before_change(incarnation, status, start, end)
         try:
             return call()
         finally:
-            life.host.disk.after_change(life, status, start)
+            incarnation.host.disk.after_change(incarnation, status, start)
 
 
-def _write(life: Life, descriptor: int, offset: int | None, length: int, call: Callable[[], _R]) -> _R:
-    if (status := _tracked(life, descriptor)) is None or sys.platform == "win32":
+def _write(incarnation: Incarnation, descriptor: int, offset: int | None, length: int, call: Callable[[], _R]) -> _R:
+    if (status := _tracked(incarnation, descriptor)) is None or sys.platform == "win32":
         return call()
     with outside_hosts():
         flags = fcntl.fcntl(descriptor, fcntl.F_GETFL)
@@ -207,15 +218,15 @@ def _write(life: Life, descriptor: int, offset: int | None, length: int, call: C
             offset = status.st_size
         elif offset is None or offset < 0:
             offset = os.lseek(descriptor, 0, os.SEEK_CUR)
-    result = _change(life, status, offset, offset + length, call)
-    if flags & _SYNCHRONOUS and running.life is life:
-        life.host.disk.sync(life, [inode_of(status)])
+    result = _change(incarnation, status, offset, offset + length, call)
+    if flags & _SYNCHRONOUS and running.incarnation is incarnation:
+        incarnation.host.disk.sync(incarnation, [inode_of(status)])
     return result
 
 
-def _is_cut_off(life: Life, descriptor: int) -> bool:
-    """Return whether an ended life, or a finalizer, is using a descriptor that it must not change."""
-    if not life.ended:
+def _is_cut_off(incarnation: Incarnation, descriptor: int) -> bool:
+    """Return whether an ended incarnation, or a finalizer, is using a descriptor that it must not change."""
+    if not incarnation.ended:
         return False
     status = stat_or_none(descriptor)
     return descriptor in revoked or (status is not None and is_any_hosts_file(inode_of(status)))
@@ -224,7 +235,7 @@ def _is_cut_off(life: Life, descriptor: int) -> bool:
 def _write_descriptor(
     describe: Callable[..., tuple[int, int | None, int]],
     real: Callable[..., Any],
-    life: Life,
+    incarnation: Incarnation,
     /,
     *arguments: Any,
     **options: Any,
@@ -234,47 +245,49 @@ def _write_descriptor(
         descriptor, offset, length = index(descriptor), offset if offset is None else index(offset), index(length)
     except TypeError:
         return real(*arguments, **options)  # which reports the error
-    if _is_cut_off(life, descriptor):
+    if _is_cut_off(incarnation, descriptor):
         return length
-    return _write(life, descriptor, offset, length, partial(real, *arguments, **options))
+    return _write(incarnation, descriptor, offset, length, partial(real, *arguments, **options))
 
 
-def _truncate(real: Callable[..., None], life: Life, /, path: Any, length: int) -> None:
-    disk, length = life.host.disk, index(length)
+def _truncate(real: Callable[..., None], incarnation: Incarnation, /, path: Any, length: int) -> None:
+    disk, length = incarnation.host.disk, index(length)
     if isinstance(path, int):
-        if _is_cut_off(life, path):
+        if _is_cut_off(incarnation, path):
             return None
-        status = _tracked(life, path)
+        status = _tracked(incarnation, path)
     else:
         with outside_hosts():
             name = resolve(path, follow=True)
-            if life.ended and in_any_folder(name):
+            if incarnation.ended and in_any_folder(name):
                 return None
             status = stat_or_none(name) if disk.contains(name) else None
             if status is not None and stat.S_ISREG(status.st_mode):
                 disk.track(name, status, is_new=False)
     if status is None or inode_of(status) not in disk.files or length < 0:
         return real(path, length)
-    return _change(life, status, length, None, partial(real, path, length))
+    return _change(incarnation, status, length, None, partial(real, path, length))
 
 
-def _set_times(real: Callable[..., None], life: Life, /, path: Any, times: Any = None, **options: Any) -> None:
-    if times is None and "ns" not in options and life.host.disk.exists:
+def _set_times(
+    real: Callable[..., None], incarnation: Incarnation, /, path: Any, times: Any = None, **options: Any
+) -> None:
+    if times is None and "ns" not in options and incarnation.host.disk.exists:
         with outside_hosts():
             name = resolve(path, options.get("dir_fd"))
-        if life.host.disk.contains(name) or (isinstance(path, int) and _tracked(life, path)):
-            options["ns"] = (life.now_ns + life.wall_offset_ns,) * 2
+        if incarnation.host.disk.contains(name) or (isinstance(path, int) and _tracked(incarnation, path)):
+            options["ns"] = (incarnation.now_ns + incarnation.wall_offset_ns,) * 2
     real(path, times, **options)
 
 
-def _fsync(real: Callable[..., None], life: Life, /, fd: Any) -> None:
+def _fsync(real: Callable[..., None], incarnation: Incarnation, /, fd: Any) -> None:
     descriptor = descriptor_of(fd)
-    if life.ended:
+    if incarnation.ended:
         return
-    if descriptor in life.descriptors:
+    if descriptor in incarnation.descriptors:
         raise OSError(errno.EINVAL, os.strerror(errno.EINVAL))
     status = os.fstat(descriptor)
     if stat.S_ISREG(status.st_mode) or stat.S_ISDIR(status.st_mode):
-        life.host.disk.sync(life, [inode_of(status)])
+        incarnation.host.disk.sync(incarnation, [inode_of(status)])
     else:
         real(descriptor)

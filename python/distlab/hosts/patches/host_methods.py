@@ -18,7 +18,7 @@ __all__ = ["redirect_method"]
 
 
 def redirect_method(cls: type, name: str, simulated: Callable[..., Any]) -> None:
-    """Make a method call ``simulated`` on a host, with the life, the object and the arguments of the call.
+    """Make a method call ``simulated`` on a host, with the incarnation, the object and the arguments of the call.
 
     Finalizers get the real method, because the collector runs them in whichever host happens to be running.
     """
@@ -27,14 +27,14 @@ def redirect_method(cls: type, name: str, simulated: Callable[..., Any]) -> None
 
     @wraps(real)
     def method(self: Any, /, *arguments: Any, **options: Any) -> Any:
-        life = state.life
-        if life is None or state.collecting:
+        incarnation = state.incarnation
+        if incarnation is None or state.collecting:
             return real(self, *arguments, **options)
-        return simulated(life, self, *arguments, **options)
+        return simulated(incarnation, self, *arguments, **options)
 
     class Redirected:
         def __get__(self, instance: Any, owner: type | None = None) -> Any:
-            if state.life is None:
+            if state.incarnation is None:
                 return bind(instance, owner)
             return method if instance is None else MethodType(method, instance)
 

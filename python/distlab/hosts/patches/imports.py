@@ -19,7 +19,7 @@ from ..threads import HostThread
 from .redirect import switch
 
 if TYPE_CHECKING:
-    from ..life import Life
+    from ..incarnation import Incarnation
 
 _bootstrap: Any = sys.modules["_frozen_importlib"]
 
@@ -28,28 +28,28 @@ def install() -> None:
     """Install the patch."""
     real_load, real_lock, state = _bootstrap._find_and_load, _bootstrap._get_module_lock, running
 
-    def load(life: Life, name: str, import_parent: Any) -> Any:
-        if name in life.modules:
+    def load(incarnation: Incarnation, name: str, import_parent: Any) -> Any:
+        if name in incarnation.modules:
             return real_load(name, import_parent)
-        return _import_shared(life, real_load, name, import_parent)
+        return _import_shared(incarnation, real_load, name, import_parent)
 
     def lock_of(name: str) -> Any:
-        life = state.life
-        if life is not None and name in life.modules:
-            return life.modules.lock(name)
-        lock, life = real_lock(name), life or state.importer
-        if life is not None and _waits_for(lock.owner, life):
+        incarnation = state.incarnation
+        if incarnation is not None and name in incarnation.modules:
+            return incarnation.modules.lock(name)
+        lock, incarnation = real_lock(name), incarnation or state.importer
+        if incarnation is not None and _waits_for(lock.owner, incarnation):
             return _bootstrap._DummyModuleLock(name)  # as in a circular import, the module is used as it is so far
         return lock
 
     _bootstrap._find_and_load, _bootstrap._get_module_lock = switch(real_load, load), lock_of
 
 
-def _import_shared(life: Life, load: Callable[..., Any], *arguments: Any) -> Any:
-    life.threading.give_back()
+def _import_shared(incarnation: Incarnation, load: Callable[..., Any], *arguments: Any) -> Any:
+    incarnation.threading.give_back()
     importer, loop = running.importer, _get_running_loop()
     try:
-        running.importer = life
+        running.importer = incarnation
         _set_running_loop(None)
         with outside_hosts():
             return contextvars.Context().run(load, *arguments)
@@ -58,9 +58,9 @@ def _import_shared(life: Life, load: Callable[..., Any], *arguments: Any) -> Any
         _set_running_loop(loop)
 
 
-def _waits_for(real_thread: int | None, life: Life) -> bool:
-    """Return whether a real thread runs the life's cluster, and so waits for the life's running thread."""
+def _waits_for(real_thread: int | None, incarnation: Incarnation) -> bool:
+    """Return whether a real thread runs the incarnation's cluster, and so waits for its running thread."""
     return real_thread is not None and any(
-        frame.f_code is HostThread.resume.__code__ and frame.f_locals["self"].life is life
+        frame.f_code is HostThread.resume.__code__ and frame.f_locals["self"].incarnation is incarnation
         for frame in frames_of(real_thread)
     )

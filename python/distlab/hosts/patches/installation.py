@@ -87,7 +87,7 @@ _lock = threading.Lock()
 
 def install() -> None:
     """Install the patches that are not installed yet. One that fails is undone, and the next call tries it again."""
-    if running.life is not None:
+    if running.incarnation is not None:
         refuse("a cluster of hosts inside a host", "Add the programs to the outer cluster")
     with _lock:
         if _PATCHES:

@@ -12,7 +12,7 @@ from types import BuiltinMethodType
 from typing import Any
 
 from ..current import running
-from ..life import Life
+from ..incarnation import Incarnation
 from ..locks import METHODS, wait_for_notification
 from .host_methods import redirect_method
 from .redirect import redirect_attribute
@@ -29,13 +29,13 @@ def install() -> None:
         if name != "locked" or hasattr(_thread.RLock, name):
             setattr(threading.Condition, name, _LockMethod(name))
 
-    def create(life: Life, condition: Any, *arguments: Any, **options: Any) -> None:
+    def create(incarnation: Incarnation, condition: Any, *arguments: Any, **options: Any) -> None:
         real_create(condition, *arguments, **options)
-        vars(condition)[_CREATOR] = life.threading.identity
+        vars(condition)[_CREATOR] = incarnation.threading.identity
 
-    def wait(life: Life, condition: Any, timeout: float | None = None) -> bool:
-        is_shared = vars(condition).get(_CREATOR) is not life.threading.identity
-        return wait_for_notification(life, condition, is_shared, timeout)
+    def wait(incarnation: Incarnation, condition: Any, timeout: float | None = None) -> bool:
+        is_shared = vars(condition).get(_CREATOR) is not incarnation.threading.identity
+        return wait_for_notification(incarnation, condition, is_shared, timeout)
 
     real_create = redirect_attribute(threading.Condition, "__init__", create)
     redirect_attribute(threading.Condition, "wait", wait)
@@ -46,12 +46,12 @@ def install() -> None:
 def _keep_real(cls: type, name: str) -> None:
     """Make a method run as it does outside of hosts. The locks of imports belong to the process, as modules do."""
 
-    def outside(life: Life, *arguments: Any) -> Any:
+    def outside(incarnation: Incarnation, *arguments: Any) -> Any:
         try:
-            running.life = None
+            running.incarnation = None
             return real(*arguments)
         finally:
-            running.life = life
+            running.incarnation = incarnation
 
     real = redirect_attribute(cls, name, outside)
 
@@ -68,7 +68,7 @@ class _LockMethod:
             if self._default is None:
                 raise AttributeError(self._name)
             return self._default.__get__(condition, owner)
-        if self._running.life is not None and isinstance(method, BuiltinMethodType):
+        if self._running.incarnation is not None and isinstance(method, BuiltinMethodType):
             return getattr(method.__self__, method.__name__)
         return method
 

@@ -11,18 +11,19 @@ from typing import TYPE_CHECKING, Any
 from .redirect import redirect_attribute
 
 if TYPE_CHECKING:
-    from ..life import Life
+    from ..incarnation import Incarnation
 
 
 def install() -> None:
     """Install the patch."""
 
-    def initialize(life: Life, record: logging.LogRecord, /, *arguments: Any, **options: Any) -> None:
-        readings, life.readings = life.readings, 0  # the log level must not change how much time code takes
+    def initialize(incarnation: Incarnation, record: logging.LogRecord, /, *arguments: Any, **options: Any) -> None:
+        # The log level must not change how much time code takes.
+        readings, incarnation.readings = incarnation.readings, 0
         try:
             real(record, *arguments, **options)
         finally:
-            life.readings = readings
-        record.relativeCreated = life.now_ns / 1e6
+            incarnation.readings = readings
+        record.relativeCreated = incarnation.now_ns / 1e6
 
     real = redirect_attribute(logging.LogRecord, "__init__", initialize)

@@ -24,10 +24,10 @@ def install() -> None:
     real_flush, state = mmap.mmap.flush, running  # local references outlive the module's globals at exit
 
     def initialize(self: mmap.mmap, /, *arguments: Any, **options: Any) -> None:
-        if (life := state.life) is None or life.ended or not arguments + tuple(options):
+        if (incarnation := state.incarnation) is None or incarnation.ended or not arguments + tuple(options):
             return
         given = dict(zip(("fileno", "length", "flags", "prot", "access"), arguments, strict=False)) | options
-        status, disk = stat_or_none(given.get("fileno", -1)), life.host.disk
+        status, disk = stat_or_none(given.get("fileno", -1)), incarnation.host.disk
         if status is not None and inode_of(status) in disk.files and _writes_through(given):
             with outside_hosts():
                 _files[self] = inode_of(status)
@@ -35,13 +35,13 @@ def install() -> None:
 
     @wraps(real_flush)
     def flush(self: mmap.mmap, /, *arguments: Any, **options: Any) -> None:
-        if (life := state.life) is None or self not in _files:
+        if (incarnation := state.incarnation) is None or self not in _files:
             real_flush(self, *arguments, **options)
             return
         if arguments or options or self.closed:
             real_flush(self, *arguments, **options)  # checks the arguments
-        if not life.ended:
-            life.host.disk.sync(life, [_files[self]])
+        if not incarnation.ended:
+            incarnation.host.disk.sync(incarnation, [_files[self]])
 
     set_class_attribute(mmap.mmap, "__init__", initialize)
     set_class_attribute(mmap.mmap, "flush", flush)

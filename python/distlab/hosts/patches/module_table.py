@@ -1,8 +1,8 @@
 """Replaces the class of ``sys.modules`` while a cluster with private packages exists.
 
-For the names of those packages, the table then shows a host its life's own modules, and the outside the outside's. The
-interpreter's import statement respects a subclass of ``dict``, so nothing is swapped when hosts take turns, and other
-threads are not affected.
+For the names of those packages, the table then shows a host its incarnation's own modules, and the outside the
+outside's. The interpreter's import statement respects a subclass of ``dict``, so nothing is swapped when hosts take
+turns, and other threads are not affected.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ _lock = threading.RLock()
 
 
 def separate_modules_for(user: object) -> None:
-    """Make ``sys.modules`` show each life its private modules, for as long as ``user`` exists."""
+    """Make ``sys.modules`` show each incarnation its private modules, for as long as ``user`` exists."""
     table = sys.modules
     with outside_hosts(), _lock:
         _users.append(None)
@@ -40,12 +40,16 @@ def _restore(table: dict[str, Any]) -> None:
 
 
 def _by_name(method: Callable[..., Any]) -> Callable[..., Any]:
-    """Return a method that acts on the life's own modules if its first argument is a private name."""
+    """Return a method that acts on the incarnation's own modules if its first argument is a private name."""
     state = running
 
     def routed(table: Any, name: object, /, *arguments: Any) -> Any:
-        life = state.life
-        return method(life.modules.loaded if life is not None and name in life.modules else table, name, *arguments)
+        incarnation = state.incarnation
+        return method(
+            incarnation.modules.loaded if incarnation is not None and name in incarnation.modules else table,
+            name,
+            *arguments,
+        )
 
     return routed
 
@@ -55,11 +59,11 @@ def _on_all(method: Callable[..., Any]) -> Callable[..., Any]:
     state = running
 
     def combined(table: Any, /) -> Any:
-        life = state.life
-        if life is None or not life.modules.packages:
+        incarnation = state.incarnation
+        if incarnation is None or not incarnation.modules.packages:
             return method(table)
-        shared = {name: it for name, it in list(dict.items(table)) if name not in life.modules}
-        return method(shared | life.modules.loaded)
+        shared = {name: it for name, it in list(dict.items(table)) if name not in incarnation.modules}
+        return method(shared | incarnation.modules.loaded)
 
     return combined
 

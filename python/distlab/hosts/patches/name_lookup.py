@@ -9,7 +9,7 @@ import socket
 import types
 from typing import Any
 
-from ..life import Life
+from ..incarnation import Incarnation
 from ..resolver import LOCALHOST, dotted, host_text, name_of, numeric_address, resolve, unknown_name
 from .redirect import redirect_builtin
 
@@ -49,14 +49,14 @@ def install() -> None:
     """Install the patch."""
     redirect_builtin(_socket.getaddrinfo, _getaddrinfo)
     redirect_builtin(_socket.getnameinfo, _getnameinfo)
-    redirect_builtin(_socket.gethostbyname, lambda life, name, /: dotted(resolve(life, host_text(name))))
+    redirect_builtin(_socket.gethostbyname, lambda incarnation, name, /: dotted(resolve(incarnation, host_text(name))))
     redirect_builtin(_socket.gethostbyname_ex, _gethostbyname_ex)
     redirect_builtin(_socket.gethostbyaddr, _gethostbyaddr)
-    redirect_builtin(_socket.gethostname, lambda life: life.host.name)
+    redirect_builtin(_socket.gethostname, lambda incarnation: incarnation.host.name)
 
 
 def _getaddrinfo(
-    life: Life,
+    incarnation: Incarnation,
     host: Any,
     port: Any,
     family: int = 0,
@@ -77,7 +77,7 @@ def _getaddrinfo(
     if not kinds:
         raise socket.gaierror(socket.EAI_SOCKTYPE, "ai_socktype not supported")
     number, name = _port_number(port, flags), None if host is None else host_text(host)
-    family, address = _address(life, name, family, flags)
+    family, address = _address(incarnation, name, family, flags)
     canonical = (name or "") if flags & socket.AI_CANONNAME else ""
     target = (address, number) if family == socket.AF_INET else (address, number, 0, 0)
     return [(family, *it, "" if index else canonical, target) for index, it in enumerate(kinds)]
@@ -94,7 +94,7 @@ def _port_number(port: int | str | bytes | None, flags: int) -> int:
     return _SERVICES[text]
 
 
-def _address(life: Life, name: str | None, family: int, flags: int) -> tuple[int, str]:
+def _address(incarnation: Incarnation, name: str | None, family: int, flags: int) -> tuple[int, str]:
     """Return the family and the address for a name. Only an IPv6 address in text gives IPv6, unless that is asked."""
     if name is None:
         if family == socket.AF_INET6:
@@ -105,7 +105,7 @@ def _address(life: Life, name: str | None, family: int, flags: int) -> tuple[int
     elif name in ("", "<broadcast>") or (flags & socket.AI_NUMERICHOST and numeric_address(name) is None):
         raise unknown_name()
     else:
-        found = socket.AF_INET, dotted(resolve(life, name))
+        found = socket.AF_INET, dotted(resolve(incarnation, name))
     if family not in (socket.AF_UNSPEC, found[0]):
         raise socket.gaierror(_NO_ADDRESS, "Address family for hostname not supported")
     return found
@@ -117,26 +117,33 @@ def _ipv6_text(name: str) -> str | None:
     return None
 
 
-def _getnameinfo(life: Life, address: Any, flags: int, /) -> tuple[str, str]:
+def _getnameinfo(incarnation: Incarnation, address: Any, flags: int, /) -> tuple[str, str]:
     if not isinstance(address, tuple) or not 2 <= len(address) <= 4 or not isinstance(address[0], str):
         raise TypeError("getnameinfo(): illegal sockaddr argument")
     flags, port = operator.index(flags), operator.index(address[1]) % 65536
-    family, text = _address(life, address[0], socket.AF_UNSPEC, socket.AI_NUMERICHOST)
+    family, text = _address(incarnation, address[0], socket.AF_UNSPEC, socket.AI_NUMERICHOST)
     if family == socket.AF_INET and len(address) != 2:
         raise OSError("IPv4 sockaddr must be 2 tuple")
-    name = None if flags & socket.NI_NUMERICHOST or family != socket.AF_INET else name_of(life, resolve(life, text))
+    name = (
+        None
+        if flags & socket.NI_NUMERICHOST or family != socket.AF_INET
+        else name_of(incarnation, resolve(incarnation, text))
+    )
     if name is None and flags & socket.NI_NAMEREQD:
         raise unknown_name()
     services = () if flags & socket.NI_NUMERICSERV else (it for it, number in _SERVICES.items() if number == port)
     return name or text, next(iter(services), str(port))
 
 
-def _gethostbyname_ex(life: Life, name: Any, /) -> tuple[str, list[str], list[str]]:
-    ip = resolve(life, text := host_text(name))
-    return (numeric_address(text) is None and name_of(life, ip)) or text, [], [dotted(ip)]
+def _gethostbyname_ex(incarnation: Incarnation, name: Any, /) -> tuple[str, list[str], list[str]]:
+    ip = resolve(incarnation, text := host_text(name))
+    return (numeric_address(text) is None and name_of(incarnation, ip)) or text, [], [dotted(ip)]
 
 
-def _gethostbyaddr(life: Life, address: Any, /) -> tuple[str, list[str], list[str]]:
-    if _ipv6_text(text := host_text(address)) or (name := name_of(life, ip := resolve(life, text))) is None:
+def _gethostbyaddr(incarnation: Incarnation, address: Any, /) -> tuple[str, list[str], list[str]]:
+    if (
+        _ipv6_text(text := host_text(address))
+        or (name := name_of(incarnation, ip := resolve(incarnation, text))) is None
+    ):
         raise socket.herror(1, "Unknown host")
     return name, [], [dotted(ip)]

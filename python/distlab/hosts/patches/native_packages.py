@@ -89,7 +89,7 @@ def _guard_module(package: _Package, classes: dict[str, str], module: ModuleType
     state = running  # a local reference outlives the module's globals when the interpreter exits
 
     def check() -> None:
-        if state.life is not None or state.importer is not None:
+        if state.incarnation is not None or state.importer is not None:
             refuse(f"{package.name}, whose sockets are in C code,", package.advice)
 
     for class_name, methods in classes.items():

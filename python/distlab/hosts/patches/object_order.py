@@ -41,8 +41,9 @@ def _hash_futures_by_number(base: Any) -> None:
             return inherited()  # type: ignore[no-any-return]
         number: int | None = getattr(future, "_host_hash", None)
         if number is None:
-            is_numbered = state.life is loop.life and not state.collecting and _is_by_address(base, type(future))  # type: ignore[union-attr]
-            number = future._host_hash = next(loop.life.serials) if is_numbered else inherited()  # type: ignore[union-attr]
+            owner = loop.incarnation  # type: ignore[union-attr]
+            is_numbered = state.incarnation is owner and not state.collecting and _is_by_address(base, type(future))
+            number = future._host_hash = next(owner.serials) if is_numbered else inherited()
         return number
 
     set_class_attribute(base, "__hash__", hash_future)
@@ -63,9 +64,9 @@ def hash_by_number(base: Any) -> None:
             raise TypeError(f"{cls.__name__}() takes no arguments")
         else:
             instance = inherited(cls)
-        life = state.life
-        if life is not None and not state.collecting and _is_by_address(base, cls):
-            numbers[address_of(instance)] = next(life.serials)
+        incarnation = state.incarnation
+        if incarnation is not None and not state.collecting and _is_by_address(base, cls):
+            numbers[address_of(instance)] = next(incarnation.serials)
         else:
             numbers.pop(address_of(instance), None)
         return instance

@@ -66,7 +66,9 @@ def _guard_method(cls: type, name: str, what: str, advice: str = _START) -> None
 
 def _guard(redirect: Callable[..., Callable[..., Any]], what: str, advice: str) -> None:
     def guard(_: object, /, *arguments: Any, **options: Any) -> Any:
-        if running.life is not None or not any(it.f_globals.get("__name__") in _PROBING_MODULES for it in callers()):
+        if running.incarnation is not None or not any(
+            it.f_globals.get("__name__") in _PROBING_MODULES for it in callers()
+        ):
             refuse(what, advice)
         return real(*arguments, **options)
 

@@ -18,14 +18,14 @@ def _forward(*arguments: Any, **options: Any) -> Any:
 
 
 def redirect_function(function: Any, simulated: Callable[..., Any]) -> None:
-    """Replace the code of a function. On a host, ``simulated`` is called with the life and the call's arguments."""
+    """Replace the code of a function. On a host, ``simulated`` gets the incarnation and the call's arguments."""
     real = FunctionType(function.__code__, function.__globals__, None, function.__defaults__, function.__closure__)
     real.__kwdefaults__, state = function.__kwdefaults__, running
     update_wrapper(real, function).__dict__.pop("__wrapped__")
 
     def switch(*arguments: Any, **options: Any) -> Any:
-        life = state.life
-        return real(*arguments, **options) if life is None else simulated(life, *arguments, **options)
+        incarnation = state.incarnation
+        return real(*arguments, **options) if incarnation is None else simulated(incarnation, *arguments, **options)
 
     code, original = _forward.__code__, function.__code__
     constants = tuple(switch if it == "target" else it for it in code.co_consts)

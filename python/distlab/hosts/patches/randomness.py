@@ -1,7 +1,7 @@
 """Replaces the sources of randomness: the generator behind the functions of ``random``, and the system's entropy.
 
-The functions of ``random`` use ``life.random``. ``os.urandom``, ``os.getrandom``, the seed of a new ``Random()`` and
-the names of temporary files come from ``life.entropy``; ``SystemRandom``, ``secrets``, ``uuid4`` and numpy's
+The functions of ``random`` use ``incarnation.random``. ``os.urandom``, ``os.getrandom``, the seed of a new ``Random()``
+and the names of temporary files come from ``incarnation.entropy``; ``SystemRandom``, ``secrets``, ``uuid4`` and numpy's
 ``default_rng()`` build on ``os.urandom``. ``os.getpid`` is replaced too, because programs use it to make names unique.
 """
 
@@ -20,7 +20,7 @@ from ..current import outside_hosts, running
 from .redirect import redirect_attribute, redirect_builtin
 
 if TYPE_CHECKING:
-    from ..life import Life
+    from ..incarnation import Incarnation
 
 _FIRST_PID = 2**22  # above the numbers of all real processes
 _PIDS_PER_HOST = 1000
@@ -34,47 +34,53 @@ def install() -> None:
     _redirect_generator()
     redirect_builtin(os.urandom, _urandom)
     if hasattr(os, "getrandom"):
-        real = redirect_builtin(os.getrandom, lambda life, size, flags=0: _urandom(life, len(real(size, flags))))
-    redirect_builtin(os.getpid, lambda life: _FIRST_PID + (life.host.ip & 0xFFFF) * _PIDS_PER_HOST + life.number)
+        real = redirect_builtin(
+            os.getrandom, lambda incarnation, size, flags=0: _urandom(incarnation, len(real(size, flags)))
+        )
+    redirect_builtin(
+        os.getpid, lambda incarnation: _FIRST_PID + (incarnation.host.ip & 0xFFFF) * _PIDS_PER_HOST + incarnation.number
+    )
     _redirect_temporary_names()
 
 
-def _generator(life: Life) -> random.Random:
-    return _unrelated if running.collecting else life.random
+def _generator(incarnation: Incarnation) -> random.Random:
+    return _unrelated if running.collecting else incarnation.random
 
 
-def _entropy(life: Life) -> random.Random:
-    return _unrelated if running.collecting else life.entropy
+def _entropy(incarnation: Incarnation) -> random.Random:
+    return _unrelated if running.collecting else incarnation.entropy
 
 
-def _urandom(life: Life, size: Any, /) -> bytes:
+def _urandom(incarnation: Incarnation, size: Any, /) -> bytes:
     if (size := operator.index(size)) < 0:
         raise ValueError("negative argument not allowed")
-    return _entropy(life).randbytes(size)
+    return _entropy(incarnation).randbytes(size)
 
 
 def _redirect_generator() -> None:
     """Redirect the primitives on which the methods of ``random.Random`` are built."""
     shared, state = _shared, running
 
-    def own(life: Life | None, generator: Any) -> Any:
-        return _generator(life) if generator is shared and life is not None else generator
+    def own(incarnation: Incarnation | None, generator: Any) -> Any:
+        return _generator(incarnation) if generator is shared and incarnation is not None else generator
 
-    def seed(life: Life, generator: Any, value: Any = None, /) -> None:
-        real_seed(own(life, generator), _entropy(life).getrandbits(128) if value is None else value)
+    def seed(incarnation: Incarnation, generator: Any, value: Any = None, /) -> None:
+        real_seed(own(incarnation, generator), _entropy(incarnation).getrandbits(128) if value is None else value)
 
     def set_spare(generator: Any, value: float | None) -> None:
-        own(state.life, generator).__dict__["gauss_next"] = value
+        own(state.incarnation, generator).__dict__["gauss_next"] = value
 
     real_seed = redirect_attribute(_random.Random, "seed", seed)
-    get = redirect_attribute(_random.Random, "getstate", lambda life, it: get(own(life, it)))
-    put = redirect_attribute(_random.Random, "setstate", lambda life, it, value: put(own(life, it), value))
+    get = redirect_attribute(_random.Random, "getstate", lambda incarnation, it: get(own(incarnation, it)))
+    put = redirect_attribute(
+        _random.Random, "setstate", lambda incarnation, it, value: put(own(incarnation, it), value)
+    )
     # gauss() computes two values at a time, and keeps the second one for its next call.
-    spare = property(lambda generator: own(state.life, generator).__dict__.get("gauss_next"), set_spare)
+    spare = property(lambda generator: own(state.incarnation, generator).__dict__.get("gauss_next"), set_spare)
     random.Random.gauss_next = spare  # type: ignore[attr-defined]
 
-    redirect_builtin(random.random, lambda life: _generator(life).random())
-    redirect_builtin(random.getrandbits, lambda life, bits, /: _generator(life).getrandbits(bits))
+    redirect_builtin(random.random, lambda incarnation: _generator(incarnation).random())
+    redirect_builtin(random.getrandbits, lambda incarnation, bits, /: _generator(incarnation).getrandbits(bits))
     for name in ("random", "getrandbits"):  # each access to these methods would bind a new, real one
         setattr(shared, name, _shared_method(name))
 
@@ -86,8 +92,8 @@ def _shared_method(name: str) -> Callable[..., Any]:
     def call(*arguments: Any) -> Any:
         method = getattr(cls, name)
         if method is builtin:
-            life = state.life
-            return method(shared if life is None else _generator(life), *arguments)
+            incarnation = state.incarnation
+            return method(shared if incarnation is None else _generator(incarnation), *arguments)
         return (method.__get__(shared, cls) if hasattr(type(method), "__get__") else method)(*arguments)
 
     return call
@@ -101,10 +107,10 @@ def _redirect_temporary_names() -> None:
     """
     sequence = vars(tempfile)["_RandomNameSequence"]
 
-    def candidates(life: Life) -> Iterator[str]:
-        return itertools.chain(["".join(_entropy(life).choices(sequence.characters, k=8))], real_candidates())
+    def candidates(incarnation: Incarnation) -> Iterator[str]:
+        return itertools.chain(["".join(_entropy(incarnation).choices(sequence.characters, k=8))], real_candidates())
 
-    def real_name(_: Life, names: object) -> Any:
+    def real_name(_: Incarnation, names: object) -> Any:
         with outside_hosts():
             return real_next(names)
 

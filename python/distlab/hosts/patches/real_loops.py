@@ -12,7 +12,7 @@ from types import ModuleType
 from typing import Any
 
 from ..current import in_finalizer, refuse, running
-from ..life import Life
+from ..incarnation import Incarnation
 from ..loop import Loop
 from .after_import import after_import
 from .redirect import redirect_attribute
@@ -25,10 +25,10 @@ def install() -> None:
     def check_closed(self: Any) -> None:
         if self._closed:
             raise RuntimeError("Event loop is closed")
-        if state.life is not None and not isinstance(self, Loop) and not in_finalizer():
+        if state.incarnation is not None and not isinstance(self, Loop) and not in_finalizer():
             refuse("a real event loop", "Create loops, futures and clients inside the program")
 
-    def start_runner(_: Life, runner: Any) -> None:
+    def start_runner(_: Incarnation, runner: Any) -> None:
         real_start(runner)
         if not isinstance(runner._loop, Loop):
             refuse(f"the event loop {type(runner._loop).__module__}.{type(runner._loop).__name__}", "Use asyncio's own")
@@ -41,11 +41,11 @@ def install() -> None:
 def _guard_pools(module: ModuleType) -> None:
     made_on_hosts: weakref.WeakSet[Any] = weakref.WeakSet()
 
-    def create(_: Life, pool: Any, *arguments: Any, **options: Any) -> None:
+    def create(_: Incarnation, pool: Any, *arguments: Any, **options: Any) -> None:
         made_on_hosts.add(pool)
         real_create(pool, *arguments, **options)
 
-    def check_running(_: Life, pool: Any) -> None:
+    def check_running(_: Incarnation, pool: Any) -> None:
         if pool not in made_on_hosts:
             refuse("a real pool of threads or subprocesses", "Create a pool of threads inside the program")
         real_check(pool)

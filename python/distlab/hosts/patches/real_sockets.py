@@ -116,7 +116,7 @@ def _guard_creation(real: Callable[..., None]) -> Callable[..., None]:
 
     @wraps(real)
     def guard(self: Any, /, *arguments: Any, **options: Any) -> None:
-        if state.life is not None:
+        if state.incarnation is not None:
             refuse("creating a real socket", "Use socket.socket, not _socket.socket")
         real(self, *arguments, **options)
 
@@ -129,7 +129,7 @@ def _guard_method(real: Callable[..., Any], *, releases: bool) -> Callable[..., 
 
     @wraps(real)
     def guard(self: Any, /, *arguments: Any, **options: Any) -> Any:
-        if state.life is not None:
+        if state.incarnation is not None:
             if isinstance(self, SimulatedSocket):  # called through the class, as in `socket.socket.send(self, data)`
                 return getattr(SimulatedSocket, real.__name__)(self, *arguments, **options)
             is_open = _real_fileno(self) >= 0
@@ -171,7 +171,7 @@ def _guard_function(module: ModuleType, name: str, parameters: tuple[str, ...]) 
         if name.startswith("read") and descriptors[0] == 0:
             refuse_input()
         if any(map(_is_real_socket, descriptors)) and not (
-            name == "close" and (running.life is None or in_finalizer())
+            name == "close" and (running.incarnation is None or in_finalizer())
         ):
             _refuse_socket(f"os.{name}" if module is _SYSTEM else name)
         return real(*arguments, **options)

@@ -73,16 +73,16 @@ def redirect_attribute(
 ) -> Callable[..., Any]:
     """Replace a function or method written in Python, and return the original.
 
-    On a host, ``simulated`` is called with the life, followed by the arguments of the call. ``during_imports`` is as
-    for :func:`redirect_builtin`.
+    On a host, ``simulated`` is called with the incarnation, followed by the arguments of the call. ``during_imports``
+    is as for :func:`redirect_builtin`.
     """
     real: Callable[..., Any] = getattr(owner, name)
     state = running  # a local reference outlives the module's globals when the interpreter exits
 
     @wraps(real)
     def redirected(*arguments: Any, **options: Any) -> Any:
-        life = (state.life or state.importer) if during_imports else state.life
-        return real(*arguments, **options) if life is None else simulated(life, *arguments, **options)
+        incarnation = (state.incarnation or state.importer) if during_imports else state.incarnation
+        return real(*arguments, **options) if incarnation is None else simulated(incarnation, *arguments, **options)
 
     setattr(owner, name, redirected)
     _undo_log.append(partial(setattr, owner, name, real))
@@ -98,8 +98,8 @@ def redirect_builtin(
 ) -> Callable[..., Any]:
     """Change a built-in function in place, for every reference to it, and return a copy of the original.
 
-    On a host, ``simulated`` is called with the life, followed by the arguments of the call. If ``function`` is a mock
-    or another tool's replacement, the built-in function that it has replaced is changed. With ``during_imports``,
+    On a host, ``simulated`` is called with the incarnation, followed by the arguments of the call. If ``function`` is a
+    mock or another tool's replacement, the built-in function that it has replaced is changed. With ``during_imports``,
     ``simulated`` is also called while a shared module is imported for a host. ``check_outside`` is called before each
     call outside of hosts, and may raise.
     """
@@ -124,14 +124,18 @@ def redirect_builtin(
 def redirect_class_method(cls: type, name: str, simulated: Callable[..., Any]) -> None:
     """Redirect a class method of a built-in class, also for subclasses and where it is already bound.
 
-    On a host, ``simulated`` is called with the life and the class, followed by the arguments of the call.
+    On a host, ``simulated`` is called with the incarnation and the class, followed by the arguments of the call.
     """
     descriptor, state, bind = vars(cls)[name], running, partial
     own = descriptor.__get__(None, cls)
 
     def select(method: Any) -> Any:
-        life = state.life
-        return descriptor.__get__(None, method.__self__) if life is None else bind(simulated, life, method.__self__)
+        incarnation = state.incarnation
+        return (
+            descriptor.__get__(None, method.__self__)
+            if incarnation is None
+            else bind(simulated, incarnation, method.__self__)
+        )
 
     redirected = _builtin_class(own, own.__text_signature__, select)
     unbound, method_of = wraps(descriptor)(switch(descriptor, simulated)), MethodType
@@ -150,7 +154,7 @@ def redirect_class_method(cls: type, name: str, simulated: Callable[..., Any]) -
 
 
 def switch(real: Callable[..., Any], simulated: Callable[..., Any]) -> Callable[..., Any]:
-    """Return a callable that is ``real`` outside of hosts, and on a host calls ``simulated`` with the life first.
+    """Return a callable that is ``real``, but on a host calls ``simulated`` with the incarnation first.
 
     Unlike a function, it adds no frame to the stack, and does not become a method in a class.
     """
@@ -198,8 +202,8 @@ def _selector(real: Callable[..., Any], simulated: Callable[..., Any]) -> Callab
     state, bind = running, MethodType
 
     def select(_: object) -> Any:
-        life = state.life
-        return real if life is None else bind(simulated, life)
+        incarnation = state.incarnation
+        return real if incarnation is None else bind(simulated, incarnation)
 
     return select
 
@@ -211,13 +215,13 @@ def _stacked_selector(
     state, bind = running, MethodType
 
     def select(_: object) -> Any:
-        life = state.life
-        if life is None:
-            if (life := state.importer) is None:
+        incarnation = state.incarnation
+        if incarnation is None:
+            if (incarnation := state.importer) is None:
                 return original
             if not during_imports:
                 return real
-        return bind(simulated, life)
+        return bind(simulated, incarnation)
 
     return select
 

@@ -39,15 +39,15 @@ def _redirect_epoll() -> None:
     state = running
 
     def new(cls: type, /, *arguments: Any, **options: Any) -> Any:
-        if state.life is None:
+        if state.incarnation is None:
             return real(*map(ctypes.py_object, (cls, arguments, options)))
-        return polling.Epoll(state.life, *arguments, **options)
+        return polling.Epoll(state.incarnation, *arguments, **options)
 
     select.epoll.__new__ = staticmethod(new)  # type: ignore[assignment,method-assign]
 
 
 def _new_selector(cls: type) -> Any:
-    return object.__new__(cls) if running.life is None else selectors.PollSelector()
+    return object.__new__(cls) if running.incarnation is None else selectors.PollSelector()
 
 
 def _refuse_real_poller(*_: Any, **__: Any) -> None:

@@ -19,7 +19,7 @@ from typing import Any
 
 from ..current import running
 from ..descriptors import os_error
-from ..life import Life
+from ..incarnation import Incarnation
 from ..threads import wait_until
 from .redirect import redirect_attribute, redirect_builtin
 
@@ -34,14 +34,14 @@ def install() -> None:
     simulated: dict[str, Callable[..., Any]] = {
         "alarm": _alarm,
         "getitimer": _get_timer,
-        "pause": lambda life: wait_until(bool, [], None, "signal.pause"),
+        "pause": lambda incarnation: wait_until(bool, [], None, "signal.pause"),
         "pthread_sigmask": _set_mask,
         "set_wakeup_fd": _set_wakeup_descriptor,
         "setitimer": _set_timer,
         "siginterrupt": _set_interrupt,
         "sigtimedwait": _wait_with_timeout,
-        "sigwait": lambda life, numbers: wait_until(bool, [], None, "signal.sigwait"),
-        "sigwaitinfo": lambda life, numbers: wait_until(bool, [], None, "signal.sigwaitinfo"),
+        "sigwait": lambda incarnation, numbers: wait_until(bool, [], None, "signal.sigwait"),
+        "sigwaitinfo": lambda incarnation, numbers: wait_until(bool, [], None, "signal.sigwaitinfo"),
     }
     for name, function in simulated.items():
         if hasattr(_signal, name):
@@ -59,12 +59,12 @@ class _OutsideHandler:
 
     def __call__(self, number: int, frame: FrameType | None) -> None:
         state = self._state
-        life, importer = state.life, state.importer
+        incarnation, importer = state.incarnation, state.importer
         try:
-            state.life = state.importer = None
+            state.incarnation = state.importer = None
             self.handler(number, frame)
         finally:
-            state.life, state.importer = life, importer
+            state.incarnation, state.importer = incarnation, importer
 
 
 def _wrap_outside_handlers() -> None:
@@ -93,67 +93,69 @@ def _checked(number: Any) -> int:
     return operator.index(number)
 
 
-def _swap(life: Life, key: tuple[str, int], value: Any, default: Any) -> Any:
-    previous = life.signals.get(key, default)
-    life.signals[key] = value
+def _swap(incarnation: Incarnation, key: tuple[str, int], value: Any, default: Any) -> Any:
+    previous = incarnation.signals.get(key, default)
+    incarnation.signals[key] = value
     return previous
 
 
-def _get_handler(life: Life, number: int, /) -> Any:
+def _get_handler(incarnation: Incarnation, number: int, /) -> Any:
     # Not default_int_handler for SIGINT: a host gets no Ctrl+C, so asyncio.run need not set a handler for it.
-    return life.signals.get(("handler", _checked(number)), _signal.SIG_DFL)
+    return incarnation.signals.get(("handler", _checked(number)), _signal.SIG_DFL)
 
 
-def _set_handler(life: Life, number: int, handler: Any, /) -> Any:
+def _set_handler(incarnation: Incarnation, number: int, handler: Any, /) -> Any:
     key = ("handler", _checked(number))
     if not callable(handler) and handler not in (_signal.SIG_DFL, _signal.SIG_IGN):
         raise TypeError("signal handler must be signal.SIG_IGN, signal.SIG_DFL, or a callable object")
     if number in _UNCATCHABLE:
         raise os_error(errno.EINVAL)
-    return _swap(life, key, handler, _signal.SIG_DFL)
+    return _swap(incarnation, key, handler, _signal.SIG_DFL)
 
 
-def _set_interrupt(life: Life, number: int, flag: bool, /) -> None:
+def _set_interrupt(incarnation: Incarnation, number: int, flag: bool, /) -> None:
     _checked(number)
 
 
-def _set_wakeup_descriptor(life: Life, descriptor: int, /, *, warn_on_full_buffer: bool = True) -> Any:
-    return _swap(life, ("wakeup", 0), operator.index(descriptor), -1)
+def _set_wakeup_descriptor(incarnation: Incarnation, descriptor: int, /, *, warn_on_full_buffer: bool = True) -> Any:
+    return _swap(incarnation, ("wakeup", 0), operator.index(descriptor), -1)
 
 
-def _set_mask(life: Life, how: int, numbers: Iterable[int], /) -> set[int]:
-    given, blocked = set(map(_checked, numbers)), life.signals.get(("mask", 0), set())
+def _set_mask(incarnation: Incarnation, how: int, numbers: Iterable[int], /) -> set[int]:
+    given, blocked = set(map(_checked, numbers)), incarnation.signals.get(("mask", 0), set())
     masks = {_signal.SIG_BLOCK: blocked | given, _signal.SIG_UNBLOCK: blocked - given, _signal.SIG_SETMASK: given}
     if how not in masks:
         raise os_error(errno.EINVAL)
-    life.signals["mask", 0] = masks[how] - _UNCATCHABLE
+    incarnation.signals["mask", 0] = masks[how] - _UNCATCHABLE
     return set(blocked)
 
 
-def _wait_with_timeout(life: Life, numbers: Iterable[int], timeout: float, /) -> None:
+def _wait_with_timeout(incarnation: Incarnation, numbers: Iterable[int], timeout: float, /) -> None:
     if timeout < 0:
         raise ValueError("timeout must be non-negative")
     wait_until(bool, [], timeout, "signal.sigtimedwait")
 
 
-def _get_timer(life: Life, which: int, /) -> tuple[float, float]:
+def _get_timer(incarnation: Incarnation, which: int, /) -> tuple[float, float]:
     """Return the seconds until a timer would fire, and its interval."""
     if operator.index(which) not in (signal.ITIMER_REAL, signal.ITIMER_VIRTUAL, signal.ITIMER_PROF):
         raise signal.ItimerError(errno.EINVAL, os.strerror(errno.EINVAL))
-    due_ns, interval_ns = life.signals.get(("timer", which), (0, 0))
-    left_ns = due_ns - life.now_ns
+    due_ns, interval_ns = incarnation.signals.get(("timer", which), (0, 0))
+    left_ns = due_ns - incarnation.now_ns
     if left_ns <= 0:
         left_ns = left_ns % interval_ns if interval_ns else 0
     return left_ns / 1e9, interval_ns / 1e9
 
 
-def _set_timer(life: Life, which: int, seconds: float, interval: float = 0.0, /) -> tuple[float, float]:
-    previous = _get_timer(life, which)
+def _set_timer(incarnation: Incarnation, which: int, seconds: float, interval: float = 0.0, /) -> tuple[float, float]:
+    previous = _get_timer(incarnation, which)
     if seconds < 0 or interval < 0:
         raise signal.ItimerError(errno.EINVAL, os.strerror(errno.EINVAL))
-    life.signals["timer", which] = (life.now_ns + round(seconds * 1e9), round(interval * 1e9)) if seconds else (0, 0)
+    incarnation.signals["timer", which] = (
+        (incarnation.now_ns + round(seconds * 1e9), round(interval * 1e9)) if seconds else (0, 0)
+    )
     return previous
 
 
-def _alarm(life: Life, seconds: int, /) -> int:
-    return math.ceil(_set_timer(life, signal.ITIMER_REAL, max(operator.index(seconds), 0))[0])
+def _alarm(incarnation: Incarnation, seconds: int, /) -> int:
+    return math.ceil(_set_timer(incarnation, signal.ITIMER_REAL, max(operator.index(seconds), 0))[0])

@@ -14,7 +14,7 @@ from typing import Any
 
 from ..current import refuse, running
 from ..descriptors import os_error
-from ..life import Life
+from ..incarnation import Incarnation
 from ..pipes import UNIX, open_socket_pair
 from ..sockets import SimulatedSocket, socket_kind
 from ..transfers import require_alive
@@ -34,7 +34,7 @@ def install() -> None:
 
 
 def _new_socket(cls: Any, *arguments: Any, **options: Any) -> Any:
-    if running.life is None:
+    if running.incarnation is None:
         return _socket.socket.__new__(cls)
     if issubclass(cls, getattr(sys.modules.get("ssl"), "SSLSocket", ())):
         refuse("ssl.wrap_socket", "Use the TLS of asyncio, or ssl.SSLContext.wrap_bio")
@@ -62,11 +62,13 @@ def _forward(name: str) -> None:
     setattr(socket.socket, name, method)
 
 
-def _socket_pair(life: Life, family: int = UNIX, kind: int = socket.SOCK_STREAM, protocol: int = 0, /) -> Any:
-    require_alive(life)
+def _socket_pair(
+    incarnation: Incarnation, family: int = UNIX, kind: int = socket.SOCK_STREAM, protocol: int = 0, /
+) -> Any:
+    require_alive(incarnation)
     if family != UNIX:
         raise os_error(errno.EOPNOTSUPP if family == socket.AF_INET else errno.EAFNOSUPPORT)
     if protocol not in (0, UNIX):
         raise os_error(errno.EPROTONOSUPPORT)
-    ends = open_socket_pair(life, socket_kind(kind))
+    ends = open_socket_pair(incarnation, socket_kind(kind))
     return tuple(SimulatedSocket(family, kind, protocol, it.new_descriptor()) for it in ends)

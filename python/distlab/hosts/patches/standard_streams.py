@@ -18,7 +18,7 @@ from ..current import outside_hosts, running
 
 def install() -> None:
     """Patch the current streams. They can change, so this is called for each new cluster."""
-    if running.life is not None:
+    if running.incarnation is not None:
         return
     for stream in (sys.stdout, sys.stderr):
         for name in ("write", "flush"):
@@ -32,7 +32,7 @@ def _as_outside_code(real: Callable[..., Any]) -> Callable[..., Any]:
 
     @wraps(real)
     def call(*arguments: Any, **options: Any) -> Any:
-        if state.life is None:
+        if state.incarnation is None:
             return real(*arguments, **options)
         with outside():
             return real(*arguments, **options)

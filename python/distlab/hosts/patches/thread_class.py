@@ -10,7 +10,7 @@ from typing import Any
 
 from .. import thread_objects
 from ..current import refuse, running
-from ..life import Life
+from ..incarnation import Incarnation
 from .object_order import hash_by_number
 from .python_functions import redirect_function
 from .redirect import redirect_attribute, redirect_builtin
@@ -26,13 +26,15 @@ def install() -> None:
     for name in ("start_new_thread", "start_new"):
         redirect_builtin(getattr(_thread, name), thread_objects.start_function)
     redirect_builtin(_thread.get_ident, ident)
-    redirect_builtin(_thread.get_native_id, lambda life: thread_objects.native_id(ident(life)))
+    redirect_builtin(_thread.get_native_id, lambda incarnation: thread_objects.native_id(ident(incarnation)))
     redirect_function(threading.current_thread, thread_objects.current_thread)
     redirect_function(threading.main_thread, thread_objects.main_thread)
     redirect_function(threading.enumerate, thread_objects.all_threads)
-    redirect_function(threading.active_count, lambda life: len(thread_objects.all_threads(life)))
-    redirect_function(_private._newname, lambda life, template: template % next(life.threading.thread_numbers))
-    redirect_function(_private._register_atexit, lambda life, *arguments, **options: None)  # a host never exits
+    redirect_function(threading.active_count, lambda incarnation: len(thread_objects.all_threads(incarnation)))
+    redirect_function(
+        _private._newname, lambda incarnation, template: template % next(incarnation.threading.thread_numbers)
+    )
+    redirect_function(_private._register_atexit, lambda incarnation, *arguments, **options: None)  # a host never exits
     redirect_builtin(_thread.stack_size, _stack_size)
     if (start_joinable := getattr(_thread, "start_joinable_thread", None)) is not None:
         redirect_builtin(start_joinable, lambda *_, **__: refuse("_thread.start_joinable_thread", "Use threading"))
@@ -40,13 +42,13 @@ def install() -> None:
         threading.__class__ = _Module
 
 
-def _stack_size(life: Life, size: int = 0, /) -> int:
+def _stack_size(incarnation: Incarnation, size: int = 0, /) -> int:
     """Remember a size, and return the previous one. The real setting belongs to the process."""
     if operator.index(size) < 0:
         raise ValueError("size must be 0 or a positive value")
     if 0 < size < 32_768:
         raise ValueError(f"size not valid: {size} bytes")
-    previous, life.threading.stack_size = life.threading.stack_size, size
+    previous, incarnation.threading.stack_size = incarnation.threading.stack_size, size
     return previous
 
 
@@ -55,26 +57,26 @@ def _ignore(arguments: object, /) -> None:
 
 
 class _Module(ModuleType):
-    """The class of the module ``threading``, which gives each life an ``excepthook`` of its own."""
+    """The class of the module ``threading``, which gives each incarnation an ``excepthook`` of its own."""
 
     @property
     def excepthook(self) -> Any:
-        if (life := running.life) is not None:
-            return life.threading.excepthook or _ignore
+        if (incarnation := running.incarnation) is not None:
+            return incarnation.threading.excepthook or _ignore
         if "excepthook" not in vars(self):
             raise AttributeError("module 'threading' has no attribute 'excepthook'")
         return vars(self)["excepthook"]
 
     @excepthook.setter
     def excepthook(self, hook: Any) -> None:
-        if (life := running.life) is None:
+        if (incarnation := running.incarnation) is None:
             vars(self)["excepthook"] = hook
         else:
-            life.threading.excepthook = hook
+            incarnation.threading.excepthook = hook
 
     @excepthook.deleter
     def excepthook(self) -> None:
-        if (life := running.life) is None:
+        if (incarnation := running.incarnation) is None:
             del vars(self)["excepthook"]
         else:
-            life.threading.excepthook = None
+            incarnation.threading.excepthook = None

@@ -1,8 +1,8 @@
 """Replaces attribute access on ``threading.local``, so that each host's own loop has values of its own.
 
-The loops of all hosts share the real thread that runs the cluster. When a loop touches a local, the life's values take
-the place of that thread's, until other code runs. The threads of hosts are real. They only record the locals
-that they use, to free their values before they end.
+The loops of all hosts share the real thread that runs the cluster. When a loop touches a local, the incarnation's
+values take the place of that thread's, until other code runs. The threads of hosts are real. They only record the
+locals that they use, to free their values before they end.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from types import FrameType
 from typing import Any
 
 from ..current import running
-from ..life import Life
+from ..incarnation import Incarnation
 from .builtin_classes import set_class_attribute
 
 _REAL = dict(vars(_thread._local))
@@ -31,21 +31,21 @@ def install() -> None:
     real_set = ctypes.PYFUNCTYPE(ctypes.c_int, *[ctypes.c_void_p] * 3)(get_slot(_thread._local, _SETATTR_SLOT))
 
     def get(local: Any, name: str) -> Any:
-        if state.life is not None:
-            _use(state.life, local)
+        if state.incarnation is not None:
+            _use(state.incarnation, local)
         return real_get(local, name)
 
     def put(local: Any, name: str, value: Any) -> None:
-        if state.life is not None:
-            _use(state.life, local)
+        if state.incarnation is not None:
+            _use(state.incarnation, local)
         if type(local) is plain and not name.startswith("__"):
             real_get(local, "__dict__")[name] = value  # the same, in a third of the time
         else:
             real_set(id(local), id(name), id(value))
 
     def delete(local: Any, name: str) -> None:
-        if state.life is not None:
-            _use(state.life, local)
+        if state.incarnation is not None:
+            _use(state.incarnation, local)
         real_set(id(local), id(name), None)
 
     methods = {"__getattribute__": get, "__setattr__": put, "__delattr__": delete}
@@ -55,15 +55,15 @@ def install() -> None:
         set_class_attribute(_thread._local, name, method)
 
 
-def _use(life: Life, local: Any) -> None:
+def _use(incarnation: Incarnation, local: Any) -> None:
     if (thread := running.thread) is None:
-        _swap_in(life, local)
+        _swap_in(incarnation, local)
     elif (known := thread.locals.get(id(local))) is None or known() is None:
         thread.locals[id(local)] = weakref.ref(local)
 
 
-def _swap_in(life: Life, local: Any) -> None:
-    table, key = life.threading, id(local)
+def _swap_in(incarnation: Incarnation, local: Any) -> None:
+    table, key = incarnation.threading, id(local)
     if key in table.borrowed or running.collecting:
         return
     values, copies = _REAL["__getattribute__"](local, "__dict__"), table.copies
@@ -72,7 +72,7 @@ def _swap_in(life: Life, local: Any) -> None:
         copies[key] = [weakref.ref(local, lambda _: copies.pop(key, None)), None]
     entry = copies[key]
     if entry[1] is None and _is_initializing(local):
-        return  # the life has created it, and what __init__ sets serves both the life and the outside
+        return  # the incarnation has created it, and what __init__ sets serves both the incarnation and the outside
     outer = values.copy()
 
     def swap_out() -> None:

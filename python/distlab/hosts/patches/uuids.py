@@ -1,6 +1,7 @@
 """Replaces ``uuid.getnode`` and the functions that make a UUID from the time: ``uuid1``, ``uuid6`` and ``uuid7``.
 
-They keep their last timestamp in globals of the module. On a host, their code runs with the life's own copy of those.
+They keep their last timestamp in globals of the module. On a host, their code runs with the incarnation's own copy of
+those.
 """
 
 from __future__ import annotations
@@ -14,16 +15,16 @@ from .python_functions import redirect_function
 from .redirect import all_objects
 
 if TYPE_CHECKING:
-    from ..life import Life
+    from ..incarnation import Incarnation
 
 _LOCAL_ADDRESS = 0x02 << 40  # marks a hardware address as locally administered
 
-_globals: WeakKeyDictionary[Life, dict[str, Any]] = WeakKeyDictionary()
+_globals: WeakKeyDictionary[Incarnation, dict[str, Any]] = WeakKeyDictionary()
 
 
 def install() -> None:
     """Install the patch."""
-    redirect_function(_original("getnode"), lambda life: _LOCAL_ADDRESS | life.host.ip)
+    redirect_function(_original("getnode"), lambda incarnation: _LOCAL_ADDRESS | incarnation.host.ip)
     for name in ("uuid1", "uuid6", "uuid7"):
         if hasattr(uuid, name):
             _redirect(_original(name))
@@ -40,9 +41,11 @@ def _original(name: str) -> FunctionType:
 
 
 def _redirect(function: Any) -> None:
-    def make(life: Life, /, *arguments: Any, **options: Any) -> Any:
-        if (own := _globals.get(life)) is None:
-            own = _globals[life] = {key: None if key.startswith("_last_") else it for key, it in vars(uuid).items()}
+    def make(incarnation: Incarnation, /, *arguments: Any, **options: Any) -> Any:
+        if (own := _globals.get(incarnation)) is None:
+            own = _globals[incarnation] = {
+                key: None if key.startswith("_last_") else it for key, it in vars(uuid).items()
+            }
             own["_generate_time_safe"] = None  # the system's generator reads the real clock
         return FunctionType(real.__code__, own, real.__name__, real.__defaults__)(*arguments, **options)
 

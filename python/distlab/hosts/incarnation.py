@@ -1,9 +1,9 @@
 """One incarnation of a host: its clock, and the scheduler of its event loop and threads.
 
-The simulator calls :meth:`Life.turn` when the program has work to do, and the turn ends when all of it waits. Code
-takes no simulated time, with three exceptions: the host's own loop sleeps, it never rests, or code spins on the clock.
-The life's clock then runs ahead of the simulator's. Its packets and other effects are held back until their time, and
-no turn starts before the simulator has caught up.
+The simulator calls :meth:`Incarnation.turn` when the program has work to do, and the turn ends when all of it waits.
+Code takes no simulated time, with three exceptions: the host's own loop sleeps, it never rests, or code spins on the
+clock. The incarnation's clock then runs ahead of the simulator's. Its packets and other effects are held back until
+their time, and no turn starts before the simulator has caught up.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from .descriptors import OpenSocket
     from .host import Host
 
-__all__ = ["Alarm", "Life"]
+__all__ = ["Alarm", "Incarnation"]
 
 FREE_READINGS = 1_000
 """Number of readings of a clock without a wait that take no time."""
@@ -50,7 +50,7 @@ class Alarm:
         self.action = action
 
 
-class Life:
+class Incarnation:
     """A host from one start to its crash. Times are nanoseconds on its monotonic clock, since the start."""
 
     def __init__(self, host: Host, cx: Context, kernel: Kernel, number: int) -> None:
@@ -63,10 +63,10 @@ class Life:
         self.modules = PrivateModules(host.site.private)
         self.context = contextvars.Context()
         self.ended = False  # whether the host has crashed, or the cluster was closed
-        self.halted: BaseException | None = None  # why the life has ended in the middle of a turn, if it has
+        self.halted: BaseException | None = None  # why the incarnation has ended in the middle of a turn, if it has
         self.status: Callable[[], Mapping[str, Any]] | None = None
         self.signals: dict[tuple[str, int], Any] = {}  # the handlers, timers and mask that the program has set
-        self.client: Any = None  # the object that serves this life's requests
+        self.client: Any = None  # the object that serves this incarnation's requests
         self.sockets: dict[int, OpenSocket] = {}  # by the kernel's handle
         self.descriptors: dict[int, OpenSocket] = {}
         self.threads: list[HostThread] = []
@@ -94,7 +94,7 @@ class Life:
         return self.now_ns
 
     def run_ahead(self, time_ns: int) -> None:
-        """Move the life's clock ahead of the simulator's."""
+        """Move the incarnation's clock ahead of the simulator's."""
         self.now_ns = min(time_ns, NEVER)
         self.kernel.set_program_time(self.now_ns)
 
@@ -105,7 +105,7 @@ class Life:
         return alarm
 
     def emit(self, effect: Callable[[Context], object]) -> None:
-        """Apply ``effect`` to the simulator's context, once the simulator has reached the life's current time."""
+        """Apply ``effect`` to the simulator's context, once that has reached the incarnation's current time."""
         if not self.ended:
             self._effects.append((self.now_ns, effect))
 
@@ -115,7 +115,7 @@ class Life:
             self._failure = error
 
     def halt(self, error: BaseException) -> None:
-        """End the life in the middle of a turn. The turn raises ``error``, and the simulator then crashes the host."""
+        """End the incarnation during a turn. The turn raises ``error``, and the simulator then crashes the host."""
         if not self.ended:
             self.halted = self._failure = error
             self.ended = True
@@ -141,7 +141,7 @@ class Life:
         """Run the program until it waits. Returns the time at which it next has work to do, if there is one."""
         if self.ended:
             return None
-        if running.life is not None:
+        if running.incarnation is not None:
             refuse("running a cluster of hosts inside a host")
         if now_ns >= self.now_ns:
             self.now_ns, self.wall_offset_ns = now_ns, EPOCH_NS + reading_ns - now_ns
@@ -152,14 +152,14 @@ class Life:
                     outer_task = swap_current_task(outer_loop, None)
                 if self.working_directory.path is not None:
                     self.working_directory.__enter__()
-                running.life = self
+                running.incarnation = self
                 _set_running_loop(self.loop)
                 if sys.get_asyncgen_hooks() == GENERATOR_HOOKS:
                     self._scheduler_context.run(self._run_until_idle, now_ns)
                 else:
                     with_generator_hooks(self._scheduler_context.run, self._run_until_idle, now_ns)
             finally:
-                running.life = None
+                running.incarnation = None
                 if self.working_directory.path is not None:
                     self.working_directory.__exit__()
                 if self.threading.borrowed:
@@ -233,6 +233,9 @@ class Life:
         while alarms and alarms[0][2].action is None:
             heappop(alarms)
         return alarms[0][0] if alarms else NEVER
+
+
+Life = Incarnation  # the old name
 
 
 def _draw_seed(cx: Context) -> int:
