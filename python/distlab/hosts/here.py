@@ -7,7 +7,6 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from .. import units
-from .._aliases import aliases
 from ..errors import HandlerError, ParameterTypeError, SerializationError
 from .arguments import check_function
 from .current import running
@@ -35,9 +34,8 @@ class Here:
 
     __slots__ = ("_incarnation",)
 
-    @aliases(life="incarnation")
-    def __init__(self, incarnation: Incarnation) -> None:
-        self._incarnation = incarnation
+    def __init__(self, life: Incarnation) -> None:  # the parameter keeps its released name
+        self._incarnation = life
 
     @property
     def name(self) -> str:
