@@ -27,6 +27,7 @@ from .._core import encode
 from .._moved import stored_module
 from .._saved import Savable
 from ..errors import SerializationError
+from .closures import closure_of
 from .shared_lists import functions_of
 from .sorted_sets import SortedFrozenSet
 from .syntax import syntax_of
@@ -41,15 +42,6 @@ def name_of(function: Any, separator: str = ".") -> str:
     """Return the module and qualified name of a function or, for a callable object, of its class."""
     module = stored_module(str(getattr(function, "__module__", "")))
     return f"{module}{separator}{getattr(function, '__qualname__', type(function).__qualname__)}"
-
-
-def closure_of(function: FunctionType) -> dict[str, Any]:
-    """Return the closure variables of a function by name, except those that are not yet assigned."""
-    found = {}
-    for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
-        with suppress(ValueError):
-            found[name] = cell.cell_contents
-    return found
 
 
 # -- saved clusters -----------------------------------------------------------------------------------------

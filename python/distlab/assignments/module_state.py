@@ -21,6 +21,8 @@ from typing import Any
 
 import numpy as np
 
+from .._usercode.closures import cells_of
+
 _ATOMS = (type(None), int, float, complex, str, bytes, range, CodeType)
 _CODE = (ModuleType, type, FunctionType, BuiltinFunctionType)
 _OPAQUE = {"_abc", "_pytest", "dataclasses", "distlab", "logging", "pathlib", "re", "typing"}
@@ -108,7 +110,7 @@ def _namespace(owner: object) -> Parts:
 def _function_parts(function: FunctionType) -> Parts:
     if function.__globals__.get("__name__") == "functools":  # singledispatch caches its choices
         return _numbered(getattr(function, "registry", {}).values())
-    cells = dict(zip(function.__code__.co_freevars, function.__closure__ or (), strict=True))
+    cells = cells_of(function)
     return {"__defaults__": function.__defaults__, "__kwdefaults__": function.__kwdefaults__, **cells, **vars(function)}
 
 

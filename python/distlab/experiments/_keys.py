@@ -18,7 +18,8 @@ import numpy as np
 
 from .. import units
 from .._saved import Savable
-from .._usercode.digests import closure_of, identity_of, name_of
+from .._usercode.closures import closure_of
+from .._usercode.digests import identity_of, name_of
 from .._usercode.modules import is_users
 
 _SCALARS = (type(None), bool, float, complex, str)

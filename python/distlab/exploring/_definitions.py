@@ -21,7 +21,7 @@ from typing import Any
 
 import numpy as np
 
-from .._usercode.digests import closure_of
+from .._usercode.closures import closure_of
 from .._usercode.shared_lists import functions_of
 from .._usercode.syntax import lambda_of, parse, source_of_class
 

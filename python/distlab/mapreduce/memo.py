@@ -10,16 +10,16 @@ from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 from sysconfig import get_paths
-from types import CodeType, FunctionType, GetSetDescriptorType, MemberDescriptorType, MethodType, ModuleType
+from types import FunctionType, GetSetDescriptorType, MemberDescriptorType, MethodType, ModuleType
 from typing import Any, TypeVar
 from weakref import WeakValueDictionary
 
 from .._core import encode
 from .._process import ProcessLock
-from .._usercode.digests import closure_of
+from .._usercode.closures import closure_of, names_in
 from ..errors import SerializationError
 
-__all__ = ["TaskCache", "clear_cache", "forget", "is_installed", "memoized", "names_in", "task_cache"]
+__all__ = ["TaskCache", "clear_cache", "forget", "is_installed", "memoized", "task_cache"]
 
 CAPACITY = 100
 """The maximum number of cached results. The least recently used one is evicted first."""
@@ -265,13 +265,6 @@ class _Walker:
         else:
             parts = [list(part) if isinstance(part, Iterator) else part for part in made]
             self._all({str(position): part for position, part in enumerate(parts)}, where)
-
-
-@cache
-def names_in(code: CodeType) -> tuple[str, ...]:
-    """Return the global and attribute names that a function and its nested functions use."""
-    inner = (it for it in code.co_consts if isinstance(it, CodeType))
-    return tuple(sorted(set(code.co_names).union(*map(names_in, inner))))
 
 
 def _imported(name: str, function: FunctionType) -> ModuleType | None:

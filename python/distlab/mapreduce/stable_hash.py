@@ -10,9 +10,9 @@ from functools import partial
 from types import CellType, FunctionType, MethodType
 from typing import Any
 
-from .._usercode.digests import closure_of
+from .._usercode.closures import cells_of, closure_of, names_in
 from .keys import default_partition
-from .memo import is_installed, names_in
+from .memo import is_installed
 
 __all__ = ["with_stable_hash"]
 
@@ -56,8 +56,7 @@ def _rebound(function: FunctionType, callers: tuple[Any, ...]) -> FunctionType:
     captured = replaced(closure_of(function))
     if not named and not captured:
         return function
-    cells = zip(code.co_freevars, function.__closure__ or (), strict=True)
-    closure = tuple(CellType(captured[name]) if name in captured else cell for name, cell in cells)
+    closure = tuple(CellType(captured[name]) if name in captured else cell for name, cell in cells_of(function).items())
     made = FunctionType(code, scope | named, function.__name__, function.__defaults__, closure)
     made.__kwdefaults__ = function.__kwdefaults__
     return made

@@ -17,8 +17,9 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from .._usercode.closures import cells_of, names_in
 from .keys import ATOMS
-from .memo import is_installed, names_in
+from .memo import is_installed
 
 __all__ = ["Variable", "shared_variables"]
 
@@ -124,8 +125,7 @@ def _places(name: str, value: Any, used: tuple[str, ...]) -> Iterator[tuple[str,
     if isinstance(value, FunctionType | type | ModuleType) and is_installed(value):
         return
     if isinstance(value, FunctionType):
-        cells = zip(value.__code__.co_freevars, value.__closure__ or (), strict=True)
-        yield from ((it, cell, "cell_contents") for it, cell in cells)
+        yield from ((variable, cell, "cell_contents") for variable, cell in cells_of(value).items())
         yield from ((it, value.__globals__, it) for it in names_in(value.__code__))
         yield f"an attribute of {value.__name__}", vars(value), None
     elif isinstance(value, ModuleType):

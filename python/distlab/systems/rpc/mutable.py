@@ -13,12 +13,13 @@ import inspect
 import os
 import sys
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
 from dataclasses import is_dataclass
 from functools import cached_property, lru_cache, partial, partialmethod
 from pathlib import Path
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
+
+from ..._usercode.closures import closure_of
 
 __all__ = ["assigned_attributes"]
 
@@ -92,9 +93,7 @@ def _reachable(members: Iterable[Any], packages: set[str]) -> Iterator[tuple[fro
             todo += [(it, names) for it in _parts(value, names)]
             continue
         referred = [*(value.__defaults__ or ()), *(value.__kwdefaults__ or {}).values()]
-        for cell in value.__closure__ or ():
-            with suppress(ValueError):  # the variable is not assigned yet
-                referred.append(cell.cell_contents)
+        referred += closure_of(value).values()
         names = frozenset()
         if not _is_library(value, packages):
             names, assigned = _names(value.__code__)
