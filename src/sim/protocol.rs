@@ -647,8 +647,8 @@ impl<'a, P: Protocol> Cx<'a, P> {
         self.backend.report_load(LoadReport::Queue { length, busy, workers });
     }
 
-    /// Returns an opaque timestamp of the current step, for traces and checkers. The node cannot read its
-    /// value.
+    /// Returns a timestamp of the current step, for traces, statistics and checkers. A protocol must not
+    /// base a decision on it.
     pub fn instant(&self) -> When {
         self.backend.instant()
     }

@@ -1,8 +1,8 @@
 //! Hosts: nodes that run unchanged Python programs on a simulated network stack.
 //!
-//! The node handles packets and TCP's timers by itself. It calls into Python (`distlab.hosts.life`) only when a
-//! socket has become ready, a timer of the program is due, or a request arrives. A running program is not
-//! data: it cannot be copied or saved, and it is compared and hashed by its host alone.
+//! The node handles packets and TCP's timers by itself. It calls into Python (`distlab.hosts.incarnation`) only
+//! when a socket has become ready, a timer of the program is due, or a request arrives. A running program is
+//! not data: it cannot be copied or saved, and it is compared and hashed by its host alone.
 mod kernel;
 mod syncs;
 
@@ -39,7 +39,7 @@ pub struct HostNode {
 
 /// One incarnation of a host.
 struct Life {
-    /// The `distlab.hosts.life.Life` that runs the program, or `None` once the cluster is closed.
+    /// The `Incarnation` that runs the program, or `None` once the cluster is closed.
     object: Mutex<Option<Py<PyAny>>>,
     kernel: Py<Kernel>,
     /// The node's monotonic counter at the start. All other times are nanoseconds since then.
