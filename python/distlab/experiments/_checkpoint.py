@@ -64,7 +64,8 @@ class Checkpoint:
     def __enter__(self) -> Self:
         if self._path is None:
             return self
-        self._is_regular = self._path.is_file() or not self._path.exists()
+        # In this order, the result is right even if another sweep creates the file between the two tests.
+        self._is_regular = not self._path.exists() or self._path.is_file()
         self._file = self._path.open("a+b", 0) if self._is_regular else self._path.open("ab", 0)
         try:
             with _locked(self._file):

@@ -234,6 +234,23 @@ def test_sweeps_can_share_a_file(kept):
     assert kept(0, 1, 2, 3, experiment=echo, seeds=30) == sorted([0, 1, 2, 3] * 30) and len(CALLS) == 120
 
 
+@pytest.mark.parametrize("method", ["exists", "is_file"])
+def test_a_file_that_another_sweep_creates_meanwhile_gets_no_second_header(kept, monkeypatch, method):
+    kept(1)
+    content, original = kept.path.read_bytes(), getattr(type(kept.path), method)
+    kept.path.unlink()
+
+    def create_after(path):
+        found = original(path)
+        if path == kept.path and not os.path.exists(path):
+            path.write_bytes(content)
+        return found
+
+    monkeypatch.setattr(type(kept.path), method, create_after)
+    kept(2)
+    assert kept.path.read_text().count('"format"') == 1
+
+
 def test_a_damaged_file_is_read_or_rejected_unchanged(kept, monkeypatch):
     monkeypatch.setattr(os, "fsync", lambda file: None)
     kept(1.5, math.nan, [math.inf], experiment=echo)
