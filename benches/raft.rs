@@ -128,5 +128,5 @@ fn save(bencher: Bencher) {
     let mut cluster = Cluster::new(5, Config::default());
     cluster.one_by_one(10_000);
     bencher
-        .bench_local(|| distlab_data::file::save("cluster", &distlab_data::write(&cluster.world).unwrap()));
+        .bench_local(|| distlab::data::file::save("cluster", &distlab::data::write(&cluster.world).unwrap()));
 }
