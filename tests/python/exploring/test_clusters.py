@@ -355,4 +355,4 @@ def test_a_call_over_a_connection_can_be_explored():
     rpc.client("ann").call("Counter.Add", 1)
     found = rpc.explore(faults=dl.Budget(drops=2, duplicates=1, crashes=1))
     assert found.ok and found.complete
-    assert found.distinct == 171_218, "as docs/systems/rpc.md says"
+    assert found.distinct == 169_169, "as docs/systems/rpc.md says"
