@@ -1014,6 +1014,9 @@ def join_words(codes: NDArray[np.uint32], words: list[bytes]) -> NDArray[np.uint
 def encode(value: Any) -> bytes:
     """Return the canonical encoding of plain data, such as the messages and state of a node written in Python."""
 
+def encode_state(value: Any) -> bytes:
+    """Like :func:`encode`, but a mutable object that occurs several times is decoded as one object."""
+
 def decode(encoding: bytes) -> Any:
     """Decode the result of ``encode``."""
 

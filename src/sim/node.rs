@@ -46,6 +46,9 @@ pub(super) struct Machine<P: Protocol> {
     /// Whether the node was started while it was paused. It queues inputs, but has no state until it resumes.
     #[serde(default)]
     pub(super) starts_on_resume: bool,
+    /// Whether a remote node was started during the current pause. Its process boots, but waits for the resumption.
+    #[serde(skip)]
+    pub(super) boots_paused: bool,
     /// Whether the node's handlers run outside the world.
     #[serde(skip)]
     pub(super) external: bool,
@@ -135,6 +138,7 @@ impl<P: Protocol> Node<P> {
             down: false,
             killed: false,
             starts_on_resume: false,
+            boots_paused: false,
             external: false,
             always_reachable: false,
             remote: false,

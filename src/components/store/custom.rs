@@ -22,6 +22,11 @@ pub trait Behavior: Send + Sync {
     fn query(&self, query: &Value) -> Option<Value>;
     /// Serializes the state. Equal states must give equal bytes.
     fn state(&self) -> Bytes;
+    /// Like [`state`](Self::state), but also records which mutable parts of the state are one object. Correct
+    /// replicas may differ in that, for example if one of them has copied a constant.
+    fn state_with_aliases(&self) -> Bytes {
+        self.state()
+    }
     /// Formats the state for messages.
     fn show(&self) -> String;
     /// Returns an independent copy of the machine.
@@ -51,8 +56,8 @@ pub use self::NewMachine as Made;
 #[doc(hidden)]
 pub use {Factory as Origin, set_factory as come_from};
 
-/// An instance of a user-defined state machine. It is compared and serialized as its kind and state. Clones
-/// are copy-on-write.
+/// An instance of a user-defined state machine. It is compared and serialized as its kind and its state with
+/// aliases. Clones are copy-on-write.
 #[derive(Clone)]
 pub struct Custom {
     kind: Arc<str>,
@@ -99,6 +104,15 @@ impl Custom {
     pub fn state(&self) -> Bytes {
         self.machine.as_ref().map_or_else(Bytes::default, |it| it.state())
     }
+    /// Returns the serialized state with its [aliases](Behavior::state_with_aliases).
+    pub fn state_with_aliases(&self) -> Bytes {
+        self.machine.as_ref().map_or_else(Bytes::default, |it| it.state_with_aliases())
+    }
+    /// Returns a copy in which no two parts of the state are one object, or `None` if that is true already.
+    pub fn without_aliases(&self) -> Option<Self> {
+        let state = self.state();
+        if state == self.state_with_aliases() { None } else { Self::in_state(&self.kind, &state) }
+    }
     /// Formats the state for messages.
     pub fn show(&self) -> String {
         self.machine.as_ref().map_or_else(String::new, |it| it.show())
@@ -127,19 +141,19 @@ impl Ord for Custom {
             (Some(one), Some(two)) => Arc::ptr_eq(one, two),
             _ => false,
         };
-        self.kind
-            .cmp(&other.kind)
-            .then_with(|| if same { Ordering::Equal } else { self.state().cmp(&other.state()) })
+        self.kind.cmp(&other.kind).then_with(|| {
+            if same { Ordering::Equal } else { self.state_with_aliases().cmp(&other.state_with_aliases()) }
+        })
     }
 }
 impl Hash for Custom {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        (&self.kind, self.state()).hash(hasher);
+        (&self.kind, self.state_with_aliases()).hash(hasher);
     }
 }
 impl Serialize for Custom {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        (&self.kind, self.state()).serialize(serializer)
+        (&self.kind, self.state_with_aliases()).serialize(serializer)
     }
 }
 impl<'de> Deserialize<'de> for Custom {

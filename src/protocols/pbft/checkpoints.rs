@@ -1,5 +1,6 @@
 //! Checkpoints and state transfer. A lagging replica can catch up from any other replica, because all
 //! transferred state is certified.
+use std::borrow::Cow;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
@@ -17,9 +18,17 @@ use crate::replicas;
 /// copied object by object.
 const CUSTOM_WORD_COST: u64 = 32;
 
+/// Returns `state` as correct replicas agree on it, which is without the aliases of a user-defined machine.
+fn by_value(state: &replicas::Replica) -> Cow<'_, replicas::Replica> {
+    let Machine::Custom(machine) = &state.machine else { return Cow::Borrowed(state) };
+    machine.without_aliases().map_or(Cow::Borrowed(state), |machine| {
+        Cow::Owned(replicas::Replica { machine: Machine::Custom(machine), ..state.clone() })
+    })
+}
+
 /// Returns the digest of a state.
 pub(super) fn hash(state: &replicas::Replica) -> u64 {
-    Fingerprint::of(state)
+    Fingerprint::of(&*by_value(state))
 }
 
 /// A hasher that only counts the 8-byte words that it is given.
@@ -39,7 +48,7 @@ impl Replica {
     /// `state`. This is 0 unless the state is large.
     pub(super) fn extension(&self, state: &replicas::Replica) -> u64 {
         let mut words = Words(0);
-        state.hash(&mut words);
+        by_value(state).hash(&mut words);
         let custom = match &state.machine {
             Machine::Custom(machine) => machine.state().len() as u64 / 8,
             _ => 0,

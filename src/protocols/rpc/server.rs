@@ -223,7 +223,7 @@ impl Node {
         let Some(mut service) = cx.disk().service.clone() else { return };
         let ran = service.run(self.desk.machine.as_mut(), &work.method, &work.params, &work.told);
         if let (Some(machine), Service::Custom { state, .. }) = (&self.desk.machine, &mut service) {
-            *state = machine.state();
+            *state = machine.state_with_aliases();
         }
         let changed = Some(service).filter(|it| cx.disk().service.as_ref() != Some(it));
         let waits = match &ran {

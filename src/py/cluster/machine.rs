@@ -74,8 +74,14 @@ impl PyMachine {
             if self.has_dunder_apply { None } else { object.getattr_opt(intern!(py, "snapshot"))? };
         match snapshot {
             Some(snapshot) => Plain::encode(&snapshot.call0()?, "snapshot()"),
-            None => Plain::encode(attributes(object)?.as_any(), "__dict__"),
+            None => Plain::encode_state(attributes(object)?.as_any(), "__dict__"),
         }
+    }
+
+    /// Encodes the state without aliases.
+    fn encode_by_value(&self, py: Python<'_>) -> PyResult<Plain> {
+        let encoded = self.encode(py)?;
+        if encoded.has_aliases() { Plain::encode(&encoded.decode(py)?, "__dict__") } else { Ok(encoded) }
     }
 
     /// Calls `query(question)` and returns the result. Fails if the query changed the state.
@@ -116,11 +122,15 @@ impl Behavior for PyMachine {
     }
 
     fn state(&self) -> Bytes {
+        or_halt(|py| Ok(self.encode_by_value(py)?.bytes().into())).unwrap_or_default()
+    }
+
+    fn state_with_aliases(&self) -> Bytes {
         or_halt(|py| Ok(self.encode(py)?.bytes().into())).unwrap_or_default()
     }
 
     fn show(&self) -> String {
-        or_halt(|py| Ok(format!("{:?}", self.encode(py)?))).unwrap_or_default()
+        or_halt(|py| Ok(format!("{:?}", self.encode_by_value(py)?))).unwrap_or_default()
     }
 
     fn copy(&self) -> Arc<dyn Behavior> {

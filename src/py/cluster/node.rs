@@ -32,7 +32,8 @@ const INSPECT: &str = "distlab.cluster.inspection";
 /// A user's object that defines at least one of `on_start`, `on_message`, `on_timer`, `on_call` and
 /// `on_down`.
 ///
-/// It is compared, hashed and serialized by its class and the values of its attributes.
+/// It is compared, hashed and serialized by its class, the values of its attributes, and the sharing of mutable
+/// objects among them.
 pub struct PyNode {
     object: Py<PyAny>,
     /// The object's `__dict__`, cached.

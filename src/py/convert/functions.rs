@@ -33,7 +33,13 @@ fn encode<'py>(value: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyBytes>> {
     Ok(PyBytes::new(value.py(), Plain::encode(value, "value")?.bytes()))
 }
 
-/// Decodes the output of `encode`.
+/// Like `encode`, but a mutable object that occurs several times is decoded as one object.
+#[pyfunction]
+fn encode_state<'py>(value: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyBytes>> {
+    Ok(PyBytes::new(value.py(), Plain::encode_state(value, "value")?.bytes()))
+}
+
+/// Decodes the output of `encode` or `encode_state`.
 #[pyfunction]
 fn decode<'py>(py: Python<'py>, encoding: &[u8]) -> PyResult<Bound<'py, PyAny>> {
     Plain::from_bytes(encoding)?.decode(py)
@@ -103,6 +109,7 @@ pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_function(wrap_pyfunction!(nanoseconds, m)?)?;
     m.add_function(wrap_pyfunction!(signed_nanoseconds, m)?)?;
     m.add_function(wrap_pyfunction!(encode, m)?)?;
+    m.add_function(wrap_pyfunction!(encode_state, m)?)?;
     m.add_function(wrap_pyfunction!(decode, m)?)?;
     m.add_function(wrap_pyfunction!(stored_value, m)?)?;
     m.add_function(wrap_pyfunction!(save_data, m)?)?;

@@ -262,7 +262,7 @@ impl<P: Protocol> World<P> {
 
     fn resume(&mut self, id: NodeId) -> Result<(), Error> {
         let machine = &mut self.nodes[id.index()].machine;
-        machine.paused = false;
+        (machine.paused, machine.boots_paused) = (false, false);
         self.core.node_load.levels(id, self.core.now).held = 0;
         for (index, input) in std::mem::take(&mut machine.waiting).into_iter().enumerate() {
             let number = self.core.queue_delayed(id, machine.incarnation, input);

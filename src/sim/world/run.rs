@@ -234,6 +234,7 @@ impl<P: Protocol> World<P> {
         if node.machine.paused && !node.machine.remote {
             node.machine.starts_on_resume = true;
         } else {
+            node.machine.boots_paused = node.machine.paused;
             self.run_start_handler(id)?;
         }
         Ok(true)
@@ -245,6 +246,14 @@ impl<P: Protocol> World<P> {
     pub fn has_started(&self, id: NodeId) -> bool {
         let node = &self.nodes[id.index()];
         node.is_up() && (!node.machine.remote || self.remote_roles.contains_key(&id))
+    }
+
+    /// Returns `true` if a node is up as users see it. Unlike [`Node::is_up`](crate::Node::is_up), this is `false`
+    /// for a remote node that was started during the current pause, as it is for a simulated one.
+    #[doc(hidden)]
+    pub fn is_running(&self, id: NodeId) -> bool {
+        let node = &self.nodes[id.index()];
+        node.is_up() && !node.machine.boots_paused
     }
 
     /// Converts a world that version 0.3.0 or earlier has saved, where a node that was started during a pause is

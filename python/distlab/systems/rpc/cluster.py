@@ -10,7 +10,7 @@ from typing import Any, ClassVar, Literal, Self, Unpack
 
 from ... import units
 from ..._aliases import aliases
-from ..._core import decode, encode, machine_class, nanoseconds, state_machine
+from ..._core import decode, encode_state, machine_class, nanoseconds, state_machine
 from ...cluster import Cluster, Op
 from ...cluster.journal import journaled
 from ...cluster.network import Disk, Network
@@ -570,7 +570,7 @@ def _service_data(service: Any, parameter: str) -> tuple[str, Any]:
     if not methods(kind):
         raise ParameterError(parameter, service, "a service with at least one public method")
     try:
-        state = encode(attributes(service))
+        state = encode_state(attributes(service))
         name = state_machine(kind, state)
     except SerializationError as error:
         where = error.parameter.partition("[")

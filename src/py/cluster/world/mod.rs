@@ -121,7 +121,7 @@ impl PyWorld {
 
     fn is_up(&self, node: &Object<'_>) -> PyResult<bool> {
         let inner = self.0.open()?;
-        Ok(inner.world.node(inner.env.names.find(node)?).is_up())
+        Ok(inner.world.is_running(inner.env.names.find(node)?))
     }
 
     fn has_started(&self, node: &Object<'_>) -> PyResult<bool> {

@@ -3,7 +3,8 @@
 //!
 //! The encoding is compact and has exactly one form for each value, so comparing or hashing the bytes
 //! compares or hashes the values. Equality is stricter than Python's `==`: types matter (`1`, `1.0` and
-//! `True` differ), and so does the order of a dict, because code can observe both.
+//! `True` differ), and so does the order of a dict, because code can observe both. Code can also
+//! observe that two attributes are one list, so the encoding of a state records that too.
 mod classes;
 pub mod order;
 mod read;
@@ -46,6 +47,17 @@ impl Plain {
     /// Encodes a value. `root` is the name used for it in errors.
     pub fn encode(value: &Bound<'_, PyAny>, root: &str) -> PyResult<Self> {
         write::encode(value, root)
+    }
+
+    /// Encodes the state of a node or state machine. A mutable object that occurs several times is encoded once,
+    /// and then as aliases, so that it is decoded as one object, and differs from equal copies.
+    pub fn encode_state(value: &Bound<'_, PyAny>, root: &str) -> PyResult<Self> {
+        write::encode_state(value, root)
+    }
+
+    /// Returns `true` if the value is a state in which a mutable object occurs several times.
+    pub fn has_aliases(&self) -> bool {
+        read::has_aliases(&self.0)
     }
 
     /// Decodes the value. Each call builds new objects, so results share no mutable state.

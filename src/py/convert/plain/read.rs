@@ -37,6 +37,10 @@ pub mod tag {
     pub const RECORD: u8 = 14;
     pub const MEMBER: u8 = 15;
     pub const CONTENT: u8 = 16;
+    pub const ALIAS: u8 = 17;
+
+    /// The values that an alias can refer to. They are numbered from 0 in the order in which they end.
+    pub const NUMBERED: [u8; 4] = [LIST, DICT, SET, OBJECT];
 }
 
 /// The error for bytes that are not a valid encoding.
@@ -74,6 +78,8 @@ enum Token<'a> {
     Member(&'a str),
     /// A content: its length in bytes, and its encoding.
     Content(u64, &'a [u8]),
+    /// A further reference to an earlier mutable object: its number.
+    Alias(u64),
 }
 
 impl Token<'_> {
@@ -91,12 +97,19 @@ impl Token<'_> {
 struct Reader<'a> {
     rest: &'a [u8],
     depth: u32,
+    /// The decoded objects that aliases can refer to, or `None` if the encoding has no alias.
+    objects: Option<Vec<Py<PyAny>>>,
 }
 
 impl<'a> Reader<'a> {
     fn new(bytes: &'a [u8]) -> Self {
         // None is the empty encoding.
-        Self { rest: if bytes.is_empty() { &[tag::NONE] } else { bytes }, depth: 0 }
+        Self { rest: if bytes.is_empty() { &[tag::NONE] } else { bytes }, depth: 0, objects: None }
+    }
+
+    /// Creates a reader that builds Python objects.
+    fn for_objects(bytes: &'a [u8]) -> Self {
+        Self { objects: has_aliases(bytes).then(Vec::new), ..Self::new(bytes) }
     }
 
     fn token(&mut self) -> Result<Token<'a>, DecodeError> {
@@ -127,6 +140,7 @@ impl<'a> Reader<'a> {
             tag::RECORD => Token::Record(self.text()?),
             tag::MEMBER => Token::Member(self.text()?),
             tag::CONTENT => Token::Content(self.varint()?, self.bytes()?),
+            tag::ALIAS => Token::Alias(self.varint()?),
             _ => return Err(DecodeError),
         })
     }
@@ -192,11 +206,11 @@ pub(super) fn check(bytes: &[u8]) -> Result<(), DecodeError> {
 }
 
 pub(super) fn decode<'py>(bytes: &[u8], py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
-    Reader::new(bytes).value(py)
+    Reader::for_objects(bytes).value(py)
 }
 
 pub(super) fn decode_into(bytes: &[u8], object: &Bound<'_, PyAny>) -> PyResult<()> {
-    let mut reader = Reader::new(bytes);
+    let mut reader = Reader::for_objects(bytes);
     match reader.token()? {
         Token::Object(_, fields) => reader.fields(object, fields),
         _ => Err(DecodeError.into()),
@@ -219,6 +233,12 @@ pub(super) fn generated_bytes(bytes: &[u8]) -> u64 {
         }
     }
     more
+}
+
+pub(super) fn has_aliases(bytes: &[u8]) -> bool {
+    let mut reader = Reader::new(bytes);
+    bytes.contains(&tag::ALIAS)
+        && std::iter::from_fn(|| reader.token().ok()).any(|token| matches!(token, Token::Alias(_)))
 }
 
 pub(super) fn items(bytes: &[u8]) -> Option<Vec<Plain>> {
@@ -268,6 +288,7 @@ fn known(key: &str) -> PyResult<Arc<Class>> {
 
 impl Reader<'_> {
     fn value<'py>(&mut self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
+        let start = self.rest;
         Ok(match self.token()? {
             Token::None => py.None().into_bound(py),
             Token::Bool(it) => it.into_pyobject(py)?.to_owned().into_any(),
@@ -277,10 +298,19 @@ impl Reader<'_> {
             Token::Bytes(it) => PyBytes::new(py, it).into_any(),
             Token::Big(it) => big(py, it)?,
             Token::Content(_, it) => content::show(py, &content::decode(it).ok_or(DecodeError)?)?,
+            Token::Alias(number) => {
+                let object = self.objects.as_ref().zip(usize::try_from(number).ok());
+                object.and_then(|(objects, number)| objects.get(number)).ok_or(DecodeError)?.bind(py).clone()
+            }
             container => {
                 self.descend()?;
                 let built = self.container(py, container)?;
                 self.depth -= 1;
+                if let Some(objects) = &mut self.objects
+                    && tag::NUMBERED.contains(&start[0])
+                {
+                    objects.push(built.clone().unbind());
+                }
                 built
             }
         })
@@ -363,6 +393,7 @@ impl Reader<'_> {
             Token::Text(it) => write!(f, "{it:?}"),
             Token::Bytes(it) => write!(f, "b\"{}\"", it.escape_ascii()),
             Token::Content(_, it) => f.write_str(&content::repr(&content::decode(it).ok_or(DecodeError)?)),
+            Token::Alias(_) => f.write_str("<shared>"),
             Token::List(n) => self.show_items(f, "[", n, "]")?,
             Token::Tuple(n) => self.show_items(f, "(", n, if n == 1 { ",)" } else { ")" })?,
             Token::Set(n) => self.show_items(f, "{", n, "}")?,
@@ -451,6 +482,7 @@ impl<'a> Reader<'a> {
             Token::Text(it) => word(it).unwrap_or("str").into(),
             Token::Bytes(_) => "bytes".into(),
             Token::Content(..) => "content".into(),
+            Token::Alias(_) => return Err(DecodeError),
             Token::Set(_) | Token::FrozenSet(_) => "set".into(),
             Token::List(n) => self.kind_of_first(n)?.unwrap_or("list").into(),
             Token::Tuple(n) => self.kind_of_first(n)?.unwrap_or("tuple").into(),

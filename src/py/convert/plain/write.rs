@@ -1,5 +1,6 @@
 //! Encodes Python values as [`Plain`].
 use std::cell::Cell;
+use std::collections::BTreeMap;
 
 use distlab_components::content::Content;
 use distlab_sim::Value;
@@ -59,32 +60,41 @@ pub(super) fn encode(value: &Bound<'_, PyAny>, root: &str) -> PyResult<Plain> {
     if value.is_none() {
         return Ok(Plain::default());
     }
-    finish(value.py(), root, |writer| writer.value(value))
+    finish(value.py(), root, None, |writer| writer.value(value))
 }
 
-/// Encodes the class and all attributes of a user's node.
+pub(super) fn encode_state(value: &Bound<'_, PyAny>, root: &str) -> PyResult<Plain> {
+    finish(value.py(), root, Some(Objects::default()), |writer| writer.value(value))
+}
+
+/// Encodes the class and all attributes of a user's node, with aliases as in [`Plain::encode_state`].
 pub fn encode_object(object: &Bound<'_, PyAny>, class: &Class) -> PyResult<Plain> {
     let root = class.key.rsplit([':', '.']).next().unwrap_or_default();
-    finish(object.py(), root, |writer| writer.attributes(object, class))
+    finish(object.py(), root, Some(Objects::default()), |writer| writer.attributes(object, class))
 }
 
 pub(super) fn text(it: &str) -> Plain {
-    let mut writer = Writer { out: Vec::with_capacity(it.len() + 2), depth: 0 };
+    let mut writer = Writer { out: Vec::with_capacity(it.len() + 2), ..Writer::default() };
     writer.bytes(tag::TEXT, it.as_bytes());
     Plain(writer.out.into())
 }
 
 /// Encodes a tuple of history values.
 pub(super) fn tuple(items: &[Value]) -> Plain {
-    let mut writer = Writer { out: Vec::new(), depth: 0 };
+    let mut writer = Writer::default();
     writer.head(tag::TUPLE, items.len());
     items.iter().for_each(|it| writer.history_value(it));
     Plain(writer.out.into())
 }
 
 /// Runs `body` with a reusable buffer, and returns the encoding that it wrote.
-fn finish(py: Python<'_>, root: &str, body: impl FnOnce(&mut Writer) -> EncodeResult) -> PyResult<Plain> {
-    let mut writer = Writer { out: SCRATCH.take(), depth: 0 };
+fn finish(
+    py: Python<'_>,
+    root: &str,
+    objects: Option<Objects>,
+    body: impl FnOnce(&mut Writer) -> EncodeResult,
+) -> PyResult<Plain> {
+    let mut writer = Writer { out: SCRATCH.take(), depth: 0, objects };
     let mut outcome = body(&mut writer);
     if outcome.is_ok() && writer.out.len() > MAX_BYTES {
         outcome = Err(too_long(py).into());
@@ -124,9 +134,20 @@ fn too_long(py: Python<'_>) -> Cause {
     Cause::Value(py.None(), format!("its encoding is longer than {} MB", MAX_BYTES >> 20))
 }
 
+/// The lists, dicts, sets and dataclass instances that were encoded, numbered in the order of their ends.
+#[derive(Default)]
+struct Objects {
+    count: usize,
+    /// The numbers by address. The objects are kept alive so that their addresses are not reused.
+    numbers: BTreeMap<usize, (usize, Py<PyAny>)>,
+}
+
+#[derive(Default)]
 struct Writer {
     out: Vec<u8>,
     depth: u32,
+    /// The objects that aliases can refer to, or `None` if each occurrence is encoded by value.
+    objects: Option<Objects>,
 }
 
 impl Writer {
@@ -159,10 +180,24 @@ impl Writer {
         if self.out.len() > MAX_BYTES {
             return Err(too_long(it.py()).into());
         }
+        let (address, start) = (it.as_ptr() as usize, self.out.len());
+        if let Some(&(number, _)) = self.objects.as_ref().and_then(|objects| objects.numbers.get(&address))
+            && !is_frozen(it)?
+        {
+            self.head(tag::ALIAS, number);
+            return Ok(());
+        }
         self.depth += 1;
         let outcome = self.compound(it);
         self.depth -= 1;
-        outcome
+        outcome?;
+        if let Some(objects) = &mut self.objects
+            && tag::NUMBERED.contains(&self.out[start])
+        {
+            objects.numbers.insert(address, (objects.count, it.clone().unbind()));
+            objects.count += 1;
+        }
+        Ok(())
     }
 
     fn compound(&mut self, it: &Bound<'_, PyAny>) -> EncodeResult {
@@ -225,14 +260,23 @@ impl Writer {
         elements: impl Iterator<Item = Bound<'py, PyAny>>,
     ) -> EncodeResult {
         self.head(tag, len);
-        let start = self.out.len();
+        // The numbers of objects depend on the order, so the elements are sorted by value first.
+        let (start, objects) = (self.out.len(), self.objects.take());
         let mut encoded = Vec::with_capacity(len);
         for element in elements {
             at(self.value(&element), || format!("[element {}]", shown(&element)))?;
-            encoded.push(self.out.split_off(start));
+            encoded.push((self.out.split_off(start), element));
         }
-        encoded.sort_unstable();
-        self.out.extend(encoded.iter().flatten());
+        encoded.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
+        self.objects = objects;
+        for (bytes, element) in &encoded {
+            // A hashable value can contain a mutable object only by way of a dataclass.
+            if self.objects.is_some() && bytes.contains(&tag::OBJECT) {
+                self.value(element)?;
+            } else {
+                self.out.extend_from_slice(bytes);
+            }
+        }
         Ok(())
     }
 
@@ -374,6 +418,12 @@ impl Writer {
         }
         self.out.push(it as u8);
     }
+}
+
+/// Returns `true` for an instance of a frozen dataclass, which behaves the same whether or not it is shared.
+fn is_frozen(it: &Bound<'_, PyAny>) -> PyResult<bool> {
+    let parameters = it.get_type().getattr_opt(intern!(it.py(), "__dataclass_params__"))?;
+    parameters.map_or(Ok(false), |parameters| parameters.getattr(intern!(it.py(), "frozen"))?.is_truthy())
 }
 
 /// Formats a key or an element for an error message.
