@@ -206,14 +206,20 @@ macro_rules! protocols {
                 match self { $(Self::$Variant(node) => node.calls_out(),)* }
             }
             fn says(&self, msg: &AnyMsg) -> bool {
+                self.accepts_message(msg)
+            }
+            fn is_asked(&self, call: &AnyCall) -> bool {
+                self.accepts_call(call)
+            }
+            fn accepts_message(&self, msg: &AnyMsg) -> bool {
                 match (self, msg) {
-                    $((Self::$Variant(node), AnyMsg::$Variant(msg)) => node.says(msg),)*
+                    $((Self::$Variant(node), AnyMsg::$Variant(msg)) => node.accepts_message(msg),)*
                     _ => false,
                 }
             }
-            fn is_asked(&self, call: &AnyCall) -> bool {
+            fn accepts_call(&self, call: &AnyCall) -> bool {
                 match (self, call) {
-                    $((Self::$Variant(node), AnyCall::$Variant(call)) => node.is_asked(call),)*
+                    $((Self::$Variant(node), AnyCall::$Variant(call)) => node.accepts_call(call),)*
                     _ => false,
                 }
             }

@@ -347,10 +347,16 @@ impl<P: Protocol> Protocol for Snapshot<P> {
         self.inner.calls_out()
     }
     fn says(&self, msg: &Msg<P>) -> bool {
-        if let Msg::App(msg) | Msg::Red((msg, ..)) = msg { self.inner.says(msg) } else { true }
+        self.accepts_message(msg)
     }
     fn is_asked(&self, call: &P::Call) -> bool {
-        self.inner.is_asked(call)
+        self.accepts_call(call)
+    }
+    fn accepts_message(&self, msg: &Msg<P>) -> bool {
+        if let Msg::App(msg) | Msg::Red((msg, ..)) = msg { self.inner.accepts_message(msg) } else { true }
+    }
+    fn accepts_call(&self, call: &P::Call) -> bool {
+        self.inner.accepts_call(call)
     }
     fn role_changes(&self) -> RoleChanges {
         self.inner.role_changes()

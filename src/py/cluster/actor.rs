@@ -1,6 +1,6 @@
-//! The node type of worlds created from Python: a built-in node (`Ours`), a node written in Python
-//! (`Theirs`), a snapshot recorder that wraps either, a host that runs unchanged Python programs, or a
-//! placeholder for a program in another process.
+//! The node type of worlds created from Python: a built-in node, a node written in Python, a snapshot recorder
+//! that wraps either, a host that runs unchanged Python programs, or a placeholder for a program in another
+//! process.
 //!
 //! Built-in and Python nodes can exchange messages. A Python node receives and sends built-in messages as
 //! nested dicts, such as `{"raft": {"request_vote": {...}}}`.
@@ -37,9 +37,11 @@ macro_rules! either {
         pub enum $Name {
             $($(#[$own])* $Own,)*
             /// Belongs to a built-in protocol.
-            Ours($builtin),
+            #[serde(rename = "ours")]
+            Builtin($builtin),
             /// Belongs to a node written in Python.
-            Theirs($python),
+            #[serde(rename = "theirs")]
+            Python($python),
             $(/// Belongs to the snapshot recorder that wraps a node.
             Snapshot(Box<$recorder>),
             /// Belongs to a host.
@@ -62,14 +64,14 @@ either! { /** A write to a disk. */ Write {} AnyWrite, Plain }
 /// and not a `Part` with function pointers.
 #[inline]
 fn builtin(effect: Effect<AnyNode>) -> Option<Effect<Actor>> {
-    Some(effect.map(Msg::Ours, Timer::Ours, Reply::Ours, Write::Ours))
+    Some(effect.map(Msg::Builtin, Timer::Builtin, Reply::Builtin, Write::Builtin))
 }
 
 /// Returns the message of a built-in protocol that `msg` is or carries.
 fn builtin_message(msg: &Msg) -> Option<&<AnyNode as Protocol>::Msg> {
     match msg {
-        Msg::Ours(msg) => Some(msg),
-        Msg::Theirs(_) | Msg::Packet(_) | Msg::External(_) => None,
+        Msg::Builtin(msg) => Some(msg),
+        Msg::Python(_) | Msg::Packet(_) | Msg::External(_) => None,
         Msg::Snapshot(msg) => match &**msg {
             snapshot::Msg::App(msg) | snapshot::Msg::Red((msg, ..)) => builtin_message(msg),
             _ => None,
@@ -79,11 +81,11 @@ fn builtin_message(msg: &Msg) -> Option<&<AnyNode as Protocol>::Msg> {
 
 /// Maps the messages, timers, replies and writes of a Python node to those of an `Actor`.
 pub const PYTHON: Part<Actor, PyNode> = Part {
-    msg: Msg::Theirs,
-    timer: Timer::Theirs,
-    reply: Reply::Theirs,
+    msg: Msg::Python,
+    timer: Timer::Python,
+    reply: Reply::Python,
     disk: Disk::python,
-    write: Write::Theirs,
+    write: Write::Python,
 };
 
 /// Maps the snapshot recorder's messages, timers, replies and writes to those of an `Actor`. Plain
@@ -126,7 +128,7 @@ impl Actor {
     /// Returns the Python object of a node written in Python, or of a host.
     pub fn python(&self) -> Option<&PyNode> {
         match self.core() {
-            Self::Theirs(node) => Some(node),
+            Self::Python(node) => Some(node),
             Self::Host(host) => Some(&host.node),
             _ => None,
         }
@@ -152,19 +154,19 @@ impl Actor {
 impl Disk {
     fn builtin(&mut self) -> &mut AnyDisk {
         if matches!(self, Self::Blank) {
-            *self = Self::Ours(AnyDisk::default());
+            *self = Self::Builtin(AnyDisk::default());
         }
         match self {
-            Self::Ours(disk) => disk,
+            Self::Builtin(disk) => disk,
             _ => unreachable!("a disk belongs to its node's protocol"),
         }
     }
     fn python(&mut self) -> &mut Whole<Plain> {
         if matches!(self, Self::Blank) {
-            *self = Self::Theirs(Whole::default());
+            *self = Self::Python(Whole::default());
         }
         match self {
-            Self::Theirs(disk) => disk,
+            Self::Python(disk) => disk,
             _ => unreachable!("a disk belongs to its node's protocol"),
         }
     }
@@ -174,21 +176,21 @@ impl Storage for Disk {
     type Write = Write;
     fn apply(&mut self, write: Write) -> Write {
         match write {
-            Write::Ours(write) => Write::Ours(self.builtin().apply(write)),
-            Write::Theirs(write) => Write::Theirs(self.python().apply(write)),
+            Write::Builtin(write) => Write::Builtin(self.builtin().apply(write)),
+            Write::Python(write) => Write::Python(self.python().apply(write)),
         }
     }
     fn corrupt(&mut self) -> Vec<Write> {
         match self {
             Self::Blank => Vec::new(),
-            Self::Ours(disk) => disk.corrupt().into_iter().map(Write::Ours).collect(),
-            Self::Theirs(disk) => disk.corrupt().into_iter().map(Write::Theirs).collect(),
+            Self::Builtin(disk) => disk.corrupt().into_iter().map(Write::Builtin).collect(),
+            Self::Python(disk) => disk.corrupt().into_iter().map(Write::Python).collect(),
         }
     }
     fn torn(write: &Write, below: &mut dyn FnMut(u32) -> u32) -> Option<Write> {
         match write {
-            Write::Ours(write) => AnyDisk::torn(write, below).map(Write::Ours),
-            Write::Theirs(write) => Whole::torn(write, below).map(Write::Theirs),
+            Write::Builtin(write) => AnyDisk::torn(write, below).map(Write::Builtin),
+            Write::Python(write) => Whole::torn(write, below).map(Write::Python),
         }
     }
 }
@@ -203,39 +205,45 @@ impl Protocol for Actor {
 
     fn format(&self) -> Disk {
         match self {
-            Self::Ours(node) => Disk::Ours(node.format()),
-            Self::Theirs(node) => Disk::Theirs(node.format()),
+            Self::Builtin(node) => Disk::Builtin(node.format()),
+            Self::Python(node) => Disk::Python(node.format()),
             Self::Snapshot(node) => node.format(),
-            Self::Host(host) => Disk::Theirs(host.node.format()),
+            Self::Host(host) => Disk::Python(host.node.format()),
             Self::External => Disk::Blank,
         }
     }
     fn calls_out(&self) -> bool {
         match self.core() {
-            Self::Theirs(_) | Self::Host(_) => true,
-            Self::Ours(node) => node.calls_out(),
+            Self::Python(_) | Self::Host(_) => true,
+            Self::Builtin(node) => node.calls_out(),
             Self::Snapshot(_) => false, // `core` never returns a recorder
             Self::External => false,
         }
     }
     fn says(&self, msg: &Msg) -> bool {
+        self.accepts_message(msg)
+    }
+    fn is_asked(&self, call: &Call) -> bool {
+        self.accepts_call(call)
+    }
+    fn accepts_message(&self, msg: &Msg) -> bool {
         match (self.core(), msg) {
-            (Self::Ours(node), Msg::Ours(msg)) => node.says(msg),
-            (Self::Ours(_), Msg::Theirs(_)) | (Self::Theirs(_), Msg::Ours(_)) => false,
+            (Self::Builtin(node), Msg::Builtin(msg)) => node.accepts_message(msg),
+            (Self::Builtin(_), Msg::Python(_)) | (Self::Python(_), Msg::Builtin(_)) => false,
             _ => true,
         }
     }
-    fn is_asked(&self, call: &Call) -> bool {
+    fn accepts_call(&self, call: &Call) -> bool {
         match (self.core(), call) {
-            (Self::Ours(node), Call::Ours(call)) => node.is_asked(call),
-            (Self::Theirs(_) | Self::Host(_), Call::Theirs(_)) => true,
+            (Self::Builtin(node), Call::Builtin(call)) => node.accepts_call(call),
+            (Self::Python(_) | Self::Host(_), Call::Python(_)) => true,
             _ => false,
         }
     }
     fn on_start(&mut self, cx: &mut Cx<'_, Self>) {
         match self {
-            Self::Ours(node) => cx.lift_through(Disk::builtin, builtin, |cx| node.on_start(cx)),
-            Self::Theirs(node) => cx.lift(&PYTHON, |cx| node.on_start(cx)),
+            Self::Builtin(node) => cx.lift_through(Disk::builtin, builtin, |cx| node.on_start(cx)),
+            Self::Python(node) => cx.lift(&PYTHON, |cx| node.on_start(cx)),
             Self::Snapshot(node) => cx.lift(&SNAPSHOT, |cx| node.on_start(cx)),
             Self::Host(host) => host.on_start(cx),
             Self::External => {}
@@ -251,18 +259,18 @@ impl Protocol for Actor {
                 snapshot::Msg::App(msg) | snapshot::Msg::Red((msg, ..)) => node.on_message(cx, from, msg),
                 _ => cx.note("foreign message", 0),
             },
-            (Self::Ours(node), Msg::Ours(msg)) => {
+            (Self::Builtin(node), Msg::Builtin(msg)) => {
                 cx.lift_through(Disk::builtin, builtin, |cx| node.on_message(cx, from, msg))
             }
-            (Self::Theirs(node), Msg::Theirs(msg)) => cx.lift(&PYTHON, |cx| node.on_message(cx, from, msg)),
-            (Self::Ours(node), Msg::Theirs(msg)) => {
+            (Self::Python(node), Msg::Python(msg)) => cx.lift(&PYTHON, |cx| node.on_message(cx, from, msg)),
+            (Self::Builtin(node), Msg::Python(msg)) => {
                 let msg =
                     convert_message(|py, env| from_python(&msg.decode(py)?, Some(&env.names), "message"));
                 if let Some(msg) = msg {
                     cx.lift_through(Disk::builtin, builtin, |cx| node.on_message(cx, from, msg));
                 }
             }
-            (Self::Theirs(node), Msg::Ours(msg)) => {
+            (Self::Python(node), Msg::Builtin(msg)) => {
                 let msg = convert_message(|py, env| {
                     Plain::encode(&to_python(py, Some(&env.names), &msg)?, "message")
                 });
@@ -275,10 +283,10 @@ impl Protocol for Actor {
     fn on_timer(&mut self, cx: &mut Cx<'_, Self>, timer: Timer) {
         match (self, timer) {
             (Self::Snapshot(node), timer) => cx.lift(&SNAPSHOT, |cx| node.on_timer(cx, timer)),
-            (Self::Ours(node), Timer::Ours(timer)) => {
+            (Self::Builtin(node), Timer::Builtin(timer)) => {
                 cx.lift_through(Disk::builtin, builtin, |cx| node.on_timer(cx, timer))
             }
-            (Self::Theirs(node), Timer::Theirs(timer)) => cx.lift(&PYTHON, |cx| node.on_timer(cx, timer)),
+            (Self::Python(node), Timer::Python(timer)) => cx.lift(&PYTHON, |cx| node.on_timer(cx, timer)),
             (Self::Host(host), _) => host.on_timer(cx),
             _ => cx.note("foreign timer", 0),
         }
@@ -286,55 +294,55 @@ impl Protocol for Actor {
     fn on_call(&mut self, cx: &mut Cx<'_, Self>, op: OpId, call: Call) {
         match (self, call) {
             (Self::Snapshot(node), call) => cx.lift(&SNAPSHOT, |cx| node.on_call(cx, op, call)),
-            (Self::Ours(node), Call::Ours(call)) => {
+            (Self::Builtin(node), Call::Builtin(call)) => {
                 cx.lift_through(Disk::builtin, builtin, |cx| node.on_call(cx, op, call))
             }
-            (Self::Theirs(node), Call::Theirs(call)) => cx.lift(&PYTHON, |cx| node.on_call(cx, op, call)),
-            (Self::Host(host), Call::Theirs(call)) => host.on_call(cx, op, call),
+            (Self::Python(node), Call::Python(call)) => cx.lift(&PYTHON, |cx| node.on_call(cx, op, call)),
+            (Self::Host(host), Call::Python(call)) => host.on_call(cx, op, call),
             _ => cx.reply(op, Reply::Foreign),
         }
     }
     fn on_down(&mut self, cx: &mut Cx<'_, Self>, of: NodeId, incarnation: u32) {
         match self {
-            Self::Ours(node) => {
+            Self::Builtin(node) => {
                 cx.lift_through(Disk::builtin, builtin, |cx| node.on_down(cx, of, incarnation))
             }
-            Self::Theirs(node) => cx.lift(&PYTHON, |cx| node.on_down(cx, of, incarnation)),
+            Self::Python(node) => cx.lift(&PYTHON, |cx| node.on_down(cx, of, incarnation)),
             Self::Snapshot(node) => cx.lift(&SNAPSHOT, |cx| node.on_down(cx, of, incarnation)),
             Self::Host(_) | Self::External => {} // they watch no node
         }
     }
     fn on_kill(&self, cx: &mut Cx<'_, Self>) {
         match self.core() {
-            Self::Ours(node) => cx.lift_through(Disk::builtin, builtin, |cx| node.on_kill(cx)),
+            Self::Builtin(node) => cx.lift_through(Disk::builtin, builtin, |cx| node.on_kill(cx)),
             Self::Host(host) => host.on_kill(cx),
             _ => {}
         }
     }
     fn on_crash(&self, cx: &mut Cx<'_, Self>, crash: distlab_sim::Crash) {
         match self.core() {
-            Self::Ours(node) => cx.lift_through(Disk::builtin, builtin, |cx| node.on_crash(cx, crash)),
+            Self::Builtin(node) => cx.lift_through(Disk::builtin, builtin, |cx| node.on_crash(cx, crash)),
             Self::Host(host) => host.on_crash(cx, crash),
             _ => {}
         }
     }
     fn on_message_after_kill(&self, cx: &mut Cx<'_, Self>, from: NodeId, msg: &Msg) {
-        if let (Self::Ours(node), Some(msg)) = (self.core(), builtin_message(msg)) {
+        if let (Self::Builtin(node), Some(msg)) = (self.core(), builtin_message(msg)) {
             cx.lift_through(Disk::builtin, builtin, |cx| node.on_message_after_kill(cx, from, msg));
         } else if let Msg::Packet(packet) = msg {
             HostNode::on_packet_after_kill(cx, from, packet);
         }
     }
     fn is_background_timer(&self, timer: &Timer) -> bool {
-        matches!((self.core(), timer), (Self::Ours(node), Timer::Ours(timer)) if node.is_background_timer(timer))
+        matches!((self.core(), timer), (Self::Builtin(node), Timer::Builtin(timer)) if node.is_background_timer(timer))
     }
     fn is_background_message(msg: &Msg) -> bool {
         builtin_message(msg).is_some_and(AnyNode::is_background_message)
     }
     fn watches(&self) -> bool {
         match self {
-            Self::Ours(node) => node.watches(),
-            Self::Theirs(node) => node.watches(),
+            Self::Builtin(node) => node.watches(),
+            Self::Python(node) => node.watches(),
             Self::Snapshot(node) => node.watches(),
             Self::Host(_) | Self::External => false,
         }
@@ -342,32 +350,32 @@ impl Protocol for Actor {
     fn edited(&mut self, disk: &Disk) {
         match (self, disk) {
             (Self::Snapshot(node), disk) => node.edited(disk),
-            (Self::Ours(node), Disk::Ours(disk)) => node.edited(disk),
+            (Self::Builtin(node), Disk::Builtin(disk)) => node.edited(disk),
             _ => {}
         }
     }
     fn status(&self, disk: &Disk) -> Status {
         match (self, disk) {
             (Self::Snapshot(node), disk) => node.status(disk),
-            (Self::Ours(node), Disk::Ours(disk)) => node.status(disk),
-            (Self::Theirs(node), Disk::Theirs(disk)) => node.status(disk),
-            (Self::Host(host), Disk::Theirs(disk)) => host.node.status(disk),
+            (Self::Builtin(node), Disk::Builtin(disk)) => node.status(disk),
+            (Self::Python(node), Disk::Python(disk)) => node.status(disk),
+            (Self::Host(host), Disk::Python(disk)) => host.node.status(disk),
             _ => Status::new(),
         }
     }
     fn traced_role(&self, disk: &Disk) -> Option<(Arc<str>, i64)> {
         match (self.core(), disk) {
-            (Self::Ours(node), Disk::Ours(disk)) => node.traced_role(disk),
-            (Self::Theirs(node), Disk::Theirs(disk)) => node.traced_role(disk),
-            (Self::Host(host), Disk::Theirs(disk)) if host.has_status() => host.node.traced_role(disk),
+            (Self::Builtin(node), Disk::Builtin(disk)) => node.traced_role(disk),
+            (Self::Python(node), Disk::Python(disk)) => node.traced_role(disk),
+            (Self::Host(host), Disk::Python(disk)) if host.has_status() => host.node.traced_role(disk),
             _ => None,
         }
     }
     #[inline]
     fn role_changes(&self) -> RoleChanges {
         match self {
-            Self::Ours(node) => node.role_changes(),
-            Self::Theirs(node) => node.role_changes(),
+            Self::Builtin(node) => node.role_changes(),
+            Self::Python(node) => node.role_changes(),
             Self::Snapshot(node) => node.role_changes(),
             Self::Host(_) => RoleChanges::Anytime,
             Self::External => RoleChanges::AtStart,
@@ -375,8 +383,8 @@ impl Protocol for Actor {
     }
     fn time(&self, reading: Reading) -> TimeEstimate {
         match self {
-            Self::Ours(node) => node.time(reading),
-            Self::Theirs(node) => node.time(reading),
+            Self::Builtin(node) => node.time(reading),
+            Self::Python(node) => node.time(reading),
             Self::Snapshot(node) => node.time(reading),
             Self::Host(host) => host.node.time(reading),
             Self::External => TimeEstimate { time: reading, within: None },
@@ -384,41 +392,41 @@ impl Protocol for Actor {
     }
     fn compose(&self, request: &Request) -> Option<Call> {
         match self {
-            Self::Ours(node) => node.compose(request).map(Call::Ours),
-            Self::Theirs(node) => node.compose(request).map(Call::Theirs),
+            Self::Builtin(node) => node.compose(request).map(Call::Builtin),
+            Self::Python(node) => node.compose(request).map(Call::Python),
             Self::Snapshot(node) => node.compose(request),
-            Self::Host(host) => host.node.compose(request).map(Call::Theirs),
+            Self::Host(host) => host.node.compose(request).map(Call::Python),
             Self::External => None,
         }
     }
     fn describe(call: &Call, reply: Option<&Reply>) -> Operation {
         match (call, reply) {
-            (Call::Ours(call), Some(Reply::Ours(reply))) => AnyNode::describe(call, Some(reply)),
-            (Call::Ours(call), _) => AnyNode::describe(call, None),
-            (Call::Theirs(call), Some(Reply::Theirs(reply))) => PyNode::describe(call, Some(reply)),
-            (Call::Theirs(call), _) => PyNode::describe(call, None),
+            (Call::Builtin(call), Some(Reply::Builtin(reply))) => AnyNode::describe(call, Some(reply)),
+            (Call::Builtin(call), _) => AnyNode::describe(call, None),
+            (Call::Python(call), Some(Reply::Python(reply))) => PyNode::describe(call, Some(reply)),
+            (Call::Python(call), _) => PyNode::describe(call, None),
             (Call::External(call), Some(Reply::External(reply))) => call.describe(Some(reply)),
             (Call::External(call), _) => call.describe(None),
         }
     }
     fn changed(msg: &Msg, path: &str, value: &Json) -> Result<Msg, String> {
         match msg {
-            Msg::Ours(msg) => AnyNode::changed(msg, path, value).map(Msg::Ours),
-            Msg::Theirs(msg) => lying::changed(msg, path, value).map(Msg::Theirs),
+            Msg::Builtin(msg) => AnyNode::changed(msg, path, value).map(Msg::Builtin),
+            Msg::Python(msg) => lying::changed(msg, path, value).map(Msg::Python),
             _ => lie::changed(msg, path, value),
         }
     }
     fn slight_lies(msg: &Msg) -> Vec<Msg> {
         match msg {
-            Msg::Ours(msg) => AnyNode::slight_lies(msg).into_iter().map(Msg::Ours).collect(),
-            Msg::Theirs(msg) => lying::slight(msg).into_iter().map(Msg::Theirs).collect(),
+            Msg::Builtin(msg) => AnyNode::slight_lies(msg).into_iter().map(Msg::Builtin).collect(),
+            Msg::Python(msg) => lying::slight(msg).into_iter().map(Msg::Python).collect(),
             _ => lie::slight(msg),
         }
     }
     fn slight_lie(msg: &Msg, below: &mut dyn FnMut(u64) -> u64) -> Option<Msg> {
         match msg {
-            Msg::Ours(msg) => AnyNode::slight_lie(msg, below).map(Msg::Ours),
-            Msg::Theirs(_) => {
+            Msg::Builtin(msg) => AnyNode::slight_lie(msg, below).map(Msg::Builtin),
+            Msg::Python(_) => {
                 let mut all = Self::slight_lies(msg);
                 (!all.is_empty()).then(|| all.swap_remove(below(all.len() as u64) as usize))
             }
@@ -430,8 +438,8 @@ impl Protocol for Actor {
     }
     fn weight(msg: &Msg) -> Option<u64> {
         match msg {
-            Msg::Ours(msg) => AnyNode::weight(msg),
-            Msg::Theirs(msg) => PyNode::weight(msg),
+            Msg::Builtin(msg) => AnyNode::weight(msg),
+            Msg::Python(msg) => PyNode::weight(msg),
             Msg::Snapshot(_) => None,
             Msg::Packet(packet) => Some(packet.size()),
             Msg::External(line) => Some(line.text.len() as u64),
@@ -439,8 +447,8 @@ impl Protocol for Actor {
     }
     fn outcome(reply: &Reply) -> Outcome {
         match reply {
-            Reply::Ours(reply) => AnyNode::outcome(reply),
-            Reply::Theirs(reply) => PyNode::outcome(reply),
+            Reply::Builtin(reply) => AnyNode::outcome(reply),
+            Reply::Python(reply) => PyNode::outcome(reply),
             Reply::External(reply) => reply.info,
             Reply::Foreign => Outcome::Fail,
         }
@@ -465,16 +473,16 @@ impl Monitor<Actor> for BuiltinMonitor {
     fn check(&mut self, view: &View<'_, Actor>, step: &Step<'_, Actor>, report: &mut Vec<Broken>) {
         let get = |id| {
             let NodeView { state, disk, incarnation, reading } = (view.get)(id)?;
-            let Disk::Ours(disk) = disk else { return None };
+            let Disk::Builtin(disk) = disk else { return None };
             let state = state.and_then(|node| match node.core() {
-                Actor::Ours(node) => Some(node),
+                Actor::Builtin(node) => Some(node),
                 _ => None,
             });
             Some(NodeView { state, disk, incarnation, reading })
         };
         let writes = |visit: &mut dyn FnMut(&AnyWrite)| {
             (step.writes)(&mut |write| {
-                if let Write::Ours(write) = write {
+                if let Write::Builtin(write) = write {
                     visit(write);
                 }
             });

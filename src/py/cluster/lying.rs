@@ -52,8 +52,8 @@ pub fn apply_function(number: u64, to: NodeId, msg: &Msg) -> Option<Msg> {
             let falsified = function.bind(py).call1((env.names.get(to), &message))?;
             let falsified = if falsified.is_none() { message } else { falsified };
             Ok(match msg {
-                Msg::Ours(_) => Some(Msg::Ours(from_python(&falsified, Some(&env.names), "message")?)),
-                Msg::Theirs(_) => Some(Msg::Theirs(Plain::encode(&falsified, "message")?)),
+                Msg::Builtin(_) => Some(Msg::Builtin(from_python(&falsified, Some(&env.names), "message")?)),
+                Msg::Python(_) => Some(Msg::Python(Plain::encode(&falsified, "message")?)),
                 Msg::Snapshot(_) | Msg::Packet(_) | Msg::External(_) => None,
             })
         })

@@ -14,8 +14,8 @@ type Object<'py> = Bound<'py, PyAny>;
 /// Converts a message.
 pub fn msg<'py>(py: Python<'py>, names: &Names, msg: &Msg) -> PyResult<Object<'py>> {
     match msg {
-        Msg::Ours(msg) => to_python(py, Some(names), msg),
-        Msg::Theirs(msg) => msg.decode(py),
+        Msg::Builtin(msg) => to_python(py, Some(names), msg),
+        Msg::Python(msg) => msg.decode(py),
         Msg::Snapshot(msg) => snapshot_msg(py, names, msg),
         Msg::Packet(packet) => to_python(py, Some(names), packet),
         Msg::External(line) => json(py, &line.text),
@@ -45,8 +45,8 @@ fn snapshot_msg<'py>(py: Python<'py>, names: &Names, msg: &snapshot::Msg<Actor>)
 /// Converts a client request.
 pub fn call<'py>(py: Python<'py>, names: &Names, call: &Call) -> PyResult<Object<'py>> {
     match call {
-        Call::Ours(call) => to_python(py, Some(names), call),
-        Call::Theirs(call) => call.decode(py),
+        Call::Builtin(call) => to_python(py, Some(names), call),
+        Call::Python(call) => call.decode(py),
         Call::External(call) => json(py, &call.text),
     }
 }
@@ -61,9 +61,9 @@ pub fn status<'py>(
 ) -> PyResult<Bound<'py, PyDict>> {
     let facts = PyDict::new(py);
     match state.unwrap_or(spawned).core() {
-        Actor::Theirs(node) if state.is_some() => return node.reported(py),
+        Actor::Python(node) if state.is_some() => return node.reported(py),
         Actor::Host(host) if state.is_some() => return host.node.reported(py),
-        Actor::Theirs(_) | Actor::Host(_) => {}
+        Actor::Python(_) | Actor::Host(_) => {}
         node => {
             for (name, value) in node.status(disk) {
                 facts.set_item(PyString::intern(py, name), to_python(py, None, &value)?)?;
@@ -76,16 +76,16 @@ pub fn status<'py>(
 /// Converts a timer name.
 pub fn timer<'py>(py: Python<'py>, names: &Names, timer: &Timer) -> PyResult<Object<'py>> {
     match timer {
-        Timer::Ours(timer) => to_python(py, Some(names), timer),
-        Timer::Theirs(timer) => timer.decode(py),
+        Timer::Builtin(timer) => to_python(py, Some(names), timer),
+        Timer::Python(timer) => timer.decode(py),
     }
 }
 
 /// Converts a response.
 pub fn reply<'py>(py: Python<'py>, names: &Names, reply: &Reply) -> PyResult<Object<'py>> {
     match reply {
-        Reply::Ours(reply) => to_python(py, Some(names), reply),
-        Reply::Theirs(reply) => reply.value.decode(py),
+        Reply::Builtin(reply) => to_python(py, Some(names), reply),
+        Reply::Python(reply) => reply.value.decode(py),
         Reply::External(reply) => json(py, &reply.text),
         Reply::Foreign => Ok(PyString::intern(py, "foreign").into_any()),
     }
@@ -110,8 +110,8 @@ pub fn state_parts<'py>(
 ) -> Result<Object<'py>, Error> {
     match state.map(Actor::core) {
         None | Some(Actor::Snapshot(_) | Actor::External) => Ok(py.None().into_bound(py)),
-        Some(Actor::Ours(state)) => parts_to_python(py, Some(names), parts, state),
-        Some(Actor::Theirs(state)) => state.attribute_parts(py, parts),
+        Some(Actor::Builtin(state)) => parts_to_python(py, Some(names), parts, state),
+        Some(Actor::Python(state)) => state.attribute_parts(py, parts),
         Some(Actor::Host(host)) => pick(parts, host.node.reported(py)?.as_any()),
     }
 }
@@ -125,7 +125,7 @@ pub fn disk_parts<'py>(
 ) -> Result<Object<'py>, Error> {
     match disk {
         Disk::Blank => Ok(py.None().into_bound(py)),
-        Disk::Ours(disk) => parts_to_python(py, Some(names), parts, disk),
-        Disk::Theirs(disk) => pick(parts, &disk.0.decode(py)?),
+        Disk::Builtin(disk) => parts_to_python(py, Some(names), parts, disk),
+        Disk::Python(disk) => pick(parts, &disk.0.decode(py)?),
     }
 }

@@ -38,7 +38,9 @@ impl<P: Protocol> World<P> {
             return Ok(None);
         }
         let mut messages: Vec<P::Msg> = distlab_data::samples();
-        messages.retain(|msg| self.nodes.iter().any(|node| node.state().unwrap_or(node.spawned()).says(msg)));
+        messages.retain(|msg| {
+            self.nodes.iter().any(|node| node.state().unwrap_or(node.spawned()).accepts_message(msg))
+        });
         match kind {
             Some(kind) if messages.iter().all(|msg| label(msg) != kind) => Err(Error::parameter(
                 "kind",

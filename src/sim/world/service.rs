@@ -44,7 +44,7 @@ impl<P: Protocol> World<P> {
         let is_request_kind = |kind: &str| {
             let nodes = || self.nodes.iter().map(|node| node.state().unwrap_or(node.spawned()));
             let calls: Vec<P::Call> = distlab_data::samples();
-            calls.iter().any(|call| label(call) == kind && nodes().any(|node| node.is_asked(call)))
+            calls.iter().any(|call| label(call) == kind && nodes().any(|node| node.accepts_call(call)))
         };
         if let Some(kind) = &service.kind
             && !is_request_kind(kind)

@@ -111,7 +111,7 @@ def test_the_loss_of_a_forwarded_message_can_be_scripted():
     assert raft.run_for("1s").metrics["lost"] == lost + 3
     with pytest.raises(dl.ParameterError, match="a node other than"):
         raft.script_messages(leader, leader, ["lost"])
-    with pytest.raises(dl.UnexplorableError, match="fates"):
+    with pytest.raises(dl.UnexplorableError, match="script_messages"):
         raft.script_messages(leader, follower, ["lost"]).explore()
 
 

@@ -24,39 +24,39 @@ const DESCRIBED: u8 = 2;
 impl Codec for Actor {
     fn encode_msg(msg: &Msg, out: &mut Vec<u8>) -> Result<(), String> {
         match msg {
-            Msg::Ours(msg) => write_postcard(&(BUILTIN, msg), out),
-            Msg::Theirs(msg) => write_postcard(&(PYTHON, msg), out),
+            Msg::Builtin(msg) => write_postcard(&(BUILTIN, msg), out),
+            Msg::Python(msg) => write_postcard(&(PYTHON, msg), out),
             _ => write_described(msg, out),
         }
     }
     fn decode_msg(bytes: &[u8]) -> Result<Msg, String> {
         match bytes {
-            [BUILTIN, body @ ..] => read_postcard(body).map(Msg::Ours),
-            [PYTHON, body @ ..] => read_postcard(body).map(Msg::Theirs),
+            [BUILTIN, body @ ..] => read_postcard(body).map(Msg::Builtin),
+            [PYTHON, body @ ..] => read_postcard(body).map(Msg::Python),
             _ => read_described(bytes),
         }
     }
     fn encode_call(call: &Call, out: &mut Vec<u8>) -> Result<(), String> {
         match call {
-            Call::Theirs(call) => write_postcard(&(PYTHON, call), out),
+            Call::Python(call) => write_postcard(&(PYTHON, call), out),
             _ => write_described(call, out),
         }
     }
     fn decode_call(bytes: &[u8]) -> Result<Call, String> {
         match bytes {
-            [PYTHON, body @ ..] => read_postcard(body).map(Call::Theirs),
+            [PYTHON, body @ ..] => read_postcard(body).map(Call::Python),
             _ => read_described(bytes),
         }
     }
     fn encode_reply(reply: &Reply, out: &mut Vec<u8>) -> Result<(), String> {
         match reply {
-            Reply::Theirs(reply) => write_postcard(&(PYTHON, reply), out),
+            Reply::Python(reply) => write_postcard(&(PYTHON, reply), out),
             _ => write_described(reply, out),
         }
     }
     fn decode_reply(bytes: &[u8]) -> Result<Reply, String> {
         match bytes {
-            [PYTHON, body @ ..] => read_postcard(body).map(Reply::Theirs),
+            [PYTHON, body @ ..] => read_postcard(body).map(Reply::Python),
             _ => read_described(bytes),
         }
     }

@@ -71,7 +71,7 @@ impl PyView {
         let py = node.py();
         with(|current| {
             let id = current.env.names.find(node)?;
-            let shown = if matches!(current.view.spawned(id), Actor::Theirs(_)) {
+            let shown = if matches!(current.view.spawned(id), Actor::Python(_)) {
                 let class = NODE_STATE.import(py, "distlab.exploring._node_state", "NodeState")?;
                 class.call1((node,))?.cast_into()?
             } else {
@@ -92,7 +92,7 @@ impl PyView {
     fn node<'py>(&self, node: &Object<'py>) -> PyResult<Option<Object<'py>>> {
         with(|current| match current.view.state(current.env.names.find(node)?) {
             None => Ok(None),
-            Some(Actor::Theirs(it)) => Ok(Some(it.object(node.py()).clone())),
+            Some(Actor::Python(it)) => Ok(Some(it.object(node.py()).clone())),
             Some(_) => Err(bad_value("node", node, "a node written in Python")),
         })
     }
@@ -200,7 +200,7 @@ pub fn summary<'py>(py: Python<'py>, view: &View<'_, Actor>, env: &HandlerEnv) -
         let facts = PyDict::new(py);
         facts.set_item("up", view.state(id).is_some())?;
         match view.state(id) {
-            Some(Actor::Theirs(it)) => facts.update(it.attributes(py)?.as_mapping())?,
+            Some(Actor::Python(it)) => facts.update(it.attributes(py)?.as_mapping())?,
             _ => facts.update(status(py, &current, id)?.as_mapping())?,
         }
         shown.set_item(name(py, env, id), facts)?;

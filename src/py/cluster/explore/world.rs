@@ -288,10 +288,14 @@ pub fn read_calls(inner: &Inner, calls: &Object<'_>) -> PyResult<Vec<(NodeId, Ve
 fn refused(py: Python<'_>, error: &Error, inner: &Inner) -> PyErr {
     match error {
         Error::Node { name, why } => UnexplorableError::new_err(format!("node {name}: {why}")),
-        Error::Parameter(it)
-            if ["weather", "fates", "faults", "workload"].contains(&it.parameter.as_str()) =>
-        {
-            UnexplorableError::new_err(format!("{}: {}; expected {}", it.parameter, it.value, it.allowed))
+        Error::Parameter(it) => {
+            let obstacle = match it.parameter.as_str() {
+                "weather" => "degrade_link",
+                "fates" => "script_messages",
+                name @ ("faults" | "workload") => name,
+                _ => return from_engine(py, error, &inner.env.names),
+            };
+            UnexplorableError::new_err(format!("{obstacle}: {}; expected {}", it.value, it.allowed))
         }
         error => from_engine(py, error, &inner.env.names),
     }

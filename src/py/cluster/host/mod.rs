@@ -93,7 +93,7 @@ impl HostNode {
     pub fn on_message(&mut self, cx: &mut Cx<'_, Actor>, msg: Msg) {
         match (&mut self.life, msg) {
             (Some(life), Msg::Packet(packet)) => life.handle(cx, Some(packet), None),
-            (Some(life), Msg::Theirs(msg)) => life.handle(cx, None, Some(Input::Message(msg))),
+            (Some(life), Msg::Python(msg)) => life.handle(cx, None, Some(Input::Message(msg))),
             _ => cx.note("foreign message", 0),
         }
     }
@@ -193,7 +193,7 @@ impl Life {
         // A timer that fires too early costs one event, which is cheaper than moving it after every packet.
         if let Some(next) = next.filter(|next| self.armed.is_none_or(|it| *next < it)) {
             self.armed = Some(next);
-            cx.arm(Timer::Theirs(Plain::text("wake")), Span::exactly(next.saturating_sub(now)));
+            cx.arm(Timer::Python(Plain::text("wake")), Span::exactly(next.saturating_sub(now)));
         }
     }
 

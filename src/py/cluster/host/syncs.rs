@@ -81,10 +81,10 @@ impl Syncs {
             (number, is_awaited) = (request.number, is_awaited || request.duration.is_none());
         }
         let tagged = |tag: &str| Plain::tuple(&[Value::from(tag), Value::from(number)]);
-        cx.write(Write::Theirs(tagged("fsync")));
+        cx.write(Write::Python(tagged("fsync")));
         self.written.push_back(number);
         if is_awaited || !cx.durable() {
-            cx.send(cx.id, Msg::Theirs(tagged("synced")));
+            cx.send(cx.id, Msg::Python(tagged("synced")));
         }
     }
 

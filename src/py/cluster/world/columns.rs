@@ -219,7 +219,7 @@ pub fn values<'py>(
 ) -> PyResult<[Bound<'py, PyAny>; 3]> {
     let object = if matches!(op.call, Call::External(_)) { program_object } else { object };
     let key = object(py, &described.key)?;
-    let Call::Theirs(call) = &op.call else {
+    let Call::Python(call) = &op.call else {
         return Ok([key, object(py, &described.argument)?, object(py, &described.result)?]);
     };
     // The requests and responses of Python nodes may hold values that `Value` cannot represent.

@@ -37,7 +37,7 @@ impl Inner {
             // Parse a repeated object only once: in a large cluster, each node lists all the others.
             let is_same = before.replace(node.clone()).is_some_and(|it: Object<'_>| it.is(&node));
             let actor = match actors.last() {
-                Some((_, actor @ Actor::Ours(_))) if is_same => actor.clone(),
+                Some((_, actor @ Actor::Builtin(_))) if is_same => actor.clone(),
                 _ => self.read_node(name.to_str()?, &node)?,
             };
             actors.push((name, actor));
@@ -54,9 +54,9 @@ impl Inner {
 
     fn read_node(&self, name: &str, node: &Object<'_>) -> PyResult<Actor> {
         if node.is_instance_of::<PyDict>() || node.is_instance_of::<PyString>() {
-            return Ok(Actor::Ours(from_python(node, Some(&self.env.names), name)?));
+            return Ok(Actor::Builtin(from_python(node, Some(&self.env.names), name)?));
         }
-        HostNode::of(node)?.map_or_else(|| PyNode::new(node).map(Actor::Theirs), |it| Ok(Actor::Host(it)))
+        HostNode::of(node)?.map_or_else(|| PyNode::new(node).map(Actor::Python), |it| Ok(Actor::Host(it)))
     }
 
     /// Returns the initial state of a node, whose type determines how its inputs are parsed.
@@ -66,22 +66,22 @@ impl Inner {
 
     pub fn read_msg(&self, to: NodeId, msg: &Object<'_>) -> PyResult<Msg> {
         match self.kind(to) {
-            Actor::Ours(_) => from_python(msg, Some(&self.env.names), "message").map(Msg::Ours),
-            _ => Plain::encode(msg, "message").map(Msg::Theirs),
+            Actor::Builtin(_) => from_python(msg, Some(&self.env.names), "message").map(Msg::Builtin),
+            _ => Plain::encode(msg, "message").map(Msg::Python),
         }
     }
 
     pub fn read_call(&self, node: NodeId, call: &Object<'_>) -> PyResult<Call> {
         match self.kind(node) {
-            Actor::Ours(_) => from_python(call, Some(&self.env.names), "call").map(Call::Ours),
-            _ => Plain::encode(call, "call").map(Call::Theirs),
+            Actor::Builtin(_) => from_python(call, Some(&self.env.names), "call").map(Call::Builtin),
+            _ => Plain::encode(call, "call").map(Call::Python),
         }
     }
 
     pub fn read_timer(&self, node: NodeId, timer: &Object<'_>) -> PyResult<Timer> {
         match self.kind(node) {
-            Actor::Ours(_) => from_python(timer, Some(&self.env.names), "timer").map(Timer::Ours),
-            _ => Plain::encode(timer, "timer").map(Timer::Theirs),
+            Actor::Builtin(_) => from_python(timer, Some(&self.env.names), "timer").map(Timer::Builtin),
+            _ => Plain::encode(timer, "timer").map(Timer::Python),
         }
     }
 
@@ -114,17 +114,17 @@ impl Inner {
     /// Parses a replacement state for a node. It must belong to the node's protocol.
     pub fn read_state(&self, node: NodeId, state: &Object<'_>) -> PyResult<Actor> {
         match self.kind(node) {
-            Actor::Theirs(own) => {
+            Actor::Python(own) => {
                 let attributes =
                     state.cast().map_err(|_| bad_type("state", state, "a dict of attributes"))?;
-                own.with_attributes(attributes).map(Actor::Theirs)
+                own.with_attributes(attributes).map(Actor::Python)
             }
             Actor::Host(_) | Actor::External => {
                 Err(NotSimulated::new_err("editing the state of a running program"))
             }
             Actor::Snapshot(_) => unreachable!("`core` never returns a recorder"),
-            Actor::Ours(own) => match from_python(state, Some(&self.env.names), "state")? {
-                other if discriminant(&other) == discriminant(own) => Ok(Actor::Ours(other)),
+            Actor::Builtin(own) => match from_python(state, Some(&self.env.names), "state")? {
+                other if discriminant(&other) == discriminant(own) => Ok(Actor::Builtin(other)),
                 _ => Err(bad_value("state", state, format!("a state of a {} node", label(own)))),
             },
         }
@@ -133,11 +133,11 @@ impl Inner {
     /// Parses replacement disk contents for a node.
     pub fn read_disk(&self, node: NodeId, disk: &Object<'_>) -> PyResult<Disk> {
         match self.world.node(node).disk() {
-            Disk::Ours(own) => match from_python(disk, Some(&self.env.names), "disk")? {
-                other if discriminant(&other) == discriminant(own) => Ok(Disk::Ours(other)),
+            Disk::Builtin(own) => match from_python(disk, Some(&self.env.names), "disk")? {
+                other if discriminant(&other) == discriminant(own) => Ok(Disk::Builtin(other)),
                 _ => Err(bad_value("disk", disk, format!("a disk of a {} node", label(self.kind(node))))),
             },
-            _ => Plain::encode(disk, "disk").map(|it| Disk::Theirs(Whole(it))),
+            _ => Plain::encode(disk, "disk").map(|it| Disk::Python(Whole(it))),
         }
     }
 

@@ -154,12 +154,12 @@ pub fn show<'py>(
     let (nodes, flaws) = (PyDict::new(py), PyList::empty(py));
     for (id, part) in global.iter().flat_map(|it| &it.parts) {
         let (node, channels) = (PyDict::new(py), PyDict::new(py));
-        let builtin = matches!(part.state.core(), Actor::Ours(_));
+        let builtin = matches!(part.state.core(), Actor::Builtin(_));
         node.set_item("state", bare(shown::state(py, names, Some(&part.state))?, builtin)?)?;
         node.set_item("disk", bare(shown::disk(py, names, &part.disk)?, builtin)?)?;
         node.set_item("timers", part.timers.iter().map(|(timer, _)| label(timer)).collect::<Vec<_>>())?;
         for (from, messages) in &part.channels {
-            let message = |msg| bare(shown::msg(py, names, msg)?, matches!(msg, Msg::Ours(_)));
+            let message = |msg| bare(shown::msg(py, names, msg)?, matches!(msg, Msg::Builtin(_)));
             let messages: Vec<Object<'_>> = messages.iter().map(message).collect::<PyResult<_>>()?;
             channels.set_item(name(*from), messages)?;
         }

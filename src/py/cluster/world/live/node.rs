@@ -55,7 +55,7 @@ impl Interpreter<Actor> for Hooks {
             Plain::encode(shown::status(py, Some(state), state, disk)?.items().as_any(), "status")
         })?;
         let mut bytes = Vec::new();
-        Actor::encode_msg(&Msg::Theirs(items), &mut bytes)?;
+        Actor::encode_msg(&Msg::Python(items), &mut bytes)?;
         Ok(bytes)
     }
 }

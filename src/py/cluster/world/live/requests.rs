@@ -166,7 +166,7 @@ impl Engine {
         self.query(py, Some(id), Query::Status)?;
         let status = self.open()?.member(id).and_then(|it| it.status.clone());
         match status.map(|it| Actor::decode_msg(&it)).transpose().map_err(LiveError::new_err)? {
-            Some(Msg::Theirs(items)) => PyDict::from_sequence(&items.decode(py)?).map(Some),
+            Some(Msg::Python(items)) => PyDict::from_sequence(&items.decode(py)?).map(Some),
             _ => {
                 let _ = self.read_disk(py, id); // with a damaged log, the node is shown as it last was
                 let mut inner = self.open()?;
