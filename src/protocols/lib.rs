@@ -5,6 +5,8 @@
 #[macro_use]
 mod union;
 
+mod lanes;
+
 use std::hash::{Hash, Hasher};
 
 use distlab_data::{Deserialize, Serialize};

@@ -26,6 +26,7 @@ use super::Node;
 use super::config::{Config, Control, Deadlock, Mutant};
 use super::disk::Write;
 use super::message::{Body, Call, End, Item, Msg, Reply, Timer, TxnId};
+use crate::lanes;
 
 /// A client. All fields except `config` are volatile and have defaults.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -164,13 +165,9 @@ impl Client {
 
     /// Starts a transaction in an idle lane (session), or queues it if all `max_lanes` lanes are busy.
     fn begin(&mut self, cx: &mut Cx<'_, Node>, op: OpId, program: Arc<[Op]>) {
-        let lane = match self.idle.pop() {
-            Some(lane) => lane,
-            None if self.lanes.len() < self.config.max_lanes.max(1) as usize => {
-                self.lanes.push(Lane::default());
-                (self.lanes.len() - 1) as u32
-            }
-            None => return self.queue.push_back((op, program)),
+        let limit = self.config.max_lanes.max(1) as usize;
+        let Some(lane) = lanes::acquire(&mut self.lanes, &mut self.idle, limit, Lane::default) else {
+            return self.queue.push_back((op, program));
         };
         self.clock += 1;
         let incarnation = cx.disk().incarnation;

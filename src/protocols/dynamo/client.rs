@@ -22,6 +22,7 @@ use super::message::{Answer, Call, ClientRequest, Msg, Reply, RequestKind, Reque
 use super::reach::Unreachable;
 use super::ring::RingKey;
 use super::sharded_map::ShardedMap;
+use crate::lanes::Lane;
 
 /// The client's timeout as a multiple of the servers' timeout. It is longer because a coordinator may itself
 /// wait for timeouts.
@@ -45,7 +46,7 @@ pub struct Client {
     /// The client's lanes: slots for concurrent operations, each with its own sequence numbers and one
     /// operation at a time.
     #[serde(default)]
-    lanes: SmallVec<[Lane; 1]>,
+    lanes: SmallVec<[Lane<PendingOp>; 1]>,
     /// A stack of the lanes that have no operation in flight.
     #[serde(default)]
     idle: SmallVec<[u32; 4]>,
@@ -64,14 +65,6 @@ struct KeyState {
     /// Whether the client has received neither a read result nor a write acknowledgement for the key.
     #[serde(default)]
     is_unread: bool,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Lane {
-    /// The sequence number of the lane's latest request.
-    seq: u64,
-    /// The operation in flight, if any.
-    asking: Option<PendingOp>,
 }
 
 /// An operation in flight.
@@ -146,8 +139,7 @@ impl Client {
             _ => return cx.reply_at_once(op, Reply::Refused { reason: "not a server".into() }),
         };
         let lane = self.idle.pop().unwrap_or_else(|| {
-            // Lanes are lost in a crash. Starting from the incarnation keeps sequence numbers increasing.
-            self.lanes.push(Lane { seq: u64::from(cx.disk().lives) << 32, asking: None });
+            self.lanes.push(Lane::new(cx.disk().lives));
             (self.lanes.len() - 1) as u32
         });
         self.start(cx, (op, lane), RingKey::of(key), put, manner, then);

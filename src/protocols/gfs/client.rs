@@ -20,6 +20,7 @@ use super::message::{
     NamespaceRequest, NamespaceResponse, NodeLocation, Purpose, Pushing, Read, Reply, Tag, Timer,
 };
 use super::names::{Handle, Reason, Verb};
+use crate::lanes;
 
 /// Number of attempts after which an operation on an unavailable chunk fails.
 const MAX_ATTEMPTS: u32 = 20;
@@ -148,9 +149,7 @@ impl Client {
             _ => {}
         }
         let lane = self.idle.pop().unwrap_or_else(|| {
-            // Lanes are lost in a crash. Putting the boot count in the high bits keeps sequence numbers
-            // increasing across restarts.
-            self.lanes.push(Lane { seq: u64::from(cx.boots()) << 32, job: None });
+            self.lanes.push(Lane { seq: lanes::seq_at_start(cx.boots()), job: None });
             (self.lanes.len() - 1) as u32
         });
         let job = Job {

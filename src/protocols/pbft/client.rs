@@ -22,6 +22,7 @@ use super::Node;
 use super::config::{Config, Mutant};
 use super::disk::Write;
 use super::message::{Msg, Reply, Request, Timer};
+use crate::lanes::Lane;
 
 /// Maximum number of concurrent operations of a client. Further ones are queued.
 const MAX_LANES: usize = 1_024;
@@ -40,19 +41,10 @@ pub struct Client {
     view: u32,
     /// The client's sessions (lanes), each of which runs one operation at a time.
     #[serde(default)]
-    lanes: Vec<Lane>,
+    lanes: Vec<Lane<PendingOp>>,
     /// The operations that wait because `MAX_LANES` operations are already in flight.
     #[serde(default)]
     queue: VecDeque<(OpId, Op)>,
-}
-
-/// A client session, which runs one operation at a time.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Lane {
-    /// Sequence number of the lane's latest operation.
-    seq: u64,
-    /// The operation in flight, if any.
-    asking: Option<PendingOp>,
 }
 
 /// An operation that waits for replies.
@@ -86,9 +78,7 @@ impl Client {
         let lane = match self.lanes.iter().position(|it| it.asking.is_none()) {
             Some(lane) => lane,
             None if self.lanes.len() < MAX_LANES => {
-                // Lanes are lost in a crash. Starting from the incarnation keeps sequence numbers increasing
-                // across restarts.
-                self.lanes.push(Lane { seq: u64::from(cx.disk().lives) << 32, asking: None });
+                self.lanes.push(Lane::new(cx.disk().lives));
                 self.lanes.len() - 1
             }
             None => return self.queue.push_back((op, operation)),

@@ -26,6 +26,7 @@ use super::config::{ClientConfig, ReadMode};
 use super::disk::Write;
 use super::log::Command;
 use super::message::{Call, Msg, Reply, Response, Timer};
+use crate::lanes;
 
 /// A flag bit that is set in the sequence number of a session registration, so that it differs from those of
 /// all commands.
@@ -132,16 +133,11 @@ impl Client {
 
     /// Sends an operation in an idle lane (session), or queues it if all are busy.
     fn begin(&mut self, cx: &mut Cx<'_, Node>, op: OpId, operation: Op) {
-        let lane = match self.idle.pop() {
-            Some(lane) => lane,
-            None if self.lanes.len() < self.config.max_lanes.max(1) as usize => {
-                // Lanes are lost in a crash. Putting the incarnation in the high bits keeps new sequence
-                // numbers above the old ones.
-                let seq = u64::from(cx.disk().incarnation) << 32;
-                self.lanes.push(Lane { seq, registered: false, registrations: 0, asking: None });
-                (self.lanes.len() - 1) as u32
-            }
-            None => return self.queue.push_back((op, operation)),
+        let seq = lanes::seq_at_start(cx.disk().incarnation);
+        let new = || Lane { seq, registered: false, registrations: 0, asking: None };
+        let limit = self.config.max_lanes.max(1) as usize;
+        let Some(lane) = lanes::acquire(&mut self.lanes, &mut self.idle, limit, new) else {
+            return self.queue.push_back((op, operation));
         };
         let (id, mode) = (cx.id, self.config.read_mode);
         let any_replica = matches!(mode, ReadMode::Follower | ReadMode::Session) && operation.is_read();

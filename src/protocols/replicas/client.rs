@@ -24,6 +24,7 @@ use super::disk::Write;
 use super::message::{Call, Msg, Reply, Timer};
 use super::state::{Command, Effect, Named};
 use crate::configuration::{self, Announcement, Scheme};
+use crate::lanes::{self, Lane};
 
 /// Maximum number of operations in flight per client. Further operations are queued.
 const MAX_LANES: usize = 1_024;
@@ -45,7 +46,7 @@ pub struct Client {
     joining: Vec<NodeId>,
     /// The client's sessions (lanes), one for each concurrent operation. They are created on demand.
     #[serde(default)]
-    lanes: Vec<Lane>,
+    lanes: Vec<Lane<InFlight>>,
     /// A stack of the indices of the lanes that have no operation in flight.
     #[serde(default)]
     idle: Vec<u32>,
@@ -55,15 +56,6 @@ pub struct Client {
     /// Round-robin counter for reads that any server may serve.
     #[serde(default)]
     turn: u32,
-}
-
-/// A client session: a sequence of operations, of which at most one is in flight.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Lane {
-    /// The sequence number of the latest operation.
-    seq: u64,
-    /// The operation in flight, if any.
-    asking: Option<InFlight>,
 }
 
 /// An operation that has been sent and is not complete yet.
@@ -155,15 +147,9 @@ impl Client {
 
     /// Sends an operation in an idle lane (session), or queues it if all are busy.
     fn begin(&mut self, cx: &mut Cx<'_, Node>, op: OpId, operation: Op, server: Option<NodeId>) {
-        let lane = match self.idle.pop() {
-            Some(lane) => lane,
-            None if self.lanes.len() < MAX_LANES => {
-                // Lanes are lost in a crash. Putting the incarnation in the high bits keeps new sequence
-                // numbers above the old ones.
-                self.lanes.push(Lane { seq: u64::from(cx.disk().own().incarnation) << 32, asking: None });
-                (self.lanes.len() - 1) as u32
-            }
-            None => return self.queue.push_back((op, operation, server)),
+        let new = || Lane::new(cx.disk().own().incarnation);
+        let Some(lane) = lanes::acquire(&mut self.lanes, &mut self.idle, MAX_LANES, new) else {
+            return self.queue.push_back((op, operation, server));
         };
         let slot = &mut self.lanes[lane as usize];
         slot.seq += 1;
