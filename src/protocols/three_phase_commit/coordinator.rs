@@ -2,7 +2,7 @@
 use std::sync::Arc;
 
 use distlab_components::commitment::{
-    Answers, Collecting, Decision, Open, Participants, Record, RecordedOutcome, Txn, Values, Write,
+    Answers, Collecting, Decision, Open, Participants, RecordedOutcome, Txn,
 };
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, SortedMap, SortedSet, Status};
@@ -11,6 +11,7 @@ use super::Node;
 use super::config::{Config, Mutant};
 use super::message::{Msg, Timer};
 use crate::two_phase_commit as two_phase;
+use crate::two_phase_commit::records::{self, write};
 
 /// A coordinator. All fields except `config` are volatile and have defaults.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -192,16 +193,8 @@ impl Coordinator {
         });
         let recipients: Participants =
             collecting.participants.iter().copied().filter(|it| Some(*it) != informed).collect();
-        let settled = match decision {
-            Decision::Commit => RecordedOutcome::Committed {
-                answers: collecting.answers(),
-                participants: collecting.participants,
-            },
-            Decision::Abort => RecordedOutcome::Aborted,
-        };
         let awaited = self.config.acks && !recipients.is_empty();
-        let open = awaited.then(|| Open::Announcing { decision, participants: recipients.clone() });
-        write(cx, txn, open, Some(settled));
+        records::decide(cx, txn, collecting, decision, awaited.then(|| recipients.clone()));
         if awaited {
             self.unacknowledged.insert(txn, recipients.iter().copied().collect());
             cx.arm(Timer::Acks(txn), self.config.ack_timeout);
@@ -264,18 +257,11 @@ impl Coordinator {
 }
 
 fn send_result(cx: &mut Cx<'_, Node>, txn: Txn) {
-    let (decision, answers) = match cx.disk().settled.get(&txn) {
-        Some(RecordedOutcome::Committed { answers, .. }) => (Decision::Commit, answers.clone()),
-        Some(RecordedOutcome::Aborted) | None => (Decision::Abort, Answers::default()),
-    };
+    let (decision, answers) = records::result(cx.disk(), txn);
     // This coordinator has a record of every transaction that it began, so clients need not know its
     // incarnation.
     let result = two_phase::Msg::Result { txn, decision, answers, epoch: 0 };
     cx.send(txn.client, Msg::Client(result));
-}
-
-fn write(cx: &mut Cx<'_, Node>, txn: Txn, open: Option<Open>, settled: Option<RecordedOutcome>) {
-    cx.write(Write::Record(Box::new(Record { txn, open, settled, values: Values::new() })));
 }
 
 pub(super) fn decision_message(txn: Txn, decision: Decision) -> Msg {

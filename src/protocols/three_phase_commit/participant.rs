@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use distlab_components::commitment::{
-    Answers, Decision, Locks, Op, Open, Participants, Record, RecordedOutcome, Txn, Values, Write, stage,
+    Answers, Decision, Locks, Op, Open, Participants, RecordedOutcome, Txn,
 };
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, SortedMap, Status};
@@ -13,6 +13,7 @@ use super::config::{Config, Mutant};
 use super::message::{Msg, Timer};
 use super::termination::{Doubt, Stage};
 use crate::two_phase_commit as two_phase;
+use crate::two_phase_commit::records::{self, Working, has_record, write};
 
 /// A participant. All fields except `config` are volatile and have defaults.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -29,15 +30,6 @@ pub struct Participant {
     /// The locks of the in-doubt transactions.
     #[serde(default)]
     pub locks: Locks,
-}
-
-/// The state of a transaction before the vote. At least one of the two fields is set.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Working {
-    /// The operations, once they have arrived from the client.
-    ops: Option<Arc<[Op]>>,
-    /// The coordinator and all participants, once the vote request has arrived.
-    asked: Option<(NodeId, Participants)>,
 }
 
 impl Participant {
@@ -57,7 +49,7 @@ impl Participant {
         let doubts: Vec<_> = cx.disk().in_doubt().map(|(txn, staged)| (txn, staged.clone())).collect();
         for (txn, staged) in doubts {
             if self.breaks(Mutant::ForgetVote) {
-                write(cx, txn, None, None, Values::new());
+                write(cx, txn, None, None);
                 continue;
             }
             self.locks.take(txn, &staged.keys);
@@ -107,7 +99,7 @@ impl Participant {
     }
 
     fn on_work(&mut self, cx: &mut Cx<'_, Node>, txn: Txn, ops: Arc<[Op]>) {
-        if cx.disk().open.contains_key(&txn) || cx.disk().settled.contains_key(&txn) {
+        if has_record(cx.disk(), txn) {
             return; // late or duplicate
         }
         let working = self.working.entry(txn).or_default();
@@ -138,38 +130,16 @@ impl Participant {
     /// missing one.
     fn proceed(&mut self, cx: &mut Cx<'_, Node>, txn: Txn) {
         let Some(working) = self.working.get(&txn) else { return };
-        match (&working.ops, &working.asked) {
-            (Some(ops), Some((coordinator, participants))) => {
-                let (ops, coordinator, participants) = (ops.clone(), *coordinator, participants.clone());
-                self.working.remove(&txn);
-                cx.disarm(Timer::Prepare(txn));
-                self.vote(cx, txn, &ops, coordinator, participants);
-            }
-            _ => cx.arm(Timer::Prepare(txn), self.config.prepare_timeout),
-        }
-    }
-
-    /// Casts the irrevocable vote: YES if the operations succeed, no random NO is drawn, and all locks are
-    /// acquired.
-    fn vote(
-        &mut self,
-        cx: &mut Cx<'_, Node>,
-        txn: Txn,
-        ops: &[Op],
-        coordinator: NodeId,
-        participants: Participants,
-    ) {
-        let staged = stage(&cx.disk().values, ops);
-        let able = staged.filter(|_| !cx.chance(self.config.no_per_million));
-        let Some(staged) = able.filter(|staged| self.locks.take(txn, &staged.keys)) else {
-            cx.note("voted no", txn.number());
-            write(cx, txn, None, Some(RecordedOutcome::Aborted), Values::new());
+        let Some(ballot) = working.ballot() else {
+            return cx.arm(Timer::Prepare(txn), self.config.prepare_timeout);
+        };
+        self.working.remove(&txn);
+        cx.disarm(Timer::Prepare(txn));
+        let coordinator = ballot.coordinator;
+        let Some(staged) = records::vote(cx, &mut self.locks, txn, ballot, self.config.no_per_million) else {
             return cx.send(coordinator, Msg::Vote { txn, yes: false, answers: Answers::default() });
         };
         let yes = Msg::Vote { txn, yes: true, answers: staged.answers.clone() };
-        let prepared =
-            Open::Prepared { coordinator, participants, staged: staged.into(), precommitted: false };
-        write(cx, txn, Some(prepared), None, Values::new());
         if self.breaks(Mutant::VoteBeforeSync) {
             cx.send_at_once(coordinator, yes);
         } else {
@@ -184,7 +154,7 @@ impl Participant {
     fn give_up(&mut self, cx: &mut Cx<'_, Node>, txn: Txn) {
         let Some(working) = self.working.remove(&txn) else { return };
         cx.note("gave up", txn.number());
-        write(cx, txn, None, Some(RecordedOutcome::Aborted), Values::new());
+        write(cx, txn, None, Some(RecordedOutcome::Aborted));
         if let Some((coordinator, _)) = working.asked {
             cx.send(coordinator, Msg::Vote { txn, yes: false, answers: Answers::default() });
         }
@@ -196,8 +166,7 @@ impl Participant {
             Some(Open::Prepared { coordinator, .. }) => *coordinator,
             _ => from,
         };
-        let known = cx.disk().open.contains_key(&txn) || cx.disk().settled.contains_key(&txn);
-        if decision == Decision::Commit && !known {
+        if decision == Decision::Commit && !has_record(cx.disk(), txn) {
             return cx.note("commit from unknown node", txn.number());
         }
         if cx.disk().decision(txn).is_none() {
@@ -214,34 +183,20 @@ impl Participant {
             cx.disarm(Timer::Prepare(txn));
         }
         let Some(Open::Prepared { participants, staged, .. }) = cx.disk().open.get(&txn).cloned() else {
-            return write(cx, txn, None, Some(RecordedOutcome::Aborted), Values::new());
+            return write(cx, txn, None, Some(RecordedOutcome::Aborted));
         };
-        let (settled, values, note) = match decision {
-            Decision::Commit => {
-                let settled = RecordedOutcome::Committed { participants, answers: Answers::default() };
-                (settled, staged.writes.clone(), "committed")
-            }
-            Decision::Abort => (RecordedOutcome::Aborted, Values::new(), "aborted"),
-        };
-        write(cx, txn, None, Some(settled), values);
+        match decision {
+            Decision::Commit => records::commit(cx, txn, participants, &staged),
+            Decision::Abort => write(cx, txn, None, Some(RecordedOutcome::Aborted)),
+        }
         self.locks.release(txn, &staged.keys);
         self.doubts.remove(&txn);
         cx.disarm(Timer::Decision(txn));
         cx.disarm(Timer::Round(txn));
-        cx.note(note, txn.number());
+        cx.note(if decision == Decision::Commit { "committed" } else { "aborted" }, txn.number());
     }
 
     pub(super) fn breaks(&self, rule: Mutant) -> bool {
         self.config.mutant == Some(rule)
     }
-}
-
-pub(super) fn write(
-    cx: &mut Cx<'_, Node>,
-    txn: Txn,
-    open: Option<Open>,
-    settled: Option<RecordedOutcome>,
-    values: Values,
-) {
-    cx.write(Write::Record(Box::new(Record { txn, open, settled, values })));
 }

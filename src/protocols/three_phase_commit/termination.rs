@@ -17,7 +17,7 @@
 //! A recovered participant may have missed a decision. It neither coordinates nor counts, unless all
 //! participants are up and all of them have crashed since their votes.
 
-use distlab_components::commitment::{Decision, Open, Participants, Txn, Values};
+use distlab_components::commitment::{Decision, Open, Participants, Txn};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, SortedMap, SortedSet};
 
@@ -25,7 +25,8 @@ use super::Node;
 use super::config::Mutant;
 use super::coordinator::decision_message;
 use super::message::{InDoubtState, Msg, Timer};
-use super::participant::{Participant, write};
+use super::participant::Participant;
+use crate::two_phase_commit::records::write;
 
 /// An in-doubt transaction: the participant has voted YES and does not know the decision.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -211,7 +212,7 @@ fn persist_precommit(cx: &mut Cx<'_, Node>, txn: Txn) {
         return;
     };
     let open = Open::Prepared { coordinator, participants, staged, precommitted: true };
-    write(cx, txn, Some(open), None, Values::new());
+    write(cx, txn, Some(open), None);
     cx.note("precommitted", txn.number());
 }
 

@@ -2,7 +2,7 @@
 use std::sync::Arc;
 
 use distlab_components::commitment::{
-    Answers, Collecting, Decision, Open, Participants, Record, RecordedOutcome, Txn, Values, Write,
+    Answers, Collecting, Decision, Open, Participants, RecordedOutcome, Txn, Write,
 };
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, SortedMap, SortedSet, Status};
@@ -10,6 +10,7 @@ use distlab_sim::{Cx, NodeId, SortedMap, SortedSet, Status};
 use super::Node;
 use super::config::{Config, Mutant};
 use super::message::{Msg, Timer};
+use super::records::{self, write};
 
 /// A coordinator. All fields except `config` are volatile and have defaults.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -153,16 +154,8 @@ impl Coordinator {
         if self.config.presumed_abort && decision == Decision::Abort {
             self.aborted.insert(txn);
         } else {
-            let settled = match decision {
-                Decision::Commit => RecordedOutcome::Committed {
-                    answers: collecting.answers(),
-                    participants: collecting.participants,
-                },
-                Decision::Abort => RecordedOutcome::Aborted,
-            };
             let awaited = self.config.acks && !recipients.is_empty();
-            let open = awaited.then(|| Open::Announcing { decision, participants: recipients.clone() });
-            write(cx, txn, open, Some(settled));
+            records::decide(cx, txn, collecting, decision, awaited.then(|| recipients.clone()));
             if awaited {
                 self.unacknowledged.insert(txn, recipients.iter().copied().collect());
                 cx.arm(Timer::Acks(txn), self.config.ack_timeout);
@@ -180,10 +173,7 @@ impl Coordinator {
     }
 
     fn send_result(&self, cx: &mut Cx<'_, Node>, txn: Txn) {
-        let (decision, answers) = match cx.disk().settled.get(&txn) {
-            Some(RecordedOutcome::Committed { answers, .. }) => (Decision::Commit, answers.clone()),
-            Some(RecordedOutcome::Aborted) | None => (Decision::Abort, Answers::default()),
-        };
+        let (decision, answers) = records::result(cx.disk(), txn);
         let epoch = cx.disk().incarnation;
         cx.send(txn.client, Msg::Result { txn, decision, answers, epoch });
     }
@@ -228,10 +218,6 @@ impl Coordinator {
     fn breaks(&self, rule: Mutant) -> bool {
         self.config.mutant == Some(rule)
     }
-}
-
-fn write(cx: &mut Cx<'_, Node>, txn: Txn, open: Option<Open>, settled: Option<RecordedOutcome>) {
-    cx.write(Write::Record(Box::new(Record { txn, open, settled, values: Values::new() })));
 }
 
 pub(super) fn decision_message(txn: Txn, decision: Decision) -> Msg {

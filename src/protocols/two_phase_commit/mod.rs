@@ -61,6 +61,7 @@ mod coordinator;
 mod invariants;
 mod message;
 mod participant;
+pub(crate) mod records;
 
 pub use client::Client;
 pub use config::{ClientConfig, Config, Mutant};

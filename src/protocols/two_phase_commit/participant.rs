@@ -2,8 +2,7 @@
 use std::sync::Arc;
 
 use distlab_components::commitment::{
-    Answers, Decision, Locks, Op, Open, Participants, Record, RecordedOutcome, Staged, Txn, Values, Write,
-    stage,
+    Answers, Decision, Locks, Op, Open, Participants, RecordedOutcome, Staged, Txn,
 };
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, SortedMap, Status};
@@ -12,6 +11,7 @@ use super::Node;
 use super::config::{Config, Mutant};
 use super::coordinator::decision_message;
 use super::message::{Msg, Timer};
+use super::records::{self, Working, has_record, write};
 
 /// A participant. All fields except `config` are volatile and have defaults.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -27,15 +27,6 @@ pub struct Participant {
     pub locks: Locks,
 }
 
-/// The state of a transaction before the vote. At least one of the two fields is set.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Working {
-    /// The operations, once they have arrived from the client.
-    ops: Option<Arc<[Op]>>,
-    /// The coordinator and all participants, once the vote request has arrived.
-    asked: Option<(NodeId, Participants)>,
-}
-
 impl Participant {
     /// Creates a participant that has not started yet.
     pub fn new(config: Config) -> Self {
@@ -48,7 +39,7 @@ impl Participant {
             cx.disk().in_doubt().map(|(txn, staged)| (txn, staged.clone())).collect();
         for (txn, staged) in doubts {
             if self.breaks(Mutant::ForgetVote) {
-                write(cx, txn, None, None, Values::new());
+                write(cx, txn, None, None);
                 continue;
             }
             if !self.breaks(Mutant::ForgetLocks) {
@@ -97,7 +88,7 @@ impl Participant {
     }
 
     fn on_work(&mut self, cx: &mut Cx<'_, Node>, txn: Txn, ops: Arc<[Op]>) {
-        if has_record(cx, txn) {
+        if has_record(cx.disk(), txn) {
             return; // late or duplicate
         }
         let working = self.working.entry(txn).or_default();
@@ -135,41 +126,19 @@ impl Participant {
     /// missing one.
     fn proceed(&mut self, cx: &mut Cx<'_, Node>, txn: Txn) {
         let Some(working) = self.working.get(&txn) else { return };
-        match (&working.ops, &working.asked) {
-            (Some(ops), Some((coordinator, participants))) => {
-                let (ops, coordinator, participants) = (ops.clone(), *coordinator, participants.clone());
-                self.working.remove(&txn);
-                cx.disarm(Timer::Prepare(txn));
-                self.vote(cx, txn, &ops, coordinator, participants);
-            }
-            _ => cx.arm(Timer::Prepare(txn), self.config.prepare_timeout),
-        }
-    }
-
-    /// Casts the irrevocable vote: YES if the operations succeed, no random NO is drawn, and all locks are
-    /// acquired.
-    fn vote(
-        &mut self,
-        cx: &mut Cx<'_, Node>,
-        txn: Txn,
-        ops: &[Op],
-        coordinator: NodeId,
-        participants: Participants,
-    ) {
-        let staged = stage(&cx.disk().values, ops);
-        let able = staged.filter(|_| !cx.chance(self.config.no_per_million));
-        let Some(staged) = able.filter(|staged| self.locks.take(txn, &staged.keys)) else {
-            cx.note("voted no", txn.number());
-            write(cx, txn, None, Some(RecordedOutcome::Aborted), Values::new());
+        let Some(ballot) = working.ballot() else {
+            return cx.arm(Timer::Prepare(txn), self.config.prepare_timeout);
+        };
+        self.working.remove(&txn);
+        cx.disarm(Timer::Prepare(txn));
+        let coordinator = ballot.coordinator;
+        let Some(staged) = records::vote(cx, &mut self.locks, txn, ballot, self.config.no_per_million) else {
             return cx.send(coordinator, Msg::Vote { txn, yes: false, answers: Answers::default() });
         };
         if self.breaks(Mutant::UnlockEarly) {
             self.locks.release(txn, &staged.keys);
         }
         let yes = Msg::Vote { txn, yes: true, answers: staged.answers.clone() };
-        let prepared =
-            Open::Prepared { coordinator, participants, staged: staged.into(), precommitted: false };
-        write(cx, txn, Some(prepared), None, Values::new());
         if self.breaks(Mutant::VoteBeforeSync) {
             cx.send_at_once(coordinator, yes);
         } else {
@@ -183,7 +152,7 @@ impl Participant {
     fn give_up(&mut self, cx: &mut Cx<'_, Node>, txn: Txn) {
         let Some(working) = self.working.remove(&txn) else { return };
         cx.note("gave up", txn.number());
-        write(cx, txn, None, Some(RecordedOutcome::Aborted), Values::new());
+        write(cx, txn, None, Some(RecordedOutcome::Aborted));
         if let Some((coordinator, _)) = working.asked {
             cx.send(coordinator, Msg::Vote { txn, yes: false, answers: Answers::default() });
         }
@@ -198,8 +167,7 @@ impl Participant {
                 None => cx.note("commit from unknown node", txn.number()),
             };
         };
-        let settled = RecordedOutcome::Committed { participants, answers: Answers::default() };
-        write(cx, txn, None, Some(settled), staged.writes.clone());
+        records::commit(cx, txn, participants, &staged);
         self.finish(cx, txn, &staged, "committed");
         self.acknowledge(cx, coordinator, txn, Decision::Commit);
     }
@@ -217,7 +185,7 @@ impl Participant {
 
     fn abort(&mut self, cx: &mut Cx<'_, Node>, txn: Txn) {
         let staged = cx.disk().staged(txn).cloned();
-        write(cx, txn, None, Some(RecordedOutcome::Aborted), Values::new());
+        write(cx, txn, None, Some(RecordedOutcome::Aborted));
         if self.working.remove(&txn).is_some() {
             cx.disarm(Timer::Prepare(txn));
         }
@@ -276,19 +244,4 @@ impl Participant {
     fn breaks(&self, rule: Mutant) -> bool {
         self.config.mutant == Some(rule)
     }
-}
-
-/// Returns `true` if the participant has voted on `txn` or knows its outcome.
-fn has_record(cx: &Cx<'_, Node>, txn: Txn) -> bool {
-    cx.disk().open.contains_key(&txn) || cx.disk().settled.contains_key(&txn)
-}
-
-fn write(
-    cx: &mut Cx<'_, Node>,
-    txn: Txn,
-    open: Option<Open>,
-    settled: Option<RecordedOutcome>,
-    values: Values,
-) {
-    cx.write(Write::Record(Box::new(Record { txn, open, settled, values })));
 }
