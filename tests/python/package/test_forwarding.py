@@ -24,6 +24,8 @@ INDIRECT = {
 }
 """The methods that forward through a function of another name, with its call."""
 
+OLD_NAMES = {"says": "self.accepts_message(", "is_asked": "self.accepts_call("}
+
 
 def methods(path, header):
     """Return the text that follows the name of each method of a trait or an implementation."""
@@ -37,7 +39,8 @@ def methods(path, header):
 def not_forwarded(declared, defined, header):
     def is_forwarded(name):
         body = defined.get(name, "")
-        return any(call in body for call in (f".{name}(", f"::{name}", INDIRECT.get((header, name), f".{name}(")))
+        indirect = INDIRECT.get((header, name)) or OLD_NAMES.get(name, f".{name}(")
+        return any(call in body for call in (f".{name}(", f"::{name}", indirect))
 
     return [name for name in declared if not is_forwarded(name)]
 
