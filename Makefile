@@ -19,6 +19,7 @@ RUSTC_MEMORY := $(if $(wildcard /sys/kernel/mm/transparent_hugepage),MALLOC_CONF
 
 export PATH := $(CURDIR)/$(BIN):$(PATH)
 export VIRTUAL_ENV := $(CURDIR)/.venv
+export RUSTC_WORKSPACE_WRAPPER := $(CURDIR)/.ci/rustc
 export PIP_DISABLE_PIP_VERSION_CHECK := 1
 # Without cached bytecode, every process of the tests would compile its imports again.
 unexport PYTHONDONTWRITEBYTECODE
@@ -92,7 +93,7 @@ $(BIN)/maturin:
 	$(BIN)/python -m pip install --quiet 'maturin>=1.16,<2'
 
 # The install is editable: only a change to Rust code needs a new build.
-$(CORE): $(BIN)/maturin pyproject.toml Cargo.toml Cargo.lock build.rs $(shell find src -type f)
+$(CORE): $(BIN)/maturin pyproject.toml Cargo.toml Cargo.lock build.rs .ci/rustc $(shell find src -type f)
 	@echo '==> Compiling the Rust core'
 	$(RUSTC_MEMORY) PIP_QUIET=1 PIP_COMPILE=false $(BIN)/maturin develop $(CARGO_FLAGS)
 	@rm -f .venv/core-* && touch $@

@@ -245,6 +245,8 @@ macro_rules! protocols {
                     $module::Node::describe(call, reply)
                 })* }
             }
+            // These three serialize messages. `inline` defers their compilation to the crate that calls them.
+            #[inline]
             fn changed(msg: &AnyMsg, path: &str, value: &distlab_sim::Json) -> Result<AnyMsg, String> {
                 match msg { $(AnyMsg::$Variant(inner) => {
                     // A path may name the protocol, as it may name any other variant.
@@ -255,10 +257,12 @@ macro_rules! protocols {
                     $module::Node::changed(inner, path, value).map(AnyMsg::$Variant)
                 })* }
             }
+            #[inline]
             fn slight_lies(msg: &AnyMsg) -> Vec<AnyMsg> {
                 match msg { $(AnyMsg::$Variant(msg) =>
                     $module::Node::slight_lies(msg).into_iter().map(AnyMsg::$Variant).collect(),)* }
             }
+            #[inline]
             fn slight_lie(msg: &AnyMsg, below: &mut dyn FnMut(u64) -> u64) -> Option<AnyMsg> {
                 match msg { $(AnyMsg::$Variant(msg) => $module::Node::slight_lie(msg, below).map(AnyMsg::$Variant),)* }
             }

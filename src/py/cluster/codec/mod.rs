@@ -8,7 +8,7 @@ mod audit;
 pub use audit::audit_codec;
 use distlab_live::codec::Codec;
 use distlab_py_convert::fault;
-use postcard::ser_flavors::Flavor;
+use distlab_py_serde::Append;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -81,25 +81,6 @@ impl Codec for Actor {
             writes.push(take_postcard(&mut bytes)?);
         }
         Ok(writes)
-    }
-}
-
-/// A postcard output that appends to a borrowed buffer.
-struct Append<'a>(&'a mut Vec<u8>);
-
-impl Flavor for Append<'_> {
-    type Output = ();
-
-    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
-        self.0.push(byte);
-        Ok(())
-    }
-    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
-        self.0.extend_from_slice(bytes);
-        Ok(())
-    }
-    fn finalize(self) -> postcard::Result<()> {
-        Ok(())
     }
 }
 
