@@ -11,7 +11,7 @@ BIN := .venv/bin
 RUST_TESTS := --quick
 CARGO_FLAGS := --locked --profile $(PROFILE)
 CORE := .venv/core-$(PROFILE)
-PYTHON_CODE := python examples notebooks tests docs benches $(shell grep -l '^.!.*python' .ci/*)
+PYTHON_CODE := python examples notebooks tests docs benches .ci/backend.py $(shell grep -l '^.!.*python' .ci/*)
 # The protocols are declared inside a macro, so `cargo fmt` does not find them by itself.
 FORMAT_RUST := cargo fmt --all -- $(wildcard src/protocols/*.rs src/protocols/*/mod.rs)
 # With huge pages, the allocator of rustc causes far fewer page faults.
@@ -20,6 +20,7 @@ RUSTC_MEMORY := $(if $(wildcard /sys/kernel/mm/transparent_hugepage),MALLOC_CONF
 export PATH := $(CURDIR)/$(BIN):$(PATH)
 export VIRTUAL_ENV := $(CURDIR)/.venv
 export RUSTC_WORKSPACE_WRAPPER := $(CURDIR)/.ci/rustc
+export MATURIN_NO_MISSING_BUILD_BACKEND_WARNING := 1
 export PIP_DISABLE_PIP_VERSION_CHECK := 1
 # Without cached bytecode, every process of the tests would compile its imports again.
 unexport PYTHONDONTWRITEBYTECODE
@@ -31,7 +32,7 @@ demo: $(CORE) .venv/extra-plot ## run a Raft cluster under faults: a short repor
 	$(BIN)/python -m distlab --out out
 
 test: $(CORE) .venv/extra-suite ## test every area, in Rust and Python, with few seeds
-	.ci/rust-tests $(PROFILE) $(RUST_TESTS)
+	$(RUSTC_MEMORY) .ci/rust-tests $(PROFILE) $(RUST_TESTS)
 	.ci/browser
 	$(BIN)/python -m pytest
 
@@ -48,7 +49,7 @@ lint: $(CORE) .venv/extra-dev ## run every linter and type checker
 	$(BIN)/mypy
 	$(BIN)/python -m mypy.stubtest distlab._core --allowlist .ci/stubs-allow
 	.ci/actionlint
-	cargo clippy $(CARGO_FLAGS) --workspace --all-targets --features python -- -D warnings
+	$(RUSTC_MEMORY) cargo clippy $(CARGO_FLAGS) --workspace --all-targets --features python -- -D warnings
 
 verify: lint api test ## run all checks of CI, with all Rust tests; changes no tracked file
 	.ci/wheel --quick $(PROFILE)

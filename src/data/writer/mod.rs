@@ -79,7 +79,7 @@ impl Scratch {
         parts: &Selection,
         marks: &'static [&'static str],
     ) -> Result<Tokens<'_, '_>, Error> {
-        self.write_tokens(&|writer| value.serialize(writer), parts, marks, true)
+        self.write_tokens(&|writer| writer.value(value), parts, marks, true)
     }
 
     /// Serializes `value` in the representation used for files, and returns the tokens. Each value of a type
@@ -92,7 +92,7 @@ impl Scratch {
         value: &T,
         marks: &'static [&'static str],
     ) -> Result<Tokens<'_, '_>, Error> {
-        self.write_tokens(&|writer| value.serialize(writer), &WHOLE, marks, false)
+        self.write_tokens(&|writer| writer.value(value), &WHOLE, marks, false)
     }
 
     #[inline(never)]
