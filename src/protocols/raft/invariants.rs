@@ -285,7 +285,8 @@ impl Monitor {
                 format!("the snapshot of node {node:?} covers {index} entries, more than are committed");
             return report.push(broken("SnapshotSafety", detail));
         }
-        let state = Fingerprint::of(&(snapshot.last_included_term, &snapshot.members, &snapshot.replica));
+        let replica = snapshot.replica.by_value();
+        let state = Fingerprint::of(&(snapshot.last_included_term, &snapshot.members, &*replica));
         if *self.snapshots.entry(index).or_insert(state) != state {
             let detail = format!("the snapshot of node {node:?} at {index} differs from another server's");
             report.push(broken("SnapshotSafety", detail));

@@ -1,4 +1,6 @@
 //! The replicated state: a state machine, and the client sessions that detect duplicate commands.
+use std::borrow::Cow;
+
 use distlab_components::answered::{Answered, Memory, Once, Session};
 use distlab_components::store::{Answer, Machine, MachineKind, Refusal};
 use distlab_data::{Deserialize, Serialize};
@@ -18,6 +20,14 @@ impl Replica {
     /// Creates the state before the first command.
     pub fn new(kind: &MachineKind) -> Self {
         Self { machine: Machine::new(kind), sessions: Answered::default() }
+    }
+
+    /// Returns the state as correct servers agree on it, which is without the aliases of a user-defined machine.
+    pub(super) fn by_value(&self) -> Cow<'_, Self> {
+        let Machine::Custom(machine) = &self.machine else { return Cow::Borrowed(self) };
+        machine.without_aliases().map_or(Cow::Borrowed(self), |machine| {
+            Cow::Owned(Self { machine: Machine::Custom(machine), sessions: self.sessions.clone() })
+        })
     }
 
     /// Executes the command at `index` and returns its result. A duplicate gets its cached result.
