@@ -1,4 +1,4 @@
-"""The build backend of ``pip install .``: maturin, with the script ``rustc`` of this folder as the compiler's wrapper."""
+"""The build backend of ``pip install .``: maturin, with ``.ci/rustc`` as the compiler's wrapper."""
 
 import os
 from pathlib import Path

@@ -16,7 +16,7 @@ const LAYERS: [&[&str]; 12] = [
     &["protocols", "check"],
     &["maelstrom"],
     &["live"],
-    &["py-convert"],
+    &["py-convert", "py-serde"],
     &["py-tools", "py-cluster"],
     &["distlab"],
     &["union-tests", "benches"],

@@ -64,7 +64,11 @@ def test_status_is_not_called_while_a_node_boots_or_is_paused_before_its_start()
 
 def test_a_node_that_recovers_during_a_pause_is_up_once_it_resumes():
     def ups(cluster):
-        return [cluster.crash("a").pause("a").recover("a").up("a"), cluster.resume("a").up("a"), cluster.pause("a").up("a")]
+        return [
+            cluster.crash("a").pause("a").recover("a").up("a"),
+            cluster.resume("a").up("a"),
+            cluster.pause("a").up("a"),
+        ]
 
     with dl.Cluster.of({"a": Sleeper()}).live() as cluster:
         assert ups(cluster) == ups(dl.Cluster.of({"a": Sleeper()})) == [False, True, True]
