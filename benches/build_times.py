@@ -69,11 +69,12 @@ def measure(row: str, commit: str, crates: int) -> int:
         for command in ROWS[row]:
             with output.open("wb") as file:
                 status = subprocess.run(command, cwd=clone, env=environment, stdout=file, stderr=file).returncode
-            if status:
-                print(output.read_text(encoding="utf-8", errors="replace")[-20_000:], file=sys.stderr)
-                return status
             wall, cpu = time.monotonic() - began, cpu_seconds() - used
             print(f"{row}: {cpu:,.0f} CPU-s and {wall:,.0f} s of wall time after {' '.join(command)}", flush=True)
+            if status:
+                print(output.read_text(encoding="utf-8", errors="replace")[-20_000:], file=sys.stderr)
+                print(f"{row}: this command failed with status {status}", flush=True)
+                return status
         seconds = crate_seconds(wrapper.with_suffix(".log"))
     for name, spent in [*seconds.most_common(crates), ("all crates", seconds.total())]:
         print(f"  {spent:6.0f} CPU-s  {name}", flush=True)
