@@ -1,14 +1,13 @@
 # `make help` lists the targets. Python packages are installed into .venv, and Rust builds into target/.
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help demo test test-all lint verify fix notebooks site docs api wheel bench clean
+.PHONY: help demo test test-all test-rust test-python lint lint-rust lint-python verify fix notebooks site docs api wheel bench clean
 
 PYTHON ?= python3
 # The Cargo profile of the native module and of the Rust tests. After an edit, PROFILE=dev rebuilds fastest.
 PROFILE ?= local
 
 BIN := .venv/bin
-RUST_TESTS := --quick
 CARGO_FLAGS := --locked --profile $(PROFILE)
 CORE := .venv/core-$(PROFILE)
 PYTHON_CODE := python examples notebooks tests docs benches .ci/backend.py $(shell grep -l '^.!.*python' .ci/*)
@@ -31,27 +30,38 @@ help: ## list the targets
 demo: $(CORE) .venv/extra-plot ## run a Raft cluster under faults: a short report, and plots in ./out
 	$(BIN)/python -m distlab --out out
 
-test: $(CORE) .venv/extra-suite ## test every area, in Rust and Python, with few seeds
-	$(RUSTC_MEMORY) .ci/rust-tests $(PROFILE) $(RUST_TESTS)
+test: export DISTLAB_TESTS := quick
+test: test-rust test-python ## test every area, in Rust and Python, with few seeds and options
+
+test-all: export DISTLAB_TESTS := all
+test-all: .venv/extra-dev .venv/extra-test-all .venv/native-packages test-rust test-python docs ## add thousands of seeds, all notebooks, editors, and the lowest and newest versions
+	$(BIN)/python .ci/versions
+
+test-rust: $(CORE)
+	$(RUSTC_MEMORY) .ci/rust-tests $(PROFILE)
+
+test-python: $(CORE) .venv/extra-suite
 	.ci/browser
 	$(BIN)/python -m pytest
 
-test-all verify: RUST_TESTS :=
-test-all: export DISTLAB_TESTS := all
-test-all: .venv/extra-dev .venv/extra-test-all .venv/native-packages test docs ## add thousands of seeds, all notebooks, editors, and the lowest and newest versions
-	$(BIN)/python .ci/versions
+lint: lint-python lint-rust ## run every linter and type checker
 
-lint: $(CORE) .venv/extra-dev ## run every linter and type checker
-	$(FORMAT_RUST) --check
+lint-python: $(CORE) .venv/extra-dev
 	$(BIN)/ruff check $(PYTHON_CODE)
 	$(BIN)/ruff format --check $(PYTHON_CODE)
 	$(BIN)/lint-imports --no-logo
 	$(BIN)/mypy
 	$(BIN)/python -m mypy.stubtest distlab._core --allowlist .ci/stubs-allow
 	.ci/actionlint
+
+lint-rust: $(CORE)
+	$(FORMAT_RUST) --check
 	$(RUSTC_MEMORY) cargo clippy $(CARGO_FLAGS) --workspace --all-targets --features python -- -D warnings
 
-verify: lint api test ## run all checks of CI, with all Rust tests; changes no tracked file
+# The checks of Python code use one core, so they run beside those of Rust code.
+verify: $(CORE) ## run all checks of CI: make test with all options, and the linters; changes no tracked file
+	{ $(MAKE) lint-python api && .ci/browser; } & $(MAKE) lint-rust test-rust; status=$$?; wait $$! && exit $$status
+	$(MAKE) test-python
 	.ci/wheel --quick $(PROFILE)
 
 fix: $(CORE) .venv/extra-dev ## format the code, and apply the linters' fixes

@@ -1,4 +1,4 @@
-"""Selects the default or the full set of tests (see ``support.tiers``), and configures the test processes."""
+"""Selects the tests of a tier (see ``support.tiers``), and configures the test processes."""
 
 import gc
 import os
@@ -6,7 +6,7 @@ import signal
 
 import pytest
 
-from support.tiers import FULL, TIER
+from support.tiers import FULL, QUICK, TIER, sample
 
 LEFT_OUT = pytest.StashKey[int]()
 
@@ -19,8 +19,8 @@ os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
 
 
 def pytest_configure():
-    if TIER and not FULL:
-        raise pytest.UsageError(f"DISTLAB_TESTS={TIER!r}: expected 'all', or no value for the default tier")
+    if TIER and not (FULL or QUICK):
+        raise pytest.UsageError(f"DISTLAB_TESTS={TIER!r}: expected 'quick', 'all', or no value for the default tier")
 
 
 @pytest.hookimpl(wrapper=True)
@@ -43,12 +43,24 @@ def is_named(item):
     return False
 
 
+def repetitions(items):
+    """Return the tests that the quick tier leaves out: thorough ones, and most cases of each parametrized test."""
+    cases = {}
+    for it in items:
+        if not it.get_closest_marker("thorough"):
+            cases.setdefault(it.nodeid.partition("[")[0], []).append(it)
+    kept = {it for each in cases.values() for it in sample(each)}
+    return [it for it in items if it not in kept]
+
+
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config, items):
-    """Deselect slow tests, unless the full tier, ``-m`` or a node id selects them."""
+    """Deselect the tests of higher tiers, unless ``-m`` or a node id selects slow ones."""
     if FULL or "slow" in config.option.markexpr:
         return
     left_out = {it: None for it in items if it.get_closest_marker("slow") and not is_named(it)}
+    if QUICK:
+        left_out |= dict.fromkeys(repetitions([it for it in items if it not in left_out]))
     items[:] = [it for it in items if it not in left_out]
     config.hook.pytest_deselected(items=list(left_out))
     config.stash[LEFT_OUT] = len(left_out)
@@ -63,4 +75,5 @@ def pytest_testnodedown(node):
 
 def pytest_terminal_summary(terminalreporter, config):
     if count := config.stash.get(LEFT_OUT, 0):
-        terminalreporter.write_line(f"slow tests left out: {count}; DISTLAB_TESTS=all runs them, and more seeds")
+        advice = "`make verify` runs most of them" if QUICK else "DISTLAB_TESTS=all runs them, and more seeds"
+        terminalreporter.write_line(f"slow or repeated tests left out: {count}; {advice}")

@@ -381,6 +381,7 @@ def test_violations_are_raised_with_their_verdict():
     assert back.verdict == verdict
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     "figure", ["2.18", *map(slow, ["2.19", "2.22", "2.26", "2.28", "6.1, first set", "6.1, second set"])]
 )

@@ -184,6 +184,7 @@ def test_detector_shows_heartbeat_and_saves_every(kind, first):
         kind(every=0)
 
 
+@pytest.mark.thorough
 def test_sweep_takes_old_spellings():
     for experiment in (dl.election_times, partial(dl.unavailability_times, count=1, replicas=1)):
         old, new = (dl.sweep(experiment, {name: [4]}, seeds=2) for name in ("servers", "nodes"))

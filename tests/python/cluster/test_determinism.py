@@ -96,6 +96,7 @@ def hosts_in_a_storm():
     return hosts.run(until="9s")
 
 
+@pytest.mark.thorough
 def test_committed_fingerprint_of_hosts():
     with hosts_in_a_storm() as hosts:
         assert hosts.history.counts()["ok"] > 50 and hosts.history.counts()["info"] > 0

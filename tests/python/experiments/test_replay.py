@@ -158,6 +158,7 @@ def python(*arguments, cwd, given=None):
     return ran.stdout
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("defined_in", [slow("script"), "module"])
 def test_every_replay_fails_in_the_same_way_in_a_new_process(tmp_path, defined_in):
     (tmp_path / "project").mkdir()

@@ -85,6 +85,7 @@ def test_exploring_can_start_in_the_middle_of_a_run():
     assert under_way == 1 and found.distinct < 9 and found.graph.initial == 1
 
 
+@pytest.mark.thorough
 def test_the_result_is_the_same_on_any_number_of_threads():
     cluster = echoes(4)
     calls = {name: [ping("a", 2)] for name in "bcd"}

@@ -216,6 +216,7 @@ def elected(**options):
     return raft.run_for("20ms")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("mutant", "invariant"), [("count_before_sync", "LeaderCompleteness"), slow(None, None)])
 def test_a_leader_that_counts_its_unsynced_entry_is_found(mutant, invariant):
     raft = elected(mutant=mutant, disk=dl.Disk(sync="5ms"))

@@ -60,6 +60,7 @@ def make(seed, sync):
     return hosts
 
 
+@pytest.mark.thorough
 def test_a_workload_is_linearizable_across_a_crash_and_a_fork_continues_it():
     with make(1, sync=True) as hosts:
         load = hosts.workload(clients=2, keys=2, think="20ms", until="4s")

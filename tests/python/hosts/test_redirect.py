@@ -69,6 +69,7 @@ def test_a_second_redirection_can_call_the_first():
     assert (on_host(function), function()) == ("first and second", "TEXT")
 
 
+@pytest.mark.thorough
 def test_the_redirections_of_a_patch_that_fails_are_undone():
     on_host(int)
     with pytest.raises(dl.NotSimulated, match="in place of a built-in"), undone_on_error():

@@ -229,6 +229,7 @@ def assert_recovery_is_refused(register, path, damaged):
     return int(re.search(r"offset (\d+)", str(raised.value))[1])
 
 
+@pytest.mark.thorough
 def test_damage_to_synced_records_is_refused_with_file_and_offset():
     with live_register() as register:
         for value in ("first", "second", "third"):

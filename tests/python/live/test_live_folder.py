@@ -115,6 +115,7 @@ def test_other_options_and_the_version_may_change(system, options, tmp_path, mon
         monkeypatch.setattr(dl._core, "__version__", "99.0")
 
 
+@pytest.mark.thorough
 def test_missing_files_are_refused_by_name_until_their_node_is_wiped(tmp_path):
     with probes().live(tmp_path) as cluster:
         request(cluster, "a", "write", "b", 7)

@@ -89,6 +89,7 @@ def test_clocks_and_operation_numbers_go_on_even_after_a_skew(tmp_path):
         assert next_number == op.number == number + 1
 
 
+@pytest.mark.thorough
 def test_clocks_go_on_although_the_clock_of_the_system_was_set_back(tmp_path):
     with register().live(tmp_path) as cluster:
         time, _ = request(cluster.run_for("0.3s"), "a", "stamp")
@@ -134,6 +135,7 @@ def test_the_history_of_a_correct_system_passes_over_several_runs(system, tmp_pa
     assert dl.History.from_jsonl(history.to_jsonl()).check("linearizable", spec=history.spec).ok
 
 
+@pytest.mark.thorough
 def test_the_workloads_of_own_nodes_write_new_values_and_alone_are_no_violation(tmp_path):
     for _ in range(2):
         with register().live(tmp_path) as cluster:
@@ -144,6 +146,7 @@ def test_the_workloads_of_own_nodes_write_new_values_and_alone_are_no_violation(
     assert reads.history.check().ok is None
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("outdated", [None, 1], ids=["lost", "stale"])
 def test_a_node_that_forgets_an_acknowledged_write_of_an_earlier_run_is_caught(outdated, tmp_path):
     folder, backup = tmp_path / "folder", tmp_path / "backup"
@@ -158,6 +161,7 @@ def test_a_node_that_forgets_an_acknowledged_write_of_an_earlier_run_is_caught(o
     assert cluster.history.check("linearizable").ok is False
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("is_executed", [True, slow(False)])
 def test_a_write_in_flight_at_the_end_may_or_may_not_have_happened(is_executed, tmp_path):
     with register().live(tmp_path) as cluster:
@@ -172,6 +176,7 @@ def test_a_write_in_flight_at_the_end_may_or_may_not_have_happened(is_executed, 
     assert cluster.history.check("linearizable").ok
 
 
+@pytest.mark.thorough
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells that the machine has not restarted")
 def test_the_history_survives_a_kill_of_the_owner(tmp_path):
     statements = """
@@ -187,6 +192,7 @@ assert cluster.run_until(lambda: len(load) > 20, timeout="60s")
     assert raft.history.check("linearizable").ok is False
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("damage", ["missing", slow("flipped"), slow("outdated"), slow("copied while open")])
 def test_without_the_whole_history_the_verdict_is_unknown_and_ids_still_go_on(damage, tmp_path):
     file = tmp_path / ".history"

@@ -3,9 +3,12 @@
 import os
 import sys
 
+import pytest
+
 import distlab.__main__ as demo
 
 
+@pytest.mark.thorough
 def test_plots_are_written_to_the_given_folder(tmp_path, capsys):
     out, before = tmp_path / "new" / "out", dict(os.environ)
     assert demo.main(["--out", str(out)]) == 0

@@ -22,6 +22,7 @@ def test_saved_files_load_completely(version):
     run(version / "open.py")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("version", RELEASED, ids=lambda path: path.name)
 def test_programs_keep_running(version):
     run(version / "api.py")

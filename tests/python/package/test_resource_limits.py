@@ -126,6 +126,7 @@ AT_ONCE = [code for code, error in TOO_LARGE.items() if error in (NO_ROOM, ENDLE
 """The cases that are rejected before any work starts. The others run until they reach a limit."""
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("codes", [AT_ONCE, slow([it for it in TOO_LARGE if it not in AT_ONCE])], ids=["early", "late"])
 def test_huge_input_gets_a_typed_error(codes):
     found = outcomes(codes, interrupts=False)

@@ -178,6 +178,7 @@ def direct_writes(node):
         yield from direct_writes(child)
 
 
+@pytest.mark.thorough
 def test_every_python_writer_replaces_its_file_atomically():
     found = {
         (path.relative_to(PACKAGE).as_posix(), name)

@@ -31,6 +31,7 @@ def shown(value):
     return re.sub(r"0x\w+", "", repr(value))
 
 
+@pytest.mark.thorough
 def test_the_objects_of_all_documented_examples_can_be_pickled(monkeypatch):
     """Pickles one object of each class that the documented examples create, including their public attributes."""
     seen = set()

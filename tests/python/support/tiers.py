@@ -1,15 +1,23 @@
-"""The two test tiers: the quick default one, and the full one that ``DISTLAB_TESTS=all`` selects."""
+"""The test tiers, which ``DISTLAB_TESTS`` selects: ``quick`` (make test), the default (make verify) and ``all``."""
 
+import math
 import os
 
 import pytest
 
 TIER = os.environ.get("DISTLAB_TESTS", "")
 FULL = TIER == "all"
+QUICK = TIER == "quick"
+
+
+def sample(cases):
+    """Return the cases of a test that the quick tier runs: the square root of their number, evenly spaced."""
+    count = math.isqrt(len(cases))
+    return [cases[index * len(cases) // count] for index in range(count)]
 
 
 def scaled(quick, full):
-    """Return ``quick`` or ``full``, depending on the test tier. Use it for seed counts and lists of cases."""
+    """Return ``full`` in the full tier, and otherwise ``quick``. Use it for seed counts and lists of cases."""
     return full if FULL else quick
 
 

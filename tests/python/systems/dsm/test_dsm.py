@@ -725,6 +725,7 @@ def test_speed_up_is_defined_for_zero_running_time() -> None:
     assert "2: 0.00" in repr(found)
 
 
+@pytest.mark.thorough
 def test_the_scorecard_detects_every_mutant() -> None:
     card = dl.scorecard(dl.Dsm, runs=20)
     found = {score.mutant: score.found for score in card.scores}

@@ -319,6 +319,7 @@ def imitate(given: Any, expect: Any) -> None:
     assert alike == expect["others_cannot_tell"]
 
 
+@pytest.mark.thorough
 def test_failures_cases() -> None:
     told = json.loads(CASES.read_text(encoding="utf-8"))
     wrong = []

@@ -334,6 +334,7 @@ def test_install_and_damage_work_with_slow_disks() -> None:
         gfs.damage("/f", 4, "c0")
 
 
+@pytest.mark.thorough
 def test_the_scorecard_detects_every_mutant() -> None:
     found = {score.mutant: score.found for score in dl.scorecard(dl.Gfs, runs=60).scores}
     assert found == {

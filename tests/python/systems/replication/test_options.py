@@ -90,6 +90,7 @@ def test_one_acknowledgement_from_a_disk_that_lies_breaks_answered_kept():
         shop.crash("n0")
 
 
+@pytest.mark.thorough
 def test_with_one_acknowledgement_invariants_hold_under_crashes_and_slow_disks():
     network = dl.Network(latency=dl.LogNormal("2ms", sigma=0.8), duplicate=0.3)
 

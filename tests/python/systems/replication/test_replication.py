@@ -248,6 +248,7 @@ KINDS: dict[str, Callable[[Any], Any]] = {
 } | {"bytes": bytes_sent, "test_and_set": epoch_of_ours}
 
 
+@pytest.mark.thorough
 def test_replication_cases() -> None:
     wrong = []
     for case in CASES["cases"]:
