@@ -58,11 +58,12 @@ lint-rust: $(CORE)
 	$(FORMAT_RUST) --check
 	$(RUSTC_MEMORY) cargo clippy $(CARGO_FLAGS) --workspace --all-targets --features python -- -D warnings
 
-# The checks of Python code use one core, so they run beside those of Rust code.
+# The wheel comes first, because after clippy Cargo would compile the bindings again. The checks of Python code use one
+# core, so they run beside those of Rust code.
 verify: $(CORE) ## run all checks of CI: make test with all options, and the linters; changes no tracked file
+	.ci/wheel --quick $(PROFILE)
 	{ $(MAKE) lint-python api && .ci/browser; } & $(MAKE) lint-rust test-rust; status=$$?; wait $$! && exit $$status
 	$(MAKE) test-python
-	.ci/wheel --quick $(PROFILE)
 
 fix: $(CORE) .venv/extra-dev ## format the code, and apply the linters' fixes
 	$(FORMAT_RUST)

@@ -5,6 +5,11 @@ use rand_pcg::rand_core::Rng as _;
 
 use super::history::{Builder, History, Kind, NULL};
 
+/// Returns the number of random cases of a test: `full` with `DISTLAB_TESTS=all`, and otherwise a fifth of that.
+pub(crate) fn cases(full: u64) -> u64 {
+    if std::env::var_os("DISTLAB_TESTS").is_some_and(|tier| tier == "all") { full } else { full / 5 }
+}
+
 /// Parameters of a random history.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shape {

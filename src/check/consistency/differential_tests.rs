@@ -7,7 +7,7 @@ use distlab_sim::{Outcome, Value};
 use indexmap::IndexSet;
 use rustc_hash::FxBuildHasher;
 
-use super::arbitrary::{Rng, Shape};
+use super::arbitrary::{Rng, Shape, cases};
 use super::history::{Builder, Kind, NULL};
 use super::spec::{SpecError, naive};
 use super::*;
@@ -45,7 +45,7 @@ fn before(model: Model, history: &History) -> impl Fn(usize, usize) -> bool + '_
 
 #[test]
 fn every_specification_agrees_with_its_definition_at_every_model() {
-    let runs = 1_500;
+    let runs = cases(1_500).max(600);
     for (number, (spec, kinds)) in naive::catalogue().into_iter().enumerate() {
         let mut held = [0; MODELS.len()];
         for seed in 0..runs {

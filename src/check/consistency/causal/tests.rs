@@ -2,6 +2,7 @@
 use super::super::arbitrary::{Rng, Shape, registers};
 use super::super::reads_from::testing::{self, Small, history};
 use super::super::{Budget, Flaw, History, Model, Verdict, Witness, sessions, views};
+use crate::consistency::arbitrary::cases;
 
 const CAUSAL: [Model; 3] = [Model::Causal, Model::CausalConvergence, Model::CausalMemory];
 
@@ -100,12 +101,12 @@ fn check_flaw(history: &History, model: Model, flaw: &Flaw) {
 #[test]
 fn verdicts_agree_with_the_definitions() {
     let (mut counts, mut apart) = ([[0; 2]; 2], 0);
-    for seed in 0..50_000 {
+    for seed in 0..cases(50_000) {
         let rng = &mut Rng::new(seed);
         let history = testing::arbitrary(rng);
         let all = Small::all(&history);
         let definitions = [testing::causal, testing::convergence].map(|it| all.iter().any(it));
-        apart += usize::from(definitions[0] != definitions[1]);
+        apart += u64::from(definitions[0] != definitions[1]);
         for (i, expected) in definitions.into_iter().enumerate() {
             let model = CAUSAL[i];
             let verdict = verdict_of(&history, model);
@@ -121,7 +122,10 @@ fn verdicts_agree_with_the_definitions() {
             }
         }
     }
-    assert!(counts.iter().flatten().all(|count| *count > 5_000) && apart > 100, "{counts:?} {apart}");
+    assert!(
+        counts.iter().flatten().all(|count| *count > cases(5_000)) && apart > cases(100),
+        "{counts:?} {apart}"
+    );
 }
 
 #[test]

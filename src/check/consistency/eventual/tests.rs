@@ -3,6 +3,7 @@
 use super::super::arbitrary::Rng;
 use super::super::reads_from::testing::{self, Small, history};
 use super::super::{Budget, History, Verdict};
+use crate::consistency::arbitrary::cases;
 
 fn verdict_of(history: &History) -> Verdict {
     super::check(history, &Budget::default()).expect("reads and writes")
@@ -75,7 +76,7 @@ fn linearizable(small: &Small) -> bool {
 #[test]
 fn verdicts_agree_with_the_definition() {
     let mut counts = [0; 2];
-    for seed in 300_000..350_000 {
+    for seed in 300_000..300_000 + cases(50_000) {
         let rng = &mut Rng::new(seed);
         let shape = super::super::arbitrary::Shape { processes: 3, ..testing::shape(rng) };
         let history = super::super::arbitrary::registers(rng, shape);
@@ -90,5 +91,5 @@ fn verdicts_agree_with_the_definition() {
             assert_eq!(part.ok, Some(false), "seed {seed}: {flaw:?}");
         }
     }
-    assert!(counts.iter().all(|count| *count > 4_000), "{counts:?}");
+    assert!(counts.iter().all(|count| *count > cases(4_000)), "{counts:?}");
 }

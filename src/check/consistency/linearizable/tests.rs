@@ -2,6 +2,7 @@
 use super::super::arbitrary::{Rng, Shape, registers};
 use super::super::spec::naive;
 use super::*;
+use crate::consistency::arbitrary::cases;
 
 /// Asserts that the checker agrees with the brute-force search. Returns `true` if the history is
 /// linearizable.
@@ -50,13 +51,13 @@ fn against_all_orders(spec: &Spec, kinds: &[Kind], runs: u64) {
 #[test]
 fn registers_agree_with_the_definition() {
     let mut held = 0;
-    for seed in 0..50_000 {
+    for seed in 0..cases(50_000) {
         let mut rng = Rng::new(seed);
         let shape = shape(&mut rng);
         let history = registers(&mut rng, shape);
-        held += u32::from(agree(&history, &Spec::Register, seed));
+        held += u64::from(agree(&history, &Spec::Register, seed));
     }
-    assert!((10_000..45_000).contains(&held), "{held}");
+    assert!((cases(10_000)..cases(45_000)).contains(&held), "{held}");
 }
 
 #[test]
@@ -67,7 +68,7 @@ fn operations_that_touch_are_concurrent() {
         let mut rng = Rng::new(seed);
         let shape = Shape { processes: 2 + rng.below(2), ..shape(&mut rng) };
         let history = registers(&mut rng, shape).coarser(2 + rng.below(5) as u32);
-        held += u32::from(agree(&history, &Spec::Register, seed));
+        held += u64::from(agree(&history, &Spec::Register, seed));
         coarse += u32::from(history.is_coarse());
         let quick =
             by_intervals(&history, &Spec::Register, &Budget::default()).expect("the history is valid");

@@ -1,5 +1,6 @@
 //! Tests of eager and lazy release consistency: known examples, edge cases, and comparison with a naive
 //! definition.
+use crate::consistency::arbitrary::cases;
 use distlab_sim::Outcome;
 
 use super::super::arbitrary::Rng;
@@ -170,11 +171,11 @@ fn arbitrary(rng: &mut Rng) -> History {
 #[test]
 fn verdicts_agree_with_the_definitions() {
     let (mut counts, mut apart) = ([[0; 2]; 2], 0);
-    for seed in 400_000..450_000 {
+    for seed in 400_000..400_000 + cases(50_000) {
         let history = arbitrary(&mut Rng::new(seed));
         let expected = MODELS.map(|model| definition(&history, model));
         assert!(expected[0] || !expected[1], "seed {seed}: release implies lazy release");
-        apart += usize::from(expected[0] != expected[1]);
+        apart += u64::from(expected[0] != expected[1]);
         for (i, model) in MODELS.into_iter().enumerate() {
             let verdict = verdict_of(&history, model);
             assert_eq!(verdict.ok, Some(expected[i]), "seed {seed}, {model}: {verdict:?}");
@@ -186,6 +187,6 @@ fn verdicts_agree_with_the_definitions() {
             }
         }
     }
-    let common = counts.iter().flatten().all(|count| *count > 5_000);
-    assert!(common && apart > 500, "{counts:?} {apart}");
+    let common = counts.iter().flatten().all(|count| *count > cases(5_000));
+    assert!(common && apart > cases(500), "{counts:?} {apart}");
 }

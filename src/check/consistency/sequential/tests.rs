@@ -2,6 +2,7 @@
 use super::super::arbitrary::{Rng, Shape, registers};
 use super::super::spec::naive;
 use super::*;
+use crate::consistency::arbitrary::cases;
 use crate::consistency::history::Kind;
 
 /// Asserts that the checker agrees with the brute-force search. Returns `true` if the history is sequentially
@@ -47,13 +48,13 @@ fn shape(rng: &mut Rng) -> Shape {
 #[ignore = "slow: make test-all"]
 fn registers_agree_with_the_definition() {
     let mut held = 0;
-    for seed in 0..50_000 {
+    for seed in 0..cases(50_000) {
         let mut rng = Rng::new(seed);
         let shape = shape(&mut rng);
         let history = registers(&mut rng, shape);
-        held += u32::from(agree(&history, &Spec::Register, seed));
+        held += u64::from(agree(&history, &Spec::Register, seed));
     }
-    assert!((10_000..45_000).contains(&held), "{held}");
+    assert!((cases(10_000)..cases(45_000)).contains(&held), "{held}");
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use super::super::arbitrary::Rng;
 use super::super::reads_from::testing::{self, Small, history};
 use super::super::{Budget, History, Model, Verdict, causal, views};
+use crate::consistency::arbitrary::cases;
 
 const GUARANTEES: [Model; 4] =
     [Model::ReadYourWrites, Model::MonotonicReads, Model::MonotonicWrites, Model::WritesFollowReads];
@@ -73,7 +74,7 @@ fn definition(small: &Small, model: Model) -> bool {
 #[test]
 fn verdicts_agree_with_the_definitions_and_are_implied() {
     let mut counts = [[0; 2]; 4];
-    for seed in 200_000..250_000 {
+    for seed in 200_000..200_000 + cases(50_000) {
         let rng = &mut Rng::new(seed);
         let history = testing::arbitrary(rng);
         let all = Small::all(&history);
@@ -94,5 +95,5 @@ fn verdicts_agree_with_the_definitions_and_are_implied() {
             }
         }
     }
-    assert!(counts.iter().flatten().all(|count| *count > 3_000), "{counts:?}");
+    assert!(counts.iter().flatten().all(|count| *count > cases(3_000)), "{counts:?}");
 }

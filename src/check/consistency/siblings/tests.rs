@@ -1,4 +1,5 @@
 //! Differential tests of the multi-value checker against naive definitions, on random histories.
+use crate::consistency::arbitrary::cases;
 use distlab_sim::Value;
 
 use super::super::arbitrary::Rng;
@@ -242,7 +243,7 @@ fn definition(ops: &[Op], model: Model) -> bool {
 #[test]
 fn verdicts_agree_with_the_definitions() {
     let (mut held, mut missed_by) = ([0; MODELS.len()], [0; MODELS.len()]);
-    let runs = 40_000;
+    let runs = cases(40_000);
     for seed in 0..runs {
         let mut ops = arbitrary(&mut Rng::new(seed));
         let history = history(&ops);

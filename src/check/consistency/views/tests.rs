@@ -2,6 +2,7 @@
 use super::super::arbitrary::Rng;
 use super::super::reads_from::testing::{self, Small, history};
 use super::super::{Budget, History, Model, Verdict, Witness};
+use crate::consistency::arbitrary::cases;
 
 const MODELS: [Model; 2] = [Model::Pram, Model::CausalMemory];
 
@@ -85,12 +86,12 @@ fn validate(history: &History, views: &[(u32, Vec<u32>)], causal: bool) -> bool 
 #[test]
 fn verdicts_agree_with_the_definitions() {
     let (mut counts, mut apart) = ([[0; 2]; 2], 0);
-    for seed in 100_000..150_000 {
+    for seed in 100_000..100_000 + cases(50_000) {
         let rng = &mut Rng::new(seed);
         let history = testing::arbitrary(rng);
         let all = Small::all(&history);
         let definitions = [testing::pram, testing::memory].map(|it| all.iter().any(it));
-        apart += usize::from(definitions[0] != definitions[1]);
+        apart += u64::from(definitions[0] != definitions[1]);
         for (i, expected) in definitions.into_iter().enumerate() {
             let model = MODELS[i];
             let verdict = verdict_of(&history, model);
@@ -112,5 +113,8 @@ fn verdicts_agree_with_the_definitions() {
             assert_eq!(verdict_of(&history, Model::CausalMemory).ok, Some(true), "seed {seed}");
         }
     }
-    assert!(counts.iter().flatten().all(|count| *count > 5_000) && apart > 100, "{counts:?} {apart}");
+    assert!(
+        counts.iter().flatten().all(|count| *count > cases(5_000)) && apart > cases(100),
+        "{counts:?} {apart}"
+    );
 }

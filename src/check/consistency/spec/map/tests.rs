@@ -1,7 +1,7 @@
 //! Tests of scans: differential tests against a brute-force checker, and one example of each anomaly that a
 //! scan can reveal.
 use super::*;
-use crate::consistency::arbitrary::{Rng, Shape};
+use crate::consistency::arbitrary::{Rng, Shape, cases};
 use crate::consistency::budget::Budget;
 use crate::consistency::history::Builder;
 use crate::consistency::shrink::smallest;
@@ -47,12 +47,12 @@ fn random(seed: u64) -> History {
 #[ignore = "slow: make test-all"]
 fn scans_agree_with_the_definition_of_linearizability() {
     let mut held = 0;
-    for seed in 0..50_000 {
+    for seed in 0..cases(50_000) {
         let history = random(seed);
         let verdict = linearizable::check(&history, &Spec::Kv, &Budget::default()).unwrap();
-        held += u32::from(agree(&history, &verdict, &|one, other| history.precedes(one, other), seed));
+        held += u64::from(agree(&history, &verdict, &|one, other| history.precedes(one, other), seed));
     }
-    assert!((10_000..45_000).contains(&held), "{held}");
+    assert!((cases(10_000)..cases(45_000)).contains(&held), "{held}");
 }
 
 #[test]
@@ -64,7 +64,7 @@ fn scans_agree_with_the_definition_of_sequential_consistency() {
             history.process[one] == history.process[other] && history.invoked[one] < history.invoked[other]
         };
         let verdict = sequential::check(&history, &Spec::Kv, &Budget::default()).unwrap();
-        held += u32::from(agree(&history, &verdict, &before, seed));
+        held += u64::from(agree(&history, &verdict, &before, seed));
     }
     assert!((2_000..9_500).contains(&held), "{held}");
 }

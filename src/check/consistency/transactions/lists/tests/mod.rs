@@ -10,6 +10,7 @@ use distlab_sim::Outcome;
 use self::reference::{COUNT, Given, LEVELS, levels, satisfied};
 use super::{check, check_with_versions};
 use crate::consistency::arbitrary::Rng;
+use crate::consistency::arbitrary::cases;
 use crate::consistency::history::{Access, History};
 use crate::consistency::{Budget, Flaw, Model, Verdict, Witness};
 
@@ -107,11 +108,11 @@ impl Counts {
 #[test]
 fn every_level_agrees_with_its_definition() {
     let mut counts = Counts::default();
-    for seed in 0..25_000 {
+    for seed in 0..cases(25_000) {
         let (history, _) = generate::history(&mut Rng::new(seed), 4);
         compare(&history, None, seed, &mut counts);
     }
-    counts.assert_coverage(25_000);
+    counts.assert_coverage(cases(25_000));
 }
 
 #[test]
@@ -127,17 +128,17 @@ fn every_level_agrees_with_its_definition_on_five_transactions() {
 #[test]
 fn lists_with_given_orders_agree_with_the_definitions() {
     let mut counts = Counts::default();
-    for seed in 50_000..60_000 {
+    for seed in 50_000..50_000 + cases(10_000) {
         let (history, orders) = generate::history(&mut Rng::new(seed), 4);
         compare(&history, Some(&orders), seed, &mut counts);
     }
-    counts.assert_coverage(10_000);
+    counts.assert_coverage(cases(10_000));
 }
 
 #[test]
 fn registers_with_given_orders_agree_with_the_definitions() {
     let mut counts = Counts::default();
-    for seed in 60_000..70_000 {
+    for seed in 60_000..60_000 + cases(10_000) {
         let (history, orders) = generate::history(&mut Rng::new(seed), 4);
         let history = generate::as_registers(&history);
         // A value that its own transaction overwrote is not a version.
@@ -153,7 +154,7 @@ fn registers_with_given_orders_agree_with_the_definitions() {
         let orders: Vec<(u32, Vec<u32>)> = orders.iter().map(finals).collect();
         compare(&history, Some(&orders), seed, &mut counts);
     }
-    counts.assert_coverage(10_000);
+    counts.assert_coverage(cases(10_000));
 }
 
 #[test]
