@@ -41,8 +41,8 @@ enum Phase {
     Voting,
     /// All participants voted YES; these have not acknowledged the pre-commit.
     Precommitting(SortedSet<NodeId>),
-    /// The coordinator has recovered from a crash and polls the participants, which may have decided without
-    /// it.
+    /// The coordinator has recovered from a crash, or has no acknowledgment of its pre-commit. It polls the
+    /// participants, which may decide without it.
     Asking,
 }
 
@@ -103,9 +103,7 @@ impl Coordinator {
                 self.decide(cx, txn, if guesses { Decision::Commit } else { Decision::Abort }, None);
             }
             Timer::PreAcks(txn) if matches!(phase(&txn), Some(Phase::Precommitting(_))) => {
-                cx.note("missing ack", txn.number());
-                let aborts = self.config.abort_on_missing_ack;
-                self.decide(cx, txn, if aborts { Decision::Abort } else { Decision::Commit }, None);
+                self.on_missing_ack(cx, txn);
             }
             Timer::Round(txn) if phase(&txn) == Some(&Phase::Asking) => self.poll(cx, txn),
             Timer::Acks(txn) => self.announce(cx, txn),
@@ -178,6 +176,22 @@ impl Coordinator {
         };
         waiting.remove(&from);
         if waiting.is_empty() {
+            self.decide(cx, txn, Decision::Commit, None);
+        }
+    }
+
+    /// Commits without some acknowledgments. Without any, it polls the participants instead: all of them may have
+    /// crashed before the pre-commit, and they then abort once they have all recovered.
+    fn on_missing_ack(&mut self, cx: &mut Cx<'_, Node>, txn: Txn) {
+        cx.note("missing ack", txn.number());
+        let Some(Undecided { collecting, phase }) = self.undecided.get_mut(&txn) else { return };
+        if self.config.abort_on_missing_ack {
+            self.decide(cx, txn, Decision::Abort, None);
+        } else if matches!(phase, Phase::Precommitting(waiting) if waiting.len() == collecting.participants.len())
+        {
+            *phase = Phase::Asking;
+            self.poll(cx, txn);
+        } else {
             self.decide(cx, txn, Decision::Commit, None);
         }
     }

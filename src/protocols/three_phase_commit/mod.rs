@@ -34,13 +34,13 @@
 //!  start ------> voting ----------------------> precommitting ----------> committed
 //!   [on_transaction]  |                              |
 //!                     '--NO, timeout---> aborted <---'--timeout, with `abort_on_missing_ack`
-//!  after a crash: polling [on_start], until a participant reports the outcome
+//!  after a crash [on_start], or without any ack [on_missing_ack]: polling, until a participant reports the outcome
 //! ```
 //!
 //! # Deviations from the lecture notes
 //! - The notes abort if a pre-commit is not acknowledged. But all participants have voted YES, and those that
 //!   have the pre-commit may already have committed among themselves. So the coordinator commits, as in
-//!   Skeen's protocol. The option `abort_on_missing_ack` follows the notes.
+//!   Skeen's protocol, if at least one participant has it. The option `abort_on_missing_ack` follows the notes.
 //! - The notes draw five messages per participant but speak of three round trips. The option `acks` enables
 //!   the sixth message, `HaveCommitted`.
 //! - The protocol is non-blocking because of the participants, while the notes' theorem 6.4 credits the

@@ -276,3 +276,16 @@ def test_errors_name_the_invalid_parameter(system):
     put(cluster)
     cluster.run_for("1s")
     assert cluster.messages_per_transaction() == cluster.again(trace="full").messages_per_transaction() > 0
+
+
+@pytest.mark.parametrize("participants", [1, 2])
+def test_three_phase_commit_agrees_if_all_participants_miss_the_pre_commit(participants):
+    cluster = fault_free(dl.ThreePhaseCommit, participants, check_invariants=True)
+    op = put(cluster)
+    assert cluster.run_until(lambda: len(cluster.pending(label="pre_commit")) == participants)
+    for name in cluster.participants:
+        cluster.crash(name)
+    cluster.run_for("1s").crash("tc")
+    for name in cluster.participants:
+        cluster.recover(name)
+    assert cluster.run_for("5s").recover("tc").run_until(op) and op.status == "fail"
