@@ -49,11 +49,13 @@ impl Server {
     }
 
     /// Returns `true` if this leader has already appended the command and will respond to the requester when
-    /// it is applied.
+    /// it is applied. An entry of an earlier term commits only if one of the current term follows it.
     fn is_pending(&self, disk: &Disk, requester: Requester, session: &Session) -> bool {
         let has_session =
             |index| disk.log.entry(index).is_some_and(|it| it.command.session() == Some(session));
-        self.is_leader() && self.pending.iter().any(|it| it.requester == requester && has_session(it.index))
+        self.is_leader()
+            && disk.log.last_term() == disk.term
+            && self.pending.iter().any(|it| it.requester == requester && has_session(it.index))
     }
 
     /// Appends commands to the log if this server is the leader. The requester gets the result of the last

@@ -66,9 +66,17 @@ impl Server {
     fn begin_reads(&mut self, cx: &mut Cx<'_, Node>, reads: Vec<Read>) {
         let disk = cx.disk();
         let early = disk.log.term_at(self.commit) != Some(disk.term);
+        let (term, last_term) = (disk.term, disk.log.last_term());
         let Some(leader) = self.leader_mut() else { return };
         if early {
-            return leader.reads.postponed.extend(reads);
+            // Without the option `noop`, no write may ever come. The retry of a client ends that wait.
+            let is_client = reads.iter().any(|(requester, _)| !matches!(requester, Requester::Operation(_)));
+            let needs_noop = is_client && last_term != term && !leader.reads.postponed.is_empty();
+            leader.reads.postponed.extend(reads);
+            if needs_noop {
+                self.append(cx, vec![Entry { term, command: Command::Noop.into() }]);
+            }
+            return;
         }
         let round = self.begin_round(cx);
         let Some(leader) = self.leader_mut() else { return };

@@ -69,6 +69,27 @@ def test_without_sessions_the_workload_of_a_fault_run_causes_no_retry_storm(noop
     assert raft.history[-1].status == "ok"
 
 
+@pytest.mark.parametrize("read_mode", ["read_index", "follower"])
+def test_without_a_noop_a_read_does_not_wait_for_a_write(read_mode):
+    raft = dl.Raft(3, noop=False, read_mode=read_mode).run("1s")
+    read = raft.client("c").get("x")
+    raft.run("2s")
+    assert read.status == "ok"
+
+
+def test_without_a_noop_a_reelected_leader_commits_the_write_that_a_client_retries():
+    raft = dl.Raft(3, noop=False, check_quorum=True, seed=1).run("1s")
+    leader, client = raft.leader, raft.client("c")
+    client.put("x", 1)
+    raft.run("2s")
+    others = [node for node in raft.nodes if node != leader]
+    raft.crash(others[0]).crash(others[1])
+    write = client.put("x", 2)
+    raft.run("3s").recover(others[0]).run("8s")  # only the old leader has a log that can win
+    assert raft.leader == leader
+    assert write.status == "ok"
+
+
 # -- Dynamo -------------------------------------------------------------------------------------------
 
 
