@@ -93,6 +93,12 @@ impl Clock {
         self.frozen = frozen;
     }
 
+    /// Advances the counter to `due` at `now`, unless it is there already.
+    pub(crate) fn advance_to(&mut self, now: Time, due: i64) {
+        self.restart(now);
+        self.counter = self.counter.max(due);
+    }
+
     fn restart(&mut self, now: Time) {
         self.counter = self.counter_at(now);
         self.since = now;

@@ -31,6 +31,7 @@ mod protocol;
 mod queue;
 mod random_duration;
 mod rng;
+pub mod schedule;
 pub mod sorted;
 mod storage;
 mod timeline;
@@ -78,7 +79,7 @@ pub use trials::{Plan, Trial, cancellable_trials, trials};
 pub use value::{Value, basic};
 pub use world::{
     ArmedTimer, Config, Delivery, Handoff, Invariants, Limits, NodeSnapshot, Pending, PendingKind, Restored,
-    Service, World, WorldSnapshot,
+    Service, World, WorldSnapshot, with_node_names,
 };
 
 // Former names, kept for compatibility.

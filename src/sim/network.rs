@@ -103,6 +103,11 @@ impl Network {
         Ok(())
     }
 
+    /// Draws the time that a message takes from one node to another, apart from any limit of bandwidth.
+    pub fn sample_latency(&self, from: NodeId, to: NodeId, rng: &mut crate::Rng) -> Time {
+        self.latency.sample(rng) + self.places.as_ref().map_or(0, |places| places.delay(from, to))
+    }
+
     #[inline]
     pub(super) fn needs_sizes(&self) -> bool {
         self.bandwidth.is_some() || self.count_bytes || self.has_shared_bandwidth()

@@ -862,6 +862,11 @@ pub trait Monitor<P: Protocol>: Data + Default {
     const INVARIANTS: &'static [&'static str];
     /// Checks one step and appends any violations to `report`.
     fn check(&mut self, view: &View<'_, P>, step: &Step<'_, P>, report: &mut Vec<Broken>);
+    /// Returns `true` if other properties read this monitor, so that it must see every step even if none of its
+    /// own invariants is selected.
+    fn is_read_by_properties(&self) -> bool {
+        false
+    }
 }
 
 impl<P: Protocol> Monitor<P> for () {

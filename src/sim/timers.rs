@@ -201,6 +201,13 @@ impl<T: Ord + Clone> Timers<T> {
         self.slots.iter().filter(|it| it.due.is_some()).map(|it| (&it.name, it.at))
     }
 
+    /// Returns the timer that the node's clock reaches first, with its deadline as a value of the counter.
+    pub(crate) fn next_due(&self) -> Option<(&T, i64)> {
+        let armed = self.slots.iter().filter(|slot| slot.due.is_some() && slot.span != WHEN_DONE);
+        let first = armed.min_by_key(|slot| (slot.due, slot.number))?;
+        Some((&first.name, first.due?))
+    }
+
     /// Iterates over the armed timers in name order, each with the range of counter values from which its
     /// deadline was drawn, and its sequence number.
     pub fn spans(&self) -> impl Iterator<Item = (&T, (i64, i64), u64)> {

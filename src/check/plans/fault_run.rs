@@ -249,7 +249,7 @@ impl FaultRun {
     }
 
     /// Counts the situations in which `fault` hits its node.
-    fn observe<P: Protocol>(&mut self, world: &World<P>, fault: &Fault) {
+    pub(crate) fn observe<P: Protocol>(&mut self, world: &World<P>, fault: &Fault) {
         let mut count = |what: String| *self.seen.entry(what).or_default() += 1;
         let Some(verb) = verb_of(fault) else { return count(label(fault).replace('_', " ")) };
         let node = world.node(fault.nodes()[0]);

@@ -351,7 +351,7 @@ impl Generator {
         !self.is_open() && *from <= now && has_more && clients.contains(&client)
     }
 
-    fn is_open(&self) -> bool {
+    pub(crate) fn is_open(&self) -> bool {
         !matches!(self.workload.arrivals, Arrivals::Closed { .. })
     }
 

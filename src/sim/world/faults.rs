@@ -157,9 +157,7 @@ impl<P: Protocol> World<P> {
                 self.schedule_wander(node);
             }
             Fault::ClockFreeze { .. } | Fault::ClockThaw { .. } => {
-                let frozen = matches!(fault, Fault::ClockFreeze { .. });
-                self.nodes[node.index()].machine.clock.set_frozen(now, frozen);
-                self.reclock(node);
+                self.set_frozen(node, matches!(fault, Fault::ClockFreeze { .. }));
             }
             Fault::DiskLie { probability, .. } => {
                 self.nodes[node.index()].machine.disk.set_lies(*probability)
@@ -314,6 +312,12 @@ impl<P: Protocol> World<P> {
         if every > 0 {
             self.core.queue.push(self.core.now.saturating_add(every), Event::Wander { node: id, turn });
         }
+    }
+
+    /// Stops or restarts the clock of a node, and with it its timers.
+    pub(super) fn set_frozen(&mut self, id: NodeId, frozen: bool) {
+        self.nodes[id.index()].machine.clock.set_frozen(self.core.now, frozen);
+        self.reclock(id);
     }
 
     /// Reschedules a node's timers after the rate of its clock has changed.

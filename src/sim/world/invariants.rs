@@ -68,6 +68,21 @@ impl<P: Protocol> World<P> {
         self.core.collected.clear();
     }
 
+    /// Returns the invariant monitor, if invariants are being checked.
+    pub fn monitor(&self) -> Option<&P::Monitor> {
+        self.watch.as_ref().map(|watch| &watch.monitor)
+    }
+
+    /// Lets `change` modify the invariant monitor, if there is one, and then shows it the state of every node.
+    ///
+    /// # Errors
+    /// Returns [`Error::Invariant`] if an invariant is violated.
+    pub fn edit_monitor(&mut self, change: impl FnOnce(&mut P::Monitor)) -> Result<(), Error> {
+        let Some(watch) = &mut self.watch else { return Ok(()) };
+        change(&mut watch.monitor);
+        (0..self.nodes.len() as u32).try_for_each(|id| self.check_invariants(NodeId(id), StepKind::Edited))
+    }
+
     /// Returns a copy of the monitor and the selection of invariants, if invariants are being checked.
     pub(super) fn watched(&self) -> Option<(P::Monitor, Invariants)> {
         self.watch.as_ref().map(|it| (it.monitor.clone(), it.which.clone()))
@@ -94,7 +109,8 @@ impl<P: Protocol> World<P> {
         };
         let broken = watch.report.drain(..).find(is_selected);
         let Some(Broken { invariant, detail }) = broken else { return Ok(()) };
-        let detail = with_names(&detail, nodes);
+        let detail =
+            with_node_names(&detail, &|index| nodes.get(index as usize).map(|node| node.name().to_owned()));
         let (seed, step, time) = (self.seed, self.core.metrics.events, self.core.now);
         let violation = Violation { invariant, detail, seed, step, time, node };
         self.violation = Some(violation.clone());
@@ -103,15 +119,14 @@ impl<P: Protocol> World<P> {
 }
 
 /// Replaces each `NodeId(4)` in a violation's description with the node's name, which monitors do not have.
-fn with_names<P: Protocol>(detail: &str, nodes: &[Node<P>]) -> String {
+#[doc(hidden)]
+pub fn with_node_names(detail: &str, name: &dyn Fn(u32) -> Option<String>) -> String {
     const MARK: &str = "NodeId(";
     let mut parts = detail.split(MARK);
     let first = parts.next().unwrap_or_default().to_owned();
     parts.fold(first, |text, part| {
-        let named = part
-            .split_once(')')
-            .and_then(|(index, rest)| Some([nodes.get(index.parse::<usize>().ok()?)?.name(), rest]));
-        text + &named.unwrap_or([MARK, part]).concat()
+        let named = part.split_once(')').and_then(|(index, rest)| Some(name(index.parse().ok()?)? + rest));
+        text + &named.unwrap_or_else(|| [MARK, part].concat())
     })
 }
 

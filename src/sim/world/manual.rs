@@ -93,6 +93,9 @@ impl<P: Protocol> World<P> {
                 return None;
             }
             Event::Wander { node, .. } => (*node, PendingKind::Fault("clock_wander")),
+            Event::Step(_) => {
+                return Some(Pending { id, at, armed: id, node: None, kind: PendingKind::Fault("step") });
+            }
             Event::Fault(fault) => {
                 let kind = PendingKind::Fault(label(&**fault));
                 return Some(Pending { id, at, armed: id, node: None, kind });
@@ -365,7 +368,14 @@ impl<P: Protocol> World<P> {
     #[doc(hidden)]
     pub fn next_to_settle(&self) -> Option<u64> {
         let is_quiet = |event: &Event<P>| {
-            matches!(event, Event::Timer { .. } | Event::Fault(_) | Event::Next { .. } | Event::Wander { .. })
+            matches!(
+                event,
+                Event::Timer { .. }
+                    | Event::Fault(_)
+                    | Event::Step(_)
+                    | Event::Next { .. }
+                    | Event::Wander { .. }
+            )
         };
         self.core.queue.in_order().into_iter().find(|(_, _, event)| !is_quiet(event)).map(|(_, id, _)| id)
     }

@@ -16,6 +16,7 @@ mod remote;
 mod restore;
 mod roles;
 mod run;
+mod scheduled;
 mod service;
 mod snapshot;
 #[cfg(test)]
@@ -29,8 +30,8 @@ use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 pub use external::{Delivery, Handoff};
-pub use invariants::Invariants;
 use invariants::Watch;
+pub use invariants::{Invariants, with_node_names};
 pub use manual::{Pending, PendingKind};
 use notices::Watchers;
 pub use restore::Restored;
@@ -168,6 +169,8 @@ enum Event<P: Protocol> {
     Wander { node: NodeId, turn: u32 },
     /// `node` is notified that incarnation `life` of the node `of` has crashed.
     Notice { node: NodeId, incarnation: u32, of: NodeId, life: u32 },
+    /// A step of a schedule is due.
+    Step(Box<crate::schedule::Step<P::Call>>),
 }
 
 /// The world's state other than the nodes. It is separate so that a handler's effects can change it while the
@@ -208,6 +211,12 @@ struct Core<P: Protocol> {
     /// An index of the expired timers in `queue`. It is `None` after loading, until it is first needed.
     #[serde(skip, default = "Option::default")]
     expired: Option<expired::ExpiredTimers<P>>,
+    /// The schedule that is being executed.
+    #[serde(default = "Option::default")]
+    scheduled: Option<Box<scheduled::Scheduled<P>>>,
+    /// The inputs that nodes have handled, if the caller collects them.
+    #[serde(skip, default = "Option::default")]
+    inputs: Option<Vec<(NodeId, u64, Input<P>)>>,
 }
 
 /// A deterministic discrete-event simulation of nodes that run protocol `P`.
@@ -267,6 +276,8 @@ impl<P: Protocol> World<P> {
             abandoned: SortedSet::new(),
             node_load: Recorder::default(),
             expired: Some(SortedMap::new()),
+            scheduled: None,
+            inputs: None,
         };
         let mut world = Self {
             seed,
@@ -353,6 +364,12 @@ impl<P: Protocol> World<P> {
     /// Returns the node that most recently handled an input.
     pub fn last_node(&self) -> Option<NodeId> {
         self.last_node
+    }
+
+    /// Returns the inputs that nodes have handled since the last call, each with its node and the id of its event.
+    /// They are collected from the first call on.
+    pub fn take_inputs(&mut self) -> Vec<(NodeId, u64, Input<P>)> {
+        self.core.inputs.replace(Vec::new()).unwrap_or_default()
     }
 
     /// Returns the current simulated time.

@@ -294,6 +294,9 @@ impl<P: Protocol> Core<P> {
         if self.links.network.has_shared_bandwidth() || sender != from {
             return self.start_transfer((sender, to), from, msg, size, left, machine);
         }
+        if self.scheduled.as_ref().is_some_and(|it| it.control.messages) {
+            return self.hold_for_schedule(from, to, msg);
+        }
         match self.links.send(left, from, to, size) {
             Fate::Arrives(it) => {
                 let id = self.queue.push(it.last, Event::Arrive { from, to, msg, lasted: it.duration() });

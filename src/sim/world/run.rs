@@ -134,6 +134,14 @@ impl<P: Protocol> World<P> {
                 self.on_call_event(node, op)?;
             }
             Event::Fault(fault) => self.apply_fault(&fault)?,
+            Event::Next { load, client }
+                if self.core.scheduled.as_ref().is_some_and(|it| it.control.requests) =>
+            {
+                self.core.skip_request(load, client);
+                self.core.cause = 0;
+                return Ok(false);
+            }
+            Event::Step(step) => return self.take_step(*step),
             Event::Next { load, client } => self.next_request(load, client)?,
             Event::Wander { node, turn } => self.wander(node, turn),
             Event::Notice { node, incarnation, of, life } => {
@@ -404,6 +412,9 @@ impl<P: Protocol> Core<P> {
                 self.record(RowKind::Timer, node, NO_NODE, self.cause, || label(timer));
             }
             _ => {}
+        }
+        if let Some(inputs) = &mut self.inputs {
+            inputs.push((node, self.cause, input.clone()));
         }
     }
 }

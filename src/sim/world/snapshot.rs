@@ -138,6 +138,13 @@ impl<P: Protocol> World<P> {
                 let allowed = "none while exploring: allow faults by budgets instead of planning them";
                 return Err(Error::parameter("faults", crate::label(&**fault), allowed));
             }
+            Event::Step(_) => {
+                return Err(Error::parameter(
+                    "faults",
+                    "a schedule",
+                    "none while exploring: let it end first",
+                ));
+            }
             Event::Next { client, .. } => {
                 let name = &self.nodes[client.index()].name;
                 let allowed = "none while exploring: submit the requests as individual calls";

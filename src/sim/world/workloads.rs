@@ -59,6 +59,18 @@ impl<P: Protocol> World<P> {
         self.core.loads.iter().map(Generator::workload)
     }
 
+    /// Returns the generators of the workloads. A copy generates the requests that its workload would send next.
+    pub fn generators(&self) -> &[Generator] {
+        &self.core.loads
+    }
+
+    /// Returns the call by which `client` would execute a request of a workload, if it accepts the request.
+    pub fn compose(&self, client: NodeId, mut request: Request) -> Option<P::Call> {
+        let node = &self.nodes[client.index()];
+        set_lock_owner(&mut request, node.name());
+        node.state().unwrap_or(node.spawned()).compose(&request)
+    }
+
     /// Returns the changing rate or the trace of workload number `load`, if it has one.
     pub fn workload_schedule(&self, load: u32) -> Option<&Schedule> {
         self.core.loads.get(load as usize)?.schedule()

@@ -5,12 +5,12 @@
 //! world is converted back to a state of the model, and the property is evaluated in that state.
 use std::collections::BTreeSet;
 
-use distlab_sim::{Error, Invariants, Protocol, Violation, World};
+use distlab_sim::{Error, Invariants, Monitor, Protocol, Violation, World};
 
 use super::checker::Checker;
 use super::local::Local;
 use super::replay::{Replay, ReplayError};
-use super::state::{ANSWERED, Draft, NODES, NOT_INVOKED, OPEN, State};
+use super::state::{ANSWERED, Draft, MONITOR, NODES, NOT_INVOKED, OPEN, State};
 use super::{Failure, Messages, WorldModel};
 use crate::explore::{Claim, Counterexample, Model};
 
@@ -110,14 +110,14 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
     /// Forks the world at the start of the search, so that it checks `invariant` and no other.
     fn begin_replay(&self, invariant: Option<usize>) -> Result<Replay<P>, Unconfirmed<J::Error>> {
         let mut world = Replay::new(&self.origin, &self.setup.calls)?.into_world();
-        match invariant {
-            None => world.unwatch(),
-            Some(property) => {
-                let names = BTreeSet::from([self.properties[property].name.clone()]);
-                match world.watch_only(Invariants::Named(names)) {
-                    Ok(()) | Err(Error::Invariant(_)) => {}
-                    Err(error) => return Err(error.into()),
-                }
+        let names: BTreeSet<_> =
+            invariant.iter().map(|property| self.properties[*property].name.clone()).collect();
+        if names.is_empty() && !world.monitor().is_some_and(Monitor::is_read_by_properties) {
+            world.unwatch();
+        } else {
+            match world.watch_only(Invariants::Named(names)) {
+                Ok(()) | Err(Error::Invariant(_)) => {}
+                Err(error) => return Err(error.into()),
             }
         }
         Ok(Replay::resume(world, 0).with_clocks(self.setup.clock))
@@ -157,6 +157,9 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
     fn simulated_state(&self, world: &World<P>, expected: &State) -> Result<State, Error> {
         let snapshot = world.snapshot()?;
         let mut words = Draft::from_slice(&expected.0[..self.layout.messages_offset()]);
+        if let Some(monitor) = world.monitor().filter(|monitor| monitor.is_read_by_properties()) {
+            words[MONITOR] = self.tables.monitor(monitor.clone());
+        }
         for mut local in Local::all(world, &snapshot) {
             let word = &mut words[NODES + local.node.index()];
             let modeled = &self.tables.node(*word).local;

@@ -11,6 +11,7 @@ use super::checker::Checker;
 use super::state::{BROKEN, Draft, MONITOR, NODES};
 
 /// The names of the invariants that are checked.
+#[derive(Default)]
 pub(super) struct Watched {
     pub names: Vec<&'static str>,
 }

@@ -1,5 +1,5 @@
 //! Builds the model and its initial states from a snapshot of a world.
-use distlab_sim::{Error, NodeId, OpId, Protocol, StepKind, World, WorldSnapshot, label};
+use distlab_sim::{Error, Monitor, NodeId, OpId, Protocol, StepKind, World, WorldSnapshot, label};
 use indexmap::IndexMap;
 use rustc_hash::FxBuildHasher;
 
@@ -37,7 +37,8 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
             let why = format!("it has more than {MAX_TIMERS} timers armed at once");
             return Err(Error::Node { name: node.name.clone(), why });
         }
-        let watched = Watched::new::<P>(&setup.invariants)?;
+        let is_read = world.monitor().is_some_and(Monitor::is_read_by_properties);
+        let watched = Watched::new::<P>(&setup.invariants)?.or(is_read.then(Watched::default));
         let tables = Tables::default();
         let (ops, scripts) = operations(&moment, &setup, &tables);
         if setup.history && ops.len() > MAX_OPS {

@@ -52,6 +52,11 @@ impl<'a, P: Protocol> View<'a, P> {
         }
     }
 
+    /// Returns the state of the invariant monitor.
+    pub fn monitor(&self) -> &'a P::Monitor {
+        &self.tables.monitors.get(self.words[super::state::MONITOR]).value
+    }
+
     fn local(&self, node: NodeId) -> &'a Local<P> {
         &self.tables.node(self.layout.local(self.words, node)).local
     }
