@@ -6,8 +6,11 @@
 //! - [`deliveries`] checks the reliability and order of a broadcast.
 //! - [`races`] finds data races in shared memory, and [`stale_chunks`] stale reads in a file system.
 //! - [`explore`] is the model checker, and [`interleavings`] applies it to Go programs.
-//! - [`plans`] runs fault plans, and shrinks those that fail.
+//! - [`plans`] runs fault plans, and shrinks those that fail. An [`adversary`] chooses faults during a run.
+//! - [`consensus`] checks the safety of Raft and Paxos from the states that their nodes report.
+pub mod adversary;
 pub mod causality;
+pub mod consensus;
 pub mod consistency;
 pub mod deliveries;
 pub mod explore;

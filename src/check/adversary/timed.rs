@@ -1,0 +1,223 @@
+//! The strategies in which clocks run: late messages with instant restarts, and faults that follow a trigger.
+//!
+//! All rates and durations are in units of the protocol's timeout, which is estimated from the nodes' timers.
+use distlab_sim::{NodeId, SortedMap, Time};
+
+use super::agenda::{Action, Agenda, Policy};
+use super::target::{Role, Target};
+use super::{Allowed, Strategy};
+
+/// Number of times per timeout at which random faults and requests are drawn.
+const TICKS: f64 = 8.0;
+
+/// The mean length of a phase, in timeouts. Each phase has its own [`Mix`].
+const PHASE: f64 = 12.0;
+
+/// The probabilities of one phase. Rates are per timeout, and times are in timeouts.
+#[derive(Clone, Copy, Default)]
+struct Mix {
+    /// The mean time that is added to the latency of every message.
+    latency: f64,
+    /// The probability that a message is late by about a timeout.
+    late: f64,
+    loss: f64,
+    duplicate: f64,
+    restart_rate: f64,
+    partition_rate: f64,
+    request_rate: f64,
+    /// The probabilities of a fault after a change of role, after a change of term alone, and after a write.
+    after_role: f64,
+    after_term: f64,
+    after_write: f64,
+    /// The probability that the other nodes get no further fault while one is down or cut off.
+    undisturbed: f64,
+}
+
+impl Mix {
+    fn draw(agenda: &mut Agenda) -> Self {
+        let mut mix = if agenda.settings.strategy == Strategy::Late {
+            Self {
+                latency: agenda.one_of(&[0.0, 0.02, 0.07, 0.2]),
+                late: agenda.one_of(&[0.02, 0.1, 0.3]),
+                loss: agenda.one_of(&[0.0, 0.1, 0.3]),
+                duplicate: agenda.one_of(&[0.0, 0.1]),
+                restart_rate: agenda.one_of(&[0.0, 1.5, 6.0]),
+                partition_rate: agenda.one_of(&[0.0, 0.3, 1.0]),
+                request_rate: agenda.one_of(&[1.0, 3.0, 8.0]),
+                ..Self::default()
+            }
+        } else {
+            Self {
+                latency: agenda.one_of(&[0.0, 0.0, 0.02]),
+                late: agenda.one_of(&[0.0, 0.02]),
+                loss: agenda.one_of(&[0.0, 0.0, 0.1]),
+                duplicate: agenda.one_of(&[0.0, 0.02]),
+                restart_rate: agenda.one_of(&[0.0, 0.3]),
+                partition_rate: agenda.one_of(&[0.1, 0.3]),
+                request_rate: agenda.one_of(&[1.0, 3.0, 8.0]),
+                after_role: agenda.one_of(&[0.1, 0.4, 0.8]),
+                after_term: agenda.one_of(&[0.0, 0.1, 0.5]),
+                after_write: agenda.one_of(&[0.02, 0.1, 0.4]),
+                undisturbed: agenda.one_of(&[0.0, 0.9, 0.9]),
+            }
+        };
+        if !agenda.allows(Allowed::Delay) {
+            (mix.latency, mix.late) = (0.0, 0.0);
+        }
+        mix.loss *= f64::from(agenda.settings.control.lossy);
+        mix.duplicate *= f64::from(agenda.allows(Allowed::Duplicates));
+        mix
+    }
+}
+
+pub(super) struct Timed {
+    mix: Mix,
+    /// The estimate of the protocol's timeout, in nanoseconds.
+    timeout: f64,
+    /// Number of messages whose deliveries are decided.
+    decided: usize,
+    /// The time of the last delivery on each link, if links are FIFO.
+    last_delivery: SortedMap<(NodeId, NodeId), Time>,
+    roles: Vec<Role>,
+    writes: u64,
+    /// The time until which no further fault is triggered.
+    quiet_until: Time,
+    /// The time from which a fault is injected if there has been none, so that even a short run has one.
+    first_fault: Time,
+}
+
+impl Timed {
+    pub fn new(agenda: &mut Agenda, world: &dyn Target) -> Self {
+        agenda.after(0, Action::Wake);
+        let roles = (0..world.node_count()).map(|node| world.role(NodeId(node))).collect();
+        let (mix, timeout) = (Mix::draw(agenda), (agenda.end - agenda.begin) as f64 / 30.0);
+        Self {
+            mix,
+            timeout,
+            decided: 0,
+            last_delivery: SortedMap::new(),
+            roles,
+            writes: world.metrics().writes,
+            quiet_until: 0,
+            first_fault: agenda.begin + agenda.rng.below((agenda.end - agenda.begin) / 2 + 1),
+        }
+    }
+
+    /// Moves the estimate of the timeout towards the time until the last timer of a random node.
+    fn estimate_timeout(&mut self, agenda: &mut Agenda, world: &dyn Target) {
+        if let Some(at) = world.last_timer(agenda.victim()).filter(|at| *at < Time::MAX) {
+            let length = (agenda.end - agenda.begin) as f64;
+            let sample = (1.5 * at.saturating_sub(agenda.now) as f64).clamp(length / 200.0, length / 8.0);
+            self.timeout += (sample - self.timeout) / 8.0;
+        }
+    }
+
+    /// Decides whether and when the new messages arrive.
+    fn decide_deliveries(&mut self, agenda: &mut Agenda, world: &dyn Target) {
+        let (network, mix) = (world.network(), self.mix);
+        for (message, sent) in world.messages().iter().enumerate().skip(self.decided) {
+            let is_lost = agenda.chance(mix.loss) || agenda.rng.happens(network.loss);
+            let is_duplicated = agenda.chance(mix.duplicate) || agenda.rng.happens(network.duplicate);
+            let copies = if is_lost { 0 } else { 1 + u8::from(is_duplicated) };
+            for copy in 0..copies {
+                let is_late = agenda.allows(Allowed::Delay)
+                    && agenda.chance(if copy > 0 && mix.duplicate > 0.0 { 1.0 } else { mix.late });
+                let extra = agenda.around(self.timeout * if is_late { 1.0 } else { mix.latency });
+                let mut delay = network.sample_latency(sent.from, sent.to, &mut agenda.rng) + extra;
+                if network.fifo {
+                    let last = self.last_delivery.entry((sent.from, sent.to)).or_default();
+                    *last = (*last).max(agenda.now + delay);
+                    delay = *last - agenda.now;
+                }
+                agenda.after(delay, Action::Deliver { message, may_duplicate: copies > 1 });
+            }
+        }
+        self.decided = world.messages().len();
+    }
+
+    /// Injects a random fault at a node, at once or within a few message delays.
+    fn hit(&mut self, agenda: &mut Agenda, world: &dyn Target, node: NodeId) {
+        let latency =
+            world.network().latency.sample(&mut agenda.rng) as f64 + self.timeout * self.mix.latency;
+        let mean = latency * agenda.one_of(&[0.0, 0.0, 0.5, 2.0]);
+        let (delay, lasts) = (agenda.around(mean), (self.timeout * (0.5 + 3.0 * agenda.rng.unit())) as Time);
+        match agenda.rng.below(7) {
+            0 | 1 => {
+                agenda.crash(node, delay, 0);
+                return;
+            }
+            2 => _ = agenda.crash(node, delay, lasts),
+            3 | 4 if agenda.pause(node, delay, lasts) => {
+                // The node may act on what it knew before the pause, if it has not heard from the others since.
+                let (begin, longer) = (agenda.around(8.0 * latency), agenda.around(self.timeout / 2.0));
+                agenda.cut_off(node, delay + begin, lasts + longer);
+                for _ in 0..4 {
+                    let soon = agenda.around(latency);
+                    agenda.request(world, Some(node), delay + lasts + soon);
+                }
+            }
+            _ => agenda.cut_off(node, delay, lasts),
+        }
+        if agenda.chance(self.mix.undisturbed) {
+            self.quiet_until = agenda.now + delay + lasts;
+        }
+    }
+
+    fn react(&mut self, agenda: &mut Agenda, world: &dyn Target, node: NodeId) {
+        let has_written = std::mem::replace(&mut self.writes, world.metrics().writes) != self.writes;
+        let role = world.role(node);
+        let Some(known) = self.roles.get_mut(node.index()) else { return };
+        let before = std::mem::replace(known, role.clone());
+        let has_new_role = before.as_ref().map(|role| &role.0) != role.as_ref().map(|role| &role.0);
+        let acceptance = if has_new_role { agenda.acceptance(world, node) } else { 0.0 };
+        if agenda.chance(0.7 * acceptance) {
+            for _ in 0..=agenda.rng.below(2) {
+                agenda.request(world, Some(node), 0);
+            }
+        }
+        let probability = match () {
+            () if has_new_role => self.mix.after_role * acceptance.max(0.3),
+            () if before != role => self.mix.after_term,
+            () if has_written => self.mix.after_write * agenda.acceptance(world, node).max(0.2),
+            () => 0.0,
+        };
+        if agenda.now >= self.quiet_until && agenda.chance(probability) {
+            self.hit(agenda, world, node);
+        }
+    }
+}
+
+impl Policy for Timed {
+    fn observe(&mut self, agenda: &mut Agenda, world: &dyn Target, handled: Option<NodeId>) {
+        self.decide_deliveries(agenda, world);
+        if let Some(node) = handled.filter(|_| agenda.settings.strategy == Strategy::Triggered) {
+            self.react(agenda, world, node);
+        }
+    }
+
+    fn wake(&mut self, agenda: &mut Agenda, world: &dyn Target) {
+        self.decide_deliveries(agenda, world);
+        self.estimate_timeout(agenda, world);
+        if agenda.chance(1.0 / (PHASE * TICKS)) {
+            self.mix = Mix::draw(agenda);
+        }
+        let tick = self.timeout / TICKS;
+        let [restart, partition, request] = [(); 3].map(|()| (agenda.rng.unit() * tick) as Time);
+        if agenda.chance(self.mix.restart_rate / TICKS) {
+            let node = agenda.victim();
+            agenda.crash(node, restart, 0);
+        }
+        if agenda.now >= self.quiet_until && agenda.chance(self.mix.partition_rate / TICKS) {
+            let (node, lasts) = (agenda.victim(), agenda.around(2.0 * self.timeout));
+            agenda.cut_off(node, partition, lasts);
+        }
+        if !agenda.has_faults && agenda.now >= self.first_fault {
+            let node = agenda.victim();
+            self.hit(agenda, world, node);
+        }
+        if agenda.chance(self.mix.request_rate / TICKS) {
+            agenda.request(world, None, request);
+        }
+        agenda.after(tick as Time + 1, Action::Wake);
+    }
+}
