@@ -447,14 +447,42 @@ class World:
     def begin_fault_run(self, plan: Sequence[tuple[int, Any]], terms: Mapping[str, Any]) -> FaultRun:
         """Schedule a fault plan, followed by recovery checks. ``terms`` holds the settings of those checks."""
 
+    def begin_schedule(self, control: Mapping[str, Any], steps: Sequence[tuple[int, Any]]) -> None:
+        """Let steps decide on the kinds of events in ``control``. The last step ends the schedule."""
+
+    @property
+    def can_schedule_messages(self) -> bool:
+        """Whether a schedule can take the place of the network."""
+
+    def begin_adversary(self, run: FaultRun, settings: Mapping[str, Any], requests: Sequence[tuple[str, Any]]) -> None:
+        """Let an adversary choose the faults and the schedule of a fault run that has no plan."""
+
+    def adversary_faults(self, run: FaultRun) -> list[tuple[int, Any]]:
+        """Return the faults that the adversary of a run has injected, and their repairs."""
+
+    def adversary_steps(self, run: FaultRun) -> list[tuple[int, Any]]:
+        """Return the schedule of the adversary of a run."""
+
+    def take_inputs(self) -> list[dict[str, Any]]:
+        """Return the inputs that nodes have handled since the last call. They are collected from the first call on."""
+
     def endure(self, run: FaultRun, until_ns: int | None = None) -> None:
         """Continue the run through a fault plan until ``until_ns`` or, if it is None, to its end."""
 
     def plan(self, nemesis: Mapping[str, Any], seed: int, nodes: Sequence[_Node]) -> list[tuple[int, Any]]:
         """Return random faults and their repairs as (time in ns, fault). They depend only on the arguments."""
 
-    def watch(self, invariants: bool | Iterable[str]) -> None:
-        """Check invariants after every step: all, those with these names, or none."""
+    def watch(self, invariants: bool | Iterable[str], properties: Sequence[Mapping[str, Any]] = ...) -> None:
+        """Check invariants after every step: all, those with these names, or none. ``properties`` have a memory."""
+
+    def violations(self) -> list[tuple[str, str, str]]:
+        """Return the property, the check and the description of each violation that a memory holds."""
+
+    def save_memories(self) -> dict[str, bytes]:
+        """Return the serialized memory of each property."""
+
+    def load_memories(self, properties: Sequence[Mapping[str, Any]], saved: dict[str, bytes]) -> None:
+        """Check these properties. Each keeps its memory, or gets the saved or an empty one."""
 
     @staticmethod
     def invariants(protocol: str = "") -> list[str]:
@@ -892,6 +920,7 @@ class View:
     def nodes(self) -> list[str]:
         """The names of all nodes."""
 
+    def _violations(self) -> list[tuple[str, str, str]]: ...
     def up(self, node: _Node) -> bool:
         """Return whether a node is running."""
 

@@ -24,6 +24,7 @@ use pyo3::prelude::*;
 use super::context::{HandlerEnv, with_env};
 use super::host::HostNode;
 use super::lying;
+use super::memory::Memory;
 use super::node::{Answer, PyNode};
 
 /// Defines an enum with one variant for built-in protocols and one for Python nodes, plus optional extra
@@ -201,7 +202,7 @@ impl Protocol for Actor {
     type Call = Call;
     type Reply = Reply;
     type Disk = Disk;
-    type Monitor = BuiltinMonitor;
+    type Monitor = ActorMonitor;
 
     fn format(&self) -> Disk {
         match self {
@@ -463,14 +464,53 @@ fn convert_message<R>(convert: impl FnOnce(Python<'_>, &HandlerEnv) -> PyResult<
     converted.map_err(|error| fault::store(None, error)).ok()
 }
 
-/// Checks the invariants of the built-in protocols. Python nodes are hidden from it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct BuiltinMonitor(AnyMonitor);
+/// Checks the invariants of the built-in protocols, which see no Python node, and the properties with memory.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ActorMonitor {
+    builtin: BuiltinMonitor,
+    /// These hold functions, so the Python package saves them.
+    pub memories: Vec<Memory>,
+}
 
-impl Monitor<Actor> for BuiltinMonitor {
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+struct BuiltinMonitor(AnyMonitor);
+
+impl Serialize for ActorMonitor {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.builtin.serialize(serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for ActorMonitor {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Ok(Self { builtin: BuiltinMonitor::deserialize(deserializer)?, memories: Vec::new() })
+    }
+}
+
+impl ActorMonitor {
+    /// Returns the property, the check and the description of each violation that the memories hold.
+    pub fn violations(&self) -> Vec<(String, String, String)> {
+        self.memories.iter().flat_map(Memory::violations).collect()
+    }
+}
+
+impl Monitor<Actor> for ActorMonitor {
     const INVARIANTS: &'static [&'static str] = AnyMonitor::INVARIANTS;
 
+    fn is_read_by_properties(&self) -> bool {
+        !self.memories.is_empty()
+    }
+
     fn check(&mut self, view: &View<'_, Actor>, step: &Step<'_, Actor>, report: &mut Vec<Broken>) {
+        if !self.memories.is_empty() && !fault::is_pending() {
+            let mut has_writes = false;
+            (step.writes)(&mut |_| has_writes = true);
+            with_env(|env| {
+                for memory in &mut self.memories {
+                    memory.check(view, &env.names, step.node, step.kind, has_writes);
+                }
+            });
+        }
         let get = |id| {
             let NodeView { state, disk, incarnation, reading } = (view.get)(id)?;
             let Disk::Builtin(disk) = disk else { return None };
@@ -488,6 +528,6 @@ impl Monitor<Actor> for BuiltinMonitor {
             });
         };
         let step = Step { node: step.node, kind: step.kind, writes: &writes };
-        self.0.check(&View { len: view.len, now: view.now, get: &get }, &step, report);
+        self.builtin.0.check(&View { len: view.len, now: view.now, get: &get }, &step, report);
     }
 }

@@ -1,10 +1,13 @@
 //! Bindings for fault plans: running a world through a plan, and shrinking a failing plan.
+use distlab_check::adversary::Adversary;
 use distlab_check::plans::{Effort, Episode, FaultRun, Plan, RecoveryFailure, episodes, shrink};
 use distlab_py_convert::bridge::{Names, from_python, to_python};
 use distlab_sim::{Fault, Time};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
+
+use crate::actor::Actor;
 
 type Object<'py> = Bound<'py, PyAny>;
 
@@ -24,9 +27,9 @@ pub fn show<'py>(py: Python<'py>, names: &Names, plan: &[(Time, Fault)]) -> PyRe
     plan.iter().map(|(at, fault)| Ok((*at, to_python(py, Some(names), fault)?))).collect()
 }
 
-/// The state of a fault run: a world's progress through a fault plan.
+/// The state of a fault run: a world's progress through a fault plan, and the adversary that comes first, if any.
 #[pyclass(frozen, module = "distlab._core", name = "FaultRun")]
-pub struct PyFaultRun(pub Mutex<FaultRun>);
+pub struct PyFaultRun(pub Mutex<FaultRun>, pub Mutex<Option<Adversary<Actor>>>);
 
 #[pymethods]
 impl PyFaultRun {

@@ -171,6 +171,11 @@ impl PyView {
         })
     }
 
+    /// Return the violations of the properties with memory.
+    fn _violations(&self) -> PyResult<Vec<(String, String, String)>> {
+        with(|current| Ok(current.view.monitor().violations()))
+    }
+
     fn __repr__(&self, py: Python<'_>) -> PyResult<String> {
         if !CURRENT.is_set() {
             return Ok("<View, outside its property>".into());

@@ -8,11 +8,13 @@ mod interrupt;
 pub mod live;
 mod router;
 mod save;
+mod schedules;
 mod snapshot;
 
 use std::collections::BTreeSet;
 
 pub use columns::history;
+use distlab_check::adversary::Adversary;
 use distlab_check::plans::FaultRun;
 use distlab_protocols::invariants_of;
 use distlab_py_convert::bridge::{self, Selection, from_python, to_python};
@@ -35,9 +37,10 @@ use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyBytes, PyDict, PyList, PyString};
 pub use router::PyRouter;
 
-use super::actor::Actor;
+use super::actor::{Actor, ActorMonitor};
 use super::context::HandlerEnv;
 use super::explore;
+use super::memory::{Memory, Property};
 use super::plans::{self, Planned, PyFaultRun};
 use super::shown;
 
@@ -51,6 +54,23 @@ impl PyWorld {
     /// Locks the world and its Python environment for exclusive access.
     pub fn inner(&self) -> PyResult<MutexGuard<'_, Inner>> {
         self.0.open()
+    }
+
+    /// Returns a memory for each property: the one that it has in this world, the one in `saved`, or an empty one.
+    fn memories(
+        &self,
+        py: Python<'_>,
+        properties: Vec<Property>,
+        saved: Option<&Bound<'_, PyDict>>,
+    ) -> PyResult<Vec<Memory>> {
+        let inner = self.0.open()?;
+        let earlier = inner.world.monitor().map_or(&[][..], |monitor| &monitor.memories);
+        let memory = |property: Property| {
+            let bytes = saved.map(|saved| saved.get_item(&property.name)).transpose()?.flatten();
+            let bytes: Option<Vec<u8>> = bytes.map(|bytes| bytes.extract()).transpose()?;
+            Memory::new(py, property, earlier, bytes.as_deref())
+        };
+        properties.into_iter().map(memory).collect()
     }
 }
 
@@ -436,19 +456,66 @@ impl PyWorld {
         let (py, plan) = (terms.py(), plans::read(&plan, &self.0.open()?.env.names)?);
         let terms = from_python(terms, None, "terms")?;
         let run = self.0.enter(py, |world| FaultRun::begin(world, plan, terms))?;
-        Ok(PyFaultRun(Mutex::new(run)))
+        Ok(PyFaultRun(Mutex::new(run), Mutex::new(None)))
+    }
+
+    fn begin_schedule(&self, control: &Object<'_>, steps: Planned<'_>) -> PyResult<()> {
+        let (py, steps) = (control.py(), self.0.open()?.read_steps(&steps)?);
+        let control = from_python(control, None, "schedule")?;
+        self.0.enter(py, |world| {
+            world.begin_schedule(control)?;
+            steps.into_iter().try_for_each(|(at, step)| world.add_step(at, step))
+        })
+    }
+
+    #[getter]
+    fn can_schedule_messages(&self) -> PyResult<bool> {
+        Ok(self.0.open()?.world.can_schedule_messages())
+    }
+
+    fn begin_adversary(
+        &self,
+        run: &Bound<'_, PyFaultRun>,
+        settings: &Object<'_>,
+        requests: Vec<(Object<'_>, Object<'_>)>,
+    ) -> PyResult<()> {
+        let (settings, requests) = self.0.open()?.read_adversary(settings, &requests)?;
+        let adversary = self.0.enter(run.py(), |world| Adversary::begin(world, settings, requests))?;
+        *run.get().1.lock() = Some(adversary);
+        Ok(())
+    }
+
+    fn adversary_faults<'py>(&self, run: &Bound<'py, PyFaultRun>) -> PyResult<Planned<'py>> {
+        let (inner, adversary) = (self.0.open()?, run.get().1.lock());
+        adversary.as_ref().map_or(Ok(Vec::new()), |adversary| inner.show_faults(run.py(), adversary))
+    }
+
+    fn adversary_steps<'py>(&self, run: &Bound<'py, PyFaultRun>) -> PyResult<Planned<'py>> {
+        let (inner, adversary) = (self.0.open()?, run.get().1.lock());
+        adversary.as_ref().map_or(Ok(Vec::new()), |adversary| inner.show_steps(run.py(), adversary))
+    }
+
+    fn take_inputs<'py>(&self, py: Python<'py>) -> PyResult<Vec<Bound<'py, PyDict>>> {
+        self.0.open()?.take_inputs(py)
     }
 
     #[pyo3(signature = (run, until_ns = None))]
     fn endure(&self, run: &Bound<'_, PyFaultRun>, until_ns: Option<Time>) -> PyResult<()> {
-        let (py, run, until) = (run.py(), &run.get().0, until_ns.unwrap_or(Time::MAX));
+        let (py, PyFaultRun(run, adversary), until) = (run.py(), run.get(), until_ns.unwrap_or(Time::MAX));
         let mut slice = |world: &mut World<Actor>, max_events: u64| {
-            run.lock().advance(world, until, max_events, |_| !fault::is_pending())
+            let (mut run, mut proceed) = (run.lock(), |_: &World<Actor>| !fault::is_pending());
+            match adversary.lock().as_mut().filter(|adversary| !adversary.is_over()) {
+                Some(adversary) => Ok(adversary.advance(world, &mut run, until, max_events, &mut proceed)?
+                    || adversary.is_over()),
+                None => run.advance(world, until, max_events, proceed),
+            }
         };
         self.0.run(py, &mut slice, &mut || Ok(()))
     }
 
-    fn watch(&self, invariants: &Object<'_>) -> PyResult<()> {
+    #[pyo3(signature = (invariants, properties = Vec::new()))]
+    fn watch(&self, invariants: &Object<'_>, properties: Vec<Property>) -> PyResult<()> {
+        let memories = self.memories(invariants.py(), properties, None)?;
         let which = match invariants.cast::<PyBool>() {
             Ok(it) if it.is_true() => Some(Invariants::All),
             Ok(_) => None,
@@ -457,11 +524,37 @@ impl PyWorld {
             }
         };
         self.0.enter(invariants.py(), |world| match which {
-            Some(which) => world.watch(which),
+            Some(which) if memories.is_empty() => world.watch(which),
+            Some(which) => {
+                world.watch(which).and_then(|()| world.edit_monitor(|monitor| monitor.memories = memories))
+            }
             None => {
                 world.unwatch();
                 Ok(())
             }
+        })
+    }
+
+    fn violations(&self) -> PyResult<Vec<(String, String, String)>> {
+        Ok(self.0.open()?.world.monitor().map(ActorMonitor::violations).unwrap_or_default())
+    }
+
+    fn save_memories<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
+        let (inner, saved) = (self.0.open()?, PyDict::new(py));
+        for memory in inner.world.monitor().iter().flat_map(|monitor| &monitor.memories) {
+            let (name, bytes) = memory.save()?;
+            saved.set_item(name, PyBytes::new(py, &bytes))?;
+        }
+        Ok(saved)
+    }
+
+    fn load_memories(&self, properties: Vec<Property>, saved: &Bound<'_, PyDict>) -> PyResult<()> {
+        let memories = self.memories(saved.py(), properties, Some(saved))?;
+        self.0.enter(saved.py(), |world| {
+            if world.monitor().is_none() {
+                world.watch(Invariants::Named(BTreeSet::new()))?;
+            }
+            world.edit_monitor(|monitor| monitor.memories = memories)
         })
     }
 

@@ -91,6 +91,17 @@ impl Plain {
         read::value(&self.0)
     }
 
+    /// Converts the value for a comparison like Python's `==`, which ignores the order of a dict. A tuple also equals
+    /// the list of its items.
+    pub fn comparable(&self) -> Value {
+        read::comparable(&self.0)
+    }
+
+    /// Returns `true` if the value is or contains a list, a dict, a set or an instance of a dataclass.
+    pub fn is_mutable(&self) -> bool {
+        read::is_mutable(&self.0)
+    }
+
     /// Returns `true` if the value is a string.
     pub fn is_text(&self) -> bool {
         self.0.first() == Some(&read::tag::TEXT)

@@ -5,6 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use distlab_sim::Value;
+use distlab_sim::extended::Container;
 use parking_lot::Mutex;
 use pyo3::ffi::c_str;
 use pyo3::intern;
@@ -568,5 +569,50 @@ impl Reader<'_> {
             (0..n).map(|_| self.history_value()).collect::<Result<Vec<_>, _>>().map(Value::from_iter);
         self.depth -= 1;
         items
+    }
+}
+
+pub(super) fn is_mutable(bytes: &[u8]) -> bool {
+    let mut reader = Reader::new(bytes);
+    let mut tags = std::iter::from_fn(|| reader.rest.first().copied().filter(|_| reader.token().is_ok()));
+    tags.any(|tag| tag::NUMBERED.contains(&tag))
+}
+
+pub(super) fn comparable(bytes: &[u8]) -> Value {
+    Reader::new(bytes).comparable().unwrap_or_default()
+}
+
+impl Reader<'_> {
+    fn comparable(&mut self) -> Result<Value, DecodeError> {
+        let token = self.token()?;
+        self.descend()?;
+        let mut parts = (0..token.parts()).map(|_| self.comparable()).collect::<Result<Vec<_>, _>>()?;
+        self.depth -= 1;
+        let by_key = |parts: &[Value]| {
+            let mut pairs: Vec<_> = parts.chunks(2).collect();
+            pairs.sort_unstable();
+            pairs.concat()
+        };
+        Ok(match token {
+            Token::None => Value::Null,
+            Token::Bool(it) => it.into(),
+            Token::Int(it) => it.into(),
+            Token::Float(it) if it.fract() == 0.0 && it.abs() < i64::MAX as f64 => (it as i64).into(),
+            Token::Float(it) => Value::float(it),
+            Token::Text(it) => it.into(),
+            Token::Big(it) => Value::from_iter(["int".into(), Value::encoded(it)]),
+            Token::Bytes(it) | Token::Content(_, it) => Value::encoded(it),
+            Token::List(_) | Token::Tuple(_) => Value::from_iter(parts),
+            Token::Set(_) | Token::FrozenSet(_) => {
+                parts.sort_unstable();
+                Value::container(Container::Set, parts)
+            }
+            Token::Dict(_) => Value::container(Container::Dict, by_key(&parts)),
+            Token::Object(class, _) | Token::Member(class) => {
+                [short(class).into()].into_iter().chain(by_key(&parts)).collect()
+            }
+            Token::Record(_) => parts.pop().unwrap_or_default(),
+            Token::Alias(_) => return Err(DecodeError),
+        })
     }
 }

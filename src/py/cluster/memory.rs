@@ -1,0 +1,255 @@
+//! Properties with memory for nodes written in Python.
+//!
+//! Their memory is part of the world's invariant monitor, so forks and model checking copy and compare it like any
+//! other state. A violation stays in the memory, where a predicate in Python finds it.
+use std::cmp::Ordering;
+use std::fmt;
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+
+use distlab_check::consensus::{PaxosChecker, RaftChecker};
+use distlab_data::{Deserialize, Serialize};
+use distlab_py_convert::bridge::Names;
+use distlab_py_convert::errors::bad_value;
+use distlab_py_convert::errors::class::SaveFileError;
+use distlab_py_convert::fault;
+use distlab_py_convert::plain::Plain;
+use distlab_sim::{Broken, NodeId, StepKind, View};
+use pyo3::prelude::*;
+use pyo3::types::PyDict;
+
+use crate::actor::Actor;
+use crate::reports::{Reader, Seen};
+
+type Object<'py> = Bound<'py, PyAny>;
+
+/// A property as Python describes it.
+#[derive(FromPyObject)]
+#[pyo3(from_item_all)]
+pub struct Property {
+    pub name: String,
+    /// `raft`, `paxos` or `python`.
+    kind: String,
+    /// For `python`, the function that checks a step. Otherwise the function that returns a node's status.
+    function: Py<PyAny>,
+    /// The keys that a status must have, if it has one of them.
+    keys: Vec<String>,
+    /// The names of the checks whose violations count.
+    checks: Vec<String>,
+    quorum: Option<usize>,
+}
+
+/// The memory of one property.
+#[derive(Clone)]
+pub struct Memory {
+    property: Arc<Property>,
+    state: State,
+    /// The first violation of each check.
+    violations: Vec<Broken>,
+    /// The objects in the last report of each node. They only save work, and are not part of the state.
+    seen: Vec<Seen>,
+}
+
+#[derive(Clone)]
+enum State {
+    Raft(RaftChecker),
+    Paxos(PaxosChecker),
+    Python(UserMemory),
+}
+
+/// The serialized form of a [`Memory`].
+#[derive(Serialize, Deserialize)]
+struct Saved {
+    raft: Option<RaftChecker>,
+    paxos: Option<PaxosChecker>,
+    python: Option<Plain>,
+    violations: Vec<Broken>,
+}
+
+/// The dict in which a user's property keeps what it has seen.
+struct UserMemory(Py<PyAny>);
+
+impl UserMemory {
+    /// Encodes the dict. An exception is deferred to the end of the event.
+    fn plain(&self) -> Plain {
+        let encoded = Python::attach(|py| Plain::encode_state(self.0.bind(py), "memory"));
+        encoded.map_err(|error| fault::store(None, error)).unwrap_or_default()
+    }
+}
+
+impl Clone for UserMemory {
+    fn clone(&self) -> Self {
+        Python::attach(|py| {
+            let copy = self.plain().decode(py).map_err(|error| fault::store(None, error));
+            Self(copy.map_or_else(|()| self.0.clone_ref(py), Bound::unbind))
+        })
+    }
+}
+
+impl Memory {
+    /// Creates the memory of a property: a copy of the one among `earlier` with the same name and function, the one
+    /// that was `saved`, or an empty one.
+    pub fn new(py: Python<'_>, property: Property, earlier: &[Self], saved: Option<&[u8]>) -> PyResult<Self> {
+        let property = Arc::new(property);
+        let is_same = |other: &&Self| {
+            other.property.name == property.name
+                && other.property.function.bind(py).eq(&property.function).unwrap_or(false)
+        };
+        if let Some(earlier) = earlier.iter().find(is_same) {
+            return Ok(Self { property, violations: Vec::new(), ..earlier.clone() });
+        }
+        let Saved { raft, paxos, python, violations } = match saved {
+            Some(bytes) => {
+                distlab_data::read(bytes).map_err(|error| SaveFileError::new_err(error.to_string()))?
+            }
+            None => Saved { raft: None, paxos: None, python: None, violations: Vec::new() },
+        };
+        let state = match (property.kind.as_str(), python) {
+            ("raft", _) => State::Raft(raft.unwrap_or_default()),
+            ("paxos", _) => State::Paxos(paxos.unwrap_or_else(|| PaxosChecker::new(property.quorum))),
+            (_, Some(memory)) => State::Python(UserMemory(memory.decode(py)?.unbind())),
+            (_, None) => State::Python(UserMemory(PyDict::new(py).into_any().unbind())),
+        };
+        Ok(Self { property, state, violations, seen: Vec::new() })
+    }
+
+    /// Returns the name of the property, and its serialized memory.
+    pub fn save(&self) -> PyResult<(&str, Vec<u8>)> {
+        let (raft, paxos, python, violations) = self.key();
+        let saved =
+            Saved { raft: raft.cloned(), paxos: paxos.cloned(), python, violations: violations.to_vec() };
+        let bytes = distlab_data::write(&saved).map_err(|error| SaveFileError::new_err(error.to_string()))?;
+        fault::take().map_or(Ok((&self.property.name, bytes)), |fault| Err(fault.error))
+    }
+
+    /// Returns the name of the property, the name of the check and the description of each violation.
+    pub fn violations(&self) -> impl Iterator<Item = (String, String, String)> {
+        let name = &self.property.name;
+        self.violations.iter().map(|it| (name.clone(), it.invariant.to_string(), it.detail.clone()))
+    }
+
+    /// Checks a step of `node`. An exception is deferred to the end of the event.
+    pub fn check(
+        &mut self,
+        view: &View<'_, Actor>,
+        names: &Names,
+        node: NodeId,
+        kind: StepKind,
+        has_writes: bool,
+    ) {
+        let mut found = Vec::new();
+        let checked = Python::attach(|py| {
+            let step =
+                Change { py, view, names, node, has_lost_writes: kind == StepKind::Crash && has_writes };
+            self.check_step(&step, &mut found)?;
+            for Broken { invariant, detail } in found {
+                let is_new = self.violations.iter().all(|known| known.invariant != invariant);
+                if is_new && self.property.checks.iter().any(|check| *check == invariant) {
+                    let name = |index| names.get(NodeId(index)).map(|name| name.bind(py).to_string());
+                    self.violations
+                        .push(Broken { invariant, detail: distlab_sim::with_node_names(&detail, &name) });
+                }
+            }
+            Ok(())
+        });
+        checked.unwrap_or_else(|error| fault::store(None, error));
+    }
+
+    fn check_step(&mut self, step: &Change<'_, '_, '_>, found: &mut Vec<Broken>) -> PyResult<()> {
+        let (node, function) = (step.node, self.property.function.bind(step.py));
+        let is_first = self.seen.is_empty();
+        self.seen.resize_with(step.view.len as usize, Seen::default);
+        let (seen, object) = (&mut self.seen[node.index()], step.object(node));
+        let reader = |object| Reader::of(function, object, &self.property.keys, step.names);
+        match (&mut self.state, object) {
+            (State::Python(memory), _) => {
+                let nodes = PyDict::new(step.py);
+                for (id, name) in (0..step.view.len).map(NodeId).zip(step.names.all()) {
+                    nodes.set_item(name, step.object(id))?;
+                }
+                let problem: Option<String> =
+                    function.call1((nodes, step.names.get(node), &memory.0))?.extract()?;
+                found.extend(problem.map(|detail| Broken { invariant: "".into(), detail }));
+            }
+            (State::Raft(checker), None) => checker.crash(node, step.has_lost_writes),
+            (State::Paxos(checker), None) => {
+                checker.crash(node, step.has_lost_writes);
+                *seen = Seen::default();
+            }
+            (State::Raft(checker), Some(object)) => {
+                let Some(reader) = reader(object)? else { return Ok(()) };
+                checker.check(node, reader.raft(seen, &self.property.keys)?, found);
+                if checker.has_commits_without_leader() && self.property.keys.iter().any(|key| key == "role")
+                {
+                    let allowed = "'leader' from some node before entries are committed";
+                    return Err(bad_value("invariants[status()['role']]", &reader.get("role")?, allowed));
+                }
+            }
+            (State::Paxos(checker), Some(object)) => {
+                for other in (0..step.view.len).map(NodeId).filter(|_| is_first) {
+                    // A node that is down counts as an acceptor, since a majority must not be too small.
+                    let status = step.object(other).map(&reader).transpose()?;
+                    if status.is_none_or(|status| status.is_some_and(|status| status.has("accepted"))) {
+                        checker.add_acceptor(other);
+                    }
+                }
+                let Some(reader) = reader(object)? else { return Ok(()) };
+                let report = reader.paxos(seen, checker.has_instances())?;
+                checker.check(node, report, found);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the parts by which two memories of one property are compared.
+    fn key(&self) -> (Option<&RaftChecker>, Option<&PaxosChecker>, Option<Plain>, &[Broken]) {
+        match &self.state {
+            State::Raft(checker) => (Some(checker), None, None, &self.violations),
+            State::Paxos(checker) => (None, Some(checker), None, &self.violations),
+            State::Python(memory) => (None, None, Some(memory.plain()), &self.violations),
+        }
+    }
+}
+
+/// A step of one node.
+struct Change<'a, 'v, 'py> {
+    py: Python<'py>,
+    view: &'a View<'v, Actor>,
+    names: &'a Names,
+    node: NodeId,
+    has_lost_writes: bool,
+}
+
+impl<'py> Change<'_, '_, 'py> {
+    /// Returns the object of a node, or `None` if it is down or not written in Python.
+    fn object(&self, node: NodeId) -> Option<Object<'py>> {
+        Some((self.view.get)(node)?.state?.python()?.object(self.py).clone())
+    }
+}
+
+impl fmt::Debug for Memory {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.key().fmt(f)
+    }
+}
+impl PartialEq for Memory {
+    fn eq(&self, other: &Self) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+impl Eq for Memory {}
+impl PartialOrd for Memory {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+impl Ord for Memory {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.key().cmp(&other.key())
+    }
+}
+impl Hash for Memory {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.key().hash(hasher);
+    }
+}

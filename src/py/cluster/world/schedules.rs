@@ -1,0 +1,94 @@
+//! Converts schedules, the decisions of an adversary, and the inputs that nodes have handled.
+use distlab_check::adversary::{Adversary, Settings};
+use distlab_py_convert::bridge::{from_python, to_python};
+use distlab_py_convert::errors::bad_type;
+use distlab_sim::schedule::Step;
+use distlab_sim::{Input, NodeId, Time, label};
+use pyo3::prelude::*;
+use pyo3::types::PyDict;
+
+use super::Inner;
+use crate::actor::{Actor, Call};
+use crate::plans::{self, Planned};
+use crate::shown;
+
+type Object<'py> = Bound<'py, PyAny>;
+
+impl Inner {
+    /// Converts the steps of a schedule. The request of a step is parsed in the protocol of its node.
+    pub fn read_steps(&self, steps: &[(Time, Object<'_>)]) -> PyResult<Vec<(Time, Step<Call>)>> {
+        let names = &self.env.names;
+        let read = |(at, step): &(Time, Object<'_>)| {
+            let Ok(fields) = step.get_item("call") else {
+                let step: Step<()> = from_python(step, Some(names), "schedule")?;
+                return Ok((*at, step.map_call(|()| unreachable!("the step has no request"))));
+            };
+            let allowed = "{'call': {'node': ..., 'call': ...}}, optionally with 'load'";
+            let field = |name| fields.get_item(name).map_err(|_| bad_type("schedule", step, allowed));
+            let node = names.find(&field("node")?)?;
+            let load =
+                field("load").ok().map(|load| from_python(&load, None, "schedule")).transpose()?.flatten();
+            Ok((*at, Step::Call { node, call: self.read_call(node, &field("call")?)?, load }))
+        };
+        steps.iter().map(read).collect()
+    }
+
+    /// Converts the settings of an adversary, and the caller's own requests.
+    pub fn read_adversary(
+        &self,
+        settings: &Object<'_>,
+        requests: &[(Object<'_>, Object<'_>)],
+    ) -> PyResult<(Settings, Vec<(NodeId, Call)>)> {
+        let request = |(node, call): &(Object<'_>, Object<'_>)| {
+            let node = self.env.names.find(node)?;
+            Ok((node, self.read_call(node, call)?))
+        };
+        let settings = from_python(settings, Some(&self.env.names), "adversary")?;
+        Ok((settings, requests.iter().map(request).collect::<PyResult<_>>()?))
+    }
+
+    /// Returns the faults of an adversary.
+    pub fn show_faults<'py>(&self, py: Python<'py>, adversary: &Adversary<Actor>) -> PyResult<Planned<'py>> {
+        plans::show(py, &self.env.names, &adversary.faults())
+    }
+
+    /// Returns the steps of an adversary's schedule.
+    pub fn show_steps<'py>(&self, py: Python<'py>, adversary: &Adversary<Actor>) -> PyResult<Planned<'py>> {
+        let names = &self.env.names;
+        let show = |(at, step): (Time, Step<Call>)| {
+            let mut request = None;
+            let shown = to_python(py, Some(names), &step.map_call(|call| request = Some(call)))?;
+            if let Some(call) = request {
+                shown.get_item("call")?.set_item("call", shown::call(py, names, &call)?)?;
+            }
+            Ok((at, shown))
+        };
+        adversary.steps().map(show).collect()
+    }
+
+    /// Returns the inputs that nodes have handled since the last call.
+    pub fn take_inputs<'py>(&mut self, py: Python<'py>) -> PyResult<Vec<Bound<'py, PyDict>>> {
+        let (inputs, names) = (self.world.take_inputs(), &self.env.names);
+        let show = |(node, id, input): (NodeId, u64, Input<Actor>)| {
+            let none = || py.None().into_bound(py);
+            let (kind, label, sender, content) = match &input {
+                Input::Start => ("start", "start", None, none()),
+                Input::Message(from, msg) => {
+                    ("message", label(msg), Some(*from), shown::msg(py, names, msg)?)
+                }
+                Input::Timer(timer) => ("timer", label(timer), None, shown::timer(py, names, timer)?),
+                Input::Call(_, call) => ("request", label(call), None, shown::call(py, names, call)?),
+                Input::Down(of, _) => ("notice", "down", Some(*of), none()),
+            };
+            let row = PyDict::new(py);
+            row.set_item("id", id)?;
+            row.set_item("node", names.get(node))?;
+            row.set_item("kind", kind)?;
+            row.set_item("label", label)?;
+            row.set_item("sender", sender.and_then(|sender| names.get(sender)))?;
+            row.set_item("content", content)?;
+            Ok(row)
+        };
+        inputs.into_iter().map(show).collect()
+    }
+}
