@@ -66,6 +66,12 @@ class Run:
         return [it for it in self.reports if it.failed and not it.longreprtext.startswith(UNEXPECTED_PASSES)]
 
     @property
+    def has_passed(self) -> bool:
+        """Whether the test was called, and neither failed nor skipped this seed. ``--setup-only`` calls no test."""
+        was_called = any(report.when == "call" for report in self.phases)
+        return was_called and not (self.failed or self.is_skipped or self.is_xfailed)
+
+    @property
     def is_skipped(self) -> bool:
         """Whether the test skipped this seed."""
         return any(it.skipped and not hasattr(it, "wasxfail") for it in self.phases)

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import hashlib
+import itertools
 import os
 import shlex
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from numbers import Integral
 from pathlib import Path
 
@@ -42,11 +43,15 @@ def marker_error(item: pytest.Item) -> str | None:
 
 
 def run_count(item: pytest.Item) -> int:
-    """Return the number of seeds of a test."""
+    """Return the number of seeds of a test, without the remembered ones."""
     config, marker = item.config, item.get_closest_marker("distlab")
-    if config.getoption("dl_seed") is not None or config.getoption("setuponly", False):
+    if _runs_once(config):
         return 1
     return int(config.getoption("dl_runs") or (marker.kwargs.get("runs", 1) if marker else 1))
+
+
+def _runs_once(config: pytest.Config) -> bool:
+    return config.getoption("dl_seed") is not None or bool(config.getoption("setuponly", False))
 
 
 def seeds(item: pytest.Item, count: int) -> Iterator[int]:
@@ -55,6 +60,15 @@ def seeds(item: pytest.Item, count: int) -> Iterator[int]:
         return iter([given])
     name, base = _stable_name(item), item.config.getoption("dl_base")
     return (seed_of(name, run, base) for run in range(count))
+
+
+def seeds_in_order(item: pytest.Item, remembered: Sequence[int]) -> Iterator[int]:
+    """Yield each seed of a test once: the remembered ones, unless an option asks for one run, and then the others."""
+    seen: set[int] = set()
+    for seed in itertools.chain(() if _runs_once(item.config) else remembered, seeds(item, run_count(item))):
+        if seed not in seen:
+            seen.add(seed)
+            yield seed
 
 
 def seed_of(name: str, run: int, base: int = 0) -> int:

@@ -4,15 +4,17 @@ from __future__ import annotations
 
 import time
 import warnings
+from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 import pytest
 
 from .._usercode.watchdog import was_stopped
+from ._plugin_cache import FailedSeeds
 from ._plugin_items import Copies, Spares
 from ._plugin_runs import Run, Runner, Wrapper, can_interrupt, tear_down
-from ._plugin_seeds import command, is_seeded, marker_error, name_from, run_count, seeds
+from ._plugin_seeds import command, is_seeded, marker_error, name_from, run_count, seeds, seeds_in_order
 from .artifacts import save_artifacts
 
 if TYPE_CHECKING:
@@ -26,6 +28,9 @@ MIN_LIMIT_SECONDS, LIMIT_FACTOR = 2.0, 5
 
 MAX_SHOWN = 12
 """Maximum number of faults that the report lists. A longer plan is only saved to a file."""
+
+REMEMBERED = "this seed is remembered from an earlier failure; it runs first until it passes, or until --cache-clear"
+"""The report line for a failed seed that was in pytest's cache."""
 
 LATE_SEED = pytest.StashKey[int]()
 """The seed of a test that requested ``dl_seed`` only while it ran."""
@@ -45,7 +50,7 @@ class SeededTests:
     NAME = "distlab-seeded-tests"
 
     def __init__(self, config: pytest.Config) -> None:
-        self._runner, self._spares = Runner(config), Spares()
+        self._runner, self._spares, self._failed_seeds = Runner(config), Spares(), FailedSeeds(config)
         self._result: _Result | None = None
 
     @classmethod
@@ -99,22 +104,27 @@ class SeededTests:
         if _is_hypothesis(item) and "dl_seed" not in getattr(getattr(item, "callspec", None), "params", ()):
             # Hypothesis rejects fixtures of function scope and changing class instances, except in parametrized tests.
             item.add_marker(pytest.mark.parametrize("dl_seed", []))
-        count, session = run_count(item), item.session
-        copies = Copies(item, count, self._spares)
+        remembered, session = self._failed_seeds.load(item), item.session
+        copies = Copies(item, run_count(item) + len(remembered), self._spares)
         shown: Run | None = None
         reruns, seconds, is_vacuous = list[pytest.TestReport](), 0.0, True
-        for number, seed in enumerate(seeds(item, count), start=1):
-            run = self._runner.execute(Run(copies.new() if number < count else copies.collected(), seed))
+        for seed, is_last in _flag_last(seeds_in_order(item, remembered)):
+            run = self._runner.execute(Run(copies.collected() if is_last else copies.new(), seed))
+            if run.failed:
+                self._failed_seeds.remember(item, seed)
+            elif seed in remembered and run.has_passed:
+                self._failed_seeds.forget(item, seed)
             reruns += run.reruns
             seconds += sum(it.duration for it in run.phases if it.when == "call")
             is_vacuous &= run.is_vacuous or run.is_skipped
-            if shown is None or run.failed or not run.is_skipped:
+            if shown is None or run.failed or not (run.is_skipped or shown.is_xfailed):
                 shown = run
-            if run.failed or run.is_xfailed or session.shouldfail or session.shouldstop:
+            # Stopping at the expected failure of a remembered seed would let the cache hide a failure of another seed.
+            if run.failed or (run.is_xfailed and seed not in remembered) or session.shouldfail or session.shouldstop:
                 break
         assert shown is not None
         if shown.failed:
-            self._explain(item, shown, copies)
+            self._explain(item, shown, copies, is_remembered=shown.seed in remembered)
         for report in shown.phases:
             if report.when == "call":
                 report.duration = seconds
@@ -123,21 +133,25 @@ class SeededTests:
             vars(item)["execution_count"] = 1 + len(reruns)
         return _Result(shown.item, [*reruns, *shown.reports])
 
-    def _explain(self, item: pytest.Item, run: Run, copies: Copies) -> None:
+    def _explain(self, item: pytest.Item, run: Run, copies: Copies, *, is_remembered: bool) -> None:
         """Add to a failure's report the command that reproduces it, the shrunk plans, and the folder of artifacts."""
         config, lines, best = item.config, [command(item, run.seed)], run
+        if is_remembered:
+            lines.append(REMEMBERED)
         lines += run.watcher.replay_remarks()
         for report in run.phases:
             # In this hook, pytest 9 fails a test that has failed subtests. Shrinking would add to their count.
             config.hook.pytest_report_teststatus(report=report, config=config)
-        if any(run.watcher.plans):
+        if any(plan or plan.schedule for plan in run.watcher.plans):
             if reason := _why_not_shrunk(run):
                 title = f"fault plan, not shrunk because {reason}"
             else:
                 shrinker = _Shrinker(self._runner, copies, run)
                 title, best = shrinker.shrink(), shrinker.best
             for plan in best.watcher.plans:
-                code = plan.to_code() if len(plan) <= 2 * MAX_SHOWN else f"{len(plan.episodes)} faults, in plan.json"
+                steps = len(plan.schedule or ())
+                size = f"{len(plan.episodes)} faults{f' and {steps:,} steps' if steps else ''}"
+                code = plan.to_code() if len(plan) + steps <= 2 * MAX_SHOWN else f"{size}, in plan.json"
                 lines.append(f"{title}:\n{code}")
         lines += save_artifacts(config, name_from(config.rootpath, item), best.watcher, lines)
         first, *others = run.failed
@@ -221,6 +235,15 @@ class _Shrinker:
         if is_same:
             self.best = run
         return is_same
+
+
+def _flag_last(values: Iterator[int]) -> Iterator[tuple[int, bool]]:
+    """Yield each value, and whether it is the last one."""
+    current = next(values)
+    for following in values:
+        yield current, False
+        current = following
+    yield current, True
 
 
 def _is_hypothesis(item: pytest.Item) -> bool:

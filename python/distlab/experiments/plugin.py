@@ -42,6 +42,15 @@ def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginMa
     )
 
 
+@pytest.hookimpl(tryfirst=True)
+def pytest_cmdline_main(config: pytest.Config) -> None:
+    """Keep the replacement of a crashed pytest-xdist worker from clearing the seeds that this session has cached."""
+    worker = getattr(config, "workerinput", {})
+    number = worker.get("workerid", "").removeprefix("gw")
+    if number.isdecimal() and int(number) >= worker.get("workercount", 0):  # replacements continue the numbering
+        config.option.cacheclear = False
+
+
 def pytest_configure(config: pytest.Config) -> None:
     """Register the marker ``distlab``."""
     config.addinivalue_line("markers", "distlab(runs=1): run the test with this many seeds, passed as dl_seed")
@@ -64,7 +73,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 
 @pytest.fixture
 def dl_seed(request: pytest.FixtureRequest) -> int:
-    """The seed of this run, derived from the name of the test and the number of the run."""
+    """The seed of this run: one that failed before, or one derived from the test's name and the run's number."""
     _expect_support()
     return _seeded_tests(request.config).seed(request.node)
 
