@@ -1,7 +1,7 @@
 from . import cluster  # a saved counterexample contains its cluster
 from . import plot  # results have plot() methods
 from . import systems  # load() finds the class of a saved cluster
-from . import widgets  # a failed test writes a player
+from . import widgets  # a failed test writes a player; stories and failed verdicts are shown as HTML
 from .checkers import exports, staleness, verdict  # methods of Trace and History delegate to them
 from .live import cluster as live_cluster  # live() starts the processes
 from .systems.dsm import programs as dsm_programs  # the only system whose nodes run programs

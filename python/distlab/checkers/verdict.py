@@ -75,7 +75,7 @@ _UNKNOWN_START = "the initial state is unknown"
 """The start of the reason of a verdict that would be a violation if the store had begun empty."""
 
 MAX_LISTED = 20
-"""The maximum number of operations of a counterexample that an error or a table lists."""
+"""The maximum number of operations of a counterexample that an error lists."""
 
 
 @savable
@@ -245,15 +245,12 @@ class Verdict(Savable):
         return f"<Verdict: {self._headline}{why} [algorithm: {self.algorithm}; states: {self.states:,}]>"
 
     def _repr_html_(self) -> str:
+        if self.ok is False:
+            return _deferred.widgets.verdict_html(self)
         rows = [["algorithm", self.algorithm], ["states", self.states], ["time", f"{self.seconds:.3g} s"]]
-        if self.anomaly:
-            rows.append(["anomaly", self.anomaly])
         if self.reason:
             rows.append(["reason", self.reason])
-        text = table(["model", self._headline], [*rows, *map(list, self._listed())])
-        shown = self.counterexample if self.ok is False else self.history
-        small = shown is not None and len(shown) <= 60
-        return text + (_svg(self) if small else "")
+        return table(["model", self._headline], rows) + (_svg(self) if len(self.history) <= 60 else "")
 
 
 def _svg(verdict: Any) -> str:

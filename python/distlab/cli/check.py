@@ -22,9 +22,9 @@ from ..checkers.verdict import MODELS, Verdict
 from ..errors import HistoryError, ParameterError, ParameterTypeError
 from ..errors.vacuous import quietly
 from ..processes.workload import WORKLOADS
+from ..widgets._pages.page import MAX_REASON, shorten
 from .check_workload import WITHOUT_MODEL, StoredTest, check_workload, evident_workloads, write_workload_report
 from .history_files import FORMATS, Source
-from .report.page import MAX_REASON, shorten
 from .report.verdicts import explain, outcome_of, write_check_report
 from .status import Parser, Status
 from .terminal import shell_command, show, show_error
@@ -134,7 +134,8 @@ def _run(flags: argparse.Namespace, command: str) -> Status:
     if report is not None:
         try:
             report.parent.mkdir(parents=True, exist_ok=True)
-            result.write_report(report, source="standard input" if path is None else path.name, command=command)
+            with redirect_stdout(sys.stderr) if flags.json else nullcontext():  # it runs the specification again
+                result.write_report(report, source="standard input" if path is None else path.name, command=command)
         except OSError as error:
             problem, report = f"cannot write {report}: {error.strerror}", None
             if flags.report is not None:
@@ -178,7 +179,7 @@ def _by_workload(source: Source, test: StoredTest, models: Sequence[str], flags:
     for workload in [known] if known else evident_workloads(source):
         try:
             return _workload_result(
-                workload, check_workload(source, workload, test, models, lenient=flags.lenient), flags
+                workload, source, check_workload(source, workload, test, models, lenient=flags.lenient), flags
             )
         except HistoryError:  # other tests use the same names for their operations, and a model may describe them
             if known or workload in WITHOUT_MODEL:
@@ -186,7 +187,7 @@ def _by_workload(source: Source, test: StoredTest, models: Sequence[str], flags:
     return None
 
 
-def _workload_result(workload: str, results: dict[str, Any], flags: argparse.Namespace) -> _Result:
+def _workload_result(workload: str, source: Source, results: dict[str, Any], flags: argparse.Namespace) -> _Result:
     defaults = _parser()
     ignored = [_flag(keyword) for keyword in _LIMIT_FLAGS if getattr(flags, keyword) != defaults.get_default(keyword)]
     results["warnings"] += [f"{flag} does not apply to the workload {workload}" for flag in ignored]
@@ -198,7 +199,7 @@ def _workload_result(workload: str, results: dict[str, Any], flags: argparse.Nam
         [{**verdict, "reason": results["reason"], "blamed": results["blamed"], "figures": results["workload"]}],
         [_with_reason(f"{workload}: {status.outcome}", results["reason"])],
         results["warnings"],
-        partial(write_workload_report, results),
+        partial(write_workload_report, results, source),
     )
 
 

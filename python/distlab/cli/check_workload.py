@@ -15,12 +15,15 @@ import numpy as np
 from .. import units
 from .._core import Router
 from ..checkers import _history_text as texts
+from ..checkers.history import History
 from ..errors import HistoryError
 from ..processes.workload import WORKLOADS
+from ..widgets._pages import page
+from ..widgets._pages.charts import latency_chart
+from ..widgets._pages.counterexample import counterexample
+from ..widgets._pages.operations import MAX_BLAMED, Entry, Operations, history_table
 from .history_files import Source
-from .report import page
-from .report.charts import interval_chart, latency_chart
-from .report.operations import MAX_BLAMED, Entry, Operations, history_table, operation_table
+from .report.workload_verdict import workload_verdict
 from .status import Status
 
 WITHOUT_MODEL = ("echo", "unique-ids", "kafka")
@@ -106,7 +109,15 @@ def _edn(source: Source) -> str:
     raise HistoryError("history", problem="a workload needs a log of events, with a process, type, f and value each")
 
 
-def write_workload_report(results: dict[str, Any], path: Path, *, source: str, command: str) -> None:
+def _history(log: Source, processes: list[str]) -> History:
+    """Parse a log as a history whose processes have the names that the workload's checker gave them."""
+    history = log.history(initial=None, nil=None, keyed=None)
+    if len(history) != len(processes):
+        raise HistoryError("history", problem="the workload's checker has read other operations")
+    return History(history._parts()["columns"] | {"process": processes})
+
+
+def write_workload_report(results: dict[str, Any], log: Source, path: Path, *, source: str, command: str) -> None:
     """Write the results of :func:`check_workload` as one HTML file."""
     rows, blamed = results["operations"], results["blamed"]
     unit = units.SECOND if results["has-times"] else 1
@@ -118,10 +129,11 @@ def write_workload_report(results: dict[str, Any], path: Path, *, source: str, c
 
     operations = Operations(invoked / unit, completed / unit, status.astype(np.uint8), describe, results["has-times"])
     evidence = operations.entries(blamed[:MAX_BLAMED])
-    sections = {"Warnings": page.bullets(results["warnings"])}
-    if evidence:
-        chart, table = interval_chart(operations, evidence), operation_table(operations, evidence)
-        sections["Blamed operations"] = page.join(chart, table)
+    verdict = workload_verdict(results, lambda: _history(log, [row[0] for row in rows]))
+    sections = {
+        "Warnings": page.bullets(results["warnings"]),
+        "Counterexample": counterexample(operations, verdict, blamed),
+    }
     if operations.has_times:
         sections["Latency"] = latency_chart(operations, blamed=blamed)
     sections["History"] = history_table(operations, operations.around(max(evidence, default=None)), blamed, source)

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import Any, Literal, Unpack
+from typing import Any, Literal, Self, Unpack
 
 from .. import units
 from .._core import Router
@@ -30,6 +30,7 @@ from ..errors import LiveError, UnknownNode
 from ..units import Duration
 from .checking import checked_clock, checked_nodes, prepared_folder, request_json
 from .command import Command, resolve_command
+from .log_index import LogIndex
 from .workload import Flags, Settings
 
 __all__ = ["Processes"]
@@ -103,6 +104,7 @@ class Processes(RealTime):
 
     _default_trace = "full"
     _adds_clients = True
+    _log_index: LogIndex | None = None
 
     def __init__(
         self,
@@ -155,6 +157,22 @@ class Processes(RealTime):
         """Run until a condition of the router holds. The router's own timeouts bound the wait."""
         while not condition():
             self._run(self._world.now + _POLL_NS, progress=False)
+
+    def _index_logs(self, logs: Mapping[str, Path]) -> None:
+        """Record from now on when the logs grow: after each instant of virtual time, or every 2 ms of real time."""
+        self._log_index = LogIndex(logs, is_exact=not self._has_real_clock)
+        self._log_index.sample(self._world.now)
+
+    def _run(self, time_ns: int, progress: bool) -> Self:
+        if (index := self._log_index) is None:
+            return super()._run(time_ns, progress)
+
+        def sample() -> bool:
+            index.sample(self._world.now)
+            return True
+
+        self._run_with_callbacks(time_ns, lambda until: self._world.run_while(sample, until))
+        return self
 
     def _is_too_late(self, time_ns: int) -> bool:
         # Starting the nodes takes time, but at(0) must work on a new cluster as it does on every other.

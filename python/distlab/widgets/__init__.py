@@ -8,6 +8,9 @@
 from __future__ import annotations
 
 from ._knowledge import Lasting, watched
+from ._pages.counterexample import verdict_html as verdict_html
+from ._pages.story import story_html as story_html
+from ._pages.story import story_page as story_page
 from ._player import Player, player
 from ._spacetime import SpaceTime, spacetime
 

@@ -40,7 +40,8 @@ def test_the_operations_of_a_reason_are_in_the_table_and_the_chart(workload, tmp
     results = json.loads((tmp_path / "store/latest/results.json").read_text())
     page = (tmp_path / "store/latest/index.html").read_text()
     _, explanation, *listing = results["reason"].splitlines()
-    chart, table = re.search(r"(<svg.*?</svg>).*?(<table.*?</table>)", page, re.DOTALL).groups()
+    chart_and_table = r'("Operations by process".*?</svg>).*?(<th>process</th>.*?</table>)'
+    chart, table = re.search(chart_and_table, page, re.DOTALL).groups()
     named, listed, drawn, rows = ({*re.findall(r"[\w/]+#\d+", it)} for it in (explanation, str(listing), chart, table))
     assert done.returncode == 1 and len(named) >= 2
     assert named <= listed <= drawn == rows

@@ -9,8 +9,9 @@ import numpy as np
 import pytest
 
 import distlab as dl
-from distlab.cli.report import charts, logs, messages, write_check_report, write_test_report
-from distlab.cli.report.operations import Entry, Operations
+from distlab.cli.report import logs, messages, write_check_report, write_test_report
+from distlab.widgets._pages import charts
+from distlab.widgets._pages.operations import Entry, Operations
 from support.pictures import Page, launched
 
 MARKUP = """</pre></script>"'><img src=x>&amp;"""
@@ -56,7 +57,7 @@ def test_a_long_run_shows_the_part_around_the_failure(cluster, tmp_path):
     log = b"first\n" + b"." * 3_000_000 + b"\nlast"
     found = report(cluster, tmp_path, log, reason="A read is stale.", blamed=[5, 2500], workload={"keys": [17]})
     assert "Invalid A read is stale. To run it again: distlab test --seed 1" in found.text["summary"]
-    assert re.findall(r"#(\d+)", found.text["blamed-operations"]) == ["5", "5", "2500", "2500", "5", "2500"]
+    assert re.findall(r"#(\d+)", found.text["counterexample"]) == ["5", "5", "2500", "2500", "5", "2500"]
     assert re.search(r"read 1,234 1,200 30 4 .* keys \[17\]", found.text["statistics"])
     assert "1.000 8.000 n1 crashed 2.000 3.000 n0 isolated" in found.text["latency"]
     assert found.anchors == {"op-2500"}
@@ -84,7 +85,7 @@ def test_output_of_nodes_stays_text(cluster, tmp_path):
     log = MARKUP.encode() + b"\xff\0\x1b[31mred"
     found = report(cluster, tmp_path, log, reason=MARKUP + "\ud800", warnings=[MARKUP], blamed=[0], other=MARKUP)
     assert not found.tags & {"img", "script"}
-    for section in ("summary", "warnings", "blamed-operations", "statistics", "history", "node-logs"):
+    for section in ("summary", "warnings", "counterexample", "statistics", "history", "node-logs"):
         assert "<img src=x>&amp;" in found.text[section]
     assert r"\xff\x00red" in found.text["node-logs"]
 

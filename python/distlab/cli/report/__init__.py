@@ -1,6 +1,6 @@
 """Self-contained HTML reports of bounded size, which need no server and no optional dependency.
 
-``page``, ``charts``, ``operations``, ``messages`` and ``logs`` build the parts; ``run`` and ``verdicts`` assemble them.
+``run`` and ``verdicts`` assemble them from the parts in this folder, and from those in ``widgets/_pages``.
 """
 
 from __future__ import annotations

@@ -12,10 +12,10 @@ from pathlib import Path
 from urllib.parse import quote
 
 from ..._core import __version__
+from ..._printable import printable
 from ..._saved import write_whole
 from ...assignments.grading import Result, Settings
-from ..terminal import printable
-from .page import Html, banner, join, note, row, table, tag, write_page
+from ...widgets._pages.page import Html, banner, join, note, row, table, tag, write_page
 
 REPORT = "report.html"
 

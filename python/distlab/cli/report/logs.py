@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from urllib.parse import quote
 
-from .page import Html, folded, join, note, tag
+from ...widgets._pages.page import Html, folded, join, note, tag
 
 MAX_BYTES_EACH, MAX_BYTES = 40_000, 300_000
 """The maximum numbers of bytes that are shown of one log, and of all logs together."""
@@ -22,20 +22,31 @@ def log_excerpts(logs: Mapping[str, Path], folder: Path) -> Html:
     return join(*(_excerpt(name, Path(path), folder, limit) for name, path in logs.items()))
 
 
+def log_part(path: Path, offsets: range, limit: int) -> Html:
+    """Return the bytes of a log at some offsets. Of more than ``limit`` bytes, the middle is left out."""
+    size = len(offsets)
+    try:
+        with path.open("rb") as file:
+            file.seek(offsets.start)
+            if size <= limit:
+                return _text(file.read(size))
+            first = _text(file.read(limit // 4))
+            file.seek(size - limit, os.SEEK_CUR)
+            return join(first, note(f"{size - limit:,} bytes are left out."), _text(file.read(limit - limit // 4)))
+    except OSError as error:
+        return note(f"cannot read {path.name}: {error.strerror}")
+
+
 def _excerpt(name: str, path: Path, folder: Path, limit: int) -> Html:
     try:
         size = path.stat().st_size
-        if not size:
-            return tag("div", f"{name}: empty", class_="note")
-        with path.open("rb") as file:
-            parts = [_text(file.read(limit if size <= limit else limit // 4))]
-            if size > limit:
-                file.seek(size - limit, os.SEEK_CUR)
-                parts += [note(f"{size - limit:,} bytes are left out."), _text(file.read(limit - limit // 4))]
     except OSError as error:
         return tag("div", f"{name}: cannot read {path.name}: {error.strerror}", class_="note")
+    if not size:
+        return tag("div", f"{name}: empty", class_="note")
     relative = Path(os.path.relpath(path.resolve(), folder.resolve())).as_posix()
-    return folded(f"{name}: {size:,} bytes", tag("a", relative, href=quote(os.fsencode(relative))), *parts)
+    link = tag("a", relative, href=quote(os.fsencode(relative)))
+    return folded(f"{name}: {size:,} bytes", link, log_part(path, range(size), limit))
 
 
 def _text(raw: bytes) -> Html:

@@ -7,12 +7,12 @@ from typing import Any
 
 import numpy as np
 
+from ..._printable import printable
 from ...checkers.records import Trace
 from ...plot._records import FaultInterval
 from ...widgets import spacetime
-from ..terminal import printable
-from .operations import Entry
-from .page import Html, frame, join, note
+from ...widgets._pages.operations import Entry
+from ...widgets._pages.page import Html, frame, join, note
 
 MAX_ROWS = 30_000
 """The maximum number of trace rows in the diagram. A message has two."""
@@ -48,7 +48,7 @@ def _span(trace: Trace, focus: float, count: int) -> range:
     return range(max(stop - count, 0), stop)
 
 
-def _rows_of(trace: Trace, *kinds: str, stop: int | None = None) -> Any:
+def rows_of(trace: Trace, *kinds: str, stop: int | None = None) -> Any:
     """Return the indices of the rows of some kinds, before the row ``stop``."""
     column, names = trace.columns["kind"][:stop], trace.columns["kinds"]
     return np.flatnonzero(np.logical_or.reduce([column == names.index(it) for it in kinds]))
@@ -57,7 +57,7 @@ def _rows_of(trace: Trace, *kinds: str, stop: int | None = None) -> Any:
 def _outages_at(trace: Trace, row: int) -> Any:
     """Return the earlier rows of the crashes and pauses that are still in force at ``row``."""
     columns = trace.columns
-    changes = _rows_of(trace, "crash", "pause", "start", "resume", stop=row)
+    changes = rows_of(trace, "crash", "pause", "start", "resume", stop=row)
     last = dict(zip(columns["node"][changes].tolist(), changes.tolist(), strict=True))
     rows = [it for it in last.values() if columns["kinds"][columns["kind"][it]] in ("crash", "pause")]
     return np.array(sorted(rows), np.int64)
@@ -70,7 +70,7 @@ def message_diagram(
 
     ``total`` is the number of rows of the whole run. ``entries`` has texts for invocations and responses.
     """
-    time, sends = part.columns["time"], _rows_of(part, "send")
+    time, sends = part.columns["time"], rows_of(part, "send")
     if not len(sends):
         return note(part.gap or "No message was sent.")
     span = _span(part, focus, ROWS_IN_VIEW)
@@ -78,7 +78,7 @@ def message_diagram(
     margin = (end - begin) / 50 + 1e-6
     details = {}
     for kind, field in (("call", "request"), ("reply", "response")):
-        rows = _rows_of(part, kind)
+        rows = rows_of(part, kind)
         numbered = zip(rows.tolist(), part.columns["id"][rows].tolist(), strict=True)
         details[field] = {row: getattr(entries[it], field) for row, it in numbered if it in entries}
     view = spacetime(part, (max(begin - margin, 0), end + margin), details=details)

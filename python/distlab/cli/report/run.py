@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
+from functools import partial
 from itertools import islice
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -12,15 +13,19 @@ import numpy as np
 
 from ... import units
 from ...plot import fault_intervals
-from . import page
-from .charts import interval_chart, latency_chart
+from ...widgets._pages import page
+from ...widgets._pages.charts import latency_chart
+from ...widgets._pages.counterexample import counterexample
+from ...widgets._pages.operations import MAX_BLAMED, MAX_CELL, Entry, Operations, history_table
+from ...widgets._pages.page import Html, Outcome, join, note, row, shorten, table
+from .context import operation_context
 from .logs import log_excerpts
 from .messages import excerpt, message_diagram
-from .operations import MAX_BLAMED, MAX_CELL, Entry, Operations, history_table, operation_table
-from .page import Html, Outcome, join, note, row, shorten, table
+from .workload_verdict import workload_verdict
 
 if TYPE_CHECKING:
     from ...cluster import Cluster
+    from ...processes.log_index import LogIndex
 
 MAX_RESULTS = 100
 """The maximum number of rows in the table of the checker's results."""
@@ -31,7 +36,13 @@ _ENCODER = json.JSONEncoder(ensure_ascii=False, default=repr, skipkeys=True)
 
 
 def write_test_report(
-    cluster: Cluster, results: Mapping[str, Any], path: str | Path, *, command: str, logs: Mapping[str, Path]
+    cluster: Cluster,
+    results: Mapping[str, Any],
+    path: str | Path,
+    *,
+    command: str,
+    logs: Mapping[str, Path],
+    log_index: LogIndex | None = None,
 ) -> None:
     """Write the report of a run as one HTML file.
 
@@ -50,6 +61,8 @@ def write_test_report(
         The command line that repeats the run.
     logs : mapping of str to Path
         The log file of each node.
+    log_index : LogIndex, optional
+        The times at which the logs grew. With it, a blamed operation shows the lines that its node wrote meanwhile.
     """
     outcome: Outcome = "valid" if results["valid"] is True else "invalid" if results["valid"] is False else "unknown"
     operations, trace = _operations(cluster), cluster.trace
@@ -65,9 +78,11 @@ def write_test_report(
     listed, part = operations.around(focus), excerpt(trace, time)
     faults = fault_intervals(part, cluster.now, detailed=True)
     total = len(trace) + trace.dropped
+    verdict = workload_verdict(results, lambda: cluster.history)
+    context = partial(operation_context, operations, trace, log_index)
     sections = {
         "Warnings": page.bullets(results.get("warnings", ())),
-        "Blamed operations": _blamed(operations, evidence, blamed),
+        "Counterexample": counterexample(operations, verdict, blamed, context),
         "Statistics": _statistics(results),
         "Latency": latency_chart(operations, faults, blamed),
         "History": history_table(operations, listed, blamed, "history.edn"),
@@ -101,15 +116,6 @@ def _body(body: Any) -> str:
         return _ENCODER.encode(body)
     fields = {name: it for name, it in body.items() if name not in ("type", "msg_id", "in_reply_to")}
     return f"{body['type']} {_ENCODER.encode(fields) if fields else ''}".rstrip()
-
-
-def _blamed(operations: Operations, entries: Mapping[int, Entry], blamed: Sequence[int]) -> Html:
-    if not entries:
-        return Html()
-    text = "These operations show the failure."
-    if len(entries) < len(blamed):
-        text += f" Only {len(entries)} of {len(blamed):,} are shown; results.json has the numbers of all."
-    return join(note(text), interval_chart(operations, entries), operation_table(operations, entries))
 
 
 def _statistics(results: Mapping[str, Any]) -> Html:

@@ -6,12 +6,11 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-import numpy as np
-
-from . import page
-from .charts import interval_chart, latency_chart
-from .operations import MAX_BLAMED, Entry, Operations, history_table, operation_table
-from .page import Html, Outcome, join, note, row, table, tag
+from ...widgets._pages import page
+from ...widgets._pages.charts import latency_chart
+from ...widgets._pages.counterexample import counterexample
+from ...widgets._pages.operations import history_table, operations_of
+from ...widgets._pages.page import Html, Outcome, join, row, table, tag
 
 if TYPE_CHECKING:
     from ...checkers.history import History
@@ -59,14 +58,14 @@ def write_check_report(
     warnings : sequence of str
         Warnings from reading and checking.
     """
-    operations = _operations(history)
+    operations = operations_of(history)
     failed = [it for it in verdicts if it.ok is False]
     blamed = list(dict.fromkeys(number for it in failed for number in it.culprits or it.rows))
     counts = history.counts()
     checks = (row((it.model, outcome_of(it), it.algorithm, f"{it.states:,}")) for it in verdicts)
     sections = {
         "Warnings": page.bullets(warnings),
-        "Counterexample": join(*(_counterexample(operations, it) for it in failed)),
+        "Counterexample": join(*(join(tag("h3", it.model), counterexample(operations, it)) for it in failed)),
         "Statistics": join(
             table(("operations", *counts), [row(f"{it:,}" for it in (len(history), *counts.values()))]),
             table(("model", "verdict", "algorithm", "states"), checks),
@@ -76,42 +75,3 @@ def write_check_report(
     }
     summary = join(*(page.banner(outcome_of(it), *explain(it)) for it in verdicts), page.repeat_command(command))
     page.write_page(path, f"distlab check {source}: {outcome_of(*verdicts)}", summary, sections)
-
-
-def _operations(history: History) -> Operations:
-    """Return the operations of a history. Times that are negative or dates are counted from the first invocation."""
-
-    def describe(number: int) -> Entry:
-        op = history[number]
-        given = ", ".join(repr(it) for it in (op.key, op.argument) if it is not None)
-        has_result = op.result is not None or (op.kind == "read" and op.status == "ok")
-        name, response = str(history.native.name(number)), repr(op.result) if has_result else ""
-        return Entry(name, op.process, f"{op.kind}({given})", response, history.describe(number))
-
-    columns = history.columns
-    invoked, completed = (np.asarray(columns[it], np.float64) for it in ("invoked", "completed"))
-    first = float(invoked.min()) if len(history) else 0.0
-    origin = 0.0 if 0 <= first < 1e6 else first
-    times = np.concatenate([invoked, completed[np.isfinite(completed)]])
-    # Without times in the file, the readers number the events. Integer times have no known unit either.
-    has_times = bool((times != np.rint(times)).any())
-    order = (columns["invoked_index"], columns["completed_index"]) if "invoked_index" in columns else None
-    return Operations(invoked - origin, completed - origin, columns["status"], describe, has_times, order)
-
-
-def _counterexample(operations: Operations, verdict: Verdict) -> Html:
-    numbers = list(dict.fromkeys((*verdict.culprits, *verdict.rows)))
-    if not numbers:
-        return Html()
-    entries, culprits = operations.entries(numbers[:MAX_BLAMED]), set(verdict.culprits)
-    text = "The operations involved in the violation are marked in red."
-    if len(entries) < len(numbers):
-        text += f" Only {len(entries)} of the {len(numbers):,} operations of the counterexample are shown."
-    edges = [f"{verdict._name(a)} → {verdict._name(b)} ({kind}): {why}" for a, b, kind, why in verdict.edges]
-    return join(
-        tag("h3", verdict.model),
-        note(text),
-        interval_chart(operations, entries, culprits),
-        operation_table(operations, entries, culprits),
-        join(tag("p", "The dependency cycle:"), page.bullets(edges)) if edges else Html(),
-    )

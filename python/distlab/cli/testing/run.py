@@ -37,6 +37,7 @@ def run_test(settings: Settings, seed: int, folder: Path) -> Outcome:
     with following(_printed_logs(settings, seed, folder, logs)):
         try:
             with _start(settings, seed, folder) as cluster:
+                cluster._index_logs(logs)
                 load = cluster.workload(settings.workload, **settings.options)
                 import_module("distlab.cli.report")  # takes about 0.1 s, during which the real clock runs the test
                 results = cluster.results()
@@ -88,6 +89,8 @@ def _write_report(
     from ..report import write_test_report  # slow to import, and not needed for --help
 
     try:
-        write_test_report(cluster, results, folder / store.REPORT, command=command, logs=logs)
+        write_test_report(
+            cluster, results, folder / store.REPORT, command=command, logs=logs, log_index=cluster._log_index
+        )
     except Exception as error:
         results.setdefault("warnings", []).append(f"{store.REPORT} could not be written: {error!r}")

@@ -9,8 +9,9 @@ from html import escape
 from pathlib import Path
 from typing import Literal
 
+from ..._printable import printable
 from ..._saved import written
-from ..terminal import printable
+from .style import FRAGMENT_CLASS, FRAGMENT_STYLE, PAGE_STYLE
 
 Outcome = Literal["valid", "invalid", "unknown"]
 
@@ -19,34 +20,6 @@ MAX_REASON = 20_000
 
 MAX_ITEMS, MAX_ITEM_LENGTH = 50, 1_000
 """The maximum number of items in a list, and of characters in each."""
-
-_STYLE = """
-:root{color-scheme:light dark;--ok:#0072b2;--fail:#d55e00;--info:#b07d00;--valid:#00815e;--blame:#c5221f;
---soft:#5f6368;--line:#8884;--shade:#8881}
-@media(prefers-color-scheme:dark){:root{--ok:#56b4e9;--fail:#ff8a3d;--info:#f0d442;--valid:#3cc79f;--blame:#ff7b72;
---soft:#a8adb3}}
-body{font:15px/1.45 system-ui,sans-serif;max-width:1100px;margin:0 auto;padding:16px 16px 48px}
-h1{font-size:1.5em;margin:.3em 0}h2{font-size:1.2em;margin-top:1.6em;border-bottom:1px solid var(--line)}
-h3{font-size:1em;margin-bottom:.4em}h1,li,pre,td:last-child,code{overflow-wrap:anywhere}
-nav{display:flex;flex-wrap:wrap;gap:0 1.2em}a{color:var(--ok)}summary{cursor:pointer;padding:2px 0}
-pre,code{font:13px/1.4 ui-monospace,monospace}
-pre{white-space:pre-wrap;background:var(--shade);padding:8px;margin:.5em 0;max-height:32em;overflow:auto}
-.command{user-select:all}.note{color:var(--soft);font-size:.9em}
-.verdict{border-left:6px solid;background:var(--shade);padding:8px 14px;margin:12px 0}
-.verdict strong{font-size:1.3em}.verdict pre{color:CanvasText;background:none;padding:0;font:inherit}
-.valid{color:var(--valid)}.invalid{color:var(--blame)}.ok{color:var(--ok)}.fail{color:var(--fail)}
-.info,.unknown{color:var(--info)}.table{max-height:32em;overflow:auto;margin:.6em 0}
-table{border-collapse:collapse;font-size:.9em;font-variant-numeric:tabular-nums}
-th,td{text-align:left;vertical-align:top;padding:2px 16px 2px 6px;border-bottom:1px solid var(--line)}
-th{position:sticky;top:0;background:Canvas;white-space:nowrap}td code{display:block;min-width:16em}
-tr.blamed{background:#e5484d22;scroll-margin-top:16em}time{white-space:nowrap}
-iframe{width:100%;border:1px solid var(--line);box-sizing:border-box}
-figure{margin:.6em 0;overflow-x:auto}figure>svg{width:100%;min-width:700px;font-size:12px}
-figcaption span{margin-right:1.2em}text{fill:CanvasText}line{stroke:var(--line)}
-path{fill:none;stroke:currentColor;stroke-width:1.3;stroke-linecap:round}path.ok{stroke-width:4;opacity:.7}
-rect{fill:currentColor;fill-opacity:.2;stroke:currentColor}rect.fault{color:#888;stroke:none}
-rect.blamed,circle{stroke:var(--blame);stroke-width:2}circle{fill:transparent}
-"""
 
 
 @dataclass(frozen=True)
@@ -106,9 +79,14 @@ def row(cells: Iterable[object], style: str | None = None, anchor: str | None = 
     return tag("tr", *(tag("td", it) for it in cells), class_=style, id=anchor)
 
 
-def table(head: Sequence[str], rows: Iterable[Html]) -> Html:
-    """Return a table, which scrolls if it is long."""
-    return tag("div", tag("table", tag("tr", *(tag("th", it) for it in head)), *rows), class_="table")
+def wide_row(columns: int, *children: object) -> Html:
+    """Return a row whose only cell spans all columns."""
+    return tag("tr", tag("td", *children, colspan=columns))
+
+
+def table(head: Sequence[str], rows: Iterable[Html], style: Literal["table", "table whole"] = "table") -> Html:
+    """Return a table. A long one scrolls, unless ``style`` is ``"table whole"``."""
+    return tag("div", tag("table", tag("tr", *(tag("th", it) for it in head)), *rows), class_=style)
 
 
 def bullets(items: Sequence[str]) -> Html:
@@ -121,7 +99,8 @@ def bullets(items: Sequence[str]) -> Html:
 
 def banner(outcome: Outcome, headline: str, reason: str) -> Html:
     """Return a verdict with its reason, in the colour of its outcome."""
-    return tag("div", tag("strong", headline), tag("pre", shorten(reason, MAX_REASON)), class_=f"verdict {outcome}")
+    text = tag("pre", shorten(reason, MAX_REASON)) if reason else Html()
+    return tag("div", tag("strong", headline), text, class_=f"verdict {outcome}")
 
 
 def repeat_command(command: str) -> Html:
@@ -137,8 +116,8 @@ def frame(view: str, title: str, height: int) -> Html:
     return Html(element.markup, tuple(scripts))
 
 
-def write_page(path: str | Path, title: str, summary: Html, sections: Mapping[str, Html]) -> None:
-    """Write a page with a summary and the sections that are not empty. Its policy forbids all network requests."""
+def document(title: str, summary: Html, sections: Mapping[str, Html]) -> str:
+    """Return a page with a summary and the sections that are not empty. Its policy forbids all network requests."""
     anchors = {name: name.lower().replace(" ", "-") for name, it in sections.items() if it.markup}
     body = tag(
         "body",
@@ -149,10 +128,21 @@ def write_page(path: str | Path, title: str, summary: Html, sections: Mapping[st
     )
     scripts = " ".join(body.scripts) or "'none'"
     policy = f"default-src 'none'; script-src {scripts}; style-src 'unsafe-inline'"
-    written(
+    return (
         '<!DOCTYPE html>\n<html lang="en">\n<head>\n<meta charset="utf-8">\n'
         f'<meta http-equiv="Content-Security-Policy" content="{policy}">\n'
         '<meta name="viewport" content="width=device-width, initial-scale=1">\n'
-        f"{tag('title', title).markup}\n<style>{_STYLE}</style>\n</head>\n{body.markup}\n</html>\n",
-        path,
+        f"{tag('title', title).markup}\n<style>{PAGE_STYLE}</style>\n</head>\n{body.markup}\n</html>\n"
     )
+
+
+def write_page(path: str | Path, title: str, summary: Html, sections: Mapping[str, Html]) -> None:
+    """Write a :func:`document` to a file."""
+    written(document(title, summary, sections), path)
+
+
+def fragment(*parts: Html) -> str:
+    """Return parts as the output of a notebook's cell, with styles that apply to nothing else."""
+    # The other classes keep MathJax from typesetting users' text between dollar signs.
+    element = tag("div", *parts, class_=f"{FRAGMENT_CLASS} tex2jax_ignore mathjax_ignore")
+    return f"<style>{FRAGMENT_STYLE}</style>{element.markup}"

@@ -11,8 +11,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ...checkers._history_columns import STATUS
+from ...checkers.history import History
 from ...plot._style import duration
-from .page import Html, join, note, row, shorten, table, tag
+from .page import Html, join, note, row, shorten, table, tag, wide_row
 
 MAX_LISTED, MAX_BLAMED = 1_000, 40
 """The maximum numbers of rows in the table of the history, and in that of the blamed operations."""
@@ -72,10 +73,39 @@ class Operations:
         return self.entries(int(order[it]) for it in sorted(near, key=lambda it: abs(it - middle))[:MAX_LISTED])
 
 
+def operations_of(history: History) -> Operations:
+    """Return the operations of a history. Times that are negative or dates are counted from the first invocation."""
+
+    def describe(number: int) -> Entry:
+        op = history[number]
+        given = ", ".join(repr(it) for it in (op.key, op.argument) if it is not None)
+        has_result = op.result is not None or (op.kind == "read" and op.status == "ok")
+        name, response = str(history.native.name(number)), repr(op.result) if has_result else ""
+        return Entry(name, op.process, f"{op.kind}({given})", response, history.describe(number))
+
+    columns = history.columns
+    invoked, completed = (np.asarray(columns[it], np.float64) for it in ("invoked", "completed"))
+    first = float(invoked.min()) if len(history) else 0.0
+    origin = 0.0 if 0 <= first < 1e6 else first
+    times = np.concatenate([invoked, completed[np.isfinite(completed)]])
+    # Without times in the file, the readers number the events. Integer times have no known unit either.
+    has_times = bool((times != np.rint(times)).any())
+    order = (columns["invoked_index"], columns["completed_index"]) if "invoked_index" in columns else None
+    return Operations(invoked - origin, completed - origin, columns["status"], describe, has_times, order)
+
+
 def operation_table(
-    operations: Operations, entries: Mapping[int, Entry], blamed: Collection[int] = (), *, has_anchors: bool = False
+    operations: Operations,
+    entries: Mapping[int, Entry],
+    blamed: Collection[int] = (),
+    *,
+    has_anchors: bool = False,
+    context: Mapping[int, Html] | None = None,
 ) -> Html:
-    """Return a table of some operations. The blamed ones are highlighted, and may have the anchors ``op-NUMBER``."""
+    """Return a table of some operations. The blamed ones are highlighted, and may have the anchors ``op-NUMBER``.
+
+    ``context`` has the content of a second row for some of the operations.
+    """
     rows = []
     for number, entry in entries.items():
         start, end = float(operations.invoked[number]), float(operations.completed[number])
@@ -85,8 +115,11 @@ def operation_table(
         texts = (tag("span", status, class_=status), tag("code", entry.request), tag("code", entry.response))
         anchor = f"op-{number}" if has_anchors else None
         rows.append(row(cells + texts, "blamed", anchor) if number in blamed else row(cells + texts))
+        if context and number in context:
+            rows.append(wide_row(len(cells + texts), context[number]))
     times = ("invoked (s)", "latency") if operations.has_times else ("invoked", "completed")
-    return table(("operation", "process", *times, "status", "request", "response"), rows)
+    head = ("operation", "process", *times, "status", "request", "response")
+    return table(head, rows, "table whole" if context else "table")
 
 
 def history_table(operations: Operations, entries: Mapping[int, Entry], blamed: Sequence[int], source: str) -> Html:

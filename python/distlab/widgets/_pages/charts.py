@@ -161,11 +161,33 @@ def interval_chart(operations: Operations, entries: Mapping[int, Entry], blamed:
         y = lane * _LANE + 26
         parts.append(tag("line", x1=_LEFT, x2=_RIGHT, y1=y, y2=y))
         parts.append(tag("text", _fit(process, _LEFT - 6), x=_LEFT - 8, y=y + 4, text_anchor="end"))
+        free = float(_LEFT)  # the right end of the previous label
         for index, limit in zip(indices, [*(lefts[it] for it in indices[1:]), _WIDTH], strict=True):
             number, left = numbers[index], lefts[index]
             text = f"{entries[number].name}: {entries[number].label}"
+            start = max(min(left, limit - (len(text) + 1) * _CHARACTER), free)  # a long label begins before its bar
+            shown = _fit(text, limit - start)
+            free = min(start + (len(shown) + 1) * _CHARACTER, limit)
             style = STATUS[operations.status[number]] + (" blamed" if number in blamed else "")
             bar = tag("rect", x=left, y=y - 6, width=max(rights[index] - left, 3), height=12, rx=3, class_=style)
-            parts.append(tag("g", tag("title", text), bar, tag("text", _fit(text, limit - left), x=left, y=y - 11)))
+            parts.append(tag("g", tag("title", text), bar, tag("text", shown, x=start, y=y - 11)))
+    height = len(lanes) * _LANE
+    if operations.has_times:
+        seconds = [*operations.invoked[numbers], *np.where(is_open, np.nan, operations.completed[numbers])]
+        parts += _event_times(dict(zip([*lefts, *rights], seconds, strict=True)), height)
+        height += 24
     caption = "Each bar lasts from invocation to response, or to the end if the outcome is unknown. Not to scale."
-    return _figure("Operations by process", len(lanes) * _LANE, parts, [note(caption)])
+    return _figure("Operations by process", height, parts, [note(caption)])
+
+
+def _event_times(seconds: Mapping[float, float], top: int) -> Iterator[Html]:
+    """Yield an axis with the times of as many events as fit. ``seconds`` has the time at each horizontal position."""
+    free = -math.inf
+    for x, time in sorted(seconds.items()):
+        if x >= free and math.isfinite(time):
+            free = x + 130
+            anchor = "end" if x > _RIGHT - 30 else "middle"
+            yield tag("line", x1=x, x2=x, y1=top - 4, y2=top + 6)
+            yield tag(
+                "text", f"{time:.6f}".rstrip("0").rstrip(".") + " s", x=x, y=top + 18, text_anchor=anchor, class_="soft"
+            )

@@ -1,0 +1,133 @@
+"""The story of a failure: the steps that lead to a violation, as data and as text."""
+
+from __future__ import annotations
+
+import os
+from dataclasses import dataclass
+from pathlib import Path
+
+from .. import _deferred
+from .._expect import PATH, expect
+from .._saved import Savable, write_whole
+from .verdict import Verdict
+
+__all__ = ["Story", "StoryStep"]
+
+
+@dataclass(frozen=True)
+class StoryStep(Savable):
+    """One step of a :class:`Story`: an input that a node handled, or a fault.
+
+    Attributes
+    ----------
+    number : int
+        The position in the story, from 1.
+    time : float
+        The simulated time, in seconds.
+    node : str
+        The node that took the step or was hit. Empty for a fault of the whole network.
+    kind : {"message", "timer", "request", "notice", "start", "fault"}
+        The kind of input.
+    label : str
+        The kind of message, timer, request or fault, such as ``"vote"``.
+    content : str
+        The whole input, as text.
+    sender : str or None
+        The sender of a message.
+    sent_in : int or None
+        The number of the step that sent the message; None if that step is not in the story. For a message that
+        waited for a disk, it is the sender's last step before the message left.
+    changes : tuple of (str, str, str)
+        The name, the old value and the new value of each part of the node's state that has changed.
+    replies : tuple of str
+        The responses that clients got from this step.
+    """
+
+    number: int
+    time: float
+    node: str
+    kind: str
+    label: str
+    content: str
+    sender: str | None = None
+    sent_in: int | None = None
+    changes: tuple[tuple[str, str, str], ...] = ()
+    replies: tuple[str, ...] = ()
+
+    @property
+    def action(self) -> str:
+        """The input as a phrase, such as ``n1 receives ('vote', 3) from n0, sent in step 2``."""
+        if self.kind == "message":
+            sent = "" if self.sent_in is None else f", sent in step {self.sent_in}"
+            return f"{self.node} receives {self.content} from {self.sender}{sent}"
+        verb = {"timer": "times out: ", "request": "gets the request ", "notice": "learns that ", "start": "starts"}
+        return self.content if self.kind == "fault" else f"{self.node} {verb[self.kind]}{self.content}"
+
+
+@dataclass(frozen=True)
+class Story(Savable):
+    """The steps that lead to a violation, in causal order. Returned by :meth:`Failure.story`.
+
+    Attributes
+    ----------
+    title : str
+        The violated property, and the description of the violation.
+    nodes : tuple of str
+        The nodes that take part.
+    steps : tuple of StoryStep
+        The steps. Those that change no state and lead to no such step are left out.
+    culprit : int or None
+        The number of the step after which the property was first violated; None if no single step did that.
+    earlier : int
+        The number of earlier steps that were cut off to keep the story short.
+    verdict : Verdict or None
+        The verdict, if the history violates a consistency model.
+    remark : str
+        A sentence on how to read the steps, or on why there are none.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> step = dl.StoryStep(1, 0.15, "n0", "timer", "election", "'election'", changes=(("term", "0", "1"),))
+    >>> dl.Story("An election", ("n0",), (step,))
+    An election
+       1.    0.1500 s  n0 times out: 'election'
+                         term: 0 -> 1
+    """
+
+    title: str
+    nodes: tuple[str, ...]
+    steps: tuple[StoryStep, ...]
+    culprit: int | None = None
+    earlier: int = 0
+    verdict: Verdict | None = None
+    remark: str = ""
+
+    def __len__(self) -> int:
+        return len(self.steps)
+
+    def _lines(self) -> list[str]:
+        """Return the text below the title."""
+        lines = [self.remark] if self.remark else []
+        if self.earlier:
+            lines.append(f"  ... {self.earlier:,} earlier steps")
+        for step in self.steps:
+            mark = "   <-- the violation" if step.number == self.culprit else ""
+            lines.append(f"{step.number:4}. {step.time:9.4f} s  {step.action}{mark}")
+            details = [f"{name}: {before} -> {after}" for name, before, after in step.changes]
+            lines += [" " * 21 + detail for detail in (*details, *(f"replies {reply}" for reply in step.replies))]
+        return lines
+
+    def __str__(self) -> str:
+        return "\n".join([self.title, *self._lines()])
+
+    __repr__ = __str__
+
+    def to_html(self, path: str | os.PathLike[str]) -> Path:
+        """Write a self-contained page with a diagram of the steps in Lamport order, and return its path."""
+        expect(PATH, path=path)
+        write_whole(Path(path), _deferred.widgets.story_page(self).encode())
+        return Path(path)
+
+    def _repr_html_(self) -> str:
+        return _deferred.widgets.story_html(self)

@@ -1,0 +1,84 @@
+"""Assembles the page of a story, and its output in a notebook."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ...checkers.story import Story, StoryStep
+from .counterexample import explanation
+from .lamport import effects, lamport_diagram
+from .operations import MAX_CELL
+from .page import MAX_ITEM_LENGTH, Html, banner, document, fragment, join, note, row, shorten, table, tag
+
+MAX_STEPS = 300
+"""The maximum number of steps that are shown. They are the last ones, or those up to the culprit."""
+
+MAX_IDLE_LANES = 8
+"""The number of nodes up to which those without a step have a lane too."""
+
+
+def story_page(story: Story) -> str:
+    """Return a self-contained HTML page: a diagram of the steps, their details, and the explanation of the verdict.
+
+    Examples
+    --------
+    >>> step = StoryStep(1, 0.15, "n0", "timer", "election", "election", changes=(("term", "0", "1"),))
+    >>> "term: 0 → 1" in story_page(Story("two leaders", ("n0",), (step,), culprit=1))
+    True
+    """
+    sections = {"Steps": _step_table(story, has_anchors=True), "Counterexample": _explanation(story)}
+    return document("distlab: the story of a failure", _summary(story, has_links=True), sections)
+
+
+def story_html(story: Story) -> str:
+    """Return the contents of :func:`story_page` as HTML for a notebook, with styles that apply to nothing else."""
+    return fragment(_summary(story, has_links=False), _step_table(story, has_anchors=False), _explanation(story))
+
+
+def _shown(story: Story) -> Sequence[StoryStep]:
+    steps = story.steps
+    end = next((index + 1 for index, step in enumerate(steps) if step.number == story.culprit), len(steps))
+    return steps[max(end - MAX_STEPS, 0) :][:MAX_STEPS]
+
+
+def _summary(story: Story, *, has_links: bool) -> Html:
+    """Return the violation and the diagram."""
+    steps = _shown(story)
+    headline, _, reason = story.title.partition("\n")
+    if len(headline) > 120:
+        headline, reason = headline.partition(": ")[0][:120], story.title
+    parts = [banner("invalid", headline, reason)]
+    if culprit := next((step for step in steps if step.number == story.culprit), None):
+        name = f"step {culprit.number}"
+        link = tag("a", name, href=f"#step-{culprit.number}") if has_links else name
+        parts.append(tag("p", "The violation appears in ", link, f": {shorten(culprit.action, MAX_CELL)}"))
+    remarks = [shorten(story.remark, MAX_ITEM_LENGTH)] if story.remark else []
+    if story.earlier:
+        remarks.append(f"{story.earlier:,} earlier steps are left out.")
+    if len(steps) < len(story.steps):
+        remarks.append(f"Only steps {steps[0].number:,} to {steps[-1].number:,} of {len(story.steps):,} are shown.")
+    if remarks:
+        parts.append(note(" ".join(remarks)))
+    if steps:
+        active = dict.fromkeys(step.node for step in steps if step.node)
+        nodes = [node for node in story.nodes if node in active or len(story.nodes) <= MAX_IDLE_LANES]
+        parts.append(lamport_diagram(list(dict.fromkeys([*nodes, *active])), steps, story.culprit, has_links=has_links))
+    return join(*parts)
+
+
+def _step_table(story: Story, *, has_anchors: bool) -> Html:
+    rows = []
+    for step in _shown(story):
+        is_culprit = step.number == story.culprit
+        action = tag("code", shorten(step.action, MAX_ITEM_LENGTH))
+        details = tag("code", shorten("\n".join(effects(step, MAX_CELL)), 2 * MAX_ITEM_LENGTH))
+        mark = tag("strong", "the violation", class_="invalid") if is_culprit else Html()
+        cells = (step.number, f"{step.time:.4f}", join(action, mark), details)
+        rows.append(row(cells, "blamed" if is_culprit else None, f"step-{step.number}" if has_anchors else None))
+    return (
+        table(("step", "time (s)", "action", "replies and changes of state"), rows, "table whole") if rows else Html()
+    )
+
+
+def _explanation(story: Story) -> Html:
+    return Html() if story.verdict is None or story.verdict.ok is not False else explanation(story.verdict)
