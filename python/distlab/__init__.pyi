@@ -38,6 +38,11 @@ from .cluster.contents import Zeros as Zeros
 from .cluster.faults import FaultVerbs as FaultVerbs
 from .cluster.faults import Hazard as Hazard
 from .cluster.faults import Schedule as Schedule
+from .cluster.consensus import PaxosSafety as PaxosSafety
+from .cluster.consensus import RaftSafety as RaftSafety
+from .cluster.event_schedule import EventSchedule as EventSchedule
+from .checkers.story import Story as Story
+from .checkers.story import StoryStep as StoryStep
 from .cluster.invariants import invariant as invariant
 from .cluster.network import Disk as Disk
 from .cluster.network import Network as Network

@@ -306,6 +306,8 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
     @journaled
     def _plan_faults(self, plan: Plan) -> None:
         self._world.schedule_all(plan._for(self))
+        if plan.schedule is not None:
+            plan.schedule._begin(self._world)
 
     @journaled
     def strike(self, fault: str | Mapping[str, Any]) -> Self:
@@ -479,7 +481,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         if cls._protocol and not is_this_system:
             raise ParameterError("source", world.names, f"a saved {cls.__name__}")
         cluster._restore()
-        cluster._watch_again(notes.get(_PREDICATES, ()))
+        cluster._watch_again(notes.get(_PREDICATES, ()), notes.get(_MEMORIES, {}))
         return cluster
 
     @classmethod
@@ -492,6 +494,8 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         own: dict[str, Any] = {"tolerance": self.tolerance} if "tolerance" in vars(self) else {}
         if self._checked:
             own[_PREDICATES] = list(self._checked)
+        if memories := self._world.save_memories():
+            own[_MEMORIES] = memories
         if self._scheduled:
             own[_AGENDA] = [(at, it.verb, it.arguments) for at, _, it in self._scheduled if isinstance(it, Call)]
         return {_SYSTEM: self._protocol, **own} | {name: getattr(self, name) for name in self._saved_attributes()}
@@ -513,7 +517,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
     @classmethod
     def _refuse_later(cls, notes: Mapping[str, Any]) -> None:
         """Reject a file from a newer version if it contains data that this version does not know."""
-        known = {_SYSTEM, _AGENDA, _PREDICATES, LATER, PROGRAMS, "tolerance", *cls._saved_attributes()}
+        known = {_SYSTEM, _AGENDA, _PREDICATES, _MEMORIES, LATER, PROGRAMS, "tolerance", *cls._saved_attributes()}
         refuse_later(cls.__name__, notes.get(LATER), set(notes) - known)
 
     @classmethod
@@ -720,7 +724,7 @@ def load(source: bytes | str | os.PathLike[str], nodes: Sequence[type] = ()) -> 
     cluster._restore()
     if not all(hasattr(cluster, name) for name in system._saved_attributes()):  # the guessed system was wrong
         cluster = plain
-    cluster._watch_again(notes.get(_PREDICATES, ()))
+    cluster._watch_again(notes.get(_PREDICATES, ()), notes.get(_MEMORIES, {}))
     return cluster
 
 
@@ -732,6 +736,9 @@ _AGENDA = "agenda"
 
 _PREDICATES = "predicates"
 """Key of the saved names of the watched invariants that are written in Python."""
+
+_MEMORIES = "memories"
+"""Key of the saved memories of those invariants, by name."""
 
 _classes: dict[str, type[Cluster]] = {}
 """The cluster class of each protocol, for the systems that have been imported."""

@@ -40,6 +40,7 @@ HAZARD_KINDS: Mapping[str, Any] = {
     "lossy": {"storm": {"loss": 0.2}},
     "duplicates": {"storm": {"duplicate": 0.2}},
     "corrupt": {"storm": {"corrupt": 0.2}},
+    "delay": {"storm": {"delay": {"mixture": [[0.8, {"constant": 0}], [0.2, {"exponential": {"mean": 500_000_000}}]]}}},
     "clock_jump": {"clock_jump": {"most": 1_000_000_000}},
     "clock_drift": {"clock_drift": {"most_ppb": 500_000_000}},
     "clock_freeze": "clock_freeze",
@@ -69,7 +70,8 @@ class Hazard(Setting):
     strike : str or mapping
         The fault to inject: ``"crash"``, ``"process_crash"``, ``"torn_crash"``, ``"wipe"``, ``"pause"``, ``"slow"``,
         ``"omit"``, ``"lie"``, ``"isolate"``, ``"partition"``, ``"cut"``, ``"oneway_cut"``, ``"lossy"``,
-        ``"duplicates"``, ``"corrupt"``, ``"clock_jump"``, ``"clock_drift"``, ``"clock_freeze"``, ``"disk_lies"``,
+        ``"duplicates"``, ``"corrupt"``, ``"delay"`` (some messages arrive very late), ``"clock_jump"``,
+        ``"clock_drift"``, ``"clock_freeze"``, ``"disk_lies"``,
         ``"disk_slow"``, ``"disk_full"``, ``"ring"`` (each node reaches only its neighbours in a ring), or ``"bridge"``
         (two halves that only one node connects). A mapping sets other parameters, such as ``{"storm": {"loss": 0.5}}``
         or ``{"slow": {"factor": 1.0, "extra": "50ms"}}``.

@@ -8,7 +8,7 @@ import warnings
 import weakref
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager
-from types import MappingProxyType, MethodType
+from types import FunctionType, MappingProxyType, MethodType
 from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeAlias
 
 import numpy as np
@@ -16,14 +16,15 @@ import numpy as np
 from .. import units
 from .._core import World
 from ..errors import InvariantViolation, ParameterError, ParameterTypeError
-from ..errors.vacuous import quietly
+from ..errors.vacuous import QUIET
 from .inspection import attributes_of, has_status
 from .journal import Journal, journaled
+from .remembering import Remembered, expanded, native_properties, takes_memory
 from .state_view import StateView
 
 __all__ = ["Invariants", "Monitored", "invariant", "selection"]
 
-Predicate: TypeAlias = Callable[[Any], object]
+Predicate: TypeAlias = Callable[..., object]
 
 Invariants: TypeAlias = bool | Iterable[str | Predicate] | Mapping[str, Predicate] | Predicate
 """Selects invariants: all or none, some by name, or further predicates."""
@@ -38,7 +39,7 @@ _SHORT = reprlib.Repr()
 _SHORT.maxdict = _SHORT.maxlist = _SHORT.maxtuple = 8
 
 
-def invariant(predicate: Predicate) -> Predicate:
+def invariant(predicate: Callable[..., object]) -> Callable[..., object]:
     """Declare an invariant in the class of a node. Runs, swarms and model checking all check it under its name.
 
     Parameters
@@ -47,6 +48,11 @@ def invariant(predicate: Predicate) -> Predicate:
         A function without ``self`` that is given a :class:`View` of the whole cluster, and returns whether the
         invariant holds. It may also fail an ``assert``, whose message is then reported. It must not change the nodes.
         ``view.node(name)`` is None while that node is down.
+
+        With a second parameter ``memory``, it gets a dict in which it can keep plain data from one step to the next,
+        also across crashes. Forks, saved clusters and model checking carry that dict as state. Such an invariant is
+        called after each step of a node, whose name is ``view.changed``, and its view has only ``nodes``, ``node``,
+        ``up`` and ``status`` besides.
 
     Examples
     --------
@@ -66,8 +72,8 @@ def invariant(predicate: Predicate) -> Predicate:
     """
     function = predicate.__func__ if isinstance(predicate, staticmethod) else predicate
     parameters = list(inspect.signature(function).parameters) if inspect.isfunction(function) else []
-    if len(parameters) != 1 or parameters[0] in ("self", "cls"):
-        raise ParameterTypeError("predicate", predicate, "a function of one argument, the view, without self")
+    if len(parameters) != 1 + takes_memory(function) or parameters[0] in ("self", "cls"):
+        raise ParameterTypeError("predicate", predicate, "a function of (view) or (view, memory), without self")
     setattr(function, _MARK, True)
     return staticmethod(function)
 
@@ -96,8 +102,8 @@ def _name_of(predicate: Predicate) -> str:
 
 def _predicates_in(chosen: Selection) -> dict[str, Predicate]:
     if isinstance(chosen, list):
-        return {_name_of(it): it for it in chosen if callable(it)}
-    return chosen if isinstance(chosen, dict) else {}
+        return expanded({_name_of(it): it for it in chosen if callable(it)})
+    return expanded(chosen) if isinstance(chosen, dict) else {}
 
 
 class _ClassOrInstanceMethod(classmethod):  # type: ignore[type-arg]
@@ -114,6 +120,11 @@ class Monitored(Journal):
     _protocol: ClassVar[str]
     _added: Mapping[str, Predicate] = MappingProxyType({})  # predicates that were passed as arguments, by name
     _checked: Mapping[str, Predicate] = MappingProxyType({})  # predicates that are checked after every step
+    _stateless: Mapping[str, Predicate] = MappingProxyType({})  # those of them that have no memory
+    _saved_memories: tuple[int, dict[str, bytes]] | None = None  # those in a loaded file, and its number of events
+    _state_view: StateView | None = None
+    _after_step: Callable[[], None] | None = None  # called after every step, before the predicates
+    _forks_by_replay: ClassVar[bool]
     _is_watched: bool = False  # whether the last call of watch() chose any invariants
     _violated: tuple[Any, ...] | None = None  # arguments of the InvariantViolation that has stopped the cluster
 
@@ -137,13 +148,34 @@ class Monitored(Journal):
             invariants under their names, and are checked along with all others: see :func:`distlab.invariant`.
         """
         chosen = self._named_invariants(invariants)
+        self._native_properties(_predicates_in(chosen))
         self._added = {**self._added, **_predicates_in(chosen)}
         built_in, own = self._split_invariants(chosen)
+        properties = self._native_properties(own)
+        events, memories = self._saved_memories or (None, {})
+        if properties and events == self._world.events:  # after further steps, a saved memory would be out of date
+            self._world.load_memories(properties, memories)
         self._is_watched = bool(built_in or own)
         self._check_each_step(own)
         with self._annotating_violations():
-            self._world.watch(built_in)
+            self._world.watch(built_in, *([properties] if properties else []))
         return self
+
+    def _native_properties(self, predicates: Mapping[str, Predicate]) -> list[dict[str, Any]]:
+        properties = native_properties(predicates, self._world)
+        if properties and (self._forks_by_replay or not self._world.python_nodes()):
+            raise ParameterError("check_invariants", properties[0]["name"], "no memory: that needs nodes of dl.Node")
+        return properties
+
+    def _with_memories(self, predicates: Mapping[str, Predicate]) -> dict[str, Predicate]:
+        """Keep the memories that these predicates and the watched ones read. Return the predicates, expanded."""
+        predicates = expanded(predicates)
+        if self._native_properties(predicates):
+            self._world.load_memories(self._native_properties({**self._checked, **predicates}), {})
+        return predicates
+
+    def _violations(self) -> list[tuple[str, str, str]]:
+        return self._world.violations()
 
     @_ClassOrInstanceMethod
     def invariants(self: Any) -> list[str]:
@@ -165,16 +197,19 @@ class Monitored(Journal):
 
     def _predicates(self) -> dict[str, Predicate]:
         """Return all invariants written in Python: those declared by the classes of nodes, and those added."""
-        found = dict(self._added)
+        found: dict[str, Predicate] = {}
         for kind in dict.fromkeys(map(type, self._world.python_nodes().values())):
             for name in dir(kind):
                 member: Any = inspect.getattr_static(kind, name, None)
                 while isinstance(member, staticmethod):
                     member = member.__func__
-                is_invariant = inspect.isfunction(member) and hasattr(member, _MARK)
-                if is_invariant and found.setdefault(name, member) is not member:
-                    found[f"{kind.__name__}.{name}"] = member  # another invariant has this name
-        return found
+                is_invariant = hasattr(member if isinstance(member, FunctionType | type) else type(member), _MARK)
+                if is_invariant and self._added.get(name, found.setdefault(name, member)) is not member:
+                    is_added = getattr(self._added.get(name), "source", None) is member
+                    found |= {} if is_added else {f"{kind.__name__}.{name}": member}  # another one has this name
+                elif is_invariant and found[name] is not member:
+                    found[f"{kind.__name__}.{name}"] = member
+        return expanded(found) | dict(self._added)
 
     def _split_invariants(self, chosen: Selection) -> tuple[bool | list[str], dict[str, Predicate]]:
         """Return the built-in invariants of a selection, and its predicates."""
@@ -193,15 +228,29 @@ class Monitored(Journal):
 
     def _connect(self) -> None:
         """Have the world call ``_check_now`` after each step. The reference is weak: the GC cannot see into Rust."""
-        check = weakref.WeakMethod(self._check_now)
-        self._world.observe((lambda: (method := check()) and method()) if self._checked else None)
+        self._state_view, cluster = None, weakref.ref(self)
+        self._stateless = {name: it for name, it in self._checked.items() if not isinstance(it, Remembered)}
+
+        def check() -> None:
+            if (alive := cluster()) is not None:
+                alive._check_now()
+
+        self._world.observe(check if self._is_observed else None)
+
+    @property
+    def _is_observed(self) -> bool:
+        return bool(self._checked) or self._after_step is not None
 
     def _check_now(self) -> None:
         """Raise an :class:`InvariantViolation` if a watched predicate does not hold, or did not earlier."""
-        world = self._world
-        if self._violated is None:
-            view = StateView(world)
-            for name, predicate in self._checked.items():
+        world, view = self._world, self._state_view
+        if self._after_step is not None:
+            self._after_step()
+        if self._violated is None and (self._stateless or world.violations()):
+            if view is None or view._world is not world or len(view.nodes) != world.node_count:
+                view = self._state_view = StateView(world)
+            has_memory = len(self._stateless) < len(self._checked)
+            for name, predicate in (self._checked if has_memory and world.violations() else self._stateless).items():
                 if (problem := self._problem(name, predicate, view)) is not None:
                     time = units.seconds(world.now)
                     self._violated = (name, problem, world.seed, world.events, time, world.last_node)
@@ -212,9 +261,9 @@ class Monitored(Journal):
 
     def _problem(self, name: str, predicate: Predicate, view: StateView) -> str | None:
         """Evaluate a predicate. Return a description of the violation, or None if it holds."""
+        token = QUIET.set(True)  # as in `with quietly()`, which takes as long as a small predicate
         try:
-            with quietly():
-                result = predicate(view)
+            result = predicate(view)
         except AssertionError as error:
             return str(error).partition("\n")[0] or f"an assertion failed with {self._states()}"
         except Exception as error:
@@ -222,6 +271,10 @@ class Monitored(Journal):
             hint = f"; view.node() is None for nodes that are down: {down}" if down else ""
             error.add_note(f"in the invariant {name!r}, at t = {units.seconds(self._world.now):.9g} s{hint}")
             raise
+        finally:
+            QUIET.reset(token)
+        if result is True:
+            return None
         if result is None:
             return "it returned None: an invariant must return True when it holds"
         if isinstance(result, Iterator | list | tuple | str | Awaitable):  # truthy regardless of its contents
@@ -241,10 +294,14 @@ class Monitored(Journal):
         more = ", ..." if len(world.names) > 7 else ""
         return ", ".join(f"{name} {state(name)}" for name in world.names[:7]) + more
 
-    def _watch_again(self, names: Iterable[str]) -> None:
+    def _watch_again(self, names: Iterable[str], memories: dict[str, bytes]) -> None:
         """Check the predicates that were watched when the cluster was saved. A file holds their names, not code."""
         known = self._predicates()
-        self._check_each_step({name: known[name] for name in names if name in known})
+        watched = {name: known[name] for name in names if name in known}
+        if properties := native_properties(watched, None):
+            self._world.load_memories(properties, memories)
+        self._check_each_step(watched)
         if missing := [name for name in names if name not in known]:
+            self._saved_memories = (self._world.events, memories)
             text = f"the invariants {', '.join(missing)} are functions, which are not saved: pass them to watch() again"
             warnings.warn(text, RuntimeWarning, stacklevel=3)

@@ -97,7 +97,7 @@ class RecordedCall(NamedTuple):
     def code(self, source: Source) -> str:
         """Return Python code that repeats the call."""
         if self.name == "_plan_faults":
-            return f"{self.faults.to_code()}.apply(cluster)"
+            return f"{source.code(self.faults)}.apply(cluster)"
         if self.name == "manual":
             return f"cluster.manual = {self.arguments[0]}"
         arguments = (brief(self.faults[0][1]),) if self.name == "strike" else self.arguments
@@ -273,7 +273,10 @@ class RunRecord(NamedTuple):
     @property
     def plan(self) -> Plan:
         """All faults that were applied or scheduled."""
-        return Plan(fault for call in self.deeds for fault in call.faults)
+        plans = [call.faults for call in self.deeds]
+        schedule = next((plan._schedule for plan in plans if plan._schedule is not None), None)
+        filled = [plan for plan in plans if plan]  # the entries of a single plan need no validation
+        return Plan(filled[0] if len(filled) == 1 else (fault for plan in plans for fault in plan))._with(schedule)
 
     def code(self, source: Source | None = None) -> str:
         """Return Python code that creates the cluster again, as ``cluster``, and repeats the calls.

@@ -366,8 +366,9 @@ class Observed(Journal):
         return history
 
     def _fault_count(self) -> int:
-        """Return the number of faults that were injected or planned, without their repairs."""
-        return len(self._run_record().plan.episodes)
+        """Return the number of faults that were injected or planned, without their repairs. A schedule is one."""
+        plan = self._run_record().plan
+        return len(plan.episodes) or int(plan.schedule is not None and "messages" in plan.schedule.controls)
 
     def _unhandled_errors(self) -> list[tuple[str, BaseException]]:
         """Return the exceptions in the nodes' code that did not stop the run, each with its node."""

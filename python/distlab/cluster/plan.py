@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import wraps
 from operator import itemgetter
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Self, SupportsIndex, TypeVar, overload
+from typing import TYPE_CHECKING, Any, NamedTuple, Self, SupportsIndex, TypeVar, overload
 
 from .. import _deferred, units
 from .._core import nanoseconds, paired_faults, shrink_plan
@@ -17,8 +17,11 @@ from .._expect import CALLABLE, FLAG, PATH, expect
 from .._saved import Savable, write_whole
 from ..checkers.records import table
 from ..errors import DistlabError, ParameterError, ParameterTypeError, SaveFileError, UnknownNode
+from ..errors.vacuous import warn_at_caller
 from ..units import Duration
 from ._durations import in_nanoseconds
+from .delta_debugging import minimize
+from .event_schedule import EventSchedule, Step
 from .faults import FaultVerbs
 from .watching import planned
 
@@ -33,6 +36,9 @@ Fault = str | Mapping[str, Any]
 _Cluster = TypeVar("_Cluster", bound="Cluster")
 
 FORMAT = "distlab plan 1"
+
+SCHEDULED_FORMAT = "distlab plan 2"
+"""The format of a plan with a schedule."""
 
 DEFAULT_FIELDS: Mapping[str, Any] = {
     "lose_unsynced": True,
@@ -53,6 +59,8 @@ DEFAULT_FIELDS: Mapping[str, Any] = {
 }
 """Default values of a fault's fields. Saved plans leave them out, so a change here would change those plans."""
 
+_MUST_FAIL = "True for the whole plan, since only a failing plan can be shrunk"
+
 _TIME = itemgetter(0)
 
 _FEW = 16
@@ -70,6 +78,15 @@ def _unchecked(method: Callable[..., Any]) -> Any:
     return wrapper
 
 
+class PlanPart(NamedTuple):
+    """A part that shrinking keeps or removes: a step and its position, or a fault and its repair with their indices."""
+
+    time: float
+    position: int
+    step: Step | None
+    faults: tuple[tuple[int, tuple[float, Any]], ...]
+
+
 class Plan(Savable, list[tuple[float, Any]]):
     """A fault plan: a list of ``(seconds, fault)``, ordered by time.
 
@@ -82,6 +99,8 @@ class Plan(Savable, list[tuple[float, Any]]):
     faults : iterable of (duration, fault)
         The faults, as data: ``("1.5s", {"crash": {"node": "n0"}}), (3, "heal")``. A duration inside a fault, such as
         ``extra``, is text with a unit (``"10ms"``) or a whole number of nanoseconds.
+    schedule : EventSchedule, optional
+        The requests, deliveries and timeouts that belong to the faults; by default the schedule of ``faults``.
 
     Examples
     --------
@@ -95,9 +114,31 @@ class Plan(Savable, list[tuple[float, Any]]):
     True
     """
 
-    def __init__(self, faults: Iterable[tuple[Duration, Fault]] = ()) -> None:
+    def __init__(self, faults: Iterable[tuple[Duration, Fault]] = (), schedule: EventSchedule | None = None) -> None:
         super().__init__()
         self._add(faults)
+        if schedule is not None:
+            self._schedule = units.instance(schedule, "schedule", EventSchedule)
+
+    _schedule: EventSchedule | Callable[[], EventSchedule] | None = None
+
+    @property
+    def schedule(self) -> EventSchedule | None:
+        """The requests, deliveries and timeouts that a search has chosen along with the faults, if any."""
+        if self._schedule is not None and not isinstance(self._schedule, EventSchedule):
+            self._schedule = self._schedule()
+        return self._schedule
+
+    @property
+    def _end(self) -> float:
+        """The time of the last entry or the end of the schedule, in seconds."""
+        return max((*(at for at, _ in self), 0.0 if self.schedule is None else self.schedule.until))
+
+    def _with(self, schedule: EventSchedule | Callable[[], EventSchedule] | None) -> Self:
+        """Give this plan a schedule, and return it."""
+        if schedule is not None or self._schedule is not None:
+            self._schedule = schedule
+        return self
 
     _is_normal = False
     """Whether the entries are known to be validated and sorted, so that adding more can skip both steps for them."""
@@ -113,6 +154,10 @@ class Plan(Savable, list[tuple[float, Any]]):
 
     def _add(self, faults: Iterable[Any]) -> None:
         """Insert entries in time order. Entries with the same time keep the order in which they were given."""
+        if isinstance(faults, Plan) and faults._schedule is not None:
+            if self._schedule is not None:
+                raise ParameterError("plan", faults, "at most one plan with a schedule; list(plan) has only the faults")
+            self._schedule = faults._schedule
         is_normal = isinstance(faults, Plan) and faults._is_normal
         new = list(faults if is_normal else _entries(faults))
         if not self._is_normal:
@@ -128,7 +173,8 @@ class Plan(Savable, list[tuple[float, Any]]):
             list.sort(self, key=_TIME)
 
     def _parts(self) -> dict[str, Any]:
-        return {name: it for name, it in super()._parts().items() if name != "_is_normal"}
+        parts = {name: it for name, it in super()._parts().items() if name not in ("_is_normal", "_schedule")}
+        return parts if self.schedule is None else parts | {"_schedule": self.schedule}
 
     # -- building -------------------------------------------------------------------------------------
 
@@ -145,10 +191,14 @@ class Plan(Savable, list[tuple[float, Any]]):
             If a fault would happen before 0.
         """
         offset = units.offset(by, "by")
-        begin = min((at for at, _ in self), default=0.0)
-        if self and _ns(begin) + offset < 0:
-            raise ParameterError("by", by, f"a shift of at most {begin:g} s backwards, the time of the first fault")
-        return Plan((units.seconds(_ns(at) + offset), fault) for at, fault in self)
+        first = {"fault": min((at for at, _ in self), default=None)}
+        first["step"] = None if self.schedule is None else min((at for at, _ in self.schedule.steps), default=None)
+        for begin, what in sorted((at, what) for what, at in first.items() if at is not None):
+            if _ns(begin) + offset < 0:
+                allowed = f"a shift of at most {begin:g} s backwards, the time of the first {what}"
+                raise ParameterError("by", by, allowed)
+        schedule = None if self.schedule is None else self.schedule._later(offset)
+        return Plan(((units.seconds(_ns(at) + offset), fault) for at, fault in self), schedule)
 
     def __add__(self, other: Any) -> Plan:  # type: ignore[override]
         """Return a plan with the faults of both, ordered by time."""
@@ -173,27 +223,29 @@ class Plan(Savable, list[tuple[float, Any]]):
         """Return the entry at an index, or a plan for a slice of indices or of times as text.
 
         ``plan[2:4]`` has the third and fourth entry. ``plan["5s":"10s"]`` has every fault that begins at 5 s or later
-        and before 10 s, each with its repair, even if that is after 10 s.
+        and before 10 s, each with its repair, even if that is after 10 s. A slice keeps the whole schedule.
         """
         if not isinstance(place, slice):
             return super().__getitem__(place)
         if not any(isinstance(it, str) for it in (place.start, place.stop)):
-            return _as_is(super().__getitem__(place))
+            return _as_is(super().__getitem__(place))._with(self._schedule)
         if place.step is not None:
             raise ParameterError("step", place.step, "no step in a slice of times")
         begin = 0 if place.start is None else nanoseconds(place.start, "start")
         end = None if place.stop is None else nanoseconds(place.stop, "stop")
         kept = [pair for pair in self._pairs() if begin <= _ns(self[pair[0]][0]) < (2**63 if end is None else end)]
         indices = sorted({it for pair in kept for it in pair if it is not None})
-        return _as_is(self[it] for it in indices)
+        return _as_is(self[it] for it in indices)._with(self._schedule)
 
     def copy(self) -> Plan:
-        return Plan(self) if self._is_normal else _as_is(self)
+        return Plan(self) if self._is_normal else _as_is(self)._with(self._schedule)
 
     # -- applying, saving and shrinking ---------------------------------------------------------------
 
     def apply(self, cluster: _Cluster) -> _Cluster:
         """Schedule all faults on a cluster. If any fault is invalid for that cluster, none is scheduled.
+
+        The :attr:`schedule` begins too. If it names clients that the cluster lacks, it is left out with a warning.
 
         Returns
         -------
@@ -224,7 +276,11 @@ class Plan(Savable, list[tuple[float, Any]]):
         if cluster._is_too_late(_ns(begin)):
             allowed = f"a plan that begins at the current time ({cluster.now:g} s) or later; shift it with Plan.later"
             raise ParameterError("plan", f"begins at {begin:g} s", allowed)
-        cluster._plan_faults(planned(self))
+        plan = self
+        if self.schedule is not None and (missing := sorted(self.schedule.nodes.difference(cluster._world.names))):
+            warn_at_caller(f"only the faults are applied: the schedule needs {', '.join(missing)}", RuntimeWarning)
+            plan = _as_is(self)
+        cluster._plan_faults(planned(plan))
         return cluster
 
     def _for(self, cluster: Cluster) -> list[tuple[int, Any]]:
@@ -241,9 +297,12 @@ class Plan(Savable, list[tuple[float, Any]]):
     def save(self, path: str | os.PathLike[str]) -> Path:
         """Write the plan to a JSON file, one fault per line, which you may edit. Returns the path."""
         expect(PATH, path=path)
-        lines = ",\n".join(f"  {json.dumps([at, brief(fault)], ensure_ascii=False)}" for at, fault in self)
-        where = Path(path)
-        write_whole(where, f'{{\n "format": "{FORMAT}",\n "faults": [\n{lines}\n ]\n}}\n'.encode())
+        fields = {"format": f'"{FORMAT}"', "faults": _json_lines([at, brief(fault)] for at, fault in self)}
+        if (schedule := self.schedule) is not None:
+            steps = f'{json.dumps(schedule._options())[:-1]}, "steps": {_json_lines(schedule._json_steps())}}}'
+            fields |= {"format": f'"{SCHEDULED_FORMAT}"', "schedule": steps}
+        where, lines = Path(path), ",\n".join(f' "{name}": {text}' for name, text in fields.items())
+        write_whole(where, f"{{\n{lines}\n}}\n".encode())
         return where
 
     @classmethod
@@ -269,11 +328,14 @@ class Plan(Savable, list[tuple[float, Any]]):
             if not isinstance(saved, dict):
                 raise ValueError('expected an object with "format" and "faults"')
             found = saved.get("format")
-            if found != FORMAT:
+            if found not in (FORMAT, SCHEDULED_FORMAT):
                 if isinstance(found, str) and found.startswith(FORMAT[:-1]) and found[len(FORMAT) - 1 :].isdigit():
                     raise SaveFileError(f"{path}: written by a newer version")
-                raise ParameterError("format", found, repr(FORMAT))
-            plan = cls(saved.get("faults"))  # type: ignore[arg-type]
+                raise ParameterError("format", found, f"{FORMAT!r}, or {SCHEDULED_FORMAT!r} with a schedule")
+            if found == FORMAT and "schedule" in saved:
+                raise ParameterError("format", found, f"{SCHEDULED_FORMAT!r}, since the plan has a schedule")
+            schedule = EventSchedule._from_json(saved["schedule"]) if found == SCHEDULED_FORMAT else None
+            plan = cls(saved.get("faults"), schedule)  # type: ignore[arg-type]
             plan._pairs()  # parses every fault, so that invalid ones are reported here
         except SaveFileError:
             raise
@@ -286,6 +348,7 @@ class Plan(Savable, list[tuple[float, Any]]):
 
         Every plan that is tried stays within the fault model of this one. It has no more nodes down or Byzantine at
         once, no other kind of fault, and no entry before the first or after the last one. Faults keep their repairs.
+        The steps of a :attr:`schedule` are removed like faults.
 
         Parameters
         ----------
@@ -310,6 +373,13 @@ class Plan(Savable, list[tuple[float, Any]]):
         expect(CALLABLE, fails=fails)
         expect(FLAG, weaken=weaken)
         whole = Plan(self)  # ordered by time, even after append()
+        if whole.schedule is not None:
+            if not fails(whole):
+                raise ParameterError("fails", False, _MUST_FAIL)
+            parts = minimize(
+                whole._as_parts(), lambda some: some if fails(self._of_parts(some, whole.schedule)) else None
+            )
+            return self._of_parts(parts, whole.schedule)
         known: dict[str, Any] = {}  # maps the simulator's form, which has all default fields, to the original entry
 
         def original(faults: Sequence[tuple[int, Any]]) -> Plan:
@@ -319,8 +389,23 @@ class Plan(Savable, list[tuple[float, Any]]):
 
         found = shrink_plan(whole._core(), self.nodes, lambda it: fails(original(it)), weaken)
         if found is None:
-            raise ParameterError("fails", False, "True for the whole plan, since only a failing plan can be shrunk")
+            raise ParameterError("fails", False, _MUST_FAIL)
         return original(found[0])
+
+    def _as_parts(self) -> list[PlanPart]:
+        """Return the fault episodes and the steps of the schedule, in the order of their times."""
+        pairs = ([(index, self[index]) for index in pair if index is not None] for pair in self._pairs())
+        parts = [PlanPart(entries[0][1][0], -1, None, tuple(entries)) for entries in pairs]
+        steps = () if self.schedule is None else self.schedule.steps
+        return sorted([*parts, *(PlanPart(step[0], at, step, ()) for at, step in enumerate(steps))], key=_TIME)
+
+    @staticmethod
+    def _of_parts(parts: Sequence[PlanPart], schedule: EventSchedule | None) -> Plan:
+        """Return the plan of some parts. Its schedule is like the given one, but has their steps."""
+        entries = dict(entry for part in parts for entry in part.faults)  # several faults can share one repair
+        plan = _as_is(entries[index] for index in sorted(entries))
+        steps = tuple(part.step for part in sorted(parts, key=itemgetter(1)) if part.step)
+        return plan._with(None if schedule is None else schedule._with(steps=steps))
 
     # -- inspecting -----------------------------------------------------------------------------------
 
@@ -353,23 +438,33 @@ class Plan(Savable, list[tuple[float, Any]]):
 
     def to_code(self) -> str:
         """Return Python code that creates the plan."""
+        return self._as_code(_as_literals)
+
+    def _as_code(self, arguments: Callable[..., str]) -> str:
         lines = "".join(f"    ({at!r}, {brief(fault)!r}),\n" for at, fault in self)
-        return f"dl.Plan([\n{lines}])" if self else "dl.Plan()"
+        parts = [f"[\n{lines}]"] if self else []
+        parts += [] if self.schedule is None else [f"schedule={self.schedule._as_code(arguments)}"]
+        return f"dl.Plan({', '.join(parts)})"
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, Plan):
             return super().__eq__(other)
         # Compare without the fields that have default values, since saved plans omit them.
-        return [(at, brief(fault)) for at, fault in self] == [(at, brief(fault)) for at, fault in other]
+        is_same = [(at, brief(fault)) for at, fault in self] == [(at, brief(fault)) for at, fault in other]
+        return is_same and self.schedule == other.schedule
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
 
     __hash__ = None
 
     def __repr__(self) -> str:
-        return f"Plan({super().__repr__()})"
+        return f"Plan({super().__repr__()}{'' if self.schedule is None else f', {self.schedule!r}'})"
 
     def _repr_html_(self) -> str:
         rows = [[f"{at:g}", _end(end), *_describe(fault)] for at, end, fault in self.episodes]
-        return table(["from (s)", "to (s)", "fault", "nodes"], rows, f"{len(rows)} faults")
+        steps = "" if self.schedule is None else f", and a schedule of {len(self.schedule):,} steps"
+        return table(["from (s)", "to (s)", "fault", "nodes"], rows, f"{len(rows)} faults{steps}")
 
     def _core(self) -> list[tuple[int, Any]]:
         return [(_ns(at), fault) for at, fault in self]
@@ -488,6 +583,14 @@ def _entries(faults: Iterable[Any]) -> Iterator[tuple[float, Any]]:
         if not isinstance(fault, str | Mapping):
             raise ParameterTypeError(f"faults[{index}]", fault, "a fault as data, such as {'crash': {'node': 'n0'}}")
         yield units.seconds(nanoseconds(at, f"faults[{index}]")), in_nanoseconds(fault, f"faults[{index}]")
+
+
+def _as_literals(arguments: Iterable[Any], options: Mapping[str, Any]) -> str:
+    return ", ".join([*map(repr, arguments), *(f"{name}={value!r}" for name, value in options.items())])
+
+
+def _json_lines(entries: Iterable[Any]) -> str:
+    return "[\n" + ",\n".join(f"  {json.dumps(entry, ensure_ascii=False)}" for entry in entries) + "\n ]"
 
 
 def _refuse_constant(name: str) -> None:

@@ -21,7 +21,6 @@ from .._usercode.modules import is_users
 from ..exploring._definitions import Definitions
 from .inspection import attributes_of
 from .patches import patches_of_class, patches_of_module
-from .plan import Plan
 
 __all__ = ["Source", "refusal"]
 
@@ -104,8 +103,6 @@ class Source(Definitions):
     def code(self, value: Any) -> str:
         if (own := getattr(type(value), "_as_code", None)) is not None:
             return str(own(value, self.arguments))
-        if isinstance(value, Plan):
-            return value.to_code()
         if isinstance(value, timedelta):
             return f"{self.use(timedelta)}({value.days}, {value.seconds}, {value.microseconds})"
         if is_dataclass(value) and not isinstance(value, type) and type(value).__module__.startswith("distlab"):

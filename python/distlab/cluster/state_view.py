@@ -56,3 +56,6 @@ class StateView:
             return None
         apart = [dst for src, dst in cuts if src == cuts[0][0]]
         return [it for it in self.nodes if it not in apart], apart
+
+    def _violations(self) -> list[tuple[str, str, str]]:
+        return self._world.violations()

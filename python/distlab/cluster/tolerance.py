@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import InitVar, dataclass, field, fields, replace
 from typing import Any
 
 from .._saved import Savable
 from ..distributions import distribution
-from ..units import Duration, flag
+from ..units import Duration, flag, listed
+from .faults import Hazard
 from .workload import frozen_arrivals
 
 __all__ = ["Amid", "Tolerance", "under_leases"]
@@ -16,7 +17,7 @@ __all__ = ["Amid", "Tolerance", "under_leases"]
 CRASHES = ("crash", "torn_crash", "process_crash")
 """The hazards that crash a node, which later restarts from its disk."""
 
-DELAYS = ("pause", "slow", "disk_slow", "disk_full")
+DELAYS = ("pause", "slow", "disk_slow", "disk_full", "delay")
 """The hazards that only delay events."""
 
 LOSSES = ("omit", "isolate", "partition", "ring", "bridge", "cut", "oneway_cut", "lossy", "corrupt")
@@ -56,8 +57,10 @@ class Tolerance(Savable):
 
     Parameters
     ----------
-    hazards : tuple of str
-        The names of the tolerated faults (see :class:`Hazard`). They may also occur together.
+    hazards : tuple of str or Hazard
+        The tolerated faults, which may also occur together. A name (see :class:`Hazard`) allows that fault at any
+        moment and for any time; ``"delay"`` allows messages to be arbitrarily late. A :class:`Hazard` is injected with
+        its own parameters and rates.
     most_down : int, optional
         The maximum number of nodes that are crashed, wiped or paused at once; None means a minority.
     heals : duration
@@ -85,6 +88,10 @@ class Tolerance(Savable):
     always_responds : bool
         Whether every request after the last repair must get a response. Pass False for a protocol that does not
         retransmit, on a network with ``loss``. Some request must succeed in either case.
+    requests : list, or mapping of str to list
+        Further requests that are sent at random during the faults, as for :meth:`Cluster.call`, such as proposals or
+        changes of membership. A list is for all nodes with ``on_call``, and a mapping names the nodes. Those of a kind
+        that the workload does not have are left out of the consistency check.
 
     Examples
     --------
@@ -93,7 +100,7 @@ class Tolerance(Savable):
     (True, False)
     """
 
-    hazards: tuple[str, ...] = ()
+    hazards: tuple[str | Hazard, ...] = ()
     most_down: int | None = None
     heals: Duration = "20s"
     alike: tuple[str, ...] = ()
@@ -105,8 +112,11 @@ class Tolerance(Savable):
     # These are attributes of an instance only if they are set, so that other fault models are saved without them.
     lasts: InitVar[Any] = None
     always_responds: InitVar[bool] = True
+    requests: InitVar[Sequence[Any] | Mapping[str, Sequence[Any]]] = ()
 
-    def __post_init__(self, lasts: Any, always_responds: bool = True) -> None:  # noqa: RUF033 (as released)
+    def __post_init__(self, lasts: Any, always_responds: bool = True, requests: Any = ()) -> None:  # noqa: RUF033
+        if calls := _requests(requests):
+            object.__setattr__(self, "requests", calls)
         if not flag(always_responds, "always_responds"):
             object.__setattr__(self, "always_responds", False)
         if lasts is not None:
@@ -118,7 +128,7 @@ class Tolerance(Savable):
     def _options(self) -> dict[str, Any]:
         """Return the arguments that create this fault model."""
         found = {it.name: getattr(self, it.name) for it in fields(self)}
-        return found | {name: it for name, it in vars(self).items() if name in ("lasts", "always_responds")}
+        return found | {name: it for name, it in vars(self).items() if name in ("lasts", "always_responds", "requests")}
 
     def _as_code(self, arguments: Callable[..., str]) -> str:
         defaults = Tolerance()._options()
@@ -134,6 +144,13 @@ class Tolerance(Savable):
 
     def __repr__(self) -> str:
         return f"{type(self).__qualname__}({', '.join(f'{name}={it!r}' for name, it in self._options().items())})"
+
+
+def _requests(requests: Any) -> tuple[Any, ...] | dict[str, tuple[Any, ...]]:
+    allowed = "a list of requests, or a mapping of nodes to such lists"
+    if isinstance(requests, Mapping):
+        return {node: tuple(listed(calls, f"requests[{node!r}]", allowed)) for node, calls in requests.items()}
+    return tuple(listed(requests, "requests", allowed))
 
 
 def under_leases(tolerance: Tolerance) -> Tolerance:

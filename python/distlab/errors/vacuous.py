@@ -13,7 +13,7 @@ from .base import DistlabError
 
 __all__ = ["VacuousWarning", "quietly", "warn_vacuous"]
 
-_QUIET = ContextVar("quiet", default=False)
+QUIET = ContextVar("quiet", default=False)
 
 
 class VacuousWarning(DistlabError, RuntimeWarning):
@@ -41,16 +41,16 @@ def quietly() -> Iterator[None]:
     This is for callers that report vacuity themselves, and for predicates, which also see the empty history of early
     states.
     """
-    token = _QUIET.set(True)
+    token = QUIET.set(True)
     try:
         yield
     finally:
-        _QUIET.reset(token)
+        QUIET.reset(token)
 
 
 def warn_vacuous(reason: str) -> None:
     """Issue a :class:`VacuousWarning`, attributed to the first caller outside this package."""
-    if not _QUIET.get():
+    if not QUIET.get():
         warn_at_caller(reason, VacuousWarning)
 
 

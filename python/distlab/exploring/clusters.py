@@ -102,6 +102,7 @@ def replay(
     if invariants is not False:
         with units.called("invariants", "check_invariants"):
             fork.watch(invariants)
+    always = fork._with_memories(always)
     fork._world.begin_replay(list(_calls(cluster, calls)))
     fork._steps = [len(fork._world.trace()["kind"])]
     for index, step in enumerate(steps):

@@ -646,7 +646,12 @@ def _of_cluster(
     base = cluster.fork()
     base._check_each_step({})  # the exploration checks them, as properties
     taken = {name for name, _, _ in claims}
-    claims = [*((name, "always", it) for name, it in own.items() if name not in taken), *claims]
+    always = {name: it for name, it in own.items() if name not in taken}
+    always |= {name: it for name, claim, it in claims if claim == "always"}
+    if (parts := base._with_memories(always)) == always:
+        claims = [*((name, "always", it) for name, it in own.items() if name not in taken), *claims]
+    else:  # a property with memory stands for its checks
+        claims = [*((name, "always", it) for name, it in parts.items()), *(it for it in claims if it[1] != "always")]
     predicates = {name: predicate for name, _, predicate in claims}
     more = {"predicates": predicates, "calls": native_setup["calls"], "options": again}
     return _explored(
