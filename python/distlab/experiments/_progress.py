@@ -9,7 +9,7 @@ from .._extras import optional
 
 
 @contextmanager
-def progress_bar(shown: bool, total: int, unit: str, begun: int = 0) -> Iterator[Callable[..., object]]:
+def progress_bar(shown: bool, total: int | None, unit: str, begun: int = 0) -> Iterator[Callable[..., object]]:
     """Yield a function to call with the number of newly completed units. ``tqdm`` is needed only if ``shown``."""
     if not shown:
         yield lambda _count=1: None

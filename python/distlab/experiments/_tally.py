@@ -22,8 +22,10 @@ from ._pool import Batches
 from ._rows import error_text
 from ._workers import WorkerDied, Workers
 from .evidence import Evidence, Expectations
-from .failure import Failure, Outcome, Run
-from .fault_run import random_plan, validate_setup
+from .failure import Failure, failure_of
+from .fault_run import validate_setup
+from .run import Outcome, Run
+from .strategies import Attempt, attempt
 
 _WITHOUT_DEFINITIONS = "import distlab as dl\n\ncluster = "
 """The beginning of a replay that needs none of the user's classes and functions."""
@@ -36,6 +38,7 @@ class Tally:
     runs: int = 0
     evidence: Evidence = field(default_factory=Evidence)
     seen: Counter[str] = field(default_factory=Counter)
+    strategies: Counter[str] = field(default_factory=Counter)
     errors: Counter[str] = field(default_factory=Counter)  # unhandled exceptions, by node, type and message
     reached: set[str] = field(default_factory=set)  # the names of the predicates of `sometimes` that held
     fingerprints: list[tuple[int, int]] = field(default_factory=list)  # the seed and fingerprint of each cluster
@@ -49,6 +52,7 @@ class Tally:
         self.runs += later.runs
         self.evidence += later.evidence
         self.seen.update(later.seen)
+        self.strategies.update(later.strategies)
         self.errors.update(later.errors)
         self.reached |= later.reached
         self.fingerprints += later.fingerprints
@@ -64,20 +68,21 @@ class Search:
     within: Sequence[str] | None
     beyond: Sequence[str]
     wanted: Mapping[str, Callable[[Cluster], object] | None]
+    strategies: Sequence[str] | None = None
 
-    def begin(self, seed: int) -> tuple[Cluster, Plan]:
-        """Return the cluster and the fault plan of a seed."""
+    def begin(self, seed: int) -> tuple[Cluster, Attempt]:
+        """Return the cluster of a seed, and the input of its run."""
         cluster = self.run.make(seed)
         if not isinstance(cluster, Cluster):
             raise ParameterTypeError("make(seed)", cluster, "a cluster")
         try:
             validate_setup(cluster, self.run.healed, self.run.invariants)
-            return cluster, random_plan(cluster, self.run.healed, self.within, self.beyond)
+            return cluster, attempt(cluster, self.run.healed, self.within, self.beyond, self.strategies)
         except BaseException:
             cluster._release()
             raise
 
-    def tally(self, outcome: Outcome) -> Tally:
+    def tally(self, outcome: Outcome, strategy: str) -> Tally:
         """Summarize one run."""
         cluster, error = outcome.cluster, outcome.error
         seen = Counter(outcome.seen)
@@ -86,11 +91,12 @@ class Search:
             runs=1,
             evidence=Evidence.of(cluster),
             seen=seen,
+            strategies=Counter([strategy]),
             errors=Counter(f"{node}: {_headline(it)}" for node, it in cluster._unhandled_errors()),
             fingerprints=[(cluster.seed, cluster.fingerprint)],
             reached={name for name, holds in self.wanted.items() if holds is not None and holds(cluster)},
             expectations=Expectations.of(cluster),
-            failure=None if error is None else outcome.failure(),
+            failure=None if error is None else failure_of(outcome, strategy),
             is_unknown=isinstance(error, BudgetExceeded) and error.limit == "check",
             is_stopped=was_stopped(error),
         )
@@ -99,10 +105,10 @@ class Search:
         """Make one run, and summarize it."""
         return self.run_and_tally(seed, *self.begin(seed))
 
-    def run_and_tally(self, seed: int, cluster: Cluster, plan: Plan) -> Tally:
+    def run_and_tally(self, seed: int, cluster: Cluster, chosen: Attempt) -> Tally:
         """Make the run that :meth:`begin` has prepared, summarize it, and release its cluster."""
         try:
-            return self.tally(self.run(seed, cluster, plan))
+            return self.tally(self.run(seed, cluster, chosen.plan, adversary=chosen.adversary), chosen.strategy)
         finally:
             cluster._release()
 
@@ -217,5 +223,6 @@ def _death(search: Search, seed: int, error: WorkerDied) -> Failure:
     run, source = search.run, Source()
     options: dict[str, Any] = {"runs": 1, "seed": seed, "until": units.seconds(run.healed), "within": search.within}
     options |= {"beyond": search.beyond, "check": run.check, "invariants": run.invariants}
+    options |= {} if search.strategies is None else {"strategies": search.strategies}
     replay = source.program([f"dl.swarm({source.arguments([run.make], options)})"])
     return Failure(seed, type(error).__name__, str(error), 0.0, Plan(), replay, run, error)

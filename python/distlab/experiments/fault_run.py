@@ -2,48 +2,39 @@
 
 from __future__ import annotations
 
-import random
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import CancelledError
+from contextlib import contextmanager, nullcontext, suppress
 from threading import Event
 from typing import Any, TypeVar
 
 from .. import units
-from .._core import nanoseconds
+from .._core import FaultRun, nanoseconds
+from ..checkers.history import History
 from ..cluster import Cluster
-from ..cluster.faults import HAZARD_KINDS, Hazard
+from ..cluster.event_schedule import from_adversary
+from ..cluster.faults import Hazard
 from ..cluster.invariants import Invariants, Selection
-from ..cluster.network import Exponential
-from ..cluster.plan import Plan
+from ..cluster.plan import Plan, _from_core
 from ..cluster.tolerance import Tolerance
 from ..cluster.watching import planned
-from ..errors import InvariantViolation, ParameterError, ParameterTypeError
+from ..errors import BudgetExceeded, ClusterHalted, InvariantViolation, ParameterError, ParameterTypeError
 from ..errors.vacuous import quietly, warn_vacuous
 from ..units import Duration
 from .evidence import Evidence
+from .random_plans import known_names
 from .recovery import require_reported, require_service
+from .strategies import Attempt, attempt, checked_strategies, has_independent_requests, own_requests
 
 __all__ = ["endure"]
 
 _Cluster = TypeVar("_Cluster", bound=Cluster)
 
-MIN_NODES = {"ring": 4, "bridge": 3}
-"""The minimum cluster size for the partition shapes that need more than two nodes."""
-
-MILD = {"slow": {"slow": {"factor": 1.0, "extra": 1_000_000}}}
-"""Milder parameters for some hazards. At its default, a slow node builds a backlog that takes too long to drain."""
-
 LOAD_AFTER_REPAIR = units.SECOND
 """The time for which clients keep sending requests after the last repair, in nanoseconds."""
 
-REDRAWS = 8
-"""Number of further draws, with more frequent faults, if a short run has by chance drawn no fault."""
-
-LONG_FAULT = ("3s", "10s")
-"""The range of the lengths of faults that must outlast the timeouts of real libraries."""
-
-MULTI_NODE = ("partition", "cut", "oneway_cut", "lossy", "duplicates", "corrupt", "ring", "bridge")
-"""The hazards that affect several nodes, and therefore cannot target a role."""
+PREFIX_CLOSED = ("linearizable", "sequential", "causal", "serializable", "strict-serializable", "snapshot-isolation")
+"""The consistency models that a history must satisfy at every moment, and not only after the recovery."""
 
 
 def endure(
@@ -54,6 +45,7 @@ def endure(
     within: Sequence[str] | None = None,
     beyond: Sequence[str] = (),
     invariants: Invariants = True,
+    strategies: Sequence[str] | None = None,
 ) -> _Cluster:
     """Run a new cluster through faults, repair them all, and check that it recovers.
 
@@ -67,16 +59,18 @@ def endure(
     cluster : Cluster
         The cluster to test. It runs until it has recovered, or a check fails.
     plan : Plan, optional
-        The faults; by default random ones, which depend on the cluster's seed.
+        The faults; by default those of the run that a swarm makes with the cluster's seed.
     until : duration, optional
         The simulated time at which everything is repaired. By default the time of the last fault in ``plan``, or 10 s
-        for random faults.
+        for random faults. It is never before the end of the plan's schedule.
     within : sequence of str, optional
         The kinds of random faults, such as ``"crash"``; by default all that the protocol's fault model includes.
     beyond : sequence of str
         Further kinds of random faults, from outside the protocol's fault model.
     invariants : bool, list of str, or mapping of str to callable
         The invariants to check after every step, as for :meth:`Cluster.watch`.
+    strategies : sequence of str, optional
+        The ways of choosing random faults, of which the cluster's seed selects one: see :func:`distlab.swarm`.
 
     Returns
     -------
@@ -112,18 +106,29 @@ def endure(
         raise ParameterTypeError("cluster", cluster, "a cluster")
     with units.called("plan", "faults"):
         given = None if plan is None else Plan(plan)
-    last = 0.0 if not given else given[-1][0]
-    healed = nanoseconds((last if given else "10s") if until is None else until, "until")
+    last = given[-1][0] if given else 0.0
+    is_empty = given is None or (not given and given.schedule is None)
+    healed = nanoseconds(("10s" if is_empty else last) if until is None else until, "until")
     if units.seconds(healed) < last:
         raise ParameterError("until", until, f"a time at or after the last fault of the plan ({last:g} s)")
+    healed = healed if given is None else repair_time(given, healed)
     invariants = validate_setup(cluster, healed, invariants)
-    faults = random_plan(cluster, healed, within, beyond) if given is None else given
+    chosen = checked_strategies(strategies)
+    if given is not None and chosen is not None:
+        raise ParameterError("strategies", strategies, "no strategies together with a plan")
+    _, faults, adversary = attempt(cluster, healed, within, beyond, chosen) if given is None else Attempt("", given)
     # An explicit plan is never vacuous for being empty: shrinking and replays can end with an empty plan.
     expects_faults = given is None and wants_faults(within, beyond) and not faults
-    run_and_check(cluster, planned(faults), healed, invariants)
+    applied = planned(faults)
+    run_and_check(cluster, applied, healed, invariants, adversary=adversary if applied is faults else None)
     if gaps := Evidence.of(cluster).gaps(cluster, expects_faults=expects_faults, has_check=given is not None):
         warn_vacuous(f"endure is vacuous: {gaps}")
     return cluster
+
+
+def repair_time(plan: Plan, healed: int) -> int:
+    """Return the time of the final repair: ``healed``, or the end of the plan's schedule if that is later."""
+    return healed if plan.schedule is None else max(healed, nanoseconds(plan.schedule.until, "until"))
 
 
 def wants_faults(within: Sequence[str] | None, beyond: Sequence[str]) -> bool:
@@ -139,11 +144,13 @@ def run_and_check(
     seen: Callable[[dict[str, int]], object] = len,
     stop_ns: int | None = None,
     cancelled: Event | None = None,
+    adversary: Mapping[str, Any] | None = None,
 ) -> None:
     """Run a cluster through a plan and the checks after it. Raises an error if a check fails.
 
     ``seen`` is always called with the coverage: the number of faults that hit each situation. ``stop_ns`` ends the run
     early, at that time. Once ``cancelled`` is set, an interrupted run raises ``CancelledError`` instead of continuing.
+    With the settings of an ``adversary``, the plan must be empty, and receives its decisions.
     """
     invariants = validate_setup(cluster, healed, invariants)
 
@@ -153,7 +160,7 @@ def run_and_check(
 
     options = {"until": units.seconds(healed)} | ({} if invariants is True else {"invariants": invariants})
     with cluster._written("endure", (plan,), options, again):
-        run_plan(cluster, plan, prepare(cluster, healed, invariants), seen, stop_ns, cancelled)
+        run_plan(cluster, plan, prepare(cluster, healed, invariants), seen, stop_ns, cancelled, adversary)
 
 
 def validate_setup(cluster: Cluster, healed: int, invariants: Invariants) -> Selection:
@@ -168,7 +175,10 @@ def validate_setup(cluster: Cluster, healed: int, invariants: Invariants) -> Sel
 
 
 def _validate(tolerance: Tolerance) -> None:
-    _known(tolerance.hazards, "tolerance.hazards", tuple(HAZARD_KINDS))
+    hazards = tolerance.hazards
+    if isinstance(hazards, Iterable) and not isinstance(hazards, str):
+        hazards = tuple(hazard for hazard in hazards if not isinstance(hazard, Hazard))
+    known_names(hazards, "tolerance.hazards")  # type: ignore[arg-type]
     for name in ("alike", "idle"):
         units.listed(getattr(tolerance, name), f"tolerance.{name}", "a tuple of names of status entries")
     allowed = "a mapping of arguments of workload() other than start and until, or None"
@@ -192,6 +202,7 @@ def run_plan(
     seen: Callable[[dict[str, int]], object] = len,
     stop_ns: int | None = None,
     cancelled: Event | None = None,
+    adversary: Mapping[str, Any] | None = None,
 ) -> None:
     """Run a prepared cluster through a plan and the checks after it. Raises an error if a check fails."""
 
@@ -207,8 +218,10 @@ def run_plan(
         )
         _check_history(cluster)
 
-    _run(cluster, plan, criteria, seen, stop_ns, cancelled)
-    if stop_ns is None:
+    _run(cluster, plan, criteria, seen, stop_ns, cancelled, adversary)
+    if stop_ns is not None:
+        _check_prefix(cluster)
+    else:
         require_reported(cluster)
         _check_history(cluster)
         require_service(cluster, criteria["healed"], drain)
@@ -221,11 +234,19 @@ def _run(
     seen: Callable[[dict[str, int]], object],
     stop_ns: int | None,
     cancelled: Event | None,
+    adversary: Mapping[str, Any] | None = None,
 ) -> None:
     """Inject the faults, repair them, and run until requests have completed and the nodes have converged."""
-    run = cluster._world.begin_fault_run(plan._for(cluster), criteria)
+    world, schedule = cluster._world, plan.schedule
+    run = world.begin_fault_run(plan._for(cluster), criteria)
     if not vars(cluster.tolerance).get("always_responds", True):
         run.allow_unanswered()
+    if schedule is not None:
+        schedule._begin(world)
+    if adversary is not None:
+        if not has_independent_requests(cluster):
+            adversary = {**adversary, "control": {**adversary["control"], "requests": False}}
+        world.begin_adversary(run, adversary, own_requests(cluster))
 
     def advance(until: int) -> bool:
         if cancelled is None or not cancelled.is_set():
@@ -234,18 +255,61 @@ def _run(
             raise CancelledError
         return run.over
 
+    end = criteria["deadline"] if stop_ns is None else stop_ns
     try:
-        cluster._run_with_callbacks(criteria["deadline"] if stop_ns is None else stop_ns, advance)
+        if schedule is not None and schedule.controls and (ends := nanoseconds(schedule.until, "until")) < end:
+            cluster._run_with_callbacks(ends, advance)
+            _check_prefix(cluster)  # so that a shrunk run ends with its schedule
+        with nullcontext() if adversary is None else _recording(cluster, run, plan, adversary["control"]):
+            cluster._run_with_callbacks(end, advance)
     finally:
         seen(run.seen)
     if run.broken is not None:
         raise cluster._violation(*run.broken)
 
 
+@contextmanager
+def _recording(cluster: Cluster, run: FaultRun, plan: Plan, control: Mapping[str, Any]) -> Iterator[None]:
+    """Put the decisions of an adversary into a plan when the block ends. Its many steps are converted on first use."""
+    world = cluster._world
+
+    def fill() -> None:
+        plan._add(_from_core(world.adversary_faults(run)))
+        plan._schedule = lambda: from_adversary(control, world.adversary_steps(run))
+
+    try:
+        yield
+    except BaseException as error:
+        with suppress(ClusterHalted):
+            fill()
+        if isinstance(error, InvariantViolation) and error.seed == cluster.seed:
+            record = cluster._run_record()
+            error.plan, error.replay = record.plan, record.replay
+        raise
+    fill()
+
+
+def _check_prefix(cluster: Cluster) -> None:
+    """Check the history of a run that has not ended, if its consistency model allows that."""
+    if (model := cluster._consistency_model()) in PREFIX_CLOSED:
+        with suppress(BudgetExceeded):
+            _check_model(cluster, cluster.history, model)
+
+
 def _check_history(cluster: Cluster) -> None:
     cluster._check_results()
-    model = cluster._consistency_model()
-    if model is not None and len(history := cluster._final_history()):
+    if (model := cluster._consistency_model()) is not None:
+        _check_model(cluster, cluster._final_history(), model)
+
+
+def _check_model(cluster: Cluster, history: History, model: str) -> None:
+    """Check a history, without those of the fault model's own requests that the workload's data type does not have."""
+    if cluster.tolerance.load is not None and vars(cluster.tolerance).get("requests") and len(history):
+        kinds, is_load = history.columns["kind"], cluster._world.outcomes()["load"] >= 0
+        if len(kinds) == len(is_load):
+            known = {"read", "write", "cas", *(kind for kind, has in zip(kinds, is_load, strict=True) if has)}
+            history = history.select(row for row, kind in enumerate(kinds) if kind in known)
+    if len(history):
         with quietly():  # Evidence reports a run without results
             history.check(model).raise_if_bad()
 
@@ -267,80 +331,6 @@ def _begin(cluster: Cluster, healed: int) -> dict[str, Any]:
             for name, it in fault_model.amid.items()
         ],
     }
-
-
-def random_plan(cluster: Cluster, until_ns: int, within: Sequence[str] | None, beyond: Sequence[str] = ()) -> Plan:
-    """Return a random fault plan. The cluster's seed determines the kinds of faults, their rates and durations."""
-    tolerated = cluster.tolerance.hazards
-    size, ends = len(cluster.nodes), len(cluster._link_ends())
-    applicable = [name for name in tolerated if name not in MULTI_NODE or ends >= MIN_NODES.get(name, 2)]
-    allows_byzantine = cluster.tolerance.liars
-    names = (
-        applicable
-        if within is None
-        else _known(within, "within", (*tolerated, "lie") if allows_byzantine else tolerated)
-    )
-    wants_byzantine, names = "lie" in names, [name for name in names if name != "lie"]
-    rng = random.Random(f"hazards {cluster.seed}")
-
-    def one_of(values: Sequence[Any]) -> Any:
-        return values[int(rng.random() * len(values))]  # unlike choice(), stable across Python versions
-
-    roles = cluster._declared_roles if cluster._world.python_nodes() else cluster._roles
-    hazards, own_length = [], vars(cluster.tolerance).get("lasts")
-    length: Any
-    chosen = [name for name in names if rng.random() < 0.4] or [one_of(names)] if names else []
-    for name in [*chosen, *_known(beyond, "beyond", tuple(HAZARD_KINDS))]:
-        every, lasts = one_of((0.3, 1.0, 3.0)), one_of((0.03, 0.3, 1.0))
-        role = None if name in MULTI_NODE else one_of((None, *roles))
-        if cluster._has_long_faults and rng.random() < 0.4:
-            every, length = 3.0, LONG_FAULT  # more frequent ones would all overlap
-        else:
-            length = Exponential(lasts)
-        length = length if own_length is None else own_length
-        hazards.append(Hazard(MILD.get(name, name), Exponential(every), length, role=role))
-    lies = Plan()
-    if wants_byzantine or (allows_byzantine and within is None and rng.random() < 0.5):
-        max_count = (size - 1) // 3  # fewer than a third
-        count = max_count if wants_byzantine else int(rng.random() * (max_count + 1))
-        chosen = sorted(cluster.nodes, key=lambda _: rng.random())[:count]
-        if chosen:
-            hazard = Hazard("lie", Exponential(one_of((0.3, 1.0))), Exponential(one_of((0.3, 1.0, 3.0))), "each")
-            lies = cluster._random_plan([hazard], cluster._world.now, until_ns, chosen, None, (), cluster.seed)
-    if not hazards:
-        return lies
-    plan = lies + _draw(cluster, hazards, until_ns, cluster.seed)
-    quarter = Exponential(units.seconds(max((until_ns - cluster._world.now) // 4, 1)))
-    length = quarter if own_length is None else own_length
-    for _ in range(0 if plan else REDRAWS):
-        name = one_of([*names, *beyond])
-        hazards, seed = [Hazard(MILD.get(name, name), quarter, length)], int(rng.random() * 2**32)
-        if plan := _draw(cluster, hazards, until_ns, seed):
-            break
-    return plan
-
-
-def _draw(cluster: Cluster, hazards: list[Hazard], until_ns: int, seed: int) -> Plan:
-    """Return random faults from now until ``until_ns``."""
-    start, most_down, ends = cluster._world.now, cluster.tolerance.most_down, cluster._link_ends()
-    if ends == cluster.nodes:
-        return cluster._random_plan(hazards, start, until_ns, ends, most_down, (), seed)
-    plan = Plan()
-    for of_links, nodes in (False, cluster.nodes), (True, ends):
-        if some := [it for it in hazards if (it.strike in MULTI_NODE) == of_links]:
-            plan += cluster._random_plan(some, start, until_ns, nodes, most_down, (), seed ^ of_links << 63)
-    return plan
-
-
-def _known(names: Sequence[str], parameter: str, known: Sequence[str]) -> list[str]:
-    if isinstance(names, str) or not isinstance(names, Iterable):
-        raise ParameterTypeError(parameter, names, "a list of hazard names")
-    names = list(names)
-    for name in names:
-        if name not in known:
-            allowed = ", ".join(known) or "no hazard, since the protocol's fault model is empty"
-            raise ParameterError(parameter, name, allowed)
-    return names
 
 
 def violated(error: Exception) -> str:

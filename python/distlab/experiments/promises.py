@@ -171,7 +171,9 @@ def _test_system(system: type[Cluster], limit: Limit, runs: int, healed: int) ->
     broken = search(run, range(20 * runs), limit.within, limit.beyond, max_failures=1).failures
     more = [f"{name}={_brief(value)}" for name, value in limit.weaker.items()]
     beyond = ", ".join([*limit.beyond, *more])
-    return Promise(system.__name__, survives, held, beyond, broken[0].shrink() if broken else None), tolerated
+    return Promise(
+        system.__name__, survives, held, beyond, broken[0].shrink(faults_only=True) if broken else None
+    ), tolerated
 
 
 def _make(system: Any, weaker: bool, seed: int) -> Cluster:
@@ -188,7 +190,7 @@ def _brief(value: Any) -> str:
 
 def _describe(tolerance: Tolerance) -> str:
     """Describe a fault model, with complete groups of hazards under their group name."""
-    left, words = list(tolerance.hazards), []
+    left, words = [str(hazard) for hazard in tolerance.hazards], []
     for name, kind in KINDS.items():
         if {*kind} <= {*left}:
             words.append(name)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 import warnings
 from collections import Counter, deque
@@ -34,6 +35,7 @@ from ._tally import Search, Tally, on_executor, on_own_workers
 from .evidence import Evidence
 from .failure import Failure, Make, Outcome, Run
 from .fault_run import wants_faults
+from .strategies import STRATEGIES, checked_strategies
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -45,6 +47,9 @@ CANCEL_SECONDS = 1.0
 
 WORKER_SECONDS = 2.0
 """Real time after which a swarm of hosts continues in worker processes, if most of its runs are still to come."""
+
+MAX_RUNS = 2**40
+"""The number of runs of a swarm that only its time limit ends."""
 
 MAX_FINGERPRINTS = 10_000
 """Number of runs whose fingerprints are kept. Each later run is compared with these to detect identical runs."""
@@ -74,6 +79,10 @@ class Swarm(Savable):
     errors : dict of str to int
         For :class:`Hosts`: how often each exception was left unhandled, by host, type and message. These do not fail a
         run, unless you pass ``check=lambda hosts: not hosts.errors``.
+    strategies : dict of str to int
+        The number of runs of each strategy.
+    stopped : {"time_limit", "interrupted"} or None
+        The reason why fewer runs were made than asked for, other than ``max_failures``.
     """
 
     runs: int = 0
@@ -84,13 +93,15 @@ class Swarm(Savable):
     evidence: Evidence = field(default_factory=Evidence)
     vacuous: str | None = None
     errors: dict[str, int] = field(default_factory=dict)
+    strategies: dict[str, int] = field(default_factory=dict)
+    stopped: str | None = None
 
     @property
     def ok(self) -> bool | None:
-        """Whether no run failed, and everything in ``sometimes`` happened. None if a checker gave up in some run."""
-        if self.failures or self.missing:
+        """Whether no run failed, and all of ``sometimes`` happened. None after Ctrl+C, or if a checker gave up."""
+        if self.failures or (self.missing and self.stopped != "interrupted"):
             return False
-        return None if self.unknown else True
+        return None if self.unknown or self.stopped == "interrupted" else True
 
     def raise_if_bad(self) -> Swarm:
         """Return the swarm if it is ok, and raise an error otherwise.
@@ -98,14 +109,18 @@ class Swarm(Savable):
         Raises
         ------
         InvariantViolation, ConsistencyViolation
-            The error of the first failure, with its faults shrunk.
+            The error of the first failure, which is shrunk for at most a minute. Its story is in a note.
         PropertyViolation
             If no run reached a situation in ``sometimes``.
         BudgetExceeded
             If the consistency checker gave up in some run.
+        KeyboardInterrupt
+            If Ctrl+C ended the swarm before it found a failure.
         """
         if self.failures:
             raise self.failures[0]._shrunk_exception()
+        if self.stopped == "interrupted":
+            raise KeyboardInterrupt
         if self.missing:
             raise PropertyViolation(self.missing[0])
         if self.unknown:
@@ -136,7 +151,8 @@ class Swarm(Savable):
         missing = f", never: {', '.join(self.missing)}" if self.missing else ""
         failures = f"{len(self.failures)} failure{'' if len(self.failures) == 1 else 's'}"
         counts = f"{failures}{unknown}, {len(self.coverage)} coverage points reached"
-        return f"<Swarm of {self.runs} runs: {counts}{missing}{self._errors_text()}>"
+        stopped = {None: "", "time_limit": ", until the time limit"}.get(self.stopped, ", until Ctrl+C")
+        return f"<Swarm of {self.runs} runs{stopped}: {counts}{missing}{self._errors_text()}>"
 
     def _errors_text(self) -> str:
         count = sum(self.errors.values())
@@ -147,7 +163,9 @@ class Swarm(Savable):
         )
 
     def _parts(self) -> dict[str, Any]:
-        return {name: it for name, it in super()._parts().items() if it or name != "errors"}
+        return {
+            name: it for name, it in super()._parts().items() if it or name not in ("errors", "strategies", "stopped")
+        }
 
     def _repr_html_(self) -> str:
         rows = [[name, str(count)] for name, count in (self.coverage | self.errors).items()]
@@ -157,7 +175,7 @@ class Swarm(Savable):
 @aliases(enough="max_failures")
 def swarm(
     make: Make,
-    runs: int = 100,
+    runs: int | None = 100,
     *,
     seed: int = 0,
     until: Duration = "10s",
@@ -169,18 +187,21 @@ def swarm(
     max_failures: int | None = None,
     executor: Any = None,
     progress: bool = False,
+    strategies: Sequence[str] | None = None,
+    time_limit: Duration | None = None,
 ) -> Swarm:
     """Run a cluster with many seeds, each with random faults from the protocol's fault model (swarm testing).
 
-    Each run has its own random mix of faults. Then all faults are repaired, after which requests must complete and the
-    nodes must converge: see :func:`distlab.endure`. Runs use all cores.
+    The seed of a run selects its strategy and its mix of faults. Then all faults are repaired, after which requests
+    must complete and the nodes must converge: see :func:`distlab.endure`. Runs use all cores. After Ctrl+C, the result
+    so far is returned.
 
     Parameters
     ----------
     make : callable
         Returns a new cluster for a seed: ``lambda seed: dl.Raft(5, seed=seed)``.
-    runs : int
-        The number of runs. Their seeds are ``seed``, ``seed + 1``, ...
+    runs : int or None
+        The number of runs, or None for as many as ``time_limit`` allows. Their seeds are ``seed``, ``seed + 1``, ...
     until : duration
         The simulated time at which everything is repaired.
     within, beyond : sequence of str
@@ -204,6 +225,17 @@ def swarm(
         takes more than a few seconds starts such processes itself; ``make`` and ``check`` then run there.
     progress : bool
         Whether to show a progress bar (needs ``tqdm``).
+    strategies : sequence of str, optional
+        The strategies to mix; by default all that the fault model allows.
+
+        - ``"random"``: a few kinds of faults at random times. ``["random"]`` gives the swarm of version 0.3.0.
+        - ``"dense"``: frequent and short faults, with instant restarts.
+        - ``"late"``: messages and duplicates that outlast the protocol's timeouts. It needs the hazard ``"delay"``.
+        - ``"triggered"``: faults and requests right after a node has changed its role or written to its disk.
+        - ``"untimed"``: timeouts and deliveries in any order, in rounds in which some nodes take no part. It needs
+          ``"delay"``, a hazard that loses messages, and all three hazards of clocks.
+    time_limit : duration, optional
+        The real time after which no further run begins.
 
     Warns
     -----
@@ -215,7 +247,7 @@ def swarm(
     Returns
     -------
     Swarm
-        Its ``failures``, whose faults can be reduced with ``shrink()``, and its ``coverage``.
+        Its ``failures``, which ``shrink()`` reduces to a few steps, and its ``coverage``.
 
     Examples
     --------
@@ -224,7 +256,8 @@ def swarm(
     >>> found.ok, found.runs, "candidate" in found.coverage
     (True, 10, True)
     """
-    expect(INTEGER, runs=runs, seed=seed)
+    expect(INTEGER, *([] if time_limit is None else [NONE]), runs=runs)
+    expect(INTEGER, seed=seed)
     expect(LIST, NONE, within=within)
     expect(LIST, beyond=beyond)
     expect(LIST, MAPPING, sometimes=sometimes)
@@ -235,9 +268,11 @@ def swarm(
     if not callable(make):
         raise ParameterTypeError("make", make, "a callable that is given a seed and returns a cluster")
     limit = None if max_failures is None else units.count(max_failures, "max_failures")
-    seeds = range(first, first + units.count(runs, "runs"))
+    seeds = range(first, first + (MAX_RUNS if runs is None else units.count(runs, "runs")))
+    seconds = math.inf if time_limit is None else units.seconds(units.positive(time_limit, "time_limit"))
     run = Run(make, nanoseconds(until, "until"), check, selection(invariants, "invariants"))
-    found = search(run, seeds, within, beyond, wanted, limit, progress, checked(executor))
+    settings = Search(run, within, beyond, wanted, checked_strategies(strategies))
+    found = _search(settings, seeds, limit, progress, checked(executor), seconds)
     if found.vacuous:
         warn_vacuous(f"the swarm is vacuous: {found.vacuous}{found._errors_text()}")
     return found
@@ -248,26 +283,40 @@ def search(
     seeds: range,
     within: Sequence[str] | None = None,
     beyond: Sequence[str] = (),
-    wanted: Mapping[str, Callable[[Cluster], object] | None] | None = None,
     max_failures: int | None = None,
-    progress: bool = False,
-    executor: Any = None,
+    strategies: Sequence[str] | None = None,
 ) -> Swarm:
-    """Make the runs of :func:`swarm`, without warning if they are vacuous."""
-    found, total, wanted = Swarm(), Tally(), wanted or {}
+    """Make the runs of :func:`swarm` for another experiment: no warning if they are vacuous, and Ctrl+C is raised."""
+    found = _search(Search(run, within, beyond, {}, strategies), seeds, max_failures, False, None, math.inf)
+    if found.stopped:
+        raise KeyboardInterrupt
+    return found
+
+
+def _search(
+    settings: Search, seeds: range, max_failures: int | None, progress: bool, executor: Any, seconds: float
+) -> Swarm:
+    found, total, deadline = Swarm(), Tally(), time.monotonic() + seconds
+    run, within, beyond, wanted = settings.run, settings.within, settings.beyond, settings.wanted
     known: set[tuple[int, int]] = set()
-    settings = Search(run, within, beyond, wanted)
     tallies = _on_all_cores(settings, seeds) if executor is None else on_executor(settings, seeds, executor)
-    with closing(tallies), progress_bar(progress, len(seeds), "run") as done:
-        for tally in tallies:
-            done(tally.runs)
-            total.add(tally)
-            while total.fingerprints:
-                _warn_if_duplicate(total.fingerprints.pop(), known)
-            if tally.failure is not None:
-                (found.unknown if tally.is_unknown else found.failures).append(tally.failure)
-                if len(found.failures) == max_failures or tally.is_stopped:
+    try:
+        with closing(tallies), progress_bar(progress, None if len(seeds) == MAX_RUNS else len(seeds), "run") as done:
+            for tally in tallies:
+                done(tally.runs)
+                total.add(tally)
+                while total.fingerprints:
+                    _warn_if_duplicate(total.fingerprints.pop(), known)
+                if tally.failure is not None:
+                    (found.unknown if tally.is_unknown else found.failures).append(tally.failure)
+                    if len(found.failures) == max_failures or tally.is_stopped:
+                        break
+                if time.monotonic() > deadline and total.runs < len(seeds):
+                    found.stopped = "time_limit"
                     break
+    except KeyboardInterrupt:
+        found.stopped = "interrupted"
+    found.strategies = {name: total.strategies[name] for name in STRATEGIES if total.strategies[name]}
     found.runs, found.evidence = total.runs, total.evidence
     found.coverage = dict(sorted(total.seen.items(), key=lambda it: (-it[1], it[0])))
     found.errors = dict(sorted(total.errors.items(), key=lambda it: (-it[1], it[0])))
@@ -281,14 +330,14 @@ def search(
 def _on_all_cores(settings: Search, seeds: range) -> Generator[Tally, None, None]:
     """Yield tallies in the order of their seeds. Clusters are created on this thread, and run in a thread pool."""
     run, threads, cancelled = settings.run, cores(), Event()
-    in_flight: deque[tuple[Cluster, Future[Outcome]]] = deque()
+    in_flight: deque[tuple[Cluster, Future[Outcome], str]] = deque()
     pool = ThreadPoolExecutor(threads)
     began, may_use_workers = time.monotonic(), threads > 1 and _hash_seed.fixed() is not None
     try:
         for seed in seeds:
-            cluster, plan = settings.begin(seed)
+            cluster, chosen = settings.begin(seed)
             if not in_flight and cluster._world.python_nodes():  # Python nodes hold the GIL, so threads gain nothing
-                tally = settings.run_and_tally(seed, cluster, plan)
+                tally = settings.run_and_tally(seed, cluster, chosen)
                 (control,) = tally.fingerprints
                 yield tally
                 if may_use_workers and cluster._forks_by_replay and _is_long(began, seed, seeds):
@@ -296,9 +345,10 @@ def _on_all_cores(settings: Search, seeds: range) -> Generator[Tally, None, None
                     if (yield from on_own_workers(settings, range(seed, seeds.stop), control)):
                         return
                 continue
-            in_flight.append((cluster, pool.submit(run, seed, cluster, plan, None, cancelled)))
+            future = pool.submit(run, seed, cluster, chosen.plan, None, cancelled, chosen.adversary)
+            in_flight.append((cluster, future, chosen.strategy))
             while in_flight and (len(in_flight) > 2 * threads or seed == seeds[-1]):
-                yield settings.tally(in_flight[0][1].result())
+                yield settings.tally(in_flight[0][1].result(), in_flight[0][2])
                 in_flight.popleft()
     finally:
         cancelled.set()
@@ -312,13 +362,13 @@ def _is_long(began: float, seed: int, seeds: range) -> bool:
     return spent > WORKER_SECONDS and (seeds.stop - seed - 1) / (seed + 1 - seeds.start) > 2
 
 
-def _interrupt(runs: Sequence[tuple[Cluster, Future[Outcome]]]) -> None:
+def _interrupt(runs: Sequence[tuple[Cluster, Future[Outcome], str]]) -> None:
     """Cancel runs repeatedly, since one that is still being set up misses the signal. Checkers are not cancelled."""
     deadline = time.monotonic() + CANCEL_SECONDS
     while (left := [it for it in runs if not it[1].done()]) and time.monotonic() < deadline:
-        for cluster, _ in left:
+        for cluster, _, _ in left:
             cluster._world.cancel()
-        wait([future for _, future in left], timeout=0.01)
+        wait([future for _, future, _ in left], timeout=0.01)
 
 
 def _warn_if_duplicate(fingerprint: tuple[int, int], known: set[tuple[int, int]]) -> None:

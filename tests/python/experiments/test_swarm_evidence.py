@@ -170,7 +170,7 @@ def test_runs_without_faults_may_be_asked_for():
 
 def test_even_a_short_run_has_a_fault():
     found = dl.swarm(lambda seed: dl.Raft(3, seed=seed), runs=40, until="200ms", check=lambda _: False)
-    assert all(it.plan for it in found.failures) and len(found.failures) == 40
+    assert all(it.plan or it.plan.schedule for it in found.failures) and len(found.failures) == 40
 
 
 def test_a_checker_that_gives_up_is_neither_a_failure_nor_a_pass():
@@ -250,7 +250,9 @@ def make(seed):
         raise KeyboardInterrupt
     return dl.Raft(3, seed=seed)
 
-dl.swarm(make, runs=4, until="168h", within=[])
+found = dl.swarm(make, runs=4, until="168h", within=[])
+assert (found.stopped, found.ok) == ("interrupted", None)
+found.raise_if_bad()
 """
 
 

@@ -121,7 +121,7 @@ ALSO: dict[str, dict[str, Any]] = {
 LEFT_OUT = {
     *(f"Plan.{it}" for it in ("append", "extend", "insert", "sort")),  # inherited from list
     *("Hosts.load_from", "Hosts.save", "Hosts.snapshot"),  # always refused, whatever their arguments
-    *("Compaction.of", "Relation", "WalkCache.to_data"),
+    *("Compaction.of", "Relation", "Story", "WalkCache.to_data"),
     *("Content.generated", "Content.load", "Content.zeros", "Latency", "LogSummary", "LogSnapshot.of"),
     *("LogSnapshot.to_data", "EqualPartitions.reweight", "Service.apply", "Service.call", "Geometry.of"),
     *(f"Node.{it}" for it in ("on_call", "on_down", "on_message", "on_start", "on_timer")),

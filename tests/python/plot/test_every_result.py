@@ -27,6 +27,8 @@ WITHOUT_PLOT = {
         Client CommitClient DsmMachine DynamoClient FaultVerbs GfsClient ReplicaClient RpcClient Session SpannerClient
         SpannerSteps TransactionClient LoadBalancerClient Here
     """,
+    "part of a failure, which has the plot; a story has a page with a diagram": "EventSchedule Story StoryStep",
+    "a set of invariants": "PaxosSafety RaftSafety",
     "one operation; the history and the load have the plot": "Op Operation StaleRead",
     "a mechanism whose results have the plot: load(), moved(), diff(), replay(), translate()": """
         hashing.Placement hashing.MerkleForest hashing.MerkleTree memory.Mmu memory.PageTable

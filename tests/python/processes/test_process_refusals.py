@@ -49,7 +49,7 @@ def test_features_of_simulated_nodes_are_refused_and_change_nothing():
             for action in actions:
                 with pytest.raises(dl.LiveError, match="is not available"):
                     action(target)
-        for hazard in HAZARD_KINDS.keys() - {*LOSSES, "duplicates", "crash", "process_crash", "wipe", "pause"}:
+        for hazard in HAZARD_KINDS.keys() - {*LOSSES, "duplicates", "delay", "crash", "process_crash", "wipe", "pause"}:
             with pytest.raises(dl.LiveError, match="is not available"):
                 cluster.nemesis(hazard, until="1h")
         with pytest.raises(dl.LiveError, match="no workload"):

@@ -149,6 +149,7 @@ DIRECT = {
     ("assignments/worker.py", "os.open"): "the null device",
     ("cli/terminal.py", "open"): "the null device",
     ("live/folder.py", "os.open"): "locks the folder",
+    ("processes/log_index.py", "os.open"): "reads the size of a log",
     ("_saved.py", "draft.open"): "syncs the draft",
     ("experiments/_checkpoint.py", "self._path.open"): "appends the rows of a sweep",
     ("experiments/_checkpoint.py", "file.truncate"): "removes an incomplete last row",

@@ -69,7 +69,7 @@ def test_the_fault_model_fits_slow_servers(options):
 
 def test_the_fault_model_allows_for_workers_that_lost_messages_block():
     pool = dl.LoadBalancer(1, policy="queue", timeout="1s", network=dl.Network(loss=0.2), seed=1)
-    assert dl.endure(pool, until="2s").now > 64 and pool.metrics["notes"]["request lost"] > 20
+    assert dl.endure(pool, until="2s", strategies=["random"]).now > 64 and pool.metrics["notes"]["request lost"] > 20
 
 
 @pytest.mark.parametrize("retry", [None, dl.Retry("50ms", tries=2)])
@@ -87,7 +87,7 @@ def test_only_a_fault_model_that_requires_responses_fails_on_lost_requests():
     with pytest.raises(dl.InvariantViolation, match="never answered"):
         dl.endure(pool, until="1s")
     with pytest.raises(dl.InvariantViolation, match="none of .* requests after the last repair succeeded"):
-        dl.endure(dl.LoadBalancer(3, network=dl.Network(loss=1), seed=1), until="1s")
+        dl.endure(dl.LoadBalancer(3, network=dl.Network(loss=1), seed=1), until="1s", strategies=["random"])
 
 
 def test_every_mutant_is_found():

@@ -131,7 +131,7 @@ def test_calls_that_cannot_connect_have_no_effect_under_random_faults():
         disk = dl.Disk(sync=("0ms", "100ms"))
         return dl.Rpc("counter", 3, semantics="at-most-once", transport="tcp", tries=2, disk=disk, seed=seed)
 
-    found = dl.swarm(make, runs=scaled(12, 300), check=lambda rpc: failed.append(rpc.history.counts()["fail"]))
+    found = dl.swarm(make, runs=scaled(30, 300), check=lambda rpc: failed.append(rpc.history.counts()["fail"]))
     assert found.ok and any(failed)
 
 

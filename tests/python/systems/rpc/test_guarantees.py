@@ -600,7 +600,7 @@ def test_a_call_that_fails_has_no_effect_under_random_faults(semantics, transpor
     def paid(rpc):
         assert "fail" in {it.status for it in rpc.history}
 
-    dl.swarm(till, runs=scaled(4, 15), check=paid).raise_if_bad()
+    dl.swarm(till, runs=scaled(4, 15), check=paid, strategies=["random"]).raise_if_bad()
 
 
 @pytest.mark.parametrize("congestion", ["none", "reno"])
