@@ -173,7 +173,7 @@ def test_random_faults(dl_seed):
     """Histories are linearizable under random faults, and requests succeed after the last repair."""
     cluster = replicas(3 + dl_seed % 3, dl_seed, network=REORDERING, disk=dl.Disk(sync="1ms"))
     cluster.tolerance = dl.Tolerance(
-        hazards=("crash", "pause", "partition", "oneway_cut", "lossy", "duplicates", "clock_jump"),
+        hazards=("crash", "pause", "partition", "oneway_cut", "lossy", "duplicates", "delay", "clock_jump"),
         load={"rate": 40, "keys": 2},
         consistent="linearizable",
         heals=TIMEOUT,

@@ -1,6 +1,7 @@
 """Tests of single-decree Paxos: simple runs, scripted message orders, random faults and model checking."""
 
 import random
+import warnings
 from itertools import permutations, product
 
 import solution
@@ -226,6 +227,19 @@ def test_proposer_restarts(dl_seed):
     finish(cluster, op, "p0", ACCEPTORS)
 
 
+def survive_an_adversary(seed):
+    """Let the search of a swarm choose the proposals, the restarts, and the order of all messages and timeouts."""
+    cluster = make(seed)
+    cluster.tolerance = dl.Tolerance(
+        hazards=("crash", "lossy", "duplicates", "delay", "clock_jump", "clock_drift", "clock_freeze"),
+        most_down=len(cluster.nodes),
+        requests={name: [("propose", f"{value} {turn}") for turn in range(3)] for name, value in VALUES.items()},
+    )
+    with warnings.catch_warnings(action="ignore", category=dl.VacuousWarning):  # the adversary may prevent a decision
+        dl.endure(cluster, until="0.5s", invariants=SAFETY, strategies=["untimed"])
+    wait_for(cluster, *[propose(cluster, proposer) for proposer in VALUES])
+
+
 @points(10, runs=30)
 def test_random_faults(dl_seed):
     """Proposers agree under random crashes, partitions, loss, duplication and delay, and finish after the repair."""
@@ -241,6 +255,7 @@ def test_random_faults(dl_seed):
         cluster.run_for("0.6s")
     cluster.degrade_link()
     wait_for(cluster, *[propose(cluster, proposer) for proposer in VALUES])
+    survive_an_adversary(dl_seed)
 
 
 @points(10, runs=1)

@@ -10,6 +10,7 @@ from distlab.assignments.testing import model_check, points, require
 
 TIMEOUT = 3.0  # seconds
 MAX_EVENTS = 2_000  # in one step of a script
+CLOCKS = ("clock_jump", "clock_drift", "clock_freeze")  # with these, timers may fire in any order
 
 
 def statuses(view):
@@ -53,7 +54,16 @@ def compare_logs(a, one, b, other):
             )
 
 
+def with_voters(server):
+    return {**server.status(), "voters": "all"}
+
+
 SAFETY = {"safety": safety}
+
+# The same invariants, but they remember the leaders and the committed entries that a crash has erased.
+SAFETY_OVER_TIME = dl.RaftSafety(
+    status=with_voters, checks=["ElectionSafety", "LogMatching", "LeaderCompleteness", "StateMachineSafety"]
+)
 
 
 def make(seed, size=3, **options):
@@ -232,6 +242,20 @@ def test_partitioned_leader(dl_seed):
         require(cluster, has_outcome, op.number, ["info", "fail"], f"{old} was in a minority, and then stepped down")
 
 
+def repair_a_long_log(seed):
+    """Let a leader repair a long log that ends with an uncommitted entry. That entry must not become committed."""
+    cluster = make(seed, manual=True)
+    elect(cluster, "n0", ["n1"])
+    for value in range(40):
+        commit(cluster, "n0", ["n1", "n2"], ("write", "x", value))
+    append_locally(cluster, "n0", ("write", "lost", 0))
+    cluster.crash("n0").recover("n0")
+    for value in (40, 41):
+        elect(cluster.crash("n1").recover("n1"), "n1", ["n2"])
+        commit(cluster, "n1", ["n2"], ("write", "x", value))
+    drive(cluster, "n1", ["n0"], until=lambda status: status["log"] == cluster.status("n0")["log"])
+
+
 @points(10, runs=1)
 def test_outdated_logs(dl_seed):
     """A server whose log is shorter, or longer but older, wins no election, and the next leader repairs its log."""
@@ -246,6 +270,7 @@ def test_outdated_logs(dl_seed):
     campaign(cluster.crash("n0").recover("n0"), "n0", ["n2"])  # n0 has the longest log, but lacks x = 3
     elect(cluster, "n2", ["n0"])
     commit(cluster, "n2", ["n0"], ("write", "x", 4))
+    repair_a_long_log(dl_seed)
 
 
 @points(5, runs=1)
@@ -323,20 +348,20 @@ def test_figure_8(dl_seed):
     campaign(cluster.recover("n2"), "n2", ["n1"])  # n2 can still win, unless n1 has an entry of the term of n0
 
 
-@points(10, runs=24)
+@points(10, runs=33)
 def test_random_faults(dl_seed):
-    """The store is linearizable under random crashes, partitions, loss and duplication, and recovers afterwards."""
+    """The store is linearizable under random faults and late messages and timers, and recovers afterwards."""
     size = 3 + dl_seed % 3
     cluster = make(dl_seed, size, disk=dl.Disk(sync=("0.5ms", "2ms")))
     cluster.tolerance = dl.Tolerance(
-        hazards=("crash", "pause", "partition", "isolate", "oneway_cut", "lossy", "duplicates"),
+        hazards=("crash", "pause", "partition", "isolate", "oneway_cut", "lossy", "duplicates", "delay", *CLOCKS),
         most_down=size,
         heals="9s",
         load={"rate": 40, "keys": 3},
         consistent="linearizable",
         alike=("term", "commit_index"),
     )
-    dl.endure(cluster, until="4s", invariants=SAFETY)
+    dl.endure(cluster, until="4s", invariants={**SAFETY, "history": SAFETY_OVER_TIME})
 
 
 @points(10, runs=1)
