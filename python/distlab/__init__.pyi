@@ -210,6 +210,7 @@ from .systems.load_balancer import PoolSchedule as PoolSchedule
 from .systems.load_balancer import PoolSettings as PoolSettings
 from .systems.load_balancer import RequestView as RequestView
 from .systems.load_balancer import ServerView as ServerView
+from .systems.load_balancer import TraceComparison as TraceComparison
 from .systems.load_balancer import compare_policies as compare_policies
 from .systems.rpc import CallStack as CallStack
 from .systems.rpc import Retry as Retry

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from .. import units
+from ..checkers.records import Latency
 from ..errors import ParameterError, ParameterTypeError
 from ..queueing.prediction import Prediction
 from . import _arguments as given
@@ -22,24 +23,28 @@ from ._text import literal_text
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
+    from ..systems.load_balancer import TraceComparison
+
+MAX_BINS, REQUESTS_PER_BIN = 60, 300
+
 _LABELS = {"mean": "mean latency", "p50": "median latency", "p99": "p99 latency", "failed": "requests failed (%)"}
 
 
 @literal_text
-def policies(found: Any, ax: Axes | None = None, *, quantity: str = "mean") -> Axes:
-    """Plot the latency of balancing policies against the utilization.
+def policies(found: Any, ax: Axes | None = None, *, quantity: str | None = None) -> Axes:
+    """Plot the latency of balancing policies against the utilization, or for a trace against time.
 
     Points are measured, and dashed lines are formulas. A point at which requests failed has a ring and their share
     beside it, because its latency is that of the successful requests only.
 
     Parameters
     ----------
-    found : PolicyComparison
+    found : PolicyComparison or TraceComparison
         The result of :func:`distlab.compare_policies`.
     ax : matplotlib.axes.Axes, optional
         The axes to draw on; by default those of a new figure.
-    quantity : {"mean", "p50", "p99", "failed"}
-        The statistic of latency to draw, or the share of requests that failed.
+    quantity : {"mean", "p50", "p99", "failed"}, optional
+        The statistic of latency to draw, or the share of requests that failed; by default the mean, or for a trace p99.
 
     Returns
     -------
@@ -53,11 +58,13 @@ def policies(found: Any, ax: Axes | None = None, *, quantity: str = "mean") -> A
     >>> [it.get_text() for it in dl.plot.policies(found).get_legend().get_texts()]
     ['random', 'formula: M/M/1', 'least-connections']
     """
-    from ..systems.load_balancer import PolicyComparison
+    from ..systems.load_balancer import PolicyComparison, TraceComparison
 
+    if isinstance(found, TraceComparison):
+        return _over_time(found, ax, units.choice("p99" if quantity is None else quantity, "quantity", tuple(_LABELS)))
     if not isinstance(found, PolicyComparison):
         raise ParameterTypeError("found", found, "the result of distlab.compare_policies")
-    units.choice(quantity, "quantity", tuple(_LABELS))
+    quantity = units.choice("mean" if quantity is None else quantity, "quantity", tuple(_LABELS))
     ax = given.axes(ax, (7.6, 4.2))
     order = np.argsort(found.utilization)
     loads, measured = found.utilization[order], getattr(found, quantity)
@@ -81,6 +88,41 @@ def policies(found: Any, ax: Axes | None = None, *, quantity: str = "mean") -> A
     style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
     style.caption(ax, f"{found.requests:,} requests for each point", style.seed_text(found.seed))
     return ax
+
+
+def _over_time(found: TraceComparison, ax: Axes | None, quantity: str) -> Axes:
+    """Draw a quantity of each policy by the time of the requests, in front of their rate."""
+    ax = given.axes(ax, (8.4, 4.0))
+    count = int(np.clip(len(found.times) // REQUESTS_PER_BIN, 1, MAX_BINS))
+    edges = np.linspace(0, found.times[-1] or 1, count + 1)
+    cuts, middle = np.searchsorted(found.times, edges[1:-1]), (edges[1:] + edges[:-1]) / 2
+    rates = np.histogram(found.times, edges)[0] / np.diff(edges)
+    label = (
+        f"requests / s (peak {rates.max():,.3g})" if rates.max() < 999 else f"requests / s (peak {rates.max():,.0f})"
+    )
+    ax.stairs(0.3 * rates / rates.max(), edges, fill=True, color="0.9", transform=ax.get_xaxis_transform(), label=label)
+    failed = found.failed
+    for name, colour, marker in zip(found.latency, cycle(style.PALETTE), cycle("osD^v"), strict=False):
+        values = [_statistic(part, quantity) for part in np.split(found.latency[name], cuts)]
+        label = f"{name} ({failed[name]:.1%} failed)" if failed[name] else name
+        ax.plot(middle, values, marker=marker, markersize=3, linewidth=1, color=colour, label=label)
+    ax.set(xlabel="time of the request (s)", ylabel=_LABELS[quantity], xlim=(0, edges[-1]))
+    if quantity != "failed" and any((values > 0).any() for values in found.latency.values()):
+        style.log_durations(ax.yaxis)
+    elif quantity != "failed":
+        nothing_to_draw(ax, "No request succeeded, so there is no latency to draw.")
+    style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
+    style.caption(ax, f"{len(found.times):,} recorded requests", style.seed_text(found.seed))
+    return ax
+
+
+def _statistic(latency: Floats, quantity: str) -> float:
+    succeeded = latency[~np.isnan(latency)]
+    if quantity == "failed":
+        return 100 * (1 - len(succeeded) / len(latency)) if len(latency) else np.nan
+    if not len(succeeded):
+        return np.nan
+    return float(succeeded.mean() if quantity == "mean" else Latency(succeeded).quantile(int(quantity[1:]) / 100))
 
 
 def _formula(found: Prediction | None, loads: Floats, quantity: str) -> tuple[Floats, Floats] | None:

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
+from numpy.typing import NDArray
 
 from .. import units
 from ..checkers.records import Latency
@@ -24,8 +25,10 @@ if TYPE_CHECKING:
     from ..cluster.node_load import NodeLoad
     from ..systems.load_balancer import LoadBalancer
 
-PANELS = ("outcomes", "latency", "requests", "queue_length", "utilization")
+PANELS = ("outcomes", "latency", "requests", "queue_length", "utilization", "served")
 _BY_SERVER = PANELS[2:]
+
+_TITLES = {"requests": "requests sent", "served": "requests served"}
 
 MAX_BINS, REQUESTS_PER_BIN = 100, 30
 """The maximum number of time bins, and the mean number of requests that a bin should at least have."""
@@ -48,10 +51,11 @@ def load_balancer(pool: Any, ax: Axes | None = None, *, show: str | Sequence[str
     ax : matplotlib.axes.Axes, optional
         The axes on which to draw one panel; by default a new figure.
     show : str or list of str, optional
-        The panels. ``"outcomes"`` is the rate of requests, divided by how they ended. ``"latency"`` has the mean and
-        p99 of the successful requests, the time to failure of the others, and :meth:`distlab.LoadBalancer.prediction`
-        up to the first fault, if a formula applies. ``"requests"`` (served), ``"queue_length"`` and ``"utilization"``
-        are heat maps by server (:func:`node_load`). By default all but the last; with ``ax``, the latency.
+        The panels. ``"outcomes"`` is the rate of requests, divided by how they ended, with their retries on top.
+        ``"latency"`` has the mean and p99 of the successful requests, the time to failure of the others, and
+        :meth:`distlab.LoadBalancer.prediction` up to the first fault, if a formula applies. ``"requests"`` (the tries
+        that are sent to a server), ``"queue_length"``, ``"utilization"`` and ``"served"`` are heat maps by server
+        (:func:`node_load`). By default the first four; with ``ax``, the latency.
 
     Returns
     -------
@@ -83,17 +87,22 @@ def load_balancer(pool: Any, ax: Axes | None = None, *, show: str | Sequence[str
         ax.set(xlabel="time (s)", yticks=[])
         nothing_to_draw(ax, "The pool has had no request yet: start a workload, and run it.")
         return ax
+    forwards = pool._forwards()
+    names = ["served" if name == "requests" and forwards is None else name for name in names]
+    loads = {name: _node_load(pool, name, forwards) for name in names if name in _BY_SERVER}
     if show is None and ax is None:
-        names = [it for it in names if it not in _BY_SERVER or _node_load(pool, it).busiest(it) is not None]
+        names = [it for it in names if it not in loads or loads[it].busiest(_quantity(it)) is not None]
     panels = [given.axes(ax)] if ax is not None else _new_panels(names, len(pool.servers))
     maps = [panel for panel, name in zip(panels, names, strict=True) if name in _BY_SERVER]
     edges = np.linspace(0, pool.now, int(np.clip(len(requests.invoked) // REQUESTS_PER_BIN, 10, MAX_BINS)) + 1)
     for panel, name in zip(panels, names, strict=True):
         if name in _BY_SERVER:
-            draw_heat_map(panel, _node_load(pool, name), name)
+            draw_heat_map(panel, loads[name], _quantity(name))
+            title = panel.get_title("left").replace("requests", _TITLES.get(name, "requests"), 1)
+            panel.set_title(title, loc="left", fontsize=style.SMALL + 1)
             panel.set_ylabel(panel.get_ylabel().replace(", or ", ", or\n"))
         elif name == "outcomes":
-            _outcomes(panel, requests, edges)
+            _outcomes(panel, requests, edges, forwards)
         else:
             _latency(panel, requests, edges)
             _prediction(panel, pool)
@@ -129,14 +138,24 @@ def _new_panels(names: Sequence[str], servers: int) -> list[Axes]:
     return [style.axes(it) for it in figure.subplots(len(names), squeeze=False, height_ratios=heights)[:, 0]]
 
 
-def _node_load(pool: LoadBalancer, quantity: str) -> NodeLoad:
+def _quantity(panel: str) -> str:
+    return "requests" if panel == "served" else panel
+
+
+def _node_load(pool: LoadBalancer, panel: str, forwards: NDArray[np.int64] | None) -> NodeLoad:
     """Return the load of the servers. Under the policy "queue", the balancers have a queue length too."""
-    has_queue = quantity == "queue_length" and pool.settings.policy == "queue"
-    return pool.node_load(nodes=pool.nodes if has_queue else pool.servers)
+    has_queue = panel == "queue_length" and pool.settings.policy == "queue"
+    load = pool.node_load(nodes=pool.nodes if has_queue else pool.servers)
+    if panel == "requests" and forwards is not None:
+        rows = {name: row for row, name in enumerate(load.nodes)}
+        servers = np.array([rows.get(name, -1) for name in pool._world.names])[forwards[:, 3]]
+        sent, _, _ = np.histogram2d(servers, forwards[:, 0] / units.SECOND, [np.arange(len(rows) + 1), load.edges])
+        load._sums["requests"] = sent.astype(np.int64)
+    return load
 
 
-def _outcomes(ax: Axes, requests: Load, edges: Floats) -> None:
-    """Draw the rate of requests by the time at which they were sent, stacked by outcome."""
+def _outcomes(ax: Axes, requests: Load, edges: Floats, forwards: NDArray[np.int64] | None) -> None:
+    """Draw the rate of requests by the time at which they were sent, stacked by outcome, and their further tries."""
     below = np.zeros(len(edges) - 1)
     for chosen, name, colour in (
         (requests.answered & (requests.status == OK), "succeeded", style.SKY),
@@ -148,6 +167,12 @@ def _outcomes(ax: Axes, requests: Load, edges: Floats) -> None:
             top = below + np.histogram(requests.invoked[chosen], edges)[0] / np.diff(edges)
             ax.stairs(top, edges, baseline=below, fill=True, color=colour, label=f"{name} ({chosen.sum():,})")
             below = top
+    if forwards is not None and len(repeated := forwards[forwards[:, 1] > 1]):
+        _, firsts = np.unique(repeated[:, 1:3], axis=0, return_index=True)  # a try may have several forwards
+        top = below + np.histogram(repeated[firsts, 0] / units.SECOND, edges)[0] / np.diff(edges)
+        label = f"retries and hedges ({len(firsts):,})"
+        ax.stairs(top, edges, baseline=below, fill=True, color=style.PURPLE, alpha=0.55, label=label)
+        below = top
     ax.set(xlabel="time of the request (s)", ylabel="requests / s", ylim=(0, 1.08 * below.max()))
 
 

@@ -4,6 +4,8 @@
 //!   closed --too many failures--> open --timer--> half-open --a try passes--> trial --success--> closed
 //!                                   ^---------------------------------------------'  failure
 //! ```
+use std::collections::VecDeque;
+
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Span;
 
@@ -14,7 +16,7 @@ use super::{Context, Timer};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Breaker {
-    /// All tries pass. Holds the number of consecutive failures.
+    /// All tries pass. Holds the number of failures that count.
     Closed(u32),
     /// No try passes.
     Open,
@@ -41,12 +43,21 @@ impl Breaker {
         matches!(self, Self::Closed(_))
     }
 
-    pub fn on_success(&mut self, cx: &mut Context<'_>) {
+    /// Moves the window of a closed breaker before a try is counted. `recent` tells which of the latest tries failed.
+    pub fn slide(&mut self, recent: &mut VecDeque<bool>, window: u32, has_failed: bool) {
+        let Self::Closed(failures) = self else { return recent.clear() };
+        recent.push_back(has_failed);
+        if recent.len() > window as usize && recent.pop_front() == Some(true) {
+            *failures = failures.saturating_sub(1);
+        }
+    }
+
+    pub fn on_success(&mut self, cx: &mut Context<'_>, config: BreakerConfig) {
         if *self == Self::Trial {
             cx.disarm(Timer::Breaker);
             cx.note("breaker closed", 0);
         }
-        if matches!(self, Self::Closed(_) | Self::Trial) {
+        if *self == Self::Trial || (matches!(self, Self::Closed(_)) && config.window.is_none()) {
             *self = Self::Closed(0);
         }
     }

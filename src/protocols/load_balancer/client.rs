@@ -3,6 +3,7 @@
 //! With a timeout, the backoff starts when all tries have failed, and a late answer is ignored. Without one, the
 //! next try is also sent when no answer has arrived within the backoff, and all tries stay valid. The request
 //! then ends some time after the last try: its backoff, but at least `least_final_wait`.
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -11,6 +12,7 @@ use smallvec::SmallVec;
 
 use super::breaker::Breaker;
 use super::config::{ClientConfig, Member, Mutant};
+use super::demand::Demand;
 use super::message::Request;
 use super::{Call, Context, Failure, Msg, Reply, Timer, count};
 
@@ -52,6 +54,9 @@ pub struct Client {
     spent: u32,
     #[serde(default)]
     breaker: Breaker,
+    /// Which of the tries in the breaker's window have failed, oldest first.
+    #[serde(default)]
+    recent: VecDeque<bool>,
     /// The changes of the pool that some balancer has not acknowledged.
     #[serde(default)]
     changes: SortedMap<OpId, Change>,
@@ -65,6 +70,8 @@ pub struct Client {
 pub(super) struct Open {
     /// The key, while another try may need it.
     key: Option<Arc<str>>,
+    #[serde(default)]
+    demand: Option<Arc<Demand>>,
     /// The index of the balancer for the next try.
     balancer: u32,
     /// Number of tries sent.
@@ -146,8 +153,9 @@ impl Client {
     fn start(&mut self, cx: &mut Context<'_>, op: OpId, key: Option<Arc<str>>) {
         let balancer = cx.choose(self.config.balancers.len() as u32);
         let wait = self.config.retry.map_or(0, |it| it.first);
-        self.open.insert(op, Box::new(Open { key, balancer, wait, ..Open::default() }));
-        if !self.admit(cx) {
+        let (key, demand) = self.config.classes.draw(cx, key);
+        self.open.insert(op, Box::new(Open { key, demand, balancer, wait, ..Open::default() }));
+        if self.config.breaker.is_some_and(|config| !config.only_retries) && !self.admit(cx) {
             return cx.arm(Timer::Reject(op), Span::exactly(REJECTION_TIME));
         }
         self.send_try(cx, op);
@@ -186,6 +194,7 @@ impl Client {
             window: config.retry.map_or(0, |_| u32::try_from(op.0 - oldest.0 + 1).unwrap_or(u32::MAX)),
             incarnation: cx.boots(),
             sequence: *sent,
+            demand: open.demand.clone(),
         };
         *sent = sent.wrapping_add(1);
         cx.send(balancer, Msg::Request(request));
@@ -300,9 +309,15 @@ impl Client {
         if let Some(budget) = self.config.retry.and_then(|it| it.budget) {
             self.spent = budget.after_failure(self.spent);
         }
-        if let Some(config) = self.config.breaker {
-            self.breaker.on_failure(cx, config);
+        self.tell_breaker(cx, true);
+    }
+
+    fn tell_breaker(&mut self, cx: &mut Context<'_>, has_failed: bool) {
+        let Some(config) = self.config.breaker else { return };
+        if let Some(window) = config.window {
+            self.breaker.slide(&mut self.recent, window, has_failed);
         }
+        if has_failed { self.breaker.on_failure(cx, config) } else { self.breaker.on_success(cx, config) }
     }
 
     fn succeed(&mut self, cx: &mut Context<'_>, op: OpId, server: NodeId) {
@@ -310,7 +325,7 @@ impl Client {
         if let Some(budget) = self.config.retry.and_then(|it| it.budget) {
             self.spent = budget.after_success(self.spent);
         }
-        self.breaker.on_success(cx);
+        self.tell_breaker(cx, false);
         self.succeeded = Some(op);
         cx.reply(op, Reply::Done { server, tries: open.tries });
     }

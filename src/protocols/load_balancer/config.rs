@@ -5,6 +5,8 @@ use distlab_components::store::custom::Custom;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, RandomDuration, Time};
 
+use super::demand::Classes;
+use super::queue::Shedding;
 use crate::rpc::Retry;
 
 /// The configuration of a client.
@@ -28,6 +30,9 @@ pub struct ClientConfig {
     /// The circuit breaker.
     #[serde(default)]
     pub breaker: Option<BreakerConfig>,
+    /// The costs and priorities of requests.
+    #[serde(default)]
+    pub classes: Classes,
     /// A deliberate bug.
     #[serde(default)]
     pub mutant: Option<Mutant>,
@@ -37,8 +42,14 @@ pub struct ClientConfig {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BreakerConfig {
-    /// The number of consecutive failed tries that opens the breaker.
+    /// The number of failed tries that opens the breaker.
     pub failures: u32,
+    /// The number of latest tries among which failures are counted; `None` to count consecutive failures.
+    #[serde(default)]
+    pub window: Option<u32>,
+    /// Whether the first try of a request passes an open breaker.
+    #[serde(default)]
+    pub only_retries: bool,
     /// The time until an open breaker lets one try pass.
     pub duration: Time,
 }
@@ -73,6 +84,15 @@ pub struct BalancerConfig {
     /// The interval between audits, which find lost forwards.
     #[serde(default = "one_second")]
     pub audit_every: Time,
+    /// The management of the queue of the policy `Queue`.
+    #[serde(default)]
+    pub shedding: Shedding,
+    /// Whether the other forwards of a request are cancelled once it is served.
+    #[serde(default)]
+    pub cancels: bool,
+    /// Whether round robin starts at a random server.
+    #[serde(default)]
+    pub random_start: bool,
     /// A deliberate bug.
     #[serde(default)]
     pub mutant: Option<Mutant>,
@@ -192,6 +212,15 @@ pub struct ServerConfig {
     /// The receivers of the reports.
     #[serde(default)]
     pub report_to: Vec<NodeId>,
+    /// The service time of a request that has its own cost, in millionths of that cost; `None` for the cost itself.
+    #[serde(default)]
+    pub cost_scale: Option<u64>,
+    /// The management of the queue.
+    #[serde(default)]
+    pub shedding: Shedding,
+    /// Whether a health check waits for a worker, as a request does.
+    #[serde(default)]
+    pub queues_probes: bool,
     /// A deliberate bug.
     #[serde(default)]
     pub mutant: Option<Mutant>,

@@ -39,8 +39,10 @@ pub(super) struct Stats {
     pub refused: u64,
     /// Number of requests that failed at once.
     pub errors: u64,
-    /// Number of expired requests dropped.
+    /// Number of waiting requests dropped.
     pub dropped: u64,
+    /// Number of requests cancelled while they waited or were served.
+    pub cancelled: u64,
     /// Number of cache hits.
     pub hits: u64,
     /// Number of cache misses.
@@ -50,6 +52,8 @@ pub(super) struct Stats {
     /// Four numbers for each forward: the number of the event that sent it, its operation, the time that it
     /// waited at the balancer, and its server's node.
     pub assigned: Log,
+    /// Four numbers for each forward: its time, the number of its try, its operation, and its server's node.
+    pub forwarded: Log,
 }
 
 /// Rows of four numbers, which are saved as one flat list. Forks share all but the latest rows.

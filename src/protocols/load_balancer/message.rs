@@ -5,6 +5,7 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, OpId, Time};
 
 use super::config::Member;
+use super::demand::Demand;
 
 /// A message between clients, balancers and servers.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -86,6 +87,9 @@ pub struct Request {
     pub incarnation: u32,
     /// The number of tries that this incarnation has sent to this balancer before.
     pub sequence: u32,
+    /// The request's own cost and priority.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub demand: Option<Arc<Demand>>,
 }
 
 /// A try that a balancer has assigned to a server.
@@ -103,6 +107,9 @@ pub struct Forward {
     pub incarnation: u32,
     /// The number of forwards that this incarnation has sent to this server before.
     pub sequence: u32,
+    /// The request's own cost and priority.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub demand: Option<Arc<Demand>>,
 }
 
 /// The reason why a try has failed.
@@ -113,7 +120,7 @@ pub enum Failure {
     Refused,
     /// The server responded with an error, without doing the work.
     Error,
-    /// The request was dropped from a queue, because too little of its timeout was left.
+    /// The request was dropped from a queue, by CoDel or because too little of its timeout was left.
     Expired,
     /// Too few servers were available.
     NoServer,
@@ -121,7 +128,7 @@ pub enum Failure {
     CircuitOpen,
     /// No response arrived in time.
     Timeout,
-    /// The server crashed, or the forward or its result was lost.
+    /// The server crashed, the forward was cancelled, or it or its result was lost.
     Reset,
 }
 
@@ -172,7 +179,8 @@ pub enum Timer {
 pub enum Call {
     /// Makes a client send a request.
     Request {
-        /// The key, for hashing and for caches.
+        /// The key, for hashing and for caches. The prefix `\0class,cost,priority\0` gives the request one of the
+        /// client's classes, a cost in nanoseconds and a priority. Each number may be left out.
         #[serde(default)]
         key: Option<Arc<str>>,
     },

@@ -33,7 +33,9 @@
 //! - There are no connections. A balancer finds the forwards that a crash or the network has lost with a periodic
 //!   audit, which takes the place of TCP's keep-alive probes. The operating system of a killed server refuses
 //!   forwards at once.
-//! - No try is cancelled. A server works for a client that has left, unless it drops expired requests.
+//! - A server works for a client that has left, unless it drops expired requests. Only a balancer cancels a forward,
+//!   when other servers have served its request. It sends a second `Forward` with that id to do so.
+//! - Random early drop uses the current length of the queue, not an average.
 //! - If no server is available a try fails, as in nginx. Envoy would use the unhealthy ones.
 //! - Slow start raises a weight in ten equal steps.
 //! - A client notices the crash of a balancer only by the lack of a response.
@@ -43,9 +45,11 @@ mod cache;
 mod chooser;
 mod client;
 mod config;
+mod demand;
 mod disk;
 mod invariants;
 mod message;
+mod queue;
 mod seen;
 mod server;
 #[cfg(test)]
@@ -145,7 +149,7 @@ impl Protocol for Node {
 
     fn describe(call: &Call, reply: Option<&Reply>) -> Operation {
         let (kind, key, argument) = match call {
-            Call::Request { key } => ("request", key.clone().into(), Value::Null),
+            Call::Request { key } => ("request", demand::plain_key(key.as_ref()).into(), Value::Null),
             Call::Configure(it) => ("configure", it.name.clone().into(), i64::from(it.weight).into()),
             Call::SetErrors(it) => ("set_errors", Value::Null, i64::from(*it).into()),
         };

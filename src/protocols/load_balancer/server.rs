@@ -11,8 +11,10 @@ use smallvec::SmallVec;
 
 use super::cache::Cache;
 use super::config::{Discipline, Mutant, ServerConfig};
+use super::demand::{self, Demand};
 use super::disk::record;
 use super::message::Forward;
+use super::queue::{self, Codel};
 use super::seen::Seen;
 use super::{Call, Context, Disk, Failure, Msg, Reply, Timer, count};
 
@@ -22,7 +24,7 @@ use super::{Call, Context, Disk, Failure, Msg, Reply, Timer, count};
 pub struct Server {
     #[serde(with = "distlab_data::shared")]
     pub(super) config: Arc<ServerConfig>,
-    /// The requests that wait for a worker, oldest first.
+    /// The requests that wait for a worker, in the order of [`queue::insert`].
     #[serde(default)]
     pub(super) waiting: VecDeque<Job>,
     /// The requests in service, by the virtual time of their completion (0 without processor sharing) and a
@@ -31,6 +33,11 @@ pub struct Server {
     pub(super) running: SortedMap<(Time, u64), Job>,
     #[serde(default)]
     sharing: Sharing,
+    #[serde(default)]
+    codel: Codel,
+    /// The health checks that wait for a worker: the sender, the round, and the number of departures that it needs.
+    #[serde(default)]
+    probes: Vec<(NodeId, u64, u32)>,
     /// The forwards that have arrived from each incarnation of each balancer, in the order of those.
     #[serde(default)]
     seen: SmallVec<[((NodeId, u32), Seen); 1]>,
@@ -67,8 +74,19 @@ pub(super) struct Job {
     key: Option<Arc<str>>,
     /// The reading of the server's clock from which the request is dropped instead of started.
     expires: Option<Reading>,
+    #[serde(default)]
+    demand: Option<Arc<Demand>>,
+    /// The reading of the server's monotonic clock at the arrival, if CoDel needs it.
+    #[serde(default)]
+    queued: Option<Reading>,
     arrived: Ghost<Time>,
     started: Ghost<Time>,
+}
+
+impl Job {
+    fn priority(&self) -> i32 {
+        demand::priority(self.demand.as_deref())
+    }
 }
 
 /// The progress of processor sharing.
@@ -101,8 +119,11 @@ impl Server {
     pub(super) fn on_message(&mut self, cx: &mut Context<'_>, from: NodeId, msg: Msg) {
         (self.accepted, self.completed) = (None, None);
         match msg {
+            Msg::Forward(Forward { id, incarnation, demand: Some(demand), .. }) if demand.is_cancelled => {
+                self.cancel(cx, ForwardId { balancer: from, incarnation, id });
+            }
             Msg::Forward(forward) => self.on_forward(cx, from, forward),
-            Msg::Probe(round) => cx.send(from, Msg::Alive(round)),
+            Msg::Probe(round) => self.on_probe(cx, from, round),
             Msg::Audit { incarnation, oldest, below } => {
                 self.on_audit(cx, ForwardId { balancer: from, incarnation, id: oldest }, below);
             }
@@ -170,6 +191,10 @@ impl Server {
         self.config.mutant == Some(rule)
     }
 
+    fn is_lifo(&self) -> bool {
+        self.config.discipline == Discipline::Lifo
+    }
+
     fn is_full(&self) -> bool {
         let held = if self.breaks(Mutant::CountOnlyWaiting) { self.waiting.len() } else { self.len() };
         self.config.capacity.is_some_and(|capacity| held >= capacity as usize)
@@ -184,7 +209,7 @@ impl Server {
     }
 
     fn on_forward(&mut self, cx: &mut Context<'_>, balancer: NodeId, forward: Forward) {
-        let Forward { id, op, key, left, incarnation, sequence } = forward;
+        let Forward { id, op, key, left, incarnation, sequence, demand } = forward;
         let is_new = self.seen_from((balancer, incarnation)).insert(sequence);
         if !is_new && !self.breaks(Mutant::ServeDuplicates) {
             return;
@@ -199,22 +224,69 @@ impl Server {
         if self.is_full() && self.breaks(Mutant::EvictSilently) {
             self.waiting.pop_front();
         }
-        if self.is_full() {
+        let (shedding, is_lifo) = (self.config.shedding, self.is_lifo());
+        if self.is_full() || shedding.refuses(cx, self.waiting.len()) {
             record(cx, |stats| stats.refused += 1);
-            return self.respond(cx, forward, Some(Failure::Refused));
+            let priority = demand::priority(demand.as_deref());
+            let Some(evicted) = queue::evict(&mut self.waiting, priority, is_lifo, Job::priority) else {
+                return self.respond(cx, forward, Some(Failure::Refused));
+            };
+            self.depart(cx, evicted.forward, Some(Failure::Refused));
         }
         let margin = self.config.drop_expired.filter(|_| left < Time::MAX);
         let expires = margin.map(|it| cx.now().saturating_add_unsigned(left).saturating_sub_unsigned(it));
         let now = cx.instant().time();
         let key = key.filter(|_| self.cache.is_some());
-        let job = Job { forward, op, key, expires, arrived: now.clone(), started: now };
+        let job = Job {
+            forward,
+            op,
+            key,
+            expires,
+            demand,
+            queued: shedding.stamp(cx),
+            arrived: now.clone(),
+            started: now,
+        };
         if self.config.discipline == Discipline::ProcessorSharing {
             self.start_sharing(cx, job);
         } else if self.waiting.is_empty() && self.has_idle_worker() {
+            self.codel.drops(cx, shedding, job.queued);
             self.start(cx, job);
         } else {
-            self.waiting.push_back(job);
+            queue::insert(&mut self.waiting, job, is_lifo, Job::priority);
         }
+        self.measure(cx);
+    }
+
+    fn on_probe(&mut self, cx: &mut Context<'_>, from: NodeId, round: u64) {
+        if !self.config.queues_probes || self.has_idle_worker() {
+            cx.send(from, Msg::Alive(round));
+        } else if !self.is_full() {
+            // The balancer ignores the response to an earlier round.
+            self.probes.retain(|(balancer, ..)| *balancer != from);
+            self.probes.push((from, round, if self.is_lifo() { 1 } else { self.waiting.len() as u32 + 1 }));
+        }
+    }
+
+    /// Stops the work on a request, or takes it out of the queue.
+    fn cancel(&mut self, cx: &mut Context<'_>, forward: ForwardId) {
+        let running = self.running.iter().find(|(_, job)| job.forward == forward).map(|(slot, _)| *slot);
+        if let Some(slot) = running.filter(|_| self.config.discipline == Discipline::ProcessorSharing) {
+            self.advance_sharing(cx);
+            self.running.remove(&slot);
+            cx.disarm(Timer::Share);
+            self.arm_share(cx);
+        } else if let Some(slot) = running {
+            self.running.remove(&slot);
+            cx.disarm(Timer::Work(slot.1));
+        } else if let Some(position) = self.waiting.iter().rposition(|job| job.forward == forward) {
+            self.waiting.remove(position);
+        } else {
+            return;
+        }
+        record(cx, |stats| stats.cancelled += 1);
+        self.depart(cx, forward, Some(Failure::Reset));
+        self.start_waiting(cx);
         self.measure(cx);
     }
 
@@ -225,12 +297,13 @@ impl Server {
     /// Gives each idle worker a waiting request.
     fn start_waiting(&mut self, cx: &mut Context<'_>) {
         while self.has_idle_worker() {
-            let is_lifo = self.config.discipline == Discipline::Lifo;
-            let next = if is_lifo { self.waiting.pop_back() } else { self.waiting.pop_front() };
+            let next = if self.is_lifo() { self.waiting.pop_back() } else { self.waiting.pop_front() };
             let Some(mut job) = next else { return };
-            if job.expires.is_some_and(|at| cx.now() >= at) {
+            if self.codel.drops(cx, self.config.shedding, job.queued)
+                || job.expires.is_some_and(|at| cx.now() >= at)
+            {
                 record(cx, |stats| stats.dropped += 1);
-                self.respond(cx, job.forward, Some(Failure::Expired));
+                self.depart(cx, job.forward, Some(Failure::Expired));
             } else {
                 job.started = cx.instant().time();
                 self.start(cx, job);
@@ -256,16 +329,25 @@ impl Server {
             }
             record(cx, |stats| stats.misses += 1);
         }
-        cx.draw(&self.config.work)
+        let Some(cost) = job.demand.as_ref().and_then(|demand| demand.cost) else {
+            return cx.draw(&self.config.work);
+        };
+        let scale = |time| self.config.cost_scale.map_or(time, |scale| scaled(time, scale, 1_000_000));
+        Span { min: scale(cost.min), max: scale(cost.max) }
     }
 
-    fn start_sharing(&mut self, cx: &mut Context<'_>, job: Job) {
+    /// Advances virtual time to the present. The caller must then call `arm_share`.
+    fn advance_sharing(&mut self, cx: &Context<'_>) {
         if let Some(((end, _), _)) = self.running.first_key_value() {
             // The limit keeps a pause or a jump of the clock from completing more than one request.
             let Sharing { virtual_time, since, takes, .. } = self.sharing;
             let elapsed = Time::try_from(cx.now().saturating_sub(since)).unwrap_or(0).min(takes);
             self.sharing.virtual_time += scaled(end.saturating_sub(virtual_time), elapsed, takes.max(1));
         }
+    }
+
+    fn start_sharing(&mut self, cx: &mut Context<'_>, job: Job) {
+        self.advance_sharing(cx);
         let end = self.sharing.virtual_time.saturating_add(self.draw_work(cx, &job).min);
         self.sharing.arrivals += 1;
         self.running.insert((end, self.sharing.arrivals), job);
@@ -289,7 +371,19 @@ impl Server {
         });
         cx.count_request();
         self.completed = Some(job.op);
-        self.respond(cx, job.forward, None);
+        self.depart(cx, job.forward, None);
+    }
+
+    /// Responds to a request that the server has held, and to the health checks that have waited for it.
+    fn depart(&mut self, cx: &mut Context<'_>, forward: ForwardId, failure: Option<Failure>) {
+        self.respond(cx, forward, failure);
+        self.probes.retain_mut(|(balancer, round, ahead)| {
+            *ahead = ahead.saturating_sub(1);
+            if *ahead == 0 {
+                cx.send(*balancer, Msg::Alive(*round));
+            }
+            *ahead > 0
+        });
     }
 
     fn respond(&mut self, cx: &mut Context<'_>, forward: ForwardId, failure: Option<Failure>) {

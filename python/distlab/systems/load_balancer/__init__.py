@@ -5,6 +5,7 @@ from .cluster import LoadBalancer
 from .comparison import PolicyComparison, compare_policies
 from .policy import RequestView, ServerView
 from .protection import CircuitBreaker, HealthCheck, OutlierEjection
+from .replays import TraceComparison
 from .schedule import PoolSchedule
 from .settings import PoolSettings
 
@@ -20,5 +21,6 @@ __all__ = [
     "PoolSettings",
     "RequestView",
     "ServerView",
+    "TraceComparison",
     "compare_policies",
 ]

@@ -5,7 +5,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from ... import units
+from ..._core import nanoseconds
 from ...cluster import Op
+from ...units import Duration
+from .demands import prefixed, read_priority
 from .nodes import PROTOCOL
 
 if TYPE_CHECKING:
@@ -26,7 +29,7 @@ class PoolRequest(Op):
     tries : int or None
         The number of tries, including hedged ones; None while the request is pending.
     error : str or None
-        The reason why the last try failed: ``"refused"`` (a queue was full), ``"error"``, ``"expired"``,
+        The reason why the last try failed: ``"refused"`` (a queue was full), ``"error"``, ``"expired"`` (dropped),
         ``"no server"``, ``"circuit open"``, ``"timeout"``, or ``"reset"`` (a crash or the network lost it).
 
     Examples
@@ -71,13 +74,19 @@ class LoadBalancerClient:
         self._cluster = cluster
         self.name = name
 
-    def request(self, key: str | None = None) -> PoolRequest:
+    def request(
+        self, key: str | None = None, *, cost: Duration | None = None, priority: int | None = None
+    ) -> PoolRequest:
         """Send one request. This returns at once; the request proceeds while the cluster runs.
 
         Parameters
         ----------
         key : str, optional
             The key that the policy ``"hash"``, the caches and a policy function see.
+        cost : duration, optional
+            The service time of this request, in place of the servers' ``work``.
+        priority : int, optional
+            Waiting requests of a higher priority go first; 0 by default.
 
         Examples
         --------
@@ -87,8 +96,17 @@ class LoadBalancerClient:
         >>> pool.run_until(request), request.server, request.latency
         (True, 's0', 0.014)
         """
-        call = {PROTOCOL: {"request": {"key": None if key is None else units.text(key, "key")}}}
+        call = request_call(key, cost, priority)
         return PoolRequest(self._cluster, self._cluster.call(self.name, call).number)
 
     def __repr__(self) -> str:
         return f"<LoadBalancerClient {self.name}>"
+
+
+def request_call(key: str | None, cost: Duration | None, priority: int | None) -> dict[str, Any]:
+    """Validate a request, and return it as a call for a client."""
+    key = None if key is None else units.text(key, "key")
+    if cost is not None or priority is not None or (key or "").startswith("\0"):
+        cost_ns = None if cost is None else nanoseconds(cost, "cost")
+        key = prefixed(key, cost_ns, None if priority is None else read_priority(priority, "priority"))
+    return {PROTOCOL: {"request": {"key": key}}}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
+from numbers import Integral
 from typing import Any, ClassVar, Literal, Self, Unpack
 
 from numpy.typing import ArrayLike
@@ -21,12 +22,14 @@ from ...cluster.workload import Load
 from ...cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
 from ...distributions import Distribution, Exponential, in_seconds
 from ...errors import ParameterError, UnexplorableError
+from ...errors.vacuous import warn_at_caller
 from ...exploring.exploration import Exploration
 from ...queueing.prediction import Prediction
 from ...units import Duration
 from ..rpc.retry import Retry
 from ..sizes import client_names, limited_names, new_clients
-from .client import LoadBalancerClient, PoolRequest
+from .client import LoadBalancerClient, PoolRequest, request_call
+from .demands import FROM_TRACE, Demands, of_keys, of_trace
 from .fault_model import MUTANT_SCENARIOS, TOLERANCE, tolerance_of
 from .measurements import Measured
 from .nodes import PROTOCOL, balancer_node, client_node, member, naming_work, parts_per_million, server_nodes
@@ -40,13 +43,14 @@ from .settings import (
     OPERATOR,
     PoolSettings,
     check_ring,
+    check_waiting,
     check_weight,
     listing,
     read_weight,
     validated,
     weight_scale,
 )
-from .theory import hop_latency, predict, steady_load
+from .theory import balancer_service, hop_latency, predict, steady_load, warn_of_early_retries
 
 __all__ = ["LoadBalancer"]
 
@@ -69,11 +73,11 @@ class LoadBalancer(Measured, Cluster):
     work : Distribution, duration, pair of durations, or mapping
         The service time of a request. A mapping sets it by server, with ``"*"`` for all others.
         ``slow(server, factor=...)`` stretches it.
-    workers : int
-        The number of requests that a server serves at once.
+    workers : int, or mapping of str to int
+        The number of requests that a server serves at once. A mapping sets it by server, as for ``work``.
     discipline : {"fifo", "lifo", "processor-sharing"}
         The order in which waiting requests are served. Under processor sharing none waits: all share the workers.
-    capacity : int, optional
+    capacity : int, or mapping of str to int, optional
         The maximum number of requests in a server, waiting or in service. One more is refused at once, and its try
         fails. Unlimited by default.
     policy : str or callable
@@ -128,6 +132,17 @@ class LoadBalancer(Measured, Cluster):
     drop_expired : bool or duration
         Whether a waiting request is dropped if its client has given up when its turn comes. With a duration, it is
         also dropped if no more than that is left of its timeout.
+    codel : bool, duration, or pair of durations, optional
+        CoDel, in its form for servers. If every request in an interval has waited longer than the target, those that
+        have waited twice as long are dropped in the next one. Give the target, or ``(target, interval)``; True means
+        ``("5ms", "100ms")``.
+    red : pair of int, optional
+        Random early drop. An arrival is refused with a probability that grows from 0 to 1 between these two numbers of
+        waiting requests. Like ``codel``, it acts on the servers' queues, or under ``"queue"`` on the balancers'.
+    cancel_hedges : bool
+        Whether a balancer cancels the other tries of a request once it is served, waiting or in service.
+    random_start : bool
+        For ``"round-robin"``: whether each balancer starts at a random server, and not at the first.
     mutant : str, optional
         A deliberate bug, for mutation testing: one of ``LoadBalancer.mutants``.
     **options
@@ -164,7 +179,7 @@ class LoadBalancer(Measured, Cluster):
     _protocol = PROTOCOL
     _breaking_point = Limit(("lie",))
     _request_kinds = ("request", "forward", "finished", "response")
-    _kept = ("_settings", "_scale", "_added_ns", "_policy_title", "_function", "_hop")
+    _kept = ("_settings", "_scale", "_added_ns", "_policy_title", "_function", "_hop", "_costs", "_balancer_service")
     _scale: float  # converts weights to the simulator's integers
     _policy_title: str
     _function: tuple[str, int] | None  # identifies a policy function, or the class of a policy object
@@ -179,9 +194,9 @@ class LoadBalancer(Measured, Cluster):
         *,
         nodes: int | Sequence[str] | None = None,
         work: Any = DEFAULT_WORK,
-        workers: int = 1,
+        workers: int | Mapping[str, int] = 1,
         discipline: Literal["fifo", "lifo", "processor-sharing"] = "fifo",
-        capacity: int | None = None,
+        capacity: int | Mapping[str, int | None] | None = None,
         policy: PolicyName | PolicyFunction = "round-robin",
         weights: Mapping[str, float] | Sequence[float] | None = None,
         choices: int | None = None,
@@ -201,6 +216,10 @@ class LoadBalancer(Measured, Cluster):
         breaker: CircuitBreaker | None = None,
         slow_start: Duration | None = None,
         drop_expired: bool | Duration = False,
+        codel: bool | Duration | tuple[Duration, Duration] | None = None,
+        red: tuple[int, int] | None = None,
+        cancel_hedges: bool = False,
+        random_start: bool = False,
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
@@ -217,6 +236,8 @@ class LoadBalancer(Measured, Cluster):
         with naming_work():
             super().__init__(server_nodes(settings, names) | dict.fromkeys(settings.balancers, balancer), **options)
         self._hop = hop_latency(options.get("network"), options.get("service"))
+        self._costs, self._balancer_service = {}, balancer_service(options.get("service"), settings.balancers)
+        warn_of_early_retries(settings, self._hop)
         if (tolerance := tolerance_of(settings, options.get("network"))) != TOLERANCE:
             self.tolerance = tolerance
 
@@ -257,7 +278,8 @@ class LoadBalancer(Measured, Cluster):
     def settings(self) -> PoolSettings:
         """The validated arguments, with the servers and weights as they are now."""
         it = self._settings
-        return replace(it, work=dict(it.work), weights=dict(it.weights), errors=dict(it.errors))
+        own: dict[str, Any] = {"own_workers": dict(it.own_workers), "own_capacity": dict(it.own_capacity)}
+        return replace(it, work=dict(it.work), weights=dict(it.weights), errors=dict(it.errors), **own)
 
     def _relay_nodes(self) -> Sequence[str]:
         return self.balancers
@@ -275,7 +297,9 @@ class LoadBalancer(Measured, Cluster):
         return LoadBalancerClient(self, name)
 
     @journaled
-    def request(self, key: str | None = None) -> PoolRequest:
+    def request(
+        self, key: str | None = None, *, cost: Duration | None = None, priority: int | None = None
+    ) -> PoolRequest:
         """Send one request from the client ``c0``, as :meth:`LoadBalancerClient.request` does.
 
         Examples
@@ -286,11 +310,13 @@ class LoadBalancer(Measured, Cluster):
         >>> pool.run_until(request), request.server == dl.hashing.HashRing(pool.servers).lookup("cart:17")
         (True, True)
         """
-        key = None if key is None else units.text(key, "key")
-        return self.client(FIRST_CLIENT).request(key)
+        request_call(key, cost, priority)  # before the client is added
+        return self.client(FIRST_CLIENT).request(key, cost=cost, priority=priority)
 
-    @workload_method(unused=("reads", "mix", "width"))
-    def workload(self, clients: Clients = None, **options: Unpack[WorkloadOptions]) -> Load:
+    @workload_method(unused=("reads", "mix", "width"), recorded=("kinds", "costs"))
+    def workload(
+        self, clients: Clients = None, *, cost: Any = None, priority: Any = None, **options: Unpack[WorkloadOptions]
+    ) -> Load:
         """Start a workload of requests: an open loop with ``rate``, and a closed loop without it.
 
         A closed loop slows down with the pool, so its latencies hide overload (coordinated omission).
@@ -299,6 +325,15 @@ class LoadBalancer(Measured, Cluster):
         ----------
         clients : int or list of str, optional
             The number of clients, or their names; one by default. Each has its own retry budget and circuit breaker.
+        cost : Distribution, duration, mapping, callable or "trace", optional
+            The service time of each request. It is drawn once, and its retries and hedges take as long. It replaces
+            the pool's ``work``, but a server whose mean ``work`` is twice the default takes twice as long. A mapping
+            gives it by key, or by a trace's kind such as ``"GET"``, with ``"*"`` for all others. A function is called
+            as ``cost(key, kind)``. By default a trace's own costs apply, unless the pool was given a ``work``; then
+            pass ``"trace"``.
+        priority : int, mapping or callable, optional
+            The priority of each request, in the same forms; 0 by default. Waiting requests of a higher priority go
+            first, and an arrival that finds no room displaces the last one of a lower priority.
         **options
             As for :class:`distlab.Workload`.
 
@@ -311,12 +346,43 @@ class LoadBalancer(Measured, Cluster):
         (True, 1.0)
         """
         names = client_names(clients, len(self._settings.balancers))
-        workload = workload_of(self, names, options)
+        demands = self._demands(cost, priority, options)
+        if demands.classes is not None and (clients is None or isinstance(clients, Integral)):
+            names = [f"load{len(self._world.workloads())}-{name}" for name in names]  # the classes belong to clients
+        workload = workload_of(self, names, options, trace=demands.trace)
         with units.called("clients", "name"):
             new = new_clients(names, [*self.nodes, OPERATOR], self._world)
+        if demands.classes is not None and len(new) < len(names):
+            raise ParameterError("clients", names, "new names, for a workload with this cost or priority")
         if new:
-            self._join(dict.fromkeys(new, client_node(self._settings)))
-        return self.load(workload)
+            self._join(dict.fromkeys(new, client_node(self._settings, demands.classes)))
+        load = self.load(workload)
+        if demands.costs[0] or priority is not None:
+            self._costs = {**self._costs, len(self._world.workloads()) - 1: demands.costs}
+        return load
+
+    def _demands(self, cost: Any, priority: Any, options: WorkloadOptions) -> Demands:
+        """Return the costs and priorities of a workload, and its trace without the columns that a pool does not send."""
+        trace = options["trace"]
+        if priority is not None:
+            check_waiting(self._settings, "priority", priority)
+        if trace is None:
+            if cost is None and priority is None:
+                return Demands(None, None, (0.0, 0.0))
+            return of_keys(workload_of(self, [FIRST_CLIENT], options).to_data()["keys"], cost, priority)
+        uses_column = trace.costs is not None
+        if isinstance(cost, str) and cost == FROM_TRACE:
+            if not uses_column:
+                raise ParameterError("cost", cost, "another cost, since the trace has no column of costs")
+            cost = None
+        elif uses_column and cost is None and self._settings.default_work != in_seconds(DEFAULT_WORK, "work"):
+            uses_column, advice = False, "pass cost='trace' to use them, or trace.without('costs')"
+            warn_at_caller(f"the pool's work= applies, and not the costs of the trace: {advice}", RuntimeWarning)
+        if cost is None and priority is None and not uses_column:
+            return Demands(None, trace.without("kinds", "costs"), (0.0, 0.0))
+        if options["keys"] is not None:
+            raise ParameterError("keys", options["keys"], "None with costs or priorities: give the trace its keys")
+        return of_trace(trace, cost, priority, uses_column=uses_column)
 
     # -- changes of the pool --------------------------------------------------------------------------
 

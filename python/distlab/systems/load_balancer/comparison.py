@@ -14,6 +14,7 @@ from numpy.typing import NDArray
 from ... import _deferred, units
 from ..._saved import Savable
 from ...checkers.records import Latency, table
+from ...cluster.arrivals.trace import TraceSource, trace_of
 from ...cluster.network import Network
 from ...cluster.workload import Keys
 from ...distributions import moments
@@ -22,6 +23,7 @@ from ...frames import Columns
 from ...queueing.prediction import Prediction
 from .cluster import LoadBalancer
 from .policy import title_of
+from .replays import replay
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -33,7 +35,9 @@ Floats = NDArray[np.float64]
 WARM_UP = 0.1
 """The fraction of the requests at the start of a run that is not measured, because the queues begin empty."""
 
-MAX_REQUESTS = 10_000_000
+POLICIES = ("random", "round-robin", "two-choices", "least-connections", "queue")
+UTILIZATION = (0.1, 0.3, 0.5, 0.7, 0.8, 0.9)
+REQUESTS, MAX_REQUESTS = 50_000, 10_000_000
 
 
 @dataclass(frozen=True, eq=False, repr=False)
@@ -107,23 +111,20 @@ class PolicyComparison(Savable):
 
 
 def compare_policies(
-    policies: Sequence[Any] | Mapping[str, Any] = (
-        "random",
-        "round-robin",
-        "two-choices",
-        "least-connections",
-        "queue",
-    ),
-    utilization: Sequence[float] = (0.1, 0.3, 0.5, 0.7, 0.8, 0.9),
+    policies: Sequence[Any] | Mapping[str, Any] = POLICIES,
+    utilization: Sequence[float] = UTILIZATION,
     *,
-    requests: int = 50_000,
+    requests: int = REQUESTS,
     keys: Keys | int | None = None,
     seed: int = 0,
+    trace: TraceSource | None = None,
+    cost: Any = None,
+    priority: Any = None,
     **options: Any,
-) -> PolicyComparison:
-    """Run a :class:`LoadBalancer` with Poisson arrivals for each policy and load, and measure its latency.
+) -> Any:
+    """Run a :class:`LoadBalancer` for each policy, with Poisson arrivals at each load or with one trace.
 
-    The first tenth of each run is not measured. Near a utilization of 1, queues change slowly and a run needs many
+    Without a trace, the first tenth of each run is not measured. Near a utilization of 1, queues change slowly and a run needs many
     more requests. From 1 on, the latency of an unbounded queue only reflects the length of the run.
 
     Parameters
@@ -139,12 +140,16 @@ def compare_policies(
         The keys of the requests, as for :class:`Workload`.
     seed : int
         The seed of every run.
+    trace : RequestTrace, path or table, optional
+        Recorded requests that every policy gets, in place of ``utilization`` and ``requests``.
+    cost, priority : optional
+        With a trace: as for :meth:`LoadBalancer.workload`.
     **options
         Options of :class:`LoadBalancer` for all policies. By default the network has no latency, as in the formulas.
 
     Returns
     -------
-    PolicyComparison
+    PolicyComparison, or TraceComparison with a trace
 
     Examples
     --------
@@ -162,8 +167,17 @@ def compare_policies(
     requests, seed = units.count(requests, "requests", least=10, most=MAX_REQUESTS), units.seed(seed)
     if "policy" in options:
         raise ParameterError("policy", options["policy"], "no value: list it in policies")
-    common = {"network": Network(latency=0), "trace": "off", "seed": seed, **options}
+    is_level = isinstance(trace, str) and trace in ("off", "summary", "full")  # the option of every cluster
+    common = {"network": Network(latency=0), "trace": trace if is_level else "off", "seed": seed, **options}
     pools = {name: LoadBalancer(**{**common, **own}) for name, own in _variants(policies).items()}
+    if not is_level and (recorded := trace_of(trace)) is not None:
+        for name, value, default in (("utilization", tuple(loads), UTILIZATION), ("requests", requests, REQUESTS)):
+            if value != default:
+                raise ParameterError(name, np.array(value).tolist(), "no value, since the trace has the requests")
+        return replay(pools, recorded, {"keys": keys, "cost": cost, "priority": priority})
+    for name, given in (("cost", cost), ("priority", priority)):
+        if given is not None:
+            raise ParameterError(name, given, "None without a trace; work= sets the service time")
     rates = {name: loads * _throughput(pool) for name, pool in pools.items()}
     measured, predictions = {}, {}
     for name, pool in pools.items():
@@ -194,10 +208,11 @@ def _variants(policies: Any) -> dict[str, dict[str, Any]]:
 def _throughput(pool: LoadBalancer) -> float:
     """Return the requests per second that keep all workers busy."""
     settings = pool.settings
-    means = [moments(work, "work")[0] for name, work in settings.work.items() if settings.weights[name]]
+    by_server = {name: moments(work, "work")[0] for name, work in settings.work.items() if settings.weights[name]}
+    means = by_server.values()
     if not 0 < min(means) <= max(means) < math.inf:
         raise ParameterError("work", min(means) and max(means), "a finite mean above 0, which defines the utilization")
-    return sum(settings.workers / mean for mean in means) / settings.fanout
+    return sum(settings._workers_of(name) / mean for name, mean in by_server.items()) / settings.fanout
 
 
 def _measure(pool: LoadBalancer, rate: float, requests: int, keys: Keys | int | None) -> list[float]:

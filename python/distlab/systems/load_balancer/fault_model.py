@@ -35,7 +35,8 @@ def tolerance_of(settings: PoolSettings, network: Network | None) -> Tolerance:
     """Return the fault model of a pool: a load that even its slowest server can take alone, and time to recover."""
     work, retry = longest_work(settings), settings.retry or Retry(tries=1)
     tries = retry.tries or 1
-    rate = min(_MAX_RATE, settings.workers / (2 * tries * work)) if work else _MAX_RATE
+    workers = min(map(settings._workers_of, settings.work))
+    rate = min(_MAX_RATE, workers / (2 * tries * work)) if work else _MAX_RATE
     # A balancer needs three audits to find a lost request, and a queue needs time to drain.
     needed = tries * (4 * audit_interval(settings) + (settings.timeout or 0)) + 2 * sum(retry.waits(tries - 1))
     if settings.timeout is None and settings.retry is not None:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_right
+from collections.abc import Mapping
+from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, cast
 
 import numpy as np
@@ -14,7 +16,7 @@ from ..._core import World
 from ...cluster.arrivals.polyline import Polyline
 from ...cluster.arrivals.rates import MAX_RATE
 from ...errors import ParameterError
-from .nodes import PROTOCOL, mean_of, mean_work
+from .nodes import PROTOCOL, cost_scales, mean_of, mean_work
 from .settings import PoolSettings, listing
 
 if TYPE_CHECKING:
@@ -32,6 +34,8 @@ class Measured:
     _world: World
     _settings: PoolSettings
     _added_ns: dict[str, int]  # the time at which each later server was added
+    _costs: Mapping[int, tuple[float, float]] = MappingProxyType({})  # by workload, as `Demands.costs`
+    _balancer_service: float = 0.0  # the mean time in which a balancer handles a message, in seconds
 
     def _stats(self, node: str, *names: str) -> dict[str, Any]:
         _, disk = self._world.state(node, {"disk": {PROTOCOL: {"stats": dict.fromkeys(names, True)}}})
@@ -59,18 +63,22 @@ class Measured:
         return self._counter("served")
 
     def refused(self) -> dict[str, int]:
-        """Return the number of tries that each server has refused because it was full.
+        """Return the number of tries that each server has refused because it was full, or because of ``red``.
 
         Under the policy ``"queue"``, the balancers follow, with the tries that exceeded their ``backlog``.
         """
         return self._turned_away("refused")
 
     def dropped(self) -> dict[str, int]:
-        """Return the number of tries that each server has dropped because of ``drop_expired``.
+        """Return the number of tries that each server has dropped because of ``drop_expired`` or ``codel``.
 
         Under the policy ``"queue"``, the balancers follow, with the tries that expired in their queue.
         """
         return self._turned_away("dropped")
+
+    def cancelled(self) -> dict[str, int]:
+        """Return the number of tries that were cancelled at each server because of ``cancel_hedges``."""
+        return self._counter("cancelled")
 
     def hit_rate(self) -> float:
         """Return the fraction of cache lookups that were hits, on all servers together; nan before the first.
@@ -111,7 +119,8 @@ class Measured:
 
         This is the utilization of queueing theory. Above 1, queues grow without limit. Rates that overlap in time are
         added, and the highest sum counts; a changing rate counts with its mean. Retries and faults are left out,
-        drained servers too, and caches count with their hit rate so far. The result is nan without an open loop.
+        drained servers too, and caches count with their hit rate so far. If ``service=`` makes the balancers the
+        bottleneck, it is their utilization. The result is nan without an open loop.
 
         Examples
         --------
@@ -121,25 +130,33 @@ class Measured:
         >>> pool.offered_load()
         1.2
         """
-        return self._load_at(_peak_rate(self._world.workloads()))
+        return max(map(self._load_at, _overlapping_rates(self._world.workloads())), default=math.nan)
 
     def _present_load(self) -> float:
         """Return the offered load at the current time, or nan if no open loop is running."""
         world = self._world
         workloads = enumerate(world.workloads())
-        return self._load_at(sum(_rate_now(world, number, workload) for number, workload in workloads))
+        return self._load_at({number: _rate_now(world, number, workload) for number, workload in workloads})
 
-    def _load_at(self, rate: float) -> float:
-        """Return the utilization that ``rate`` requests per second would cause, or nan for a rate of 0."""
-        settings = self._settings
+    def _load_at(self, rates: Mapping[int, float]) -> float:
+        """Return the utilization that these requests per second, by workload, would cause; nan if all are 0."""
+        settings, rate = self._settings, sum(rates.values())
         if not rate:
             return math.nan
-        means = [mean for name, mean in mean_work(settings).items() if settings.weights[name]]
-        if settings.hit_work is not None and (hits := self.hit_rate()) > 0:
-            hit_work = hits * mean_of(settings.hit_work)
-            means = [hit_work + ((1 - hits) * mean if hits < 1 else 0) for mean in means]
-        throughput = math.fsum(settings.workers / mean if mean else math.inf for mean in means)
-        return round(rate * settings.fanout / throughput, 12) if throughput else math.inf
+        costs = [
+            (rates[number] * share / rate, mean) for number, (share, mean) in self._costs.items() if rates.get(number)
+        ]
+        own, cost = sum(share for share, _ in costs), sum(share * mean for share, mean in costs)
+        hits = 0.0 if settings.hit_work is None else np.nan_to_num(self.hit_rate())
+        hit_work = hits * mean_of(settings.hit_work) if hits and settings.hit_work is not None else 0.0
+        scales, throughputs = cost_scales(settings), []
+        for name, work in mean_work(settings).items():
+            miss_work = ((1 - own) * work if own < 1 else 0) + cost * scales[name]
+            mean = hit_work + ((1 - hits) * miss_work if hits < 1 else 0)
+            throughputs += [settings._workers_of(name) / mean if mean else math.inf] if settings.weights[name] else []
+        throughput = math.fsum(throughputs)
+        of_balancers = rate * (1 + settings.fanout) * self._balancer_service / len(settings.balancers)
+        return round(float(max(rate * settings.fanout / throughput, of_balancers)), 12) if throughput else math.inf
 
     def queue_lengths(self) -> dict[str, int]:
         """Return the number of requests in each server now, waiting or in service. A server that is down has none."""
@@ -181,6 +198,14 @@ class Measured:
         names = [it if it in self._settings.work else "" for it in self._world.names]
         found: NDArray[np.str_] = np.array(names, dtype=np.str_)[rows[order, 3]]
         return found
+
+    def _forwards(self) -> NDArray[np.int64] | None:
+        """Return the time in nanoseconds, the try's number, the request and the server's node of each forward.
+
+        Returns None for a pool that an earlier version has saved, which did not record them.
+        """
+        rows = np.concatenate([self._rows(it, "forwarded") for it in self._settings.balancers])
+        return rows if len(rows) == sum(len(self._rows(it, "assigned")) for it in self._settings.balancers) else None
 
     def visits(self) -> dict[str, NDArray[Any]]:
         """Return the tries that servers have finished, in the order of their end.
@@ -230,14 +255,18 @@ def _rate_now(world: World, number: int, workload: dict[str, Any]) -> float:
     return float(Polyline.of_data(schedule["rate"]).at(elapsed) if schedule else arrivals["rate"])
 
 
-def _peak_rate(workloads: list[dict[str, Any]]) -> float:
-    """Return the highest sum of the rates of open-loop workloads that run at the same time."""
-    spans = []
-    for it in workloads:
+def _overlapping_rates(workloads: list[dict[str, Any]]) -> list[dict[int, float]]:
+    """Return, for the start of each open-loop workload, the rates of those that run then, by their numbers."""
+    spans = {}
+    for number, it in enumerate(workloads):
         ((kind, arrivals),) = it["arrivals"].items()
         is_instant = arrivals.get("rate") == MAX_RATE and it["limit"] is not None  # a trace with all times 0
         if kind != "closed" and not is_instant:
             rate, start = arrivals["rate"], it["from"]
             last = math.inf if it["limit"] is None else start + it["limit"] / rate * units.SECOND
-            spans.append((start, min(last, it["until"] or math.inf), rate))
-    return max((sum(rate for start, end, rate in spans if start <= at < end) for at, _, _ in spans), default=0.0)
+            spans[number] = (start, min(last, it["until"] or math.inf), rate)
+    found = (
+        {number: rate for number, (start, end, rate) in spans.items() if start <= at < end}
+        for at, _, _ in spans.values()
+    )
+    return [rates for rates in found if rates]

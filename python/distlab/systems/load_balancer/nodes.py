@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -32,6 +33,13 @@ def mean_of(work: Distribution) -> float:
     return moments(work, "work")[0]
 
 
+def cost_scales(settings: PoolSettings) -> dict[str, float]:
+    """Return the factor by which each server is slower than the default one, for requests with their own cost."""
+    means = mean_work(settings)
+    normal = min(means.values()) if settings.default_work is None else mean_of(settings.default_work)
+    return {name: min(mean / normal, 1e6) if 0 < normal < math.inf else 1.0 for name, mean in means.items()}
+
+
 def longest_work(settings: PoolSettings) -> float:
     """Return the mean work of the slowest server, in seconds. It is finite."""
     hit = 0.0 if settings.hit_work is None else mean_of(settings.hit_work)
@@ -57,23 +65,28 @@ def server_nodes(settings: PoolSettings, names: list[str]) -> dict[str, Any]:
     """Return these servers. Equal ones are the same object, so that the simulator parses their settings once."""
     cache = settings.cache and {"entries": settings.cache, "hit_work": data_of(settings.hit_work)}
     common = {
-        "workers": settings.workers,
         "discipline": settings.discipline.replace("-", "_"),
-        "capacity": settings.capacity,
         "cache": cache,
         "drop_expired": _ns(settings.drop_expired),
         "report_every": _ns(settings.report_every),
         "report_to": [] if settings.report_every is None else list(settings.balancers),
+        "shedding": {} if settings.policy == "queue" else _shedding(settings),
+        "queues_probes": settings.health_check is not None and settings.health_check.queued,
         "mutant": settings.mutant,
     }
-    made: dict[tuple[int, float], Any] = {}
-    nodes = {}
+    made: dict[tuple[Any, ...], Any] = {}
+    nodes, scales = {}, cost_scales(settings)
     for name in names:
-        work, errors = settings.work[name], settings.errors[name]
-        if (id(work), errors) not in made:
-            config = {**common, "work": work.to_data(), "errors": parts_per_million(errors)}
-            made[id(work), errors] = {PROTOCOL: {"server": {"config": config}}}
-        nodes[name] = made[id(work), errors]
+        own = {
+            "errors": parts_per_million(settings.errors[name]),
+            "workers": settings._workers_of(name),
+            "capacity": settings.own_capacity.get(name, settings.capacity),
+            "cost_scale": None if scales[name] == 1 else parts_per_million(scales[name]),
+        }
+        work = settings.work[name]
+        if (kind := (id(work), *own.values())) not in made:
+            made[kind] = {PROTOCOL: {"server": {"config": {**common, **own, "work": work.to_data()}}}}
+        nodes[name] = made[kind]
     return nodes
 
 
@@ -93,7 +106,8 @@ def member(settings: PoolSettings, name: str, scale: float) -> dict[str, Any]:
     """Return a balancer's entry for a server. ``scale`` converts its weight to an integer."""
     weight = settings.weights[name]
     points = points_of(weight) if settings.policy == "hash" else 0
-    return {"node": name, "name": name, "weight": round(weight * scale), "workers": settings.workers, "points": points}
+    workers = settings._workers_of(name)
+    return {"node": name, "name": name, "weight": round(weight * scale), "workers": workers, "points": points}
 
 
 def balancer_node(settings: PoolSettings, scale: float, machine: tuple[str, bytes] | None) -> dict[str, Any]:
@@ -108,13 +122,16 @@ def balancer_node(settings: PoolSettings, scale: float, machine: tuple[str, byte
         "ejection": data_of(settings.ejection),
         "slow_start": _ns(settings.slow_start),
         "audit_every": _ns(audit_interval(settings)),
+        "shedding": _shedding(settings) if settings.policy == "queue" else {},
+        "cancels": bool(settings.cancel_hedges),
+        "random_start": bool(settings.random_start),
         "mutant": settings.mutant,
     }
     return {PROTOCOL: {"balancer": {"config": config}}}
 
 
-def client_node(settings: PoolSettings) -> dict[str, Any]:
-    """Return a client."""
+def client_node(settings: PoolSettings, classes: dict[str, Any] | None = None) -> dict[str, Any]:
+    """Return a client, with the classes of its requests."""
     config = {
         "balancers": list(settings.balancers),
         "fanout": settings.fanout,
@@ -122,10 +139,15 @@ def client_node(settings: PoolSettings) -> dict[str, Any]:
         "retry": data_of(settings.retry),
         "more_hedges": 0 if settings.retry is None else settings.retry._options()["more_hedges"],
         "breaker": data_of(settings.breaker),
+        "classes": classes or {},
         "mutant": settings.mutant,
     }
     waiting = {} if settings.retry is None else {"least_final_wait": _ns(least_final_wait(settings))}
     return {PROTOCOL: {"client": {"config": config, **waiting}}}
+
+
+def _shedding(settings: PoolSettings) -> dict[str, Any]:
+    return {"codel": settings.codel and tuple(map(_ns, settings.codel)), "red": settings.red}
 
 
 def _policy(settings: PoolSettings) -> Any:

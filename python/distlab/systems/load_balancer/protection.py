@@ -27,6 +27,9 @@ class HealthCheck(Setting):
         The number of consecutive failed probes after which a server is unhealthy.
     rise : int
         The number of consecutive successful probes after which it is healthy again.
+    queued : bool
+        Whether a probe waits for a worker as a request does, so that an overloaded server fails its checks. Otherwise
+        a running server responds at once.
 
     Examples
     --------
@@ -39,9 +42,11 @@ class HealthCheck(Setting):
     every: Duration = "1s"
     fall: int = 3
     rise: int = 2
+    queued: bool = False
 
     def to_data(self) -> dict[str, int]:
         """Return the settings as data for the simulator."""
+        units.flag(self.queued, "health_check.queued")
         return {
             "every": units.positive(self.every, "health_check.every"),
             "fall": units.count(self.fall, "health_check.fall", most=MAX_IN_A_ROW),
@@ -87,14 +92,19 @@ class OutlierEjection(Setting):
 
 @dataclass(frozen=True)
 class CircuitBreaker(Setting):
-    """A circuit breaker in each client: after consecutive failures, requests fail without being sent.
+    """A circuit breaker in each client: after too many failures, requests fail without being sent.
 
     Parameters
     ----------
     failures : int
-        The number of consecutive failed tries that open the breaker.
+        The number of failed tries that open the breaker: consecutive ones, or those within ``window``.
     duration : duration
         The time for which it stays open. Then one trial request is sent, and closes the breaker if it succeeds.
+    window : int, optional
+        The number of latest tries among which failures are counted. With ``failures=20, window=100``, the breaker
+        opens at a failure rate of 20 %.
+    only_retries : bool
+        Whether an open breaker stops only retries and hedges, and lets the first try of each request pass.
 
     Examples
     --------
@@ -107,13 +117,16 @@ class CircuitBreaker(Setting):
 
     failures: int = 5
     duration: Duration = "5s"
+    window: int | None = None
+    only_retries: bool = False
 
     def to_data(self) -> dict[str, int]:
         """Return the settings as data for the simulator."""
-        return {
-            "failures": units.count(self.failures, "breaker.failures", most=MAX_IN_A_ROW),
-            "duration": units.positive(self.duration, "breaker.duration"),
-        }
+        failures = units.count(self.failures, "breaker.failures", most=MAX_IN_A_ROW)
+        data = {"failures": failures, "duration": units.positive(self.duration, "breaker.duration")}
+        if self.window is not None:
+            data["window"] = units.count(self.window, "breaker.window", least=failures, most=MAX_IN_A_ROW)
+        return data | ({"only_retries": True} if units.flag(self.only_retries, "breaker.only_retries") else {})
 
 
 def data_of(setting: Setting | None) -> Any:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
@@ -33,6 +33,8 @@ USED_BY: Mapping[str, tuple[str, ...]] = {
     "decay": ("peak-ewma",),
     "bound": ("hash",),
     "backlog": ("queue",),
+    "random_start": ("round-robin",),
+    "cancel_hedges": (*POLICIES[:-1], CUSTOM),
     "report_every": ("least-connections", "two-choices", "peak-ewma", "hash", CUSTOM),
     "slow_start": (*POLICIES[:-1], CUSTOM),
 }
@@ -51,6 +53,9 @@ MAX_COUNT = 10**9
 """The maximum of a capacity, a backlog and the size of a cache."""
 
 MAX_WORKERS = 1_000_000
+
+CODEL = (0.005, 0.1)
+"""The default target and interval of CoDel, in seconds."""
 
 MAX_WEIGHT = 1_000_000
 """The largest weight, both as an argument and as the integer to which the simulator rounds it."""
@@ -74,6 +79,8 @@ class PoolSettings(Savable):
         By server, including servers that were added. A drained server has weight 0.
     default_work, default_errors
         The values for servers that are added: those given for all servers, or under ``"*"``.
+    workers, capacity
+        The values of the servers that have no entry in ``own_workers`` and ``own_capacity``.
     policy : str
         The name of the policy, or ``"custom"`` for a Python function.
     balancers : tuple of str
@@ -113,6 +120,15 @@ class PoolSettings(Savable):
     slow_start: float | None = None
     drop_expired: float | None = None
     mutant: str | None = None
+    own_workers: dict[str, int] = field(default_factory=dict)
+    own_capacity: dict[str, int | None] = field(default_factory=dict)
+    codel: tuple[float, float] | None = None
+    red: tuple[int, int] | None = None
+    cancel_hedges: bool | None = None
+    random_start: bool | None = None
+
+    def _workers_of(self, server: str) -> int:
+        return self.own_workers.get(server, self.workers)
 
 
 def validated(servers: list[str], given: Mapping[str, Any]) -> PoolSettings:
@@ -122,18 +138,24 @@ def validated(servers: list[str], given: Mapping[str, Any]) -> PoolSettings:
         raise ParameterError("balancers", balancers, f"names other than {OPERATOR!r}, which is reserved")
     if taken := sorted({OPERATOR, *balancers}.intersection(servers)):
         raise ParameterError("servers", taken[0], f"names other than those of balancers and {OPERATOR!r}")
+    given = {**given, **{name: units.flag(given[name], name) or None for name in ("cancel_hedges", "random_start")}}
     policy = _policy(given)
     for_balancers = _balancer_options(servers, policy, given)
     settings = PoolSettings(
         balancers=tuple(balancers),
         policy=policy,
         mutant=given["mutant"],
+        cancel_hedges=given["cancel_hedges"],
+        random_start=given["random_start"],
+        codel=_codel(given["codel"]),
+        red=_red(given["red"]),
         **_server_options(servers, given),
         **for_balancers,
         **_client_options(sum(it > 0 for it in for_balancers["weights"].values()), given),
     )
     if settings.drop_expired is not None:
         _check_dropping(settings, given["drop_expired"])
+    _check_effects(settings, given)
     if policy == "hash":
         cause = "balancers" if given["weights"] is None else "weights"
         check_ring(settings.weights, len(balancers), cause, given[cause])
@@ -167,14 +189,18 @@ def _server_options(servers: list[str], given: Mapping[str, Any]) -> dict[str, A
         drop = 0.0 if drop else None
     work, default_work = _by_server(given["work"], "work", servers, in_seconds, None)
     errors, default_errors = _by_server(0.0 if errors is None else errors, "errors", servers, units.probability, 0.0)
+    workers, own_workers = _with_exceptions(given["workers"], "workers", servers, _workers, 1)
+    capacity, own_capacity = _with_exceptions(given["capacity"], "capacity", servers, _optional_count, None)
     return {
         "work": work,
         "errors": errors,
         "default_work": default_work,
         "default_errors": default_errors,
-        "workers": units.count(given["workers"], "workers", most=MAX_WORKERS),
+        "workers": workers,
+        "own_workers": own_workers,
         "discipline": units.choice(given["discipline"], "discipline", DISCIPLINES),
-        "capacity": _optional_count(given["capacity"], "capacity"),
+        "capacity": capacity,
+        "own_capacity": own_capacity,
         "cache": _optional_count(cache, "cache"),
         "hit_work": None if cache is None else in_seconds(0 if hit_work is None else hit_work, "hit_work"),
         "drop_expired": None if drop is None else units.seconds(nanoseconds(drop, "drop_expired")),
@@ -211,7 +237,7 @@ def _client_options(usable: int, given: Mapping[str, Any]) -> dict[str, Any]:
     breaker = given["breaker"]
     if breaker is not None:
         data = units.instance(breaker, "breaker", CircuitBreaker).to_data()
-        breaker = CircuitBreaker(data["failures"], units.seconds(data["duration"]))
+        breaker = CircuitBreaker(**data | {"duration": units.seconds(data["duration"])})  # type: ignore[arg-type]
     return {
         "timeout": _optional_seconds(given["timeout"], "timeout"),
         "retry": None if given["retry"] is None else _retry(units.instance(given["retry"], "retry", Retry)),
@@ -227,10 +253,7 @@ def _by_server(
     if not isinstance(value, Mapping):
         common = read(value, parameter)
         return dict.fromkeys(servers, common), common
-    known = {*servers, "*"}
-    for name in value:
-        if name not in known:
-            raise ParameterError(parameter, name, f"names of servers as keys ({listing(servers)})")
+    _check_servers(value, parameter, servers)
     found = {name: read(it, f"{parameter}[{name!r}]") for name, it in value.items()}
     others = found.get("*", default)
     if others is not None:
@@ -239,6 +262,25 @@ def _by_server(
         allowed = f"an entry for every server, or '*' for all others (missing: {listing(missing)})"
         raise ParameterError(parameter, value, allowed)
     return {name: found[name] for name in servers}, None
+
+
+def _with_exceptions(
+    value: Any, parameter: str, servers: Sequence[str], read: Callable[[Any, str], T], default: T
+) -> tuple[T, dict[str, T]]:
+    """Return the value of most servers, and those of the servers that differ."""
+    if not isinstance(value, Mapping):
+        return read(value, parameter), {}
+    _check_servers(value, parameter, servers)
+    found = {name: read(it, f"{parameter}[{name!r}]") for name, it in value.items()}
+    common = found.pop("*", default)
+    return common, {name: it for name, it in found.items() if it != common}
+
+
+def _check_servers(names: Iterable[Any], parameter: str, servers: Sequence[str]) -> None:
+    known = {*servers, "*"}
+    for name in names:
+        if name not in known:
+            raise ParameterError(parameter, name, f"names of servers as keys ({listing(servers)})")
 
 
 def listing(names: Sequence[str]) -> str:
@@ -310,13 +352,58 @@ def _check_dropping(settings: PoolSettings, value: Any) -> None:
         raise ParameterError("drop_expired", value, f"True, or a duration below the timeout ({settings.timeout:g} s)")
 
 
+def check_waiting(settings: PoolSettings, parameter: str, value: Any) -> None:
+    """Reject an option that acts on waiting requests, if none ever waits."""
+    if settings.discipline == "processor-sharing" and settings.policy != "queue":
+        raise ParameterError(parameter, value, "no value, since no request waits under processor sharing")
+
+
+def _check_effects(settings: PoolSettings, given: Mapping[str, Any]) -> None:
+    """Reject the options that have no effect beside the others."""
+    for name in ("codel", "red"):
+        if getattr(settings, name) is not None:
+            check_waiting(settings, name, given[name])
+    if settings.health_check and settings.health_check.queued and settings.discipline == "processor-sharing":
+        raise ParameterError("health_check.queued", True, "False, since nothing waits under processor sharing")
+    retry = settings.retry
+    if settings.cancel_hedges and (retry is None or (retry.hedge is None and settings.timeout is not None)):
+        raise ParameterError("cancel_hedges", True, "False, unless requests are hedged: retry=dl.Retry(hedge=...)")
+    if settings.breaker and settings.breaker.only_retries and retry is None:
+        raise ParameterError("breaker.only_retries", True, "False, since there is no retry=")
+
+
+def _codel(value: Any) -> tuple[float, float] | None:
+    if value is None or isinstance(value, bool | np.bool_):
+        return CODEL if value else None
+    if not isinstance(value, tuple | list):
+        target = units.seconds(units.positive(value, "codel"))
+        return target, max(CODEL[1], 2 * target)
+    if len(value) != 2:
+        raise ParameterError("codel", value, "True, a target delay, or a pair of the target and the interval")
+    return units.seconds(units.positive(value[0], "codel")), units.seconds(units.positive(value[1], "codel"))
+
+
+def _red(value: Any) -> tuple[int, int] | None:
+    if value is None:
+        return None
+    allowed = "two increasing numbers of waiting requests, such as (5, 20)"
+    lengths = [units.whole(it, "red", allowed, least=0, most=MAX_COUNT) for it in units.listed(value, "red", allowed)]
+    if len(lengths) != 2 or lengths[0] >= lengths[1]:
+        raise ParameterError("red", value, allowed)
+    return lengths[0], lengths[1]
+
+
+def _workers(value: Any, parameter: str) -> int:
+    return units.count(value, parameter, most=MAX_WORKERS)
+
+
 def _health_check(value: Any) -> HealthCheck | None:
     if value is None:
         return None
     if not isinstance(value, HealthCheck):
         return HealthCheck(units.seconds(units.positive(value, "health_check")))
     data = value.to_data()
-    return HealthCheck(units.seconds(data["every"]), data["fall"], data["rise"])
+    return HealthCheck(units.seconds(data["every"]), data["fall"], data["rise"], bool(value.queued))
 
 
 def _retry(retry: Retry) -> Retry:

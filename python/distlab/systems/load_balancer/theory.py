@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -14,10 +15,12 @@ from ... import queueing, units
 from ...cluster.network import Network
 from ...distributions import Distribution, Exponential, moments
 from ...errors import ParameterError
+from ...errors.vacuous import warn_at_caller
 from ...queueing._arrays import each
 from ...queueing._models import Pool
 from ...queueing.formulas import read_rate
 from ...queueing.prediction import Prediction
+from .nodes import mean_work
 from .settings import PoolSettings
 
 if TYPE_CHECKING:
@@ -32,7 +35,7 @@ MANY_SERVERS = 50
 MAX_JITTER = 0.05
 """The largest standard deviation of network latency, as a fraction of the mean work, that round robin neglects."""
 
-_NO_FORMULA = ("timeout", "retry", "cache", "ejection", "breaker", "report_every", "mutant")
+_NO_FORMULA = ("timeout", "retry", "cache", "ejection", "breaker", "report_every", "codel", "red", "mutant")
 
 
 class SteadyLoad(NamedTuple):
@@ -55,11 +58,32 @@ def hop_latency(network: Network | None, service: Any) -> tuple[float, float] | 
     return None if network.fifo and deviation else (mean, deviation)
 
 
+def balancer_service(service: Any, balancers: Sequence[str]) -> float:
+    """Return the mean time in seconds that the option ``service`` gives the slowest balancer for a message."""
+    by_node = service if isinstance(service, Mapping) else {"*": service}
+    times = (by_node.get(name, by_node.get("*")) for name in balancers)
+    return max(0.0 if time is None or isinstance(time, Mapping) else moments(time, "service")[0] for time in times)
+
+
+def warn_of_early_retries(settings: PoolSettings, hop: tuple[float, float] | None) -> None:
+    """Warn if most requests are sent again before their first try can have a response."""
+    retry = settings.retry
+    if retry is None or settings.timeout is not None or retry.hedge is not None or settings.cache is not None:
+        return
+    first, needed = units.seconds(retry.to_data()["first"]), min(mean_work(settings).values())
+    if retry.tries != 1 and first < needed / 2 + HOPS * (hop[0] if hop else 0):
+        cause = f"without timeout=, a request is sent again after {first:g} s, although its work takes {needed:g} s"
+        advice = "Most requests are sent several times, which offered_load() does not count. Set timeout="
+        warn_at_caller(f"{cause}. {advice}", RuntimeWarning)
+
+
 def predict(settings: PoolSettings, hop: tuple[float, float] | None, rate: ArrayLike) -> Prediction:
     """Return the prediction for a pool, or raise a ``ParameterError`` that names the option that has no formula."""
     rates = each(rate, "rate", read_rate)
     for name in _NO_FORMULA:
         _require(getattr(settings, name) is None, name, getattr(settings, name), "None")
+    _require(not settings.own_workers, "workers", settings.own_workers, "the same for all servers")
+    _require(not settings.own_capacity, "capacity", settings.own_capacity, "the same for all servers")
     _require(settings.fanout == 1, "fanout", settings.fanout, "1")
     _require(not any(settings.errors.values()), "errors", max(settings.errors.values()), "None")
     if hop is None:
@@ -67,6 +91,7 @@ def predict(settings: PoolSettings, hop: tuple[float, float] | None, rate: Array
     if (check := settings.health_check) is not None:
         is_slow = check.to_data()["every"] > 20 * sum(hop) * units.SECOND
         _require(is_slow, "health_check", check, "an interval far above the network latency")
+        _require(not check.queued, "health_check.queued", True, "False")
     groups = _groups(settings, hop)
     models = tuple((share, count, it._models[0]) for share, count, it in groups)
     work = sum(share * it.work for share, _, it in models)
@@ -136,6 +161,7 @@ def steady_load(pool: LoadBalancer) -> SteadyLoad:
     """Return the total rate of the pool's workloads, and the interval in which they all run."""
     world, rate, start, end = pool._world, 0.0, 0.0, math.inf
     outcomes = world.outcomes()
+    _require(not pool._costs, "cost", "a workload that has one, or a priority", "neither")
     for number, workload in enumerate(world.workloads()):
         is_steady = "poisson" in workload["arrivals"] and world.workload_schedule(number) is None
         _require(is_steady, "rate", None, "a rate, or only workloads with Poisson arrivals at a constant rate")

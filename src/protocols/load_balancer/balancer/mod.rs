@@ -1,5 +1,6 @@
 //! The balancer: assigns tries to servers, and passes their results back.
 mod audit;
+mod cancel;
 mod policy;
 mod pool;
 
@@ -7,6 +8,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use audit::Audit;
+use cancel::Copies;
 use distlab_components::store::custom::Custom;
 use distlab_data::{Deserialize, Serialize};
 use distlab_hashing::ring::HashRing;
@@ -16,8 +18,10 @@ use smallvec::SmallVec;
 
 use super::chooser::Chooser;
 use super::config::{BalancerConfig, Mutant, Policy};
+use super::demand::{self, Demand};
 use super::disk::record;
 use super::message::{Forward, Request};
+use super::queue::{self, Codel};
 use super::seen::Seen;
 use super::{Context, Failure, Msg, Reply, Timer, count};
 
@@ -50,9 +54,14 @@ pub struct Balancer {
     /// The state for each incarnation of each client.
     #[serde(default)]
     clients: SortedMap<(NodeId, u32), Peer>,
-    /// The tries that wait for a free worker, oldest first.
+    /// The tries that wait for a free worker, in the order of [`queue::insert`].
     #[serde(default)]
     waiting: VecDeque<Unassigned>,
+    #[serde(default)]
+    codel: Codel,
+    /// The forwards of each request, if they may be cancelled.
+    #[serde(default)]
+    copies: SortedMap<OpId, Copies>,
     /// Number of forwards sent, and the id of the next.
     #[serde(default)]
     forwards: u64,
@@ -98,7 +107,18 @@ struct Unassigned {
     taken: Servers,
     /// The end of the client's timeout on the balancer's clock, if expired tries are dropped.
     deadline: Option<Reading>,
+    #[serde(default)]
+    demand: Option<Arc<Demand>>,
+    /// The reading of the balancer's monotonic clock at the arrival, if CoDel needs it.
+    #[serde(default)]
+    queued: Option<Reading>,
     arrived: Ghost<Time>,
+}
+
+impl Unassigned {
+    fn priority(&self) -> i32 {
+        demand::priority(self.demand.as_deref())
+    }
 }
 
 /// A forward whose result has not arrived.
@@ -109,6 +129,9 @@ struct Outstanding {
     sent: Option<Reading>,
     /// Whether it has timed out. Under the policy `Queue` it then still occupies a worker.
     timed_out: bool,
+    /// Whether it was cancelled, so that its result says nothing about its server.
+    #[serde(default)]
+    is_cancelled: bool,
 }
 
 impl Balancer {
@@ -117,6 +140,11 @@ impl Balancer {
             self.custom = Some(custom.clone());
         }
         self.load_pool(cx);
+        if self.config.random_start {
+            for _ in 0..cx.choose(self.members.max(1)) {
+                self.chooser.next(&mut |_| 0);
+            }
+        }
         self.check_health(cx);
     }
 
@@ -181,7 +209,7 @@ impl Balancer {
     }
 
     fn on_request(&mut self, cx: &mut Context<'_>, client: NodeId, request: Request) {
-        let Request { op, attempt, key, answered, window, incarnation, sequence } = request;
+        let Request { op, attempt, key, answered, window, incarnation, sequence, demand } = request;
         let peer = self.clients.entry((client, incarnation)).or_default();
         if !peer.seen.insert(sequence) && self.config.mutant != Some(Mutant::ForwardDuplicates) {
             return;
@@ -199,23 +227,31 @@ impl Balancer {
             missing: self.config.fanout.saturating_sub(answered.len() as u32).max(1),
             taken: answered.iter().filter_map(|it| self.indices.get(it).copied()).collect(),
             deadline: None,
+            demand,
+            queued: self.config.shedding.stamp(cx),
             arrived: cx.instant().time(),
         };
-        let Policy::Queue { limit, drop_expired, .. } = self.config.policy else {
+        let Policy::Queue { lifo, limit, drop_expired } = self.config.policy else {
             if !self.assign(cx, &mut new) {
                 respond(cx, new.id, None, Some(Failure::NoServer));
             }
             return;
         };
         if self.waiting.is_empty() && self.assign(cx, &mut new) {
+            self.codel.drops(cx, self.config.shedding, new.queued);
             return;
         }
-        if limit.is_some_and(|limit| self.waiting.len() >= limit as usize) {
+        let waiting = self.waiting.len();
+        if limit.is_some_and(|limit| waiting >= limit as usize) || self.config.shedding.refuses(cx, waiting) {
             record(cx, |stats| stats.refused += 1);
-            return respond(cx, new.id, None, Some(Failure::Refused));
+            let evicted = queue::evict(&mut self.waiting, new.priority(), lifo, Unassigned::priority);
+            respond(cx, evicted.as_ref().unwrap_or(&new).id, None, Some(Failure::Refused));
+            if evicted.is_none() {
+                return;
+            }
         }
         new.deadline = drop_expired.and(self.config.timeout).map(|it| cx.now().saturating_add_unsigned(it));
-        self.waiting.push_back(new);
+        queue::insert(&mut self.waiting, new, lifo, Unassigned::priority);
     }
 
     /// Assigns waiting tries, until the next one finds no free worker.
@@ -228,7 +264,9 @@ impl Balancer {
             let margin = drop_expired.unwrap_or(0);
             if is_too_small {
                 respond(cx, next.id, None, Some(Failure::NoServer));
-            } else if next.deadline.is_some_and(|at| cx.now().saturating_add_unsigned(margin) >= at) {
+            } else if self.codel.drops(cx, self.config.shedding, next.queued)
+                || next.deadline.is_some_and(|at| cx.now().saturating_add_unsigned(margin) >= at)
+            {
                 record(cx, |stats| stats.dropped += 1);
                 respond(cx, next.id, None, Some(Failure::Expired));
             } else if !self.assign(cx, &mut next) {
@@ -276,11 +314,15 @@ impl Balancer {
         let backend = &mut self.backends[server as usize];
         let (node, sequence) = (backend.member.node, backend.sent);
         backend.sent = sequence.wrapping_add(1);
-        backend.forwards.insert(id, Outstanding { id: it.id, sent, timed_out: false });
+        backend.forwards.insert(id, Outstanding { id: it.id, sent, timed_out: false, is_cancelled: false });
+        if self.config.cancels {
+            self.copies.entry(op).or_default().outstanding.push((server, id));
+        }
         self.forwards += 1;
         self.outstanding += 1;
         self.rate(server);
-        let forward = Forward { id, op, key: it.key.clone(), left, incarnation: cx.boots(), sequence };
+        let (key, demand) = (it.key.clone(), it.demand.clone());
+        let forward = Forward { id, op, key, left, incarnation: cx.boots(), sequence, demand };
         cx.send_at_once(node, Msg::Forward(forward));
         if let Some(timeout) = timeout {
             cx.arm(Timer::Expire(id, server), Span::exactly(timeout));
@@ -288,7 +330,11 @@ impl Balancer {
         self.start_audits(cx);
         let now = cx.instant();
         let row = [*now.input(), op.0, now.time().saturating_sub(*it.arrived), node.0.into()];
-        record(cx, |stats| stats.assigned.push(row));
+        let timed = [*now.time(), it.id.attempt.into(), op.0, node.0.into()];
+        record(cx, |stats| {
+            stats.assigned.push(row);
+            stats.forwarded.push(timed);
+        });
     }
 
     /// Ends a forward, and passes its result to the client.
@@ -298,9 +344,14 @@ impl Balancer {
             if self.config.timeout.is_some() {
                 cx.disarm(Timer::Expire(id, server));
             }
-            self.observe(cx, server, forward.sent, failure);
+            if !forward.is_cancelled {
+                self.observe(cx, server, forward.sent, failure);
+            }
         }
         respond(cx, forward.id, Some(self.backends[server as usize].member.node), failure);
+        if failure.is_none() {
+            self.cancel_others(cx, forward.id.op, server);
+        }
     }
 
     /// Counts the timeout of a forward against its server. The client has a timer of its own.
@@ -318,6 +369,7 @@ impl Balancer {
     fn release(&mut self, server: u32, id: u64) -> Option<Outstanding> {
         let forward = self.backends[server as usize].forwards.remove(&id)?;
         self.outstanding -= 1;
+        self.forget_copy(forward.id.op, id);
         self.rate(server);
         Some(forward)
     }
