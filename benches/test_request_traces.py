@@ -1,0 +1,55 @@
+"""Lines per second when a trace is read from a log.
+
+``python benches/test_request_traces.py LINES [FORMAT]`` reads one file, and also shows the peak memory.
+"""
+
+import random
+import resource
+import sys
+import tempfile
+import time
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import pytest
+
+import distlab as dl
+
+LINES, RATE, URLS = 1_000_000, 200, 100_000
+AGENT = "Mozilla/5.0 (X11; Linux x86_64; rv:125.0) Gecko/20100101 Firefox/125.0"
+FORMATS = {
+    "nginx": '192.0.2.7 - - [{local}] "{method} {url} HTTP/1.1" 200 5120 "-" "{agent}" {seconds:.3f}\n',
+    "envoy": '[{iso}] "{method} {url} HTTP/2" 200 - 0 5120 {ms} {ms} "192.0.2.7" "{agent}" "cc21" "shop" "-"\n',
+    "json": '{{"time":"{iso}","request":{{"method":"{method}","uri":"{url}"}},"agent":"{agent}","duration_ms":{ms}}}\n',
+    "csv": "{iso},{method},{url},{ms}\n",
+}
+
+
+def write_log(path, name, lines):
+    rng, start = random.Random(1), datetime(2024, 5, 1, tzinfo=UTC)
+    with path.open("w", encoding="ascii") as file:
+        file.write("time,method,url,duration_ms\n" if name == "csv" else "")
+        for second in range(lines // RATE):
+            at = start + timedelta(seconds=second)
+            local, iso = f"{at:%d/%b/%Y:%T %z}", f"{at:%FT%T}"
+            for index in range(RATE):
+                ms, method = rng.randrange(1, 50), rng.choice(("GET", "GET", "POST"))
+                request = {"method": method, "url": f"/items/{rng.randrange(URLS)}", "ms": ms, "seconds": ms / 1000}
+                file.write(FORMATS[name].format(local=local, iso=f"{iso}.{index * 5:03}Z", agent=AGENT, **request))
+
+
+@pytest.mark.parametrize("name", FORMATS)
+def test_read(name, benchmark, rate, tmp_path):
+    write_log(path := tmp_path / "access.log", name, LINES)
+    trace = benchmark.pedantic(dl.RequestTrace.read, (path,), rounds=3)
+    assert len(trace) == len(trace.costs) == LINES
+    rate(LINES)
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as folder:
+        write_log(log := Path(folder, "access.log"), sys.argv[2] if sys.argv[2:] else "nginx", int(sys.argv[1]))
+        began = time.process_time()
+        print(dl.RequestTrace.read(log))
+        seconds, peak = time.process_time() - began, resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1e3
+        print(f"{log.stat().st_size / 1e6:,.0f} MB in {seconds:.1f} s of CPU time; peak memory {peak:,.0f} MB")
