@@ -26,16 +26,16 @@ FORMATS = {
 
 
 def write_log(path, name, lines):
-    rng, start = random.Random(1), datetime(2024, 5, 1, tzinfo=UTC)
+    rng, start, requests = random.Random(1), datetime(2024, 5, 1, tzinfo=UTC), []
+    for url in range(URLS):  # "@" stands for the second
+        ms, method = rng.randrange(1, 50), rng.choice(("GET", "GET", "POST"))
+        request = {"method": method, "url": f"/items/{url}", "ms": ms, "seconds": ms / 1000, "agent": AGENT}
+        requests.append(FORMATS[name].format(local="@", iso=f"@.{rng.randrange(1000):03}Z", **request))
     with path.open("w", encoding="ascii") as file:
         file.write("time,method,url,duration_ms\n" if name == "csv" else "")
         for second in range(lines // RATE):
-            at = start + timedelta(seconds=second)
-            local, iso = f"{at:%d/%b/%Y:%T %z}", f"{at:%FT%T}"
-            for index in range(RATE):
-                ms, method = rng.randrange(1, 50), rng.choice(("GET", "GET", "POST"))
-                request = {"method": method, "url": f"/items/{rng.randrange(URLS)}", "ms": ms, "seconds": ms / 1000}
-                file.write(FORMATS[name].format(local=local, iso=f"{iso}.{index * 5:03}Z", agent=AGENT, **request))
+            at = (start + timedelta(seconds=second)).strftime("%d/%b/%Y:%T %z" if name == "nginx" else "%FT%T")
+            file.write("".join(rng.choices(requests, k=RATE)).replace("@", at))
 
 
 @pytest.mark.parametrize("name", FORMATS)

@@ -133,9 +133,10 @@ def test_a_pool_replays_a_log_whatever_its_name_and_compression(compress, tmp_pa
         (written(START).replace("01/May/2024:12:00:02", "31/Feb/2024:12:00:02"), "line 2, field time: expected a date"),
         ('{"time": 1}\n\n{"time": "soon"}', "line 3, field time: .* got 'soon'"),
         ('{"a": {"b": 1}}', "time: there is no column of arrival times; .* are 'a.b'"),
+        ("date,time\n01/02/2024,12:00:00", r"line 2, column 1 \(date\): expected a date such as .* got '01/02/2024'"),
         ("Nothing to see\n" * 3, "several columns and no header|no column of arrival times"),
     ],
-    ids=range(11),
+    ids=range(12),
 )
 def test_an_unreadable_file_is_refused_with_the_reason(content, message):
     with pytest.raises(dl.ParameterError, match=message):
@@ -237,7 +238,7 @@ def test_any_kind_is_read_and_refused_only_by_a_system_that_must_execute_it():
     assert read(written(START, [(0, "MKCALENDAR", "/", 0)])).kinds == ["update"]
 
 
-def test_only_columns_that_nobody_asked_for_count_as_guessed():
+def test_only_columns_that_were_not_named_count_as_guessed():
     every = ("keys", "kinds", "costs")
     assert read(written(FORMATS["envoy"]))._without_guessed(every) == dl.RequestTrace([0, 2, 5])
     for asked in (read(written(FORMATS["envoy"]), key="url", kind=1, cost="duration"), read("t,key,op\n1,a,GET")):
@@ -287,6 +288,18 @@ def test_doubtful_costs_are_an_error_if_asked_for_and_otherwise_a_warning(cells,
     with pytest.raises(dl.ParameterError, match=message):
         read(content, cost="duration")
     assert read(content, cost=None) == dl.RequestTrace([1, 2])
+
+
+def test_mixed_decimal_separators_spoil_only_the_costs():
+    with pytest.warns(RuntimeWarning, match="not used as costs.* line 3, .* decimal comma"):
+        assert read("time;work_ms\n1;0,5\n2;1.250\n") == dl.RequestTrace([1, 2])
+
+
+def test_a_system_without_costs_warns_of_those_that_were_asked_for():
+    dl.Raft(3).workload(trace=read(written(FORMATS["envoy"])))
+    for trace in (read(written(FORMATS["envoy"]), cost="duration"), dl.RequestTrace([1], costs=[1])):
+        with pytest.warns(RuntimeWarning, match="costs of the trace have no effect"):
+            dl.Raft(3).workload(trace=trace)
 
 
 def test_a_last_integer_is_taken_for_apaches_microseconds_with_a_warning():

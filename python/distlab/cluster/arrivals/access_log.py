@@ -22,7 +22,7 @@ UNNAMED_INTEGER = "last_number"
 
 _TIME = r"\[(\d\d?/[A-Za-z]{3}/\d{4}[: ]\d\d:[^\]]{5,30}|\d{4}-\d\d-\d\d[T ]\d\d:[^\]]{5,30})\]"
 _START = re.compile(_TIME + r'[^"]{0,300}+"')
-_LINE = re.compile(_START.pattern + r'([A-Z][A-Z_-]++) ((?:[^"\\ ]++|\\.| (?!HTTP/))++)(?: HTTP/[^"]*+)?"([^\r\n]*+)')
+_LINE = re.compile(_START.pattern + r'([A-Z][A-Z_-]++) ((?:[^"\\ ]++|\\.| (?!HTTP/))++)(?: HTTP/[^"]*+)?"(.*)')
 """Matches a request. The groups are the time, the method, the URL, and the rest of the line."""
 
 _QUOTED = r'"(?:[^"\\]++|\\.)*+"'

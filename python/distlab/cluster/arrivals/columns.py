@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from ... import units
@@ -131,7 +131,7 @@ def _parameter(role: str) -> str:
 
 
 def find_columns(
-    header: Sequence[Any], wanted: Mapping[str, Any], place: str = "", samples: Sequence[Sequence[Any]] | None = None
+    header: Sequence[Any], wanted: Mapping[str, Any], place: str = "", samples: Sequence[Iterable[Any]] | None = None
 ) -> dict[str, int]:
     """Return the position of each column that exists. ``wanted`` has a name, a position, "auto" or None for each.
 
@@ -174,7 +174,7 @@ def _date_in(header: Sequence[Any], positions: Sequence[int]) -> int | None:
     return dates[0] if len(dates) == 1 else None
 
 
-def _usual_columns(header: Sequence[Any], role: str, samples: Sequence[Sequence[Any]] | None) -> list[int]:
+def _usual_columns(header: Sequence[Any], role: str, samples: Sequence[Iterable[Any]] | None) -> list[int]:
     """Return the best column for a role, or several if it is ambiguous or a date and a time."""
     found = matches(header, role, AUTO)
     if role == "cost" and "invoked" in header:  # the latencies of a history are results, not costs

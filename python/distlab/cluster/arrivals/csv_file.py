@@ -74,7 +74,10 @@ class CsvFile(FileRecords):
         self._decimal_commas.add(role)
         if role in self._first_points:
             allowed = "a number with a decimal comma as in other rows, and no other separator"
-            raise self.bad_cell(role, *self._first_points[role], allowed)
+            error = self.bad_cell(role, *self._first_points[role], allowed)
+            if role == "time":
+                raise error
+            self.cost_error = error
         return [it.replace(",", ".") for it in cells]
 
     def _other_header(self, time: Any, delimiter: str | None) -> _Header:

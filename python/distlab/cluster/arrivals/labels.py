@@ -56,7 +56,7 @@ class LabelColumn:
         try:
             new = [it for it in dict.fromkeys(cells) if it not in codes]
         except TypeError:  # not hashable
-            new = cells
+            new = list(cells)
         for cell in new:
             if (text := self._text(cell)) is None:
                 raise BadCell(next(row for row, it in enumerate(cells) if it is cell), "text or an integer")

@@ -97,6 +97,10 @@ def fields_of(records: Records, wanted: Mapping[str, Any] | None, options: Optio
     return fields
 
 
+def _is_date(cell: Any) -> bool:
+    return is_timestamp(cell if isinstance(cell, str) else str(cell)[:10])
+
+
 class _Reader:
     """Collects the batches of one source. Its warnings wait until the end, since an error would make them noise."""
 
@@ -127,8 +131,8 @@ class _Reader:
         self.count += len(places)
         if self.count > MAX_ROWS:
             raise ParameterError("path", self.records.name, f"a file of at most {MAX_ROWS:,} requests")
-        if "date" in cells:
-            cells["time"] = self._with_dates(cells.pop("date"), cells["time"])
+        if (dates := cells.pop("date", None)) is not None:
+            cells["time"] = self._with_dates(dates, cells["time"])
         for role, column in cells.items():
             try:
                 if role == "time":
@@ -139,6 +143,8 @@ class _Reader:
                     self.costs.add(column)
             except BadCell as error:
                 failure = self.records.bad_cell(role, places[error.row], column[error.row], error.allowed)
+                if role == "time" and dates is not None and not _is_date(date := dates[error.row]):
+                    failure = self.records.bad_cell("date", places[error.row], date, 'a date such as "2024-05-01"')
                 if role != "cost":
                     raise failure from None
                 self._give_up_costs(failure)
@@ -270,7 +276,7 @@ class _Reader:
     # -- costs --------------------------------------------------------------------------------------------
 
     def _give_up_costs(self, error: DistlabError) -> None:
-        """Raise an error about the costs, or only warn if nobody asked for that column."""
+        """Raise an error about the costs, or only warn if the column was found by its name."""
         if "cost" not in self.auto or self.options.cost_unit is not None:
             raise error from None
         self.costs = None
@@ -278,6 +284,8 @@ class _Reader:
 
     def _seconds(self) -> NDArray[np.float64] | None:
         """Return the cost of each row, with the median in place of missing ones."""
+        if self.costs is not None and self.records.cost_error is not None:
+            self._give_up_costs(self.records.cost_error)
         unit = None if self.costs is None else self._cost_unit(self.costs)
         if self.costs is None or unit is None:
             return None

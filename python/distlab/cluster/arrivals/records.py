@@ -42,6 +42,8 @@ class Records:
         Whether all kinds are HTTP methods.
     cost_unit : str or None
         The unit in which this format writes the chosen cost column.
+    cost_error : DistlabError or None
+        The reason why the cost column cannot be used, if the format gives one.
     skipped, first_skipped
         The number of rows so far that are no requests, and the place and text of the first.
     """
@@ -52,6 +54,7 @@ class Records:
     is_log = False
     is_http = False
     cost_unit: str | None = None
+    cost_error: DistlabError | None = None
     skipped = 0
     first_skipped: tuple[int, str] | None = None
 

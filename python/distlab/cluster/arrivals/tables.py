@@ -52,11 +52,9 @@ class Table(Arrays):
 
     def sample(self, position: int) -> Column:
         column = self._column(self.header[position])
-        return np.asarray(column[:100], object).tolist() if hasattr(column, "__array__") else _first_items(column)
-
-
-def _first_items(column: Any) -> list[Any]:
-    return list(column[:100]) if isinstance(column, list | tuple) else []
+        if hasattr(column, "__array__") and getattr(column, "ndim", 1) == 1:
+            return list(np.asarray(column[:100], object))
+        return column[:100] if isinstance(column, list | tuple) else []
 
 
 def is_table(source: Any) -> bool:

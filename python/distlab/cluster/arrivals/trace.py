@@ -13,6 +13,7 @@ from numpy.typing import NDArray
 from ... import units
 from ..._saved import Savable
 from ...errors import ParameterError, ParameterTypeError
+from ...errors.vacuous import warn_at_caller
 from ...units import Duration
 from .columns import AUTO, check_wanted
 from .labels import KINDS, Labels, folded, indices, kind_names, values
@@ -334,7 +335,13 @@ class RequestTrace(Savable):
         return mix
 
     def _to_data(self, clients: Sequence[str]) -> dict[str, Any]:
-        """Return the trace as data for the simulator, for a workload with these clients."""
+        """Return the trace as data for the simulator, for a workload with these clients.
+
+        A pool takes the costs out before this call, so any that are left have no effect.
+        """
+        if self._costs is not None and "costs" not in self._guessed:
+            problem = "the costs of the trace have no effect, since only a LoadBalancer uses them"
+            warn_at_caller(f"{problem}; leave them out with cost=None, or trace.without('costs')", RuntimeWarning)
         known, recorded = {name: index for index, name in enumerate(clients)}, self._distinct("clients")
         free = sorted(set(known.values()) - {known.get(it) for it in recorded}) or list(known.values())
         others = {name: free[turn % len(free)] for turn, name in enumerate(it for it in recorded if it not in known)}
