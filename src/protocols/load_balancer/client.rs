@@ -12,7 +12,7 @@ use smallvec::SmallVec;
 
 use super::breaker::Breaker;
 use super::config::{ClientConfig, Member, Mutant};
-use super::demand::Demand;
+
 use super::message::Request;
 use super::{Call, Context, Failure, Msg, Reply, Timer, count};
 
@@ -70,8 +70,7 @@ pub struct Client {
 pub(super) struct Open {
     /// The key, while another try may need it.
     key: Option<Arc<str>>,
-    #[serde(default)]
-    demand: Option<Arc<Demand>>,
+
     /// The index of the balancer for the next try.
     balancer: u32,
     /// Number of tries sent.
@@ -153,8 +152,8 @@ impl Client {
     fn start(&mut self, cx: &mut Context<'_>, op: OpId, key: Option<Arc<str>>) {
         let balancer = cx.choose(self.config.balancers.len() as u32);
         let wait = self.config.retry.map_or(0, |it| it.first);
-        let (key, demand) = self.config.classes.draw(cx, key);
-        self.open.insert(op, Box::new(Open { key, demand, balancer, wait, ..Open::default() }));
+        let key = self.config.classes.draw(cx, key);
+        self.open.insert(op, Box::new(Open { key, balancer, wait, ..Open::default() }));
         if self.config.breaker.is_some_and(|config| !config.only_retries) && !self.admit(cx) {
             return cx.arm(Timer::Reject(op), Span::exactly(REJECTION_TIME));
         }
@@ -194,7 +193,6 @@ impl Client {
             window: config.retry.map_or(0, |_| u32::try_from(op.0 - oldest.0 + 1).unwrap_or(u32::MAX)),
             incarnation: cx.boots(),
             sequence: *sent,
-            demand: open.demand.clone(),
         };
         *sent = sent.wrapping_add(1);
         cx.send(balancer, Msg::Request(request));

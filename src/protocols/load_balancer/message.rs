@@ -5,7 +5,6 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, OpId, Time};
 
 use super::config::Member;
-use super::demand::Demand;
 
 /// A message between clients, balancers and servers.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -87,9 +86,6 @@ pub struct Request {
     pub incarnation: u32,
     /// The number of tries that this incarnation has sent to this balancer before.
     pub sequence: u32,
-    /// The request's own cost and priority.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub demand: Option<Arc<Demand>>,
 }
 
 /// A try that a balancer has assigned to a server.
@@ -107,9 +103,6 @@ pub struct Forward {
     pub incarnation: u32,
     /// The number of forwards that this incarnation has sent to this server before.
     pub sequence: u32,
-    /// The request's own cost and priority.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub demand: Option<Arc<Demand>>,
 }
 
 /// The reason why a try has failed.

@@ -11,7 +11,7 @@ use smallvec::SmallVec;
 
 use super::cache::Cache;
 use super::config::{Discipline, Mutant, ServerConfig};
-use super::demand::{self, Demand};
+use super::demand::{self, CANCEL};
 use super::disk::record;
 use super::message::Forward;
 use super::queue::{self, Codel};
@@ -75,7 +75,9 @@ pub(super) struct Job {
     /// The reading of the server's clock from which the request is dropped instead of started.
     expires: Option<Reading>,
     #[serde(default)]
-    demand: Option<Arc<Demand>>,
+    cost: Option<Span>,
+    #[serde(default)]
+    priority: i32,
     /// The reading of the server's monotonic clock at the arrival, if CoDel needs it.
     #[serde(default)]
     queued: Option<Reading>,
@@ -85,7 +87,7 @@ pub(super) struct Job {
 
 impl Job {
     fn priority(&self) -> i32 {
-        demand::priority(self.demand.as_deref())
+        self.priority
     }
 }
 
@@ -119,7 +121,7 @@ impl Server {
     pub(super) fn on_message(&mut self, cx: &mut Context<'_>, from: NodeId, msg: Msg) {
         (self.accepted, self.completed) = (None, None);
         match msg {
-            Msg::Forward(Forward { id, incarnation, demand: Some(demand), .. }) if demand.is_cancelled => {
+            Msg::Forward(Forward { id, incarnation, key: Some(key), .. }) if &*key == CANCEL => {
                 self.cancel(cx, ForwardId { balancer: from, incarnation, id });
             }
             Msg::Forward(forward) => self.on_forward(cx, from, forward),
@@ -209,7 +211,7 @@ impl Server {
     }
 
     fn on_forward(&mut self, cx: &mut Context<'_>, balancer: NodeId, forward: Forward) {
-        let Forward { id, op, key, left, incarnation, sequence, demand } = forward;
+        let Forward { id, op, key, left, incarnation, sequence } = forward;
         let is_new = self.seen_from((balancer, incarnation)).insert(sequence);
         if !is_new && !self.breaks(Mutant::ServeDuplicates) {
             return;
@@ -224,10 +226,12 @@ impl Server {
         if self.is_full() && self.breaks(Mutant::EvictSilently) {
             self.waiting.pop_front();
         }
+        let (demand, _) = demand::split(key.as_deref());
+        let (cost, priority) = (demand.cost, demand.priority.unwrap_or(0));
         let (shedding, is_lifo) = (self.config.shedding, self.is_lifo());
         if self.is_full() || shedding.refuses(cx, self.waiting.len()) {
             record(cx, |stats| stats.refused += 1);
-            let priority = demand::priority(demand.as_deref());
+
             let Some(evicted) = queue::evict(&mut self.waiting, priority, is_lifo, Job::priority) else {
                 return self.respond(cx, forward, Some(Failure::Refused));
             };
@@ -236,13 +240,14 @@ impl Server {
         let margin = self.config.drop_expired.filter(|_| left < Time::MAX);
         let expires = margin.map(|it| cx.now().saturating_add_unsigned(left).saturating_sub_unsigned(it));
         let now = cx.instant().time();
-        let key = key.filter(|_| self.cache.is_some());
+        let key = demand::plain_key(key.as_ref().filter(|_| self.cache.is_some()));
         let job = Job {
             forward,
             op,
             key,
             expires,
-            demand,
+            cost,
+            priority,
             queued: shedding.stamp(cx),
             arrived: now.clone(),
             started: now,
@@ -329,7 +334,7 @@ impl Server {
             }
             record(cx, |stats| stats.misses += 1);
         }
-        let Some(cost) = job.demand.as_ref().and_then(|demand| demand.cost) else {
+        let Some(cost) = job.cost else {
             return cx.draw(&self.config.work);
         };
         let scale = |time| self.config.cost_scale.map_or(time, |scale| scaled(time, scale, 1_000_000));

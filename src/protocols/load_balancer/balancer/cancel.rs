@@ -1,10 +1,9 @@
 //! Cancels the other forwards of a request once enough servers have served it.
-use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{OpId, Time};
 
-use super::super::demand::Demand;
+use super::super::demand::CANCEL;
 use super::{Balancer, Context, Forward, Msg, Servers};
 
 /// The forwards of a request of which some are outstanding.
@@ -29,9 +28,9 @@ impl Balancer {
             let backend = &mut self.backends[server as usize];
             let Some(forward) = backend.forwards.get_mut(&id) else { continue };
             forward.is_cancelled = true;
-            let demand = Some(Arc::new(Demand { is_cancelled: true, ..Demand::default() }));
+
             let (left, incarnation) = (Time::MAX, cx.boots());
-            let cancel = Forward { id, op, key: None, left, incarnation, sequence: 0, demand };
+            let cancel = Forward { id, op, key: Some(CANCEL.into()), left, incarnation, sequence: 0 };
             cx.send_at_once(backend.member.node, Msg::Forward(cancel));
         }
     }

@@ -18,7 +18,7 @@ use smallvec::SmallVec;
 
 use super::chooser::Chooser;
 use super::config::{BalancerConfig, Mutant, Policy};
-use super::demand::{self, Demand};
+use super::demand;
 use super::disk::record;
 use super::message::{Forward, Request};
 use super::queue::{self, Codel};
@@ -108,7 +108,7 @@ struct Unassigned {
     /// The end of the client's timeout on the balancer's clock, if expired tries are dropped.
     deadline: Option<Reading>,
     #[serde(default)]
-    demand: Option<Arc<Demand>>,
+    priority: i32,
     /// The reading of the balancer's monotonic clock at the arrival, if CoDel needs it.
     #[serde(default)]
     queued: Option<Reading>,
@@ -117,7 +117,7 @@ struct Unassigned {
 
 impl Unassigned {
     fn priority(&self) -> i32 {
-        demand::priority(self.demand.as_deref())
+        self.priority
     }
 }
 
@@ -209,7 +209,7 @@ impl Balancer {
     }
 
     fn on_request(&mut self, cx: &mut Context<'_>, client: NodeId, request: Request) {
-        let Request { op, attempt, key, answered, window, incarnation, sequence, demand } = request;
+        let Request { op, attempt, key, answered, window, incarnation, sequence } = request;
         let peer = self.clients.entry((client, incarnation)).or_default();
         if !peer.seen.insert(sequence) && self.config.mutant != Some(Mutant::ForwardDuplicates) {
             return;
@@ -220,6 +220,7 @@ impl Balancer {
             peer.tried.entry(op).or_default();
         }
         let answered = answered.as_deref().map_or(&[][..], Vec::as_slice);
+        let priority = demand::split(key.as_deref()).0.priority.unwrap_or(0);
         let mut new = Unassigned {
             id: TryId { client, op, attempt },
             incarnation,
@@ -227,7 +228,7 @@ impl Balancer {
             missing: self.config.fanout.saturating_sub(answered.len() as u32).max(1),
             taken: answered.iter().filter_map(|it| self.indices.get(it).copied()).collect(),
             deadline: None,
-            demand,
+            priority,
             queued: self.config.shedding.stamp(cx),
             arrived: cx.instant().time(),
         };
@@ -321,8 +322,8 @@ impl Balancer {
         self.forwards += 1;
         self.outstanding += 1;
         self.rate(server);
-        let (key, demand) = (it.key.clone(), it.demand.clone());
-        let forward = Forward { id, op, key, left, incarnation: cx.boots(), sequence, demand };
+
+        let forward = Forward { id, op, key: it.key.clone(), left, incarnation: cx.boots(), sequence };
         cx.send_at_once(node, Msg::Forward(forward));
         if let Some(timeout) = timeout {
             cx.arm(Timer::Expire(id, server), Span::exactly(timeout));

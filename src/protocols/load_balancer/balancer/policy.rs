@@ -9,6 +9,7 @@ use distlab_hashing::ring::{Hash, HashRing, Key, Server};
 use distlab_sim::{Reading, Time, Value};
 
 use super::super::config::Policy;
+use super::super::demand;
 use super::{Balancer, Context, Unassigned, count};
 
 /// The time constant of the peak latency that a user's policy sees. It is Finagle's default.
@@ -54,7 +55,7 @@ impl Balancer {
             }
             Policy::Choices(choices) => self.chooser.best_of(choices as usize, &mut |bound| below(cx, bound)),
             Policy::PeakEwma { decay } => self.choose_by_latency(cx, decay),
-            Policy::Hash { bound } => self.choose_by_key(cx, it.key.as_deref(), bound),
+            Policy::Hash { bound } => self.choose_by_key(cx, demand::split(it.key.as_deref()).1, bound),
             Policy::Custom(_) => self.ask_custom(cx, it),
         }
     }
@@ -117,7 +118,13 @@ impl Balancer {
             ])
         });
         let (attempt, random) = (i64::from(it.id.attempt), i64::from(cx.choose(1 << 30)));
-        let command = [it.key.clone().into(), attempt.into(), now.into(), random.into(), servers.collect()];
+        let command = [
+            demand::plain_key(it.key.as_ref()).into(),
+            attempt.into(),
+            now.into(),
+            random.into(),
+            servers.collect(),
+        ];
         match self.custom.as_mut()?.apply(&Op::Apply { command: Value::from_iter(command) }) {
             Answer::Value(Value::Int(index)) => candidates.get(usize::try_from(index).ok()?).copied(),
             _ => None,
