@@ -143,6 +143,11 @@ def test_an_unreadable_file_is_refused_with_the_reason(content, message):
         read(content)
 
 
+def test_a_path_in_place_of_times_points_to_read():
+    with pytest.raises(dl.ParameterTypeError, match=r"^times: .* RequestTrace.read\(path\)"):
+        dl.RequestTrace("access.log")
+
+
 def test_the_other_fields_of_a_log_are_chosen_by_name():
     trace = read(written(FORMATS["vhost_combined"]), key="path", client="address", cost="bytes", cost_unit="1us")
     assert (trace.keys[0], trace.clients[0], trace.costs[0]) == ("/a", "192.0.2.1", 0.000512)

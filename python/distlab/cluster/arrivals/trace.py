@@ -121,6 +121,8 @@ class RequestTrace(Savable):
         spread: bool | Duration | None = None,
         rename: Mapping[str, str] | None = None,
     ) -> None:
+        if isinstance(times, str | os.PathLike) or hasattr(times, "read"):
+            raise ParameterTypeError("times", times, "a list or an array; read a file with RequestTrace.read(path)")
         given = {"time": times, "key": keys, "kind": kinds, "client": clients, "cost": costs}
         arrays = Arrays({role: (f"{role}s", it) for role, it in given.items() if it is not None or role == "time"})
         fields = fields_of(arrays, None, Options.of(unit, origin, speed, rename, cost_unit, spread))
