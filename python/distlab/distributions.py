@@ -77,15 +77,44 @@ class Normal(Distribution):
         return {"normal": {"mean": nanoseconds(self.mean, "mean"), "sd": nanoseconds(self.sd, "sd")}}
 
 
+_Z_99 = 2.3263478740408408
+"""The 99th percentile of the standard normal distribution."""
+
+
 @dataclass(frozen=True)
 class LogNormal(Distribution):
-    """The log-normal distribution; ``sigma`` is the standard deviation of the logarithm.
+    """The log-normal distribution, a common model of network and disk latency. Give either ``sigma`` or ``p99``.
 
-    It is a common model of network and disk latency.
+    Parameters
+    ----------
+    median : duration
+        The median.
+    sigma : float, optional
+        The standard deviation of the logarithm.
+    p99 : duration, optional
+        The 99th percentile, from which ``sigma`` is computed.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> round(dl.LogNormal(median="10ms", p99="100ms").sigma, 2)
+    0.99
     """
 
     median: Duration
     sigma: float
+
+    def __init__(self, median: Duration, sigma: float | None = None, *, p99: Duration | None = None) -> None:
+        if (sigma is None) == (p99 is None):
+            raise ParameterTypeError("sigma", sigma, "either sigma or p99, as in LogNormal('10ms', p99='100ms')")
+        if p99 is not None:
+            ratio = nanoseconds(p99, "p99") / units.positive(median, "median")
+            if ratio < 1:
+                raise ParameterError("p99", p99, f"at least the median, {median}")
+            sigma = math.log(ratio) / _Z_99
+        object.__setattr__(self, "median", median)
+        object.__setattr__(self, "sigma", sigma)
+        self.__post_init__()
 
     def to_data(self) -> Any:
         sigma = units.number(self.sigma, "sigma", "a finite number, 0 or more", least=0)
