@@ -66,6 +66,7 @@ from .cluster.workload import Hotspot as Hotspot
 from .cluster.workload import Keys as Keys
 from .cluster.workload import Latest as Latest
 from .cluster.workload import Load as Load
+from .cluster.load_summary import LoadSummary as LoadSummary
 from .cluster.workload import Sequential as Sequential
 from .cluster.workload import UniformKeys as UniformKeys
 from .cluster.workload import Workload as Workload
@@ -104,6 +105,7 @@ from .errors import MachineError as MachineError
 from .errors import ManualModeError as ManualModeError
 from .errors import MemoryFault as MemoryFault
 from .errors import MissingKey as MissingKey
+from .errors import NoEffectWarning as NoEffectWarning
 from .errors import NotSimulated as NotSimulated
 from .errors import OutOfMemory as OutOfMemory
 from .errors import PageFault as PageFault

@@ -64,6 +64,22 @@ def seconds(nanos: int) -> float:
     return nanos / SECOND
 
 
+def duration_text(time: float) -> str:
+    """Format a duration in seconds with three significant digits and no exponent, in s, ms, µs or ns.
+
+    Examples
+    --------
+    >>> duration_text(9.514), duration_text(0.0009999), duration_text(86_400), duration_text(0)
+    ('9.51 s', '1 ms', '86,400 s', '0 s')
+    """
+    if time >= 999.5:
+        return f"{time:,.0f} s"
+    for unit, scale in (("s", 1.0), ("ms", 1e-3), ("µs", 1e-6), ("ns", 1e-9)):
+        if abs(time) >= 0.9995 * scale:
+            return f"{time / scale:.3g} {unit}"
+    return f"{time:.0f} s"
+
+
 def span(value: Duration | tuple[Duration, Duration], parameter: str) -> dict[str, int]:
     """Convert a duration, or a pair (shortest, longest), to a dict ``min, max`` of nanoseconds."""
     low, high = value if isinstance(value, tuple | list) and len(value) == 2 else (value, value)

@@ -622,7 +622,8 @@ class History(Savable):
     @property
     def latency(self) -> Latency:
         """The latencies of the operations."""
-        return Latency(self.columns["latency"], self.columns)
+        now = None if self._run_record is None else self._run_record.time
+        return Latency(self.columns["latency"], self.columns)._as_of(now)
 
     def counts(self) -> dict[str, int]:
         """Return the number of operations with each status: ``"ok"``, ``"fail"`` and ``"info"``."""

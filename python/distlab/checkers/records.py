@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import html
 import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any, Self
 
@@ -17,6 +18,7 @@ from .._core import nanoseconds
 from .._expect import LIST, NONE, PATH, expect
 from .._saved import Savable, written
 from ..errors import ParameterError, ParameterTypeError
+from ..errors.guesses import missing_attribute
 from ..frames import Columns
 from ._history_columns import STATUS
 
@@ -27,12 +29,14 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
     """The latencies of operations in seconds; nan for operations without a response.
 
     It behaves like an array: numpy, pandas and matplotlib accept it as one, and arithmetic and comparisons return
-    arrays. Statistics (``numpy.mean, median, std, var, min, max, sum, percentile, quantile``, and the methods of this
-    class) ignore operations without a response; ``values`` is the plain array.
+    arrays. ``values`` is the plain array.
 
-    Statistics, ``repr`` and all plots of latency count the same operations: every one that got a response, whether its
-    status is ``"ok"``, ``"fail"`` or ``"info"``. Use :meth:`only` to choose by status. Quantiles are interpolated
-    linearly, as ``numpy.quantile`` does by default.
+    Statistics count every operation that got a response, whether its status is ``"ok"``, ``"fail"`` or ``"info"``. Use
+    :meth:`only` to choose by status. Quantiles are interpolated linearly, as ``numpy.quantile`` does by default.
+
+    An unanswered request of a cluster takes at least as long as it has waited. If counting those waits gives a higher
+    quantile, median, mean or maximum, that lower bound is the result, also through numpy, and ``repr`` marks it with
+    ``≥``. So an outage is not hidden. ``min``, ``sum``, ``std`` and ``var`` count only responses.
 
     Attributes
     ----------
@@ -43,15 +47,62 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
     --------
     >>> import distlab as dl, numpy as np
     >>> latency = dl.Latency(np.array([0.1, 0.2, 0.4, np.nan]))
-    >>> float(latency.quantile(0.5)), float(np.percentile(latency, 50)), len(latency)
-    (0.2, 0.2, 4)
+    >>> latency.p50, float(np.percentile(latency, 50)), len(latency), latency.unanswered
+    (0.2, 0.2, 4, 1)
     >>> (latency * 1_000).tolist(), int((latency > 0.15).sum())
     ([100.0, 200.0, 400.0, nan], 2)
     """
 
+    _now: float | None = None  # the time until which the unanswered requests have waited, in seconds; None if unknown
+
     def __init__(self, values: NDArray[np.float64], columns: Mapping[str, Any] | None = None) -> None:
         self.values = values
         self._columns = columns
+
+    def _as_of(self, now: float | None) -> Self:
+        """Set the time until which the unanswered requests have waited, and return the latencies."""
+        self._now = now
+        return self
+
+    def _at_least(self, statistic: Callable[[NDArray[np.float64]], Any]) -> Any:
+        """Return a statistic of the responses or, if it is higher, of those and the waits of unanswered requests."""
+        values, answered = np.asarray(self.values), self._answered
+        found = statistic(answered if len(answered) else np.array([np.nan]))
+        if self._now is None or self._columns is None or len(answered) == len(values):
+            return found
+        waited = np.maximum(self._now - np.asarray(self._columns["invoked"]), 0)
+        # Requests that were only just sent would lower the statistic, although they say nothing about it.
+        return np.fmax(found, statistic(np.where(np.isnan(values), waited, values)))
+
+    @property
+    def unanswered(self) -> int:
+        """The number of operations without a response."""
+        return int(np.count_nonzero(np.isnan(self.values)))
+
+    @property
+    def p50(self) -> float:
+        """The median in seconds: ``quantile(0.5)``."""
+        return float(self.quantile(0.5))
+
+    @property
+    def p90(self) -> float:
+        """The 90th percentile in seconds: ``quantile(0.9)``."""
+        return float(self.quantile(0.9))
+
+    @property
+    def p95(self) -> float:
+        """The 95th percentile in seconds: ``quantile(0.95)``."""
+        return float(self.quantile(0.95))
+
+    @property
+    def p99(self) -> float:
+        """The 99th percentile in seconds: ``quantile(0.99)``."""
+        return float(self.quantile(0.99))
+
+    @property
+    def p999(self) -> float:
+        """The 99.9th percentile in seconds: ``quantile(0.999)``."""
+        return float(self.quantile(0.999))
 
     @property
     def _answered(self) -> NDArray[np.float64]:
@@ -99,12 +150,13 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
         columns = self._operations()
         chosen = np.isin(columns["status"], codes)
         kept = {name: np.asarray(column)[chosen] for name, column in columns.items()}
-        return Latency(kept["latency"], kept)
+        return Latency(kept["latency"], kept)._as_of(self._now)
 
     def quantile(self, q: Any) -> Any:
-        """Return latency quantiles in seconds, such as p99 for ``q=0.99``; nan if there are no responses.
+        """Return latency quantiles in seconds, such as p99 for ``q=0.99``; nan if there is nothing to count.
 
-        ``q`` is a number from 0 to 1, or an array of them.
+        ``q`` is a number from 0 to 1, or an array of them. If unanswered requests have waited longer, the result is a
+        lower bound.
 
         Raises
         ------
@@ -112,13 +164,11 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
             If ``q`` is anything else.
         """
         _check_quantiles(q)
-        answered = self._answered
-        return np.quantile(answered, q) if len(answered) else np.full(np.shape(q), np.nan)[()]
+        return self._at_least(lambda values: np.quantile(values, q))
 
     def mean(self) -> float:
-        """Return the mean latency in seconds; nan if there are no responses."""
-        answered = self._answered
-        return float(answered.mean()) if len(answered) else float("nan")
+        """Return the mean latency in seconds, which may be a lower bound; nan if there is nothing to count."""
+        return float(self._at_least(np.mean))
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the cumulative distribution (CDF) of the latencies: :func:`distlab.plot.latency_cdf`."""
@@ -141,6 +191,8 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
     def __array_function__(self, function: Any, _types: Any, arguments: Any, options: Any) -> Any:
         if function in _AGGREGATIONS and arguments and arguments[0] is self and "where" not in options:
             answered, rest = self._answered, arguments[1:]
+            if function in _LOWER_BOUNDS and "out" not in options and "weights" not in options:
+                return self._at_least(lambda values: function(values, *rest, **options))
             if not len(answered) and function is not np.sum:
                 answered = np.array([np.nan])
             return function(answered, *rest, **options)
@@ -153,10 +205,13 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
         return stream({"latency": np.asarray(self.values)}, len(self), requested_schema)
 
     def __getattr__(self, name: str) -> Any:
-        """Forward other attributes to the array. Aggregations such as ``max`` ignore missing responses."""
-        if name.startswith("_") or name == "values":
-            raise AttributeError(f"latencies have no attribute {name!r}")
-        return getattr(self._answered if name in ("min", "max", "sum", "std", "var") else self.values, name)
+        """Forward other attributes to the array. Aggregations such as ``min`` skip missing responses."""
+        if name.startswith("_") or name == "values" or not hasattr(self.values, name):
+            is_percentile = name[:1] == "p" and name[1:2].isdigit()
+            raise missing_attribute(self, name, {name: _ADVICE["percentile"]} if is_percentile else _ADVICE)
+        if name == "max":
+            return partial(np.max, self)
+        return getattr(self._answered if name in ("min", "sum", "std", "var") else self.values, name)
 
     def __len__(self) -> int:
         return len(self.values)
@@ -168,11 +223,17 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
         return self.values[index]
 
     def __repr__(self) -> str:
-        p50, p99 = self.quantile([0.5, 0.99])
         counted = np.asarray(self._operations()["status"])[~np.isnan(self.values)]
         others = f" ({np.count_nonzero(counted)} not ok)" if counted.any() else ""
-        counts = f"{len(counted)} responses{others} to {len(self)} requests"
-        return f"<Latency of {counts}: p50 {p50 * 1e3:.3g} ms, p99 {p99 * 1e3:.3g} ms>"
+        waiting = f", {self.unanswered} unanswered" if self.unanswered else ""
+        found, of_responses = self.quantile([0.5, 0.99]), Latency(self.values).quantile([0.5, 0.99])
+        shown = [
+            f"{name} {'' if value == plain else '≥ '}{units.duration_text(value)}"
+            for name, value, plain in zip(("p50", "p99"), found, of_responses, strict=True)
+            if not np.isnan(value)
+        ]
+        counts = f"{len(counted)} responses{others} to {len(self)} requests{waiting}"
+        return f"<Latency of {counts}{': ' if shown else ''}{', '.join(shown)}>"
 
 
 def _check_quantiles(q: Any) -> None:
@@ -190,6 +251,18 @@ def _check_quantiles(q: Any) -> None:
 
 _AGGREGATIONS = frozenset({np.mean, np.median, np.std, np.var, np.min, np.max, np.sum, np.percentile, np.quantile})
 """The numpy aggregations that must skip missing responses, since one nan would make their result nan."""
+
+_LOWER_BOUNDS = frozenset({np.mean, np.median, np.max, np.percentile, np.quantile})
+"""The aggregations for which the waits of unanswered requests give a lower bound."""
+
+_ADVICE = {
+    "percentile": "use p50, p90, p95, p99 or p999, or quantile(0.99) for any fraction",
+    "median": "use p50",
+    **dict.fromkeys(("describe", "summary"), "use summary() of the load, or pandas.Series(latency).describe()"),
+    **dict.fromkeys(("to_pandas", "to_series"), "use pandas.Series(latency)"),
+    "to_numpy": "use values",
+}
+"""The right call for each name that users guess."""
 
 
 def _plain(value: Any) -> Any:

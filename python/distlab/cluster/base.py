@@ -20,6 +20,8 @@ from ..errors import (
     SerializationError,
     UnknownNode,
 )
+from ..errors.guesses import explains_options
+from ..errors.vacuous import quietly
 from ..units import Duration
 from ._durations import in_nanoseconds
 from .by_hand import ByHand
@@ -40,6 +42,7 @@ from .options import (
 )
 from .own_nodes import OwnNodes
 from .pickling import Picklable
+from .placement import Placed, sites_by_name
 from .plan import Plan, from_core, to_core
 from .portrait import FAULT_VERBS, Verb
 from .running import LATER, PROGRAMS, Repeatable, opened
@@ -69,7 +72,9 @@ class Checkpoint(Protocol):
         """Return a cluster at that moment."""
 
 
-class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, Repeatable, Picklable, GoingLive):
+class Cluster(
+    Timed, FaultVerbs, ByHand, Wiring, Placed, Observed, Monitored, OwnNodes, Repeatable, Picklable, GoingLive
+):
     """A simulated cluster: nodes with their network, disks and clocks. The same seed gives the same run.
 
     Create one with a protocol's class, such as :class:`distlab.Raft`, or with :meth:`of` from your own nodes.
@@ -153,11 +158,18 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         settings = as_data(seed, network, disk, service, trace, manual, limits)
         if self._protocol:  # a built-in system has few kinds of messages, so counting them is cheap
             settings["network"]["count_kinds"] = True
+        if network is not None and isinstance(network.places, Mapping):
+            settings["network"]["places"]["of"] = self._assign_regions(sites_by_name(network.places), nodes)
+        self._note_settings(settings)
         self._begin(settings, nodes)
         if isinstance(service, Mapping):
             self._serve(service)
         if check_invariants is not False:
             self.watch(check_invariants)
+        if disk is not None:
+            self._check_disk()
+        if self._node_regions is not None:
+            self._warn_of_missing_servers()
         self._recorded_calls.clear()  # the calls so far are part of the constructor
         if type(self) is Cluster and self._made is not None:  # the caller may change its node objects later
             options = {name: it for name, it in self._made[1].items() if name != "nodes"}
@@ -206,6 +218,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         fits(NODE_BYTES * len(listed), "nodes", len(listed))  # before the names are made
         return Cluster({f"n{i}": node for i, node in enumerate(listed)}, **options)
 
+    @explains_options({"duration": "give the time by which every fault is repaired, as in until={value}"})
     def nemesis(
         self,
         *hazards: str | Hazard,
@@ -241,6 +254,11 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
             The faults and their times in seconds, in order. You can save, plot and shrink the plan, or apply it to
             another cluster. It depends only on the arguments and the seed, not on the run.
 
+        Warns
+        -----
+        NoEffectWarning
+            If the arguments leave no room for faults, or the faults of a hazard cannot change the run.
+
         Examples
         --------
         >>> import distlab as dl
@@ -254,17 +272,16 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         start_ns = self._world.now if start is None else nanoseconds(start, "start")
         if (until_ns := nanoseconds(until, "until")) <= start_ns:
             raise ParameterError("until", until, f"a time after the start, which is {units.seconds(start_ns):g} s")
-        drawn = self._random_plan(
-            hazards,
-            start_ns,
-            until_ns,
-            self.nodes if nodes is None else units.members(nodes, "nodes", "a list of names of nodes"),
-            most_down,
-            zones,
-            self.seed if seed is None else units.seed(seed),
-        )
+        targets = self.nodes if nodes is None else units.members(nodes, "nodes", "a list of names of nodes")
+        groups = [units.members(it, "zones", _ZONES) for it in units.listed(zones, "zones", _ZONES)]
+
+        def draw(some: Iterable[str | Hazard], seed: int) -> Plan:
+            return self._random_plan(some, start_ns, until_ns, targets, most_down, groups, seed)
+
+        drawn = draw(hazards, self.seed if seed is None else units.seed(seed))
         plan = planned(drawn)
         self._plan_faults(plan)
+        self._check_nemesis([Hazard.of(it) for it in hazards], drawn, draw, has_zones=bool(groups))
         return plan
 
     def _random_plan(
@@ -301,26 +318,43 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
         return self.nodes
 
     def _plan_fault(self, time_ns: int, fault: str | Mapping[str, Any]) -> None:
-        self._plan_faults(Plan([(units.seconds(time_ns), fault)]))
+        self._plan_faults(plan := Plan([(units.seconds(time_ns), fault)]))
+        self._check_plan(plan)
 
     @journaled
     def _plan_faults(self, plan: Plan) -> None:
         self._world.schedule_all(plan._for(self))
+        self._note_faults(plan)
         if plan.schedule is not None:
             plan.schedule._begin(self._world)
 
-    @journaled
     def strike(self, fault: str | Mapping[str, Any]) -> Self:
         if not isinstance(fault, str | Mapping):
             raise ParameterTypeError("fault", fault, "a fault as data, such as {'crash': {'node': 'n0'}}")
-        fault = in_nanoseconds(fault, "fault")
-        resolved = to_core(fault, self._world.names, self._roles) if self._roles else fault
-        with self._annotating_violations():
-            self._world.apply(resolved)
+        with self._written("strike", (fault,), {}):
+            fault = in_nanoseconds(fault, "fault")
+            resolved = to_core(fault, self._world.names, self._roles) if self._roles else fault
+            with self._annotating_violations():
+                self._world.apply(resolved)
+        # Outside the record, which would drop the call if a filter turned the warning into an error.
+        self._note_faults([(self.now, fault)])
+        self._check_plan([(self.now, fault)])
+        self._check_roles()
         return self
 
     def _fault(self, fault: str | Mapping[str, Any]) -> None:
         self.strike(fault)
+
+    def _faulted_cluster(self) -> Cluster:
+        return self
+
+    def _faults_after(self, duration_ns: int) -> FaultVerbs:
+        return self.at(f"{self._world.now + duration_ns}ns")
+
+    def _after_run(self) -> None:
+        """Report the problems that only running can show."""
+        self._verify_places()
+        self._check_roles()
 
     def _register_lie(self, function: Callable[[str, Any], object]) -> int:
         return self._world.add_lie(function)
@@ -544,7 +578,8 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
     def _start_fault_workload(self, start: float, until: float) -> None:
         """Start the workload of the fault model, which runs while faults are injected."""
         if self.tolerance.load is not None:
-            self.workload(**self.tolerance.load, start=start, until=until)
+            with quietly():  # every run of a swarm would repeat the warning
+                self.workload(**self.tolerance.load, start=start, until=until)
 
     # -- model checking -------------------------------------------------------------------------------
 
@@ -655,7 +690,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, OwnNodes, 
 
     def _join(self, nodes: Mapping[str, Any]) -> None:
         """Add nodes and start them."""
-        self._world.spawn(dict(nodes))
+        self._spawn_in_regions(nodes)
         with self._annotating_violations():
             self._world.start_nodes()
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Self
 
@@ -15,8 +15,10 @@ from .._core import nanoseconds
 from .._setting import Setting
 from ..distributions import distribution
 from ..errors import ParameterError, ParameterTypeError
+from ..errors.guesses import missing_attribute
 from ..units import Duration
 from ._durations import in_nanoseconds
+from ._verbs import METHOD_ADVICE, ended_by_defaults, verb
 from .lying import with_values
 
 if TYPE_CHECKING:
@@ -51,6 +53,21 @@ HAZARD_KINDS: Mapping[str, Any] = {
     "bridge": "bridge",
 }
 """The fault that each named hazard injects, with its default parameters."""
+
+
+_REPAIRS: Mapping[str, tuple[str, Mapping[str, Any]]] = {
+    "crash": ("recover", {}),
+    "wipe": ("recover", {}),
+    "pause": ("resume", {}),
+    "clock_freeze": ("clock_thaw", {}),
+    "slow": ("slow", {"factor": 1.0, "extra": 0}),
+    "disk_slow": ("disk_slow", {"factor": 1.0, "extra": 0}),
+    "disk_lie": ("disk_lie", {"probability": 0.0}),
+    "disk_full": ("disk_full", {"full": False}),
+    "omit": ("omit", {"send": 0.0, "receive": 0.0}),
+    "lie": ("lie", {"how": "truth"}),
+}
+"""The repair of each fault of a node: its kind, and the fields in which it differs from the fault."""
 
 
 def _is_json(value: Any) -> bool:
@@ -127,8 +144,51 @@ class Hazard(Setting):
 class FaultVerbs(RenamedMethods):
     """Methods that inject faults: immediately on a cluster, or at a scheduled time after :meth:`Cluster.at`.
 
-    Every method returns the object it was called on, so that calls can be chained.
+    Every method returns the object it was called on, so that calls can be chained. With ``duration=``, the fault is
+    repaired after that time. A fault that cannot change the run issues a :class:`NoEffectWarning`.
     """
+
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> Any:
+            if name in METHOD_ADVICE:
+                raise missing_attribute(self, name, METHOD_ADVICE)
+            return object.__getattribute__(self, name)  # raises the original error, which may come from a property
+
+    def _faulted_cluster(self) -> Cluster | None:
+        """Return the cluster that the faults hit; None for a plan."""
+        return None
+
+    def _faults_after(self, duration_ns: int) -> FaultVerbs:
+        """Return the object that schedules faults so much later than this one does."""
+        raise TypeError("faults need a Cluster, a Schedule or a Plan")  # pragma: no cover
+
+    def _repairs(self, duration: Duration | None) -> FaultVerbs | None:
+        """Validate the duration of a fault, and return the object that schedules its repair, if it has one."""
+        return None if duration is None else self._faults_after(units.positive(duration, "duration"))
+
+    def _on_each(
+        self, nodes: Sequence[str], fault: str, fields: Mapping[str, Any], duration: Duration | None = None
+    ) -> Self:
+        """Inject a fault into each node, and schedule its repair if it has a duration."""
+        later = self._repairs(duration)
+        for node in self._unknown_first(nodes):
+            self._do(fault, node=node, **fields)
+            if later is not None:
+                repair, changes = _REPAIRS[fault]
+                later._do(repair, **{"node": node, **(fields if repair == fault else {}), **changes})
+        return self
+
+    def _unknown_first(self, nodes: Sequence[str]) -> Sequence[str]:
+        """Validate the types of names. Put unknown ones first, so that their error comes before any fault."""
+        for node in nodes:
+            if isinstance(node, list | tuple | set | frozenset):
+                raise ParameterTypeError("node", node, "names as separate arguments, as in crash(*nodes)")
+            units.text(node, "node", "the name of a node, or a role (options go by name, as in duration=1)")
+        if len(nodes) == 1 or (cluster := self._faulted_cluster()) is None:
+            return nodes
+        roles = cluster._roles
+        return sorted(nodes, key=lambda node: cluster._world.has_node(node) or node in roles)
 
     def _fault(self, fault: str | Mapping[str, Any]) -> None:
         raise TypeError("faults need a Cluster, a Schedule or a Plan")  # pragma: no cover
@@ -161,13 +221,24 @@ class FaultVerbs(RenamedMethods):
         self._fault(fault)
         return self
 
-    def crash(self, node: str, *, lose_unsynced: bool = True, torn: bool = False, corrupt: bool = False) -> Self:
-        """Crash a node. It loses its memory, all writes not yet durable, and the messages that wait for those writes.
+    @verb
+    def crash(
+        self,
+        node: str,
+        *others: str,
+        duration: Duration | None = None,
+        lose_unsynced: bool = True,
+        torn: bool = False,
+        corrupt: bool = False,
+    ) -> Self:
+        """Crash nodes. Each loses its memory, all writes not yet durable, and the messages that wait for those writes.
 
         Parameters
         ----------
-        node : str
-            The node to crash.
+        node, *others : str
+            The nodes to crash.
+        duration : duration, optional
+            The time after which they restart; by default they stay down until :meth:`recover`.
         lose_unsynced : bool
             Whether the machine loses power. If False, only the process is killed (``kill -9``), and the operating
             system still completes its writes, unless the machine loses power before that. It also closes the
@@ -188,69 +259,120 @@ class FaultVerbs(RenamedMethods):
         >>> raft = dl.Raft(3, seed=1)
         >>> raft.crash("n0").up("n0")
         False
+        >>> raft.crash("n1", "n2", duration="1s").up("n2"), raft.run_for("1s").up("n2")
+        (False, True)
         """
-        return self._do("crash", node=node, lose_unsynced=lose_unsynced, torn=torn, corrupt=corrupt)
+        fields = {"lose_unsynced": lose_unsynced, "torn": torn, "corrupt": corrupt}
+        return self._on_each((node, *others), "crash", fields, duration)
 
-    def recover(self, node: str) -> Self:
-        """Restart a crashed node from the contents of its disk."""
-        return self._do("recover", node=node)
+    @verb
+    def recover(self, node: str, *others: str) -> Self:
+        """Restart crashed nodes from the contents of their disks."""
+        return self._on_each((node, *others), "recover", {})
 
-    def wipe(self, node: str) -> Self:
-        """Crash a node and erase its disk. ``recover`` restarts it."""
-        return self._do("wipe", node=node)
+    @verb
+    def wipe(self, node: str, *others: str, duration: Duration | None = None) -> Self:
+        """Crash nodes and erase their disks. They restart after ``duration``, or with ``recover``."""
+        return self._on_each((node, *others), "wipe", {}, duration)
 
-    def pause(self, node: str) -> Self:
-        """Pause a node, as a long garbage collection does. Messages, calls and timers wait until it resumes.
+    @verb
+    def pause(self, node: str, *others: str, duration: Duration | None = None) -> Self:
+        """Pause nodes, as a long garbage collection does. Messages, calls and timers wait until they resume.
 
         A waiting timer does not fire if the node cancels or sets it again first. If a node is paused while it is down
         and then recovers, it starts, and counts as up, only when it resumes.
         """
-        return self._do("pause", node=node)
+        return self._on_each((node, *others), "pause", {}, duration)
 
-    def resume(self, node: str) -> Self:
-        """Resume a paused node. It first processes the input that was queued during the pause."""
-        return self._do("resume", node=node)
+    @verb
+    def resume(self, node: str, *others: str) -> Self:
+        """Resume paused nodes. Each first processes the input that was queued during the pause."""
+        return self._on_each((node, *others), "resume", {})
 
-    def slow(self, node: str, *, factor: float = 1.0, extra: Duration = 0.0) -> Self:
-        """Multiply a node's service time by ``factor`` and add ``extra``. The defaults end the fault."""
-        allowed = "a finite number above 0"
-        factor = units.number(factor, "factor", allowed)
-        return self._do("slow", node=node, factor=factor, extra=nanoseconds(extra, "extra"))
+    @verb
+    @ended_by_defaults("slow", "factor", "extra")
+    def slow(
+        self, node: str, *others: str, factor: float = 1.0, extra: Duration = 0.0, duration: Duration | None = None
+    ) -> Self:
+        """Multiply the service time of nodes by ``factor`` and add ``extra``. The defaults end the fault.
 
-    def partition(self, *groups: Iterable[str]) -> Self:
+        The service time is 0 unless the cluster has ``service=``, so ``factor`` alone needs that option.
+        """
+        return self._on_each((node, *others), "slow", _slowdown(factor, extra), duration)
+
+    @verb
+    def partition(self, *groups: Iterable[str], duration: Duration | None = None) -> Self:
         """Partition the network: messages between groups are lost. Nodes in no group, such as clients, reach all nodes.
+
+        Parameters
+        ----------
+        *groups : list of str
+            The sides of the partition. A single group is separated from the rest of the cluster's ``nodes``.
+        duration : duration, optional
+            The time until :meth:`heal`, which also ends all other partitions, cuts and isolations.
 
         Examples
         --------
         >>> import distlab as dl
         >>> raft = dl.Raft(5, seed=1)
-        >>> raft.partition(["n0", "n1"], ["n2", "n3", "n4"]).heal().now
-        0.0
+        >>> ("n1", "n4") in raft.partition(["n0", "n1"]).cuts, raft.heal().cuts
+        (True, [])
         >>> raft.partition(["n0", "n1"], ["n1", "n2"])
         Traceback (most recent call last):
         ...
         distlab.ParameterError: groups: expected disjoint groups, got 'n1 is listed twice'
         """
-        return self._do("partition", groups=[units.members(it, "groups", "lists of names of nodes") for it in groups])
+        later = self._repairs(duration)
+        sides = [units.members(it, "groups", "lists of names of nodes, such as ['n0', 'n1']") for it in groups]
+        self._do("partition", groups=[*sides, self._other_side(sides[0])] if len(sides) == 1 else sides)
+        if later is not None:
+            later.heal()
+        return self
 
-    def cut(self, a: str, b: str, *, oneway: bool = False) -> Self:
+    def _other_side(self, group: Sequence[str]) -> list[str]:
+        """Return the cluster's nodes that are not in a group."""
+        if (cluster := self._faulted_cluster()) is None:
+            raise ParameterError("groups", group, "at least two groups, since a plan does not know the other nodes")
+        if roles := [it for it in group if it in cluster._roles and not cluster._world.has_node(it)]:
+            allowed = f"names of nodes in a single group; to cut off a role, use isolate({roles[0]!r})"
+            raise ParameterError("groups", group, allowed)
+        named = {it for it in group if isinstance(it, str)}
+        if not (rest := [it for it in cluster.nodes if it not in named]):
+            raise ParameterError("groups", group, "at least two groups, or one that leaves out some node")
+        return rest
+
+    @verb
+    def cut(self, a: str, b: str, *, oneway: bool = False, duration: Duration | None = None) -> Self:
         """Cut the link between two nodes; with ``oneway`` only the direction from ``a`` to ``b``."""
+        later = self._repairs(duration)
         with units.called("a", "from"), units.called("b", "to"):
-            return self._do("cut", **{"from": a, "to": b, "oneway": oneway})
+            self._do("cut", **{"from": a, "to": b, "oneway": oneway})
+        if later is not None:
+            later.restore_link(a, b, oneway=oneway)
+        return self
 
+    @verb
     def restore_link(self, a: str, b: str, *, oneway: bool = False) -> Self:
         """Repair a link that was cut; with ``oneway`` only the direction from ``a`` to ``b``."""
         with units.called("a", "from"), units.called("b", "to"):
             return self._do("mend", **{"from": a, "to": b, "oneway": oneway})
 
-    def isolate(self, node: str) -> Self:
-        """Cut a node off from all others, clients included."""
-        return self._do("isolate", node=node)
+    @verb
+    def isolate(self, node: str, *others: str, duration: Duration | None = None) -> Self:
+        """Cut each of these nodes off from all others, clients included. After ``duration`` comes :meth:`heal`."""
+        later = self._repairs(duration)
+        self._on_each((node, *others), "isolate", {})
+        if later is not None:
+            later.heal()
+        return self
 
+    @verb
     def heal(self) -> Self:
         """End all cuts, partitions and isolations."""
         return self._do("heal")
 
+    @verb
+    @ended_by_defaults("weather", "loss", "duplicate", "corrupt", "delay")
     def degrade_link(
         self,
         src: str | None = None,
@@ -260,6 +382,7 @@ class FaultVerbs(RenamedMethods):
         duplicate: float = 0.0,
         corrupt: float = 0.0,
         delay: Any = None,
+        duration: Duration | None = None,
     ) -> Self:
         """Add loss, duplication, corruption or delay to the links from ``src`` to ``dst``; None means all nodes.
 
@@ -275,7 +398,10 @@ class FaultVerbs(RenamedMethods):
             The probability that a message is corrupted. The receiver detects this by its checksum and drops it.
         delay : Distribution, duration, or pair of durations, optional
             A time added to every delivery.
+        duration : duration, optional
+            The time after which the fault ends.
         """
+        later = self._repairs(duration)
         effects: dict[str, Any] = {
             "loss": units.probability(loss, "loss"),
             "duplicate": units.probability(duplicate, "duplicate"),
@@ -284,37 +410,51 @@ class FaultVerbs(RenamedMethods):
         if delay is not None:
             effects["delay"] = distribution(delay, "delay")
         with units.called("src", "from"), units.called("dst", "to"):
-            return self._do("weather", **{"from": src, "to": dst, "weather": effects})
+            self._do("weather", **{"from": src, "to": dst, "weather": effects})
+        if later is not None:
+            later.degrade_link(src, dst, loss=0.0)
+        return self
 
-    def corrupt(self, probability: float, src: str | None = None, dst: str | None = None) -> Self:
+    @verb
+    def corrupt(
+        self, probability: float, src: str | None = None, dst: str | None = None, *, duration: Duration | None = None
+    ) -> Self:
         """Corrupt messages with this probability, so that they are dropped. Short for ``degrade_link(corrupt=...)``."""
-        return self.degrade_link(src, dst, corrupt=units.probability(probability, "probability"))
+        timed: dict[str, Any] = {} if duration is None else {"duration": duration}  # an override may lack it
+        return self.degrade_link(src, dst, corrupt=units.probability(probability, "probability"), **timed)
 
+    @verb
+    @ended_by_defaults("omit", "send", "receive")
     def omit(
         self,
         node: str,
-        *,
+        *others: str,
         send: float = 0.0,
         receive: float = 0.0,
         peer: str | None = None,
         kind: str | None = None,
+        duration: Duration | None = None,
     ) -> Self:
-        """Make a node drop some of the messages that it sends or receives (an omission fault). The defaults end it.
+        """Make nodes drop some of the messages that they send or receive (an omission fault). The defaults end it.
 
         Parameters
         ----------
-        node : str
-            The faulty node.
+        node, *others : str
+            The faulty nodes.
         send, receive : float
             The probability that a message it sends, or should receive, is lost.
         peer : str, optional
             Only messages to or from this node.
         kind : str, optional
             Only messages of this kind, such as ``"append_entries"``.
+        duration : duration, optional
+            The time after which the fault ends.
         """
         rates = {"send": units.probability(send, "send"), "receive": units.probability(receive, "receive")}
-        return self._do("omit", node=node, peer=peer, kind=kind, **rates)
+        return self._on_each((node, *others), "omit", {"peer": peer, "kind": kind, **rates}, duration)
 
+    @verb
+    @ended_by_defaults("lie", "function", "set", "replay", "slight", "sender")
     def lie(
         self,
         node: str,
@@ -327,6 +467,7 @@ class FaultVerbs(RenamedMethods):
         peer: str | None = None,
         kind: str | None = None,
         rate: float = 1.0,
+        duration: Duration | None = None,
     ) -> Self:
         """Make a node send false messages (a Byzantine fault).
 
@@ -356,6 +497,8 @@ class FaultVerbs(RenamedMethods):
             Only messages of this kind, such as ``"request_vote_reply"``; all kinds by default.
         rate : float
             The probability that a message is false.
+        duration : duration, optional
+            The time after which the fault ends.
 
         Raises
         ------
@@ -403,11 +546,13 @@ class FaultVerbs(RenamedMethods):
             )
         elif sender is not None:
             how = {"as": units.name(sender, "sender", "the name of a node")}
-        return self._do("lie", node=node, how=how, peer=peer, kind=kind, rate=units.probability(rate, "rate"))
+        fields = {"how": how, "peer": peer, "kind": kind, "rate": units.probability(rate, "rate")}
+        return self._on_each((node,), "lie", fields, duration)
 
     def _register_lie(self, function: Callable[[str, Any], object]) -> int:
         raise ParameterTypeError("function", function, "a lie given as data, since a plan cannot hold a function")
 
+    @verb
     def skew(self, node: str, *, offset: Duration | None = None, drift_ppm: float | None = None) -> Self:
         """Step a node's clock by ``offset``, or make it run ``drift_ppm`` parts per million fast. Both may be negative.
 
@@ -430,6 +575,7 @@ class FaultVerbs(RenamedMethods):
             self._do("clock_drift", node=node, ppb=round(drift * 1_000))
         return self
 
+    @verb
     def wander(self, node: str, *, step_ppm: float = 0.1, most_ppm: float = 50.0, every: Duration = "1s") -> Self:
         """Vary the rate of a node's clock in a random walk, as temperature varies the rate of real clocks.
 
@@ -469,30 +615,45 @@ class FaultVerbs(RenamedMethods):
         interval = units.positive(every, "every")
         return self._do("clock_wander", node=node, every=interval, step_ppb=step, most_ppb=most)
 
-    def freeze(self, node: str) -> Self:
-        """Stop a node's clock, and with it the node's timers."""
-        return self._do("clock_freeze", node=node)
+    @verb
+    def freeze(self, node: str, *others: str, duration: Duration | None = None) -> Self:
+        """Stop the clocks of nodes, and with them their timers."""
+        return self._on_each((node, *others), "clock_freeze", {}, duration)
 
-    def thaw(self, node: str) -> Self:
-        """Restart a clock that :meth:`freeze` stopped."""
-        return self._do("clock_thaw", node=node)
+    @verb
+    def thaw(self, node: str, *others: str) -> Self:
+        """Restart clocks that :meth:`freeze` stopped."""
+        return self._on_each((node, *others), "clock_thaw", {})
 
-    def disk_lies(self, node: str, probability: float = 1.0) -> Self:
+    @verb
+    def disk_lies(self, node: str, probability: float = 1.0, *, duration: Duration | None = None) -> Self:
         """Make a node's disk acknowledge writes that are not durable, with this probability. 0 ends the fault."""
-        return self._do("disk_lie", node=node, probability=units.probability(probability, "probability"))
+        fields = {"probability": units.probability(probability, "probability")}
+        return self._on_each((node,), "disk_lie", fields, duration)
 
-    def disk_slow(self, node: str, *, factor: float = 1.0, extra: Duration = 0.0) -> Self:
-        """Multiply the sync time of a node's disk by ``factor`` and add ``extra``. The defaults end the fault."""
-        factor = units.number(factor, "factor", "a finite number above 0")
-        return self._do("disk_slow", node=node, factor=factor, extra=nanoseconds(extra, "extra"))
+    @verb
+    @ended_by_defaults("disk_slow", "factor", "extra")
+    def disk_slow(
+        self, node: str, *others: str, factor: float = 1.0, extra: Duration = 0.0, duration: Duration | None = None
+    ) -> Self:
+        """Multiply the sync time of the nodes' disks by ``factor`` and add ``extra``. The defaults end the fault.
 
-    def disk_full(self, node: str, full: bool = True) -> Self:
+        The sync time is 0 unless the cluster has ``disk=``, so ``factor`` alone needs that option.
+        """
+        return self._on_each((node, *others), "disk_slow", _slowdown(factor, extra), duration)
+
+    @verb
+    def disk_full(self, node: str, full: bool = True, *, duration: Duration | None = None) -> Self:
         """Fill a node's disk, so that no write becomes durable. ``full=False`` ends the fault."""
-        return self._do("disk_full", node=node, full=full)
+        return self._on_each((node,), "disk_full", {"full": full}, duration)
 
     # The old names.
     mend = restore_link
     weather = degrade_link
+
+
+def _slowdown(factor: float, extra: Duration) -> dict[str, Any]:
+    return {"factor": units.number(factor, "factor", "a finite number above 0"), "extra": nanoseconds(extra, "extra")}
 
 
 @dataclass(frozen=True)
@@ -515,6 +676,12 @@ class Schedule(FaultVerbs):
 
     def _fault(self, fault: str | Mapping[str, Any]) -> None:
         self._cluster._plan_fault(self._time_ns, fault)
+
+    def _faulted_cluster(self) -> Cluster:
+        return self._cluster
+
+    def _faults_after(self, duration_ns: int) -> Schedule:
+        return self._cluster.at(f"{self._time_ns + duration_ns}ns")
 
     def _register_lie(self, function: Callable[[str, Any], object]) -> int:
         return self._cluster._register_lie(function)
@@ -549,6 +716,7 @@ class Schedule(FaultVerbs):
         <Raft of 3 nodes at 2 s, seed 1>
         """
         self._cluster._check_service(takes, node, kind)
+        self._cluster._note_service([(node, distribution(takes, "takes"))])
         return self._later("service", takes, node, kind)
 
     def _later(self, verb: str, *arguments: Any) -> Schedule:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Concatenate, NamedTuple, ParamSpec, Self,
 from .. import units
 from .._aliases import normalized
 from ..errors import InvariantViolation, ParameterError, ParameterTypeError, UnknownNode
+from ..errors.vacuous import quietly
 from . import watching
 from .plan import Plan, brief, from_core
 from .source import Source, refusal
@@ -85,7 +86,8 @@ class RecordedCall(NamedTuple):
             cluster._connect()
         else:
             options = {name: _in(cluster, it) for name, it in self.options.items()}
-            getattr(cluster, self.name)(*(_in(cluster, it) for it in self.arguments), **options)
+            with quietly():  # the original call has issued its warnings
+                getattr(cluster, self.name)(*(_in(cluster, it) for it in self.arguments), **options)
 
     @property
     def faults(self) -> Plan:
@@ -323,7 +325,8 @@ class RunRecord(NamedTuple):
         if self.made is None or self.left_out:
             raise ValueError(f"the cluster was loaded from a file, or more than {MAX_CALLS:,} calls were made on it")
         arguments, options = self.made
-        cluster = self.kind(*arguments, **options)
+        with quietly():
+            cluster = self.kind(*arguments, **options)
         if self.tolerance is not None:
             cluster.tolerance = self.tolerance
 

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from .. import units
-from .._core import nanoseconds
 from .._setting import Setting
 from ..distributions import (
     Constant,
@@ -22,10 +21,10 @@ from ..distributions import (
     Uniform,
     Weibull,
     distribution,
-    plain_numbers,
 )
 from ..errors import ParameterError
 from ..units import Bandwidth, Duration
+from .placement import places_data
 
 __all__ = [
     "Constant",
@@ -59,11 +58,14 @@ class Network(Setting):
         size, and later ones queue. None: no limit.
     fifo : bool
         Whether the messages of a link arrive in the order in which they were sent.
-    places : sequence of int, optional
-        The location (such as a data center) of each node, as an index into ``between``: node ``i`` is at
-        ``places[i % len(places)]``.
-    between : square matrix of durations, optional
-        The one-way delay between each pair of locations, which is added to the latency.
+    places : mapping of str to str, or sequence of int, optional
+        The region (such as a data center) of each server and client by name, with ``"*"`` for all others:
+        ``{"n0": "eu", "ann": "us", "*": "eu"}``. In a list of indexes into ``between``, the ``i``-th node that is
+        created, whether server or client, is at ``places[i % len(places)]``.
+    between : duration, mapping, or square matrix of durations, optional
+        The one-way delay between regions, which is added to the latency. For named regions it is one duration for all
+        pairs, or one for each: ``{("eu", "us"): "40ms"}``. A pair counts for both directions, unless both are given.
+        For numbered regions it is a matrix.
     count_bytes : bool
         Whether ``metrics["bytes"]`` counts bytes even if no bandwidth is set.
     interface : float or str, optional
@@ -97,8 +99,8 @@ class Network(Setting):
     duplicate: float = 0.0
     bandwidth: Bandwidth | None = None
     fifo: bool = False
-    places: Sequence[int] | None = None
-    between: Sequence[Sequence[Duration]] | None = None
+    places: Mapping[str, str] | Mapping[str, int] | Sequence[int] | None = None
+    between: Duration | Mapping[tuple[str, str], Duration] | Sequence[Sequence[Duration]] | None = None
     count_bytes: bool = False
     interface: Bandwidth | None = None
     backbone: Bandwidth | None = None
@@ -118,14 +120,10 @@ class Network(Setting):
         for name in ("bandwidth", "interface", "backbone"):
             if (rate := getattr(self, name)) is not None:
                 data[name] = int(units.bandwidth(rate, f"network.{name}"))
-        for name in ("places", "between"):
-            if getattr(self, name) is not None:
-                units.listed(getattr(self, name), f"network.{name}", "a list, one item for each place")
         if (self.places is None) != (self.between is None):
             raise ParameterError("network.places", self.places, "given together with between, or neither")
-        if self.places is not None and self.between is not None:
-            rows = [[nanoseconds(it, "network.between") for it in plain_numbers(row)] for row in self.between]
-            data["places"] = {"of": list(plain_numbers(self.places)), "between": rows}
+        if self.places is not None:
+            data["places"] = places_data(self.places, self.between)
         return data
 
 

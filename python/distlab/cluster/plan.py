@@ -246,6 +246,7 @@ class Plan(Savable, list[tuple[float, Any]]):
         """Schedule all faults on a cluster. If any fault is invalid for that cluster, none is scheduled.
 
         The :attr:`schedule` begins too. If it names clients that the cluster lacks, it is left out with a warning.
+        Faults that cannot change the run issue a :class:`NoEffectWarning`.
 
         Returns
         -------
@@ -280,7 +281,9 @@ class Plan(Savable, list[tuple[float, Any]]):
         if self.schedule is not None and (missing := sorted(self.schedule.nodes.difference(cluster._world.names))):
             warn_at_caller(f"only the faults are applied: the schedule needs {', '.join(missing)}", RuntimeWarning)
             plan = _as_is(self)
-        cluster._plan_faults(planned(plan))
+        cluster._plan_faults(applied := planned(plan))
+        if applied is plan:  # and not a candidate of shrinking
+            cluster._check_plan(plan)
         return cluster
 
     def _for(self, cluster: Cluster) -> list[tuple[int, Any]]:
@@ -488,6 +491,9 @@ class Draft(FaultVerbs):
                 units.name(fields[name], name, "the name of a node, or a role")
         with units.called("fault", "faults[0]"):
             self.plan += [(units.seconds(self._time_ns), fault)]
+
+    def _faults_after(self, duration_ns: int) -> Draft:
+        return Draft(self.plan, self._time_ns + duration_ns)
 
     def at(self, time: Duration) -> Draft:
         """Add the next faults at another time."""

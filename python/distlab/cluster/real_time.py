@@ -14,6 +14,7 @@ from .._core import World
 from ..errors import ClusterBusy, LiveError
 from ..units import Duration
 from .base import Cluster
+from .fault_effects import Uses
 from .faults import Hazard
 from .journal import journaled
 from .plan import Plan
@@ -125,6 +126,7 @@ class RealTime(Cluster):
         self._check_faults(fault for _, fault in plan)
         now_ns = self._world.now
         self._world.schedule_all([(max(at_ns, now_ns), fault) for at_ns, fault in plan._for(self)])
+        self._note_faults(plan)
 
     def _random_plan(self, hazards: Iterable[str | Hazard], *rest: Any, **options: Any) -> Plan:
         hazards = list(hazards)
@@ -140,6 +142,9 @@ class RealTime(Cluster):
                 for name in (kind, *given):
                     if name in self._refused_faults:
                         raise unavailable(f"the fault {name!r}", self._refused_faults[name])
+
+    def _machine_use(self, node: str | None) -> Uses:
+        return Uses()  # a process has all parts of a machine, and the faults that cannot act are refused
 
     def _register_lie(self, function: Callable[[str, Any], object]) -> NoReturn:
         raise unavailable("the fault 'lie'", _OWN_MESSAGES)

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from ..errors.vacuous import quietly
 from .plan import Plan
 
 __all__ = ["Limit", "MutantScenario", "Provocation"]
@@ -48,10 +49,11 @@ class MutantScenario:
 
     def prepare(self, cluster: Any) -> None:
         """Apply the faults to a new cluster, and call ``begin`` with it."""
-        if self.faults:
-            self.faults.apply(cluster)
-        if self.begin is not None:
-            self.begin(cluster)
+        with quietly():  # the user did not choose these faults
+            if self.faults:
+                self.faults.apply(cluster)
+            if self.begin is not None:
+                self.begin(cluster)
 
 
 Provocation = MutantScenario

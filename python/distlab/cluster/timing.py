@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Self, cast
 from .. import units
 from .._core import nanoseconds
 from ..errors import ParameterError, ParameterTypeError
+from ..errors.guesses import explains_options
 from ..units import Duration
 from .faults import Schedule
 from .journal import Journal
@@ -34,6 +35,7 @@ class Timed(Journal):
     if TYPE_CHECKING:
 
         def _annotating_violations(self) -> AbstractContextManager[None]: ...
+        def _after_run(self) -> None: ...
 
     @property
     def now(self) -> float:
@@ -62,6 +64,7 @@ class Timed(Journal):
         """
         return self._run(self._world.now + nanoseconds(duration, "duration"), progress)
 
+    @explains_options({"duration": "use run_for({value}), or give the time at which to stop as until="})
     def run(self, until: Duration | None = None, *, progress: bool = False) -> Self:
         """Run until a simulated time; with None, until no event is left. Returns the cluster.
 
@@ -77,6 +80,7 @@ class Timed(Journal):
             with self._annotating_violations():
                 self._world.run_until(None)
             self._is_between = False
+            self._after_run()
             return self
         time_ns = nanoseconds(until, "until")
         if self._is_too_late(time_ns):
@@ -142,7 +146,8 @@ class Timed(Journal):
                     action(self)
             self._is_between = True
             self._is_between = run(time_ns)
-            return self._is_between
+        self._after_run()
+        return self._is_between
 
     def _plan(self, time_ns: int, action: Callable[[Any], object]) -> None:
         self._planned += 1

@@ -11,6 +11,7 @@ from .._core import World, nanoseconds
 from ..distributions import distribution
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
+from .fault_effects import FaultEffects
 from .journal import Journal, journaled
 
 __all__ = ["Wiring"]
@@ -22,7 +23,7 @@ WILDCARD = "*"
 """The wildcard in a mapping of service times, for all nodes or kinds that are not listed."""
 
 
-class Wiring(Journal):
+class Wiring(Journal, FaultEffects):
     """Scripts the outcomes of individual messages, and sets the service times of nodes."""
 
     _world: World
@@ -102,7 +103,9 @@ class Wiring(Journal):
         >>> raft.run_until(raft.has_leader)
         True
         """
-        self._world.set_service({"node": node, "kind": kind, "takes": distribution(takes, "takes")})
+        time = distribution(takes, "takes")
+        self._world.set_service({"node": node, "kind": kind, "takes": time})
+        self._note_service([(node, time)])
         return self
 
     def _check_service(self, takes: Any, node: str | None, kind: str | None) -> None:
@@ -121,6 +124,7 @@ class Wiring(Journal):
 
     def _serve(self, services: Mapping[str, Any]) -> None:
         """Apply a mapping of service times by node, or by node and kind."""
+        rules = []
         for node, takes in services.items():
             if not isinstance(node, str):
                 raise ParameterTypeError("service", node, "names of nodes, or '*' for all")
@@ -130,7 +134,9 @@ class Wiring(Journal):
                     raise ParameterTypeError(f"service[{node!r}]", kind, "kinds of messages and calls, or '*' for all")
                 where = f"service[{node!r}]" + (f"[{kind!r}]" if isinstance(takes, Mapping) else "")
                 data = {"node": None if node == WILDCARD else node, "kind": None if kind == WILDCARD else kind}
-                self._world.set_service({**data, "takes": distribution(one, where)})
+                self._world.set_service({**data, "takes": (time := distribution(one, where))})
+                rules.append((node, time))
+        self._note_service(rules)
 
 
 def _fate(fate: Any, parameter: str) -> Any:

@@ -7,7 +7,7 @@ import random
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, fields, replace
 from numbers import Integral
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 import numpy as np
 
@@ -19,10 +19,12 @@ from ..checkers.history import History
 from ..checkers.records import Latency
 from ..distributions import distribution
 from ..errors import ParameterError, ParameterTypeError
+from ..errors.guesses import missing_attribute
 from ..units import Duration, Rate
 from .arrivals.polyline import Floats, Polyline, binned
 from .arrivals.rates import MAX_RATE, ChangingRate, changing, frozen_rate
 from .arrivals.trace import KINDS, RequestTrace, TraceSource, trace_of
+from .load_summary import LoadSummary, summarize
 
 if TYPE_CHECKING:
     from .base import Cluster
@@ -402,6 +404,20 @@ def think_time(options: Mapping[str, Any]) -> Any:
     return "1ms" if is_closed_loop(options) and options["limit"] is None else 0.0
 
 
+_LOAD_ADVICE = {
+    "availability": 'use summary().availability, or within("300ms") for a deadline',
+    **dict.fromkeys(("describe", "stats", "report", "results"), "use summary()"),
+    **dict.fromkeys(("unanswered", "pending"), "use summary().unanswered"),
+    **dict.fromkeys(("errors", "failed", "failures"), "use summary().failed"),
+    **dict.fromkeys(("to_pandas", "to_frame", "to_dataframe", "df"), "use pandas.DataFrame(load.columns)"),
+    "to_polars": "use polars.DataFrame(load.columns)",
+    **{name: f"use latency.{name}" for name in ("p50", "p90", "p95", "p99", "p999")},
+    **dict.fromkeys(("quantile", "percentile"), "use latency.quantile(0.99)"),
+    "latencies": "use latency",
+}
+"""The right call for each name that users guess."""
+
+
 class Load:
     """A running workload, with the latencies and outcomes of its operations.
 
@@ -446,10 +462,51 @@ class Load:
     def latency(self) -> Latency:
         """The latencies of its operations, in seconds; nan for those without a response.
 
-        Failed and indeterminate responses count too; ``latency.only("ok")`` leaves them out.
+        Failed and indeterminate responses count too, and so do the waits of unanswered requests if they raise a
+        statistic. ``latency.only("ok")`` leaves all these out.
         """
         columns = self.columns
-        return Latency(columns["latency"], columns)
+        return Latency(columns["latency"], columns)._as_of(self._cluster.now)
+
+    @property
+    def throughput(self) -> float:
+        """Its successful responses per second: ``summary().throughput``."""
+        return self.summary().throughput
+
+    def summary(self, start: Duration | None = None, end: Duration | None = None) -> LoadSummary:
+        """Return the counts of its requests, and their throughput, availability and latency.
+
+        Parameters
+        ----------
+        start, end : duration, optional
+            A time window. The throughput counts the responses in it, and all else the requests that were sent in it. By
+            default it lasts from the start of the workload until now or, once the workload has ended, until its end or
+            its last response, whichever is later.
+
+        Raises
+        ------
+        ParameterError
+            If ``end`` is not after the start.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> raft = dl.Raft(3, seed=1)
+        >>> load = raft.workload(rate=100, arrivals="fixed", start="1s", until="3s")
+        >>> _ = raft.at("2s").crash("n0", "n1").run(until="4s")
+        >>> load.summary(end="2s").availability, load.summary(start="2s").unanswered
+        (1.0, 100)
+        """
+        world = self._cluster._world
+        data, raw, now = world.workloads()[self.number], cast("Mapping[str, Any]", world.outcomes()), world.now
+        own = {name: raw[name][raw["load"] == self.number] for name in ("called_ns", "replied_ns", "outcome")}
+        begin = max(data["from"], 0 if start is None else nanoseconds(start, "start"))
+        if end is not None:
+            if (end_ns := nanoseconds(end, "end")) <= begin:
+                raise ParameterError("end", end, f"a time after the start, {units.seconds(begin):g} s")
+            return summarize(own, begin, end_ns, min(end_ns, now), now)
+        ended = int(own["called_ns"][-1]) if len(own["called_ns"]) == data["limit"] else min(data["until"] or now, now)
+        return summarize(own, begin, None, max(ended, int(own["replied_ns"].max(initial=0))), now)
 
     @property
     def status(self) -> Any:
@@ -546,6 +603,13 @@ class Load:
         run = self._cluster
         usual = {"faults": _deferred.plot.fault_intervals(run, run.now, detailed=True), "seed": run.seed}
         return _deferred.plot.latency_series(self, ax, **{**usual, **options})
+
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> Any:
+            if name in _LOAD_ADVICE:
+                raise missing_attribute(self, name, _LOAD_ADVICE)
+            return object.__getattribute__(self, name)  # raises the original error, which may come from a property
 
     def __len__(self) -> int:
         return len(self.status)

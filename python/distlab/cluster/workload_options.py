@@ -10,7 +10,10 @@ from typing import TYPE_CHECKING, Any, TypedDict, TypeVar, cast
 
 from .. import units
 from .._core import nanoseconds
+from ..distributions import distribution
 from ..errors import ParameterError
+from ..errors.guesses import reject_unknown
+from ..errors.no_effect import warn_no_effect
 from ..units import Duration, Rate
 from .arrivals.rates import ChangingRate
 from .arrivals.trace import TraceSource
@@ -30,6 +33,17 @@ Clients = int | Sequence[str] | None
 
 KEY_OPTIONS = ("keys", "reads", "mix", "width")
 """The options that apply only to systems whose requests name keys."""
+
+
+_ADVICE = {
+    **dict.fromkeys(("duration", "end", "stop"), "give the simulated time at which it ends, as in until={value}"),
+    **dict.fromkeys(("requests", "count", "n", "operations"), "use limit={value}"),
+    **dict.fromkeys(("rps", "qps", "throughput"), "use rate={value}"),
+    "concurrency": "use clients={value}",
+    "writes": "give the fraction of reads, as in reads=0.9",
+    "at": "use start={value}",
+}
+"""The right option for each name that users guess."""
 
 
 class WorkloadOptions(TypedDict, total=False):
@@ -76,13 +90,12 @@ def workload_method(
         signature = inspect.signature(method)
         own = [it for it in signature.parameters.values() if it.kind is not it.VAR_KEYWORD]
         after = 1 + [it.name for it in own].index("clients")
-        known = {*signature.parameters, *default_values} - {"options"}
+        known = [*(it.name for it in own[1:] if it.kind is not it.VAR_POSITIONAL), *default_values]
 
         @wraps(method)
         def call(self: Cluster, *arguments: Any, **options: Any) -> Load:
             system = type(self).__name__
-            if unknown := sorted(options.keys() - known):
-                raise TypeError(f"{system}.workload() got an unexpected keyword argument {unknown[0]!r}")
+            reject_unknown(f"{system}.workload", options, known, _ADVICE)
             if (trace := options.get("trace")) is not None and trace._distinct("kinds"):
                 options.setdefault("reads", Workload.reads)  # a system's own default must not conflict with the trace
             options = default_values | options
@@ -91,9 +104,8 @@ def workload_method(
             Workload(["client"], **checked, start=_start(self, options)).to_data()
             for name in unused:
                 if type(options[name]) is not type(default_values[name]) or options[name] != default_values[name]:
-                    raise ParameterError(
-                        name, options[name], f"{default_values[name]}: a workload of {system} does not use it"
-                    )
+                    problem = f"a workload of {system} does not use it: leave out {name}={options[name]!r}"
+                    raise ParameterError(name, options[name], str(default_values[name]), problem)
             if trace is not None:
                 trace._refuse(not_recorded, f"a workload of {system} does not use them")
                 check_trace_options(options)
@@ -103,6 +115,7 @@ def workload_method(
                 if trace._distinct("clients") and not is_given and (hasattr(self, "client") or self._adds_clients):
                     arguments = () if after == 2 else arguments
                     options["clients"] = list(trace._distinct("clients"))
+            _warn_of_idle_options(options, default_values)
             return method(self, *arguments, **options)
 
         vars(call)["__signature__"] = signature.replace(parameters=[*own[:after], *shared, *own[after:]])
@@ -113,6 +126,17 @@ def workload_method(
         return cast("_Method", _with_frozen_arrivals(journaled(call)))
 
     return decorate
+
+
+def _warn_of_idle_options(options: Mapping[str, Any], defaults: Mapping[str, Any]) -> None:
+    """Warn about each option that was changed, although another one makes the workload ignore it."""
+    if is_closed_loop(options):
+        if options["arrivals"] != defaults["arrivals"]:
+            warn_no_effect("arrivals= has no effect in a closed loop. Set rate=, or pace the clients with think=")
+    elif options["think"] is not defaults["think"] and distribution(options["think"] or 0, "think") != {"constant": 0}:
+        warn_no_effect("think= has no effect in an open loop. Leave out rate= and trace=, so that clients wait")
+    if options["mix"] is not None and options["reads"] not in (defaults["reads"], Workload.reads):
+        warn_no_effect("reads= has no effect together with mix=. Give the share of reads in mix=, or leave that out")
 
 
 def _with_frozen_arrivals(method: Callable[..., Load]) -> Callable[..., Load]:

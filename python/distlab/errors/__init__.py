@@ -19,6 +19,7 @@ from .arguments import (
 )
 from .base import DistlabError
 from .exploring import PropertyViolation, SpecError, StepImpossible, UnexplorableError
+from .no_effect import NoEffectWarning
 from .programs import (
     AllocationError,
     ClockError,
@@ -68,6 +69,7 @@ __all__ = [
     "ManualModeError",
     "MemoryFault",
     "MissingKey",
+    "NoEffectWarning",
     "NotSimulated",
     "OutOfMemory",
     "PageFault",

@@ -36,10 +36,10 @@ class VacuousWarning(DistlabError, RuntimeWarning):
 
 @contextmanager
 def quietly() -> Iterator[None]:
-    """Suppress :class:`VacuousWarning` inside the block. Results still set their attribute ``vacuous``.
+    """Suppress ``VacuousWarning`` and ``NoEffectWarning`` in the block. Results still set their attribute ``vacuous``.
 
-    This is for callers that report vacuity themselves, and for predicates, which also see the empty history of early
-    states.
+    This is for callers that report vacuity themselves, for predicates, which also see the empty history of early
+    states, and for calls that the user did not make or has made before.
     """
     token = QUIET.set(True)
     try:

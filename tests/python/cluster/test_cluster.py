@@ -270,7 +270,7 @@ def test_every_flipped_byte_is_noticed():
         (lambda c: c.run_for([1]), dl.ParameterTypeError, "duration"),
         (lambda c: c.partition(["n0", "n1"], ["n1"]), dl.ParameterError, "n1 is listed twice"),
         (lambda c: c.partition("n0", "n1"), dl.ParameterTypeError, "groups"),
-        (lambda c: c.partition(["n0", "n1"]), dl.ParameterError, "at least two groups"),
+        (lambda c: c.partition(c.nodes), dl.ParameterError, "at least two groups"),
         (lambda c: c.cut("n0", "n0"), dl.ParameterError, "another node"),
         (lambda c: c.degrade_link(loss=1.5), dl.ParameterError, r"loss: expected a number from 0 to 1, got 1\.5"),
         (lambda c: c.degrade_link(loss="much"), dl.ParameterTypeError, "loss"),

@@ -42,6 +42,7 @@ def random_call(raft, rng):
 
 
 @pytest.mark.parametrize("seed", range(scaled(15, 40)))
+@pytest.mark.filterwarnings("ignore::distlab.NoEffectWarning")  # the calls are random
 def test_the_replay_is_the_same_run(seed):
     rng = random.Random(seed)
     network = dl.Network(latency=rng.choice(["1ms", ("0.5ms", "2ms")]))

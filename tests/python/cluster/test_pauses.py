@@ -164,7 +164,8 @@ def test_a_node_that_recovers_in_a_pause_is_not_up_until_it_has_started(manual):
     for copy in (cluster, cluster.fork(), dl.load(cluster.save(), nodes=[Server])):
         assert (copy.up("n0"), copy.node("n0"), copy.status("n0")) == (False, None, {"role": "down"})
         assert copy.node_summary("n0") and copy._repr_html_()
-        assert copy.fork().crash("leader").up("n1")
+        with pytest.warns(dl.NoEffectWarning, match="no node had that role"):
+            assert copy.fork().crash("leader").up("n1")
         assert copy.resume("n0").status("n0") == {"role": "leader"}
         copy.settle()
         assert copy.node("n0").inbox == ["hello"]

@@ -60,8 +60,13 @@ def test_every_duration_in_a_plan_file_may_have_a_unit(written, meant, tmp_path)
     path.write_text(json.dumps({"format": "distlab plan 1", "faults": [["1s", written]]}))
     plan = dl.Plan.load(path)
     assert plan == dl.Plan([(1, meant)]) == dl.Plan.load(plan.save(path))
-    runs = [plan.apply(dl.Raft(3, seed=1)), dl.Raft(3, seed=1).at("1s").strike(written)]
+    runs = [plan.apply(with_leases()), with_leases().at("1s").strike(written)]
     assert runs[0].run(until="2s").fingerprint == runs[1].run(until="2s").fingerprint
+
+
+def with_leases():
+    """Return a cluster that reads its clocks."""
+    return dl.Raft(3, seed=1, read_mode="lease", lease_drift=0.1, leader_liveness=True)
 
 
 def test_hazards_as_data_take_units():
@@ -71,7 +76,7 @@ def test_hazards_as_data_take_units():
             {"clock_jump": {"most": most}},
             {"storm": {"delay": delay}},
         )
-        return dl.Raft(3, seed=1).nemesis(*map(dl.Hazard, strikes), until="5s")
+        return with_leases().nemesis(*map(dl.Hazard, strikes), until="5s")
 
     assert plan(timedelta(milliseconds=10), "1s", "5ms") == plan(10 * MS, 1_000 * MS, {"constant": 5 * MS})
 

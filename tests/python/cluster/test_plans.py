@@ -12,8 +12,13 @@ from distlab.cluster.faults import HAZARD_KINDS
 from support.tiers import scaled
 
 
+def exposed(seed):
+    """Return a cluster on which every hazard can act."""
+    return dl.Raft(5, seed=seed, disk=dl.Disk(sync="1ms"), read_mode="lease", lease_drift=0.1, leader_liveness=True)
+
+
 def plan_of(seed=7, until="20s", hazards=("crash", "partition", "lossy", "pause"), **options):
-    return dl.Raft(5, seed=seed).nemesis(*hazards, until=until, **options)
+    return exposed(seed).nemesis(*hazards, until=until, **options)
 
 
 # -- plans as values ----------------------------------------------------------------------------------
@@ -34,9 +39,9 @@ def test_a_plan_is_a_list():
 
 
 def test_a_plan_reproduces_the_run_of_its_nemesis():
-    raft = dl.Raft(5, seed=3)
+    raft = exposed(3)
     plan = raft.nemesis("torn_crash", "partition", "lossy", "clock_drift", "disk_slow", "ring", "bridge", until="9s")
-    again = plan.apply(dl.Raft(5, seed=3))
+    again = plan.apply(exposed(3))
     assert again.run(until="10s").fingerprint == raft.run(until="10s").fingerprint
 
 
@@ -46,7 +51,7 @@ def test_every_kind_of_fault_round_trips_through_file_and_code(name, tmp_path):
     assert len(plan) > 4
     for again in (dl.Plan.load(plan.save(tmp_path / "plan.json")), eval(plan.to_code(), {"dl": dl})):
         assert len(again) == len(plan)
-        one, other = (it.apply(dl.Raft(5, seed=1)).run(until="21s") for it in (plan, again))
+        one, other = (it.apply(exposed(1)).run(until="21s") for it in (plan, again))
         assert one.fingerprint == other.fingerprint
 
 
@@ -167,7 +172,9 @@ def test_roles_work_in_immediate_faults_hazards_and_files(tmp_path):
 def test_a_fault_on_a_vacant_role_has_no_effect():
     raft = dl.Raft(3, seed=1)
     raft.at("1ms").crash("leader").at("2s").recover("leader")
-    assert raft.run(until="3s").has_leader() and not raft.trace.rows(kind="crash")
+    with pytest.warns(dl.NoEffectWarning, match="'leader' at 0.001 s"):
+        raft.run(until="3s")
+    assert raft.has_leader() and not raft.trace.rows(kind="crash")
 
 
 def test_a_node_may_have_the_name_of_a_role():

@@ -51,6 +51,7 @@ def kinds(plan):
 
 
 @pytest.mark.parametrize("seed", range(scaled(10, 40)))
+@pytest.mark.filterwarnings("ignore::distlab.NoEffectWarning")  # the plan is never run
 def test_no_candidate_exceeds_a_random_plan(seed):
     rng = random.Random(seed)
     names = [rng.choice(["crash", "torn_crash", "wipe", "pause", "lie"]), *rng.sample(sorted(HAZARD_KINDS), 2)]

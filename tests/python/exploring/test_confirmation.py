@@ -200,7 +200,8 @@ def test_random_paths_of_built_in_systems_end_in_the_same_state_in_the_simulator
 
     lengths = []
     for seed in range(scaled(2, 20)):
-        cluster = system(seed=seed, disk=dl.Disk(sync="1ms"), **SYSTEMS[system]).run_for("1s")
+        disk = None if system is dl.Heartbeats else dl.Disk(sync="1ms")
+        cluster = system(seed=seed, disk=disk, **SYSTEMS[system]).run_for("1s")
         if system is not dl.Heartbeats:
             cluster.workload(clients=2, limit=2)
         cluster.run_for("0.2ms").crash(cluster.nodes[-1], lose_unsynced=False).run_for("3ms" if seed % 2 else 0)

@@ -132,6 +132,7 @@ def test_faults_of_one_instant_are_executed_in_order():
 
 
 @pytest.mark.slow
+@pytest.mark.filterwarnings("ignore::distlab.NoEffectWarning")  # it crashes the leader as soon as there is one
 def test_a_fault_aimed_at_the_leader_hits_it_and_its_disk_stays_readable():
     with dl.Raft(3).live() as raft:
         assert raft.run_until(raft.client("ann").put("x", "durable"), timeout="30s")

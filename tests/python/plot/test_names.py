@@ -161,7 +161,7 @@ WITH_NAMES = {
     "tasks": lambda: dl.plot.tasks(dl.Threads({NAME: [("cpu", 1)]})),
     "throughput": lambda: dl.plot.throughput(load(), faults=[(0.5, 0.6, NAME)]),
     "timeline": lambda: raft().plot_timeline(),
-    "timeline of a cluster": lambda: raft().fork().isolate(NAME).slow(NAME, factor=2).run_for("1s").plot(),
+    "timeline of a cluster": lambda: raft().fork().isolate(NAME).slow(NAME, extra="1ms").run_for("1s").plot(),
     "transaction_cycle": lambda: dl.plot.transaction_cycle(write_skew()),
     "verdict": lambda: dl.plot.verdict(history().check()),
 }

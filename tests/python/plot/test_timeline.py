@@ -100,7 +100,7 @@ def test_overlapping_and_successive_partitions_have_their_own_sides():
 
 
 def test_every_fault_lasts_until_its_repair():
-    cluster = echoes(3)
+    cluster = echoes(3, service="1ms")
     cluster.at(1).slow("n0", factor=10).disk_full("n1").freeze("n2").at(2).slow("n0", factor=2).disk_full("n1", False)
     cluster.at(3).slow("n0").thaw("n2").degrade_link(loss=0.25).omit("n0", send=1).omit("n1", send=1).pause("n2")
     cluster.at(4).degrade_link().resume("n2").skew("n1", offset="-2s").degrade_link("n0", delay="1ms").wipe("n2")
@@ -121,6 +121,7 @@ def test_every_fault_lasts_until_its_repair():
     assert legend(cluster.plot()) == ["up", "paused", "down", *families]
 
 
+@pytest.mark.filterwarnings("ignore::distlab.NoEffectWarning")  # only the drawing matters
 def test_every_kind_of_random_fault_is_drawn():
     raft = dl.Raft(5, seed=1)
     raft.nemesis(*dl.cluster.faults.HAZARD_KINDS, until="4s")
@@ -234,7 +235,7 @@ def test_a_client_has_a_row_only_if_a_fault_hits_it():
 
 
 def test_with_200_nodes_no_names_overlap_and_faulty_nodes_are_named():
-    cluster = echoes(200).at(1).crash("n17").slow("n133", factor=3).run(until=2)
+    cluster = echoes(200, service="1ms").at(1).crash("n17").slow("n133", factor=3).run(until=2)
     ax = cluster.partition(cluster.nodes[:70], cluster.nodes[70:]).run_for(1).plot()
     ax.figure.draw_without_rendering()
     extents = [it.get_window_extent() for it in ax.get_yticklabels()]

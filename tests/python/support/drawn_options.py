@@ -32,13 +32,14 @@ class Draw:
         }
         return dl.Network(**drawn | fixed)
 
-    def environment(self, **network):
-        """Draw the options that all clusters have: network, disks and service times."""
-        return {
+    def environment(self, *, disk=True, **network):
+        """Draw the options that all clusters have: network, service times, and disks if the system has any."""
+        drawn = {
             "network": self.network(**network),
             "disk": dl.Disk(sync=self.of(0, "0.2ms", "5ms", ("0.1ms", "10ms"))),
             "service": self.of(None, None, "20us", ("10us", "200us")),
         }
+        return drawn if disk else drawn | {"disk": None}
 
 
 def survives(make, runs, **options):

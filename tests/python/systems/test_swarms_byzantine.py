@@ -35,7 +35,7 @@ def generals(seed):
         signed=signed,
         wait=draw.of("1s", "10s"),
         seed=seed,
-        **draw.environment(loss=False),
+        **draw.environment(disk=False, loss=False),
     )
 
 

@@ -60,7 +60,7 @@ def tcp(seed):
         time_wait=draw.of("60s", 0),
         trace="summary",
         seed=seed,
-        **draw.environment(loss=counts == "bytes" and tries > 0),
+        **draw.environment(disk=False, loss=counts == "bytes" and tries > 0),
     )
 
 
@@ -84,7 +84,7 @@ def bank(seed):
         balance=draw.of(100, 1, 2**50),
         every=draw.of("5ms", "100ms", 0),
         seed=seed,
-        **draw.environment(loss=False, duplicate=False),
+        **draw.environment(disk=False, loss=False, duplicate=False),
     )
 
 

@@ -37,7 +37,9 @@ def heartbeats(seed):
     )
     detector = draw.of(dl.Told(draw.of("1ms", "10ms", "2s")), dl.Timeout(draw.of("1.5s", "4s")), phi, phi)
     every = draw.of("50ms", "0.3s", "1s")
-    return dl.Heartbeats(draw.of(1, 2, 3, 5, 8), every=every, detector=detector, seed=seed, **draw.environment())
+    return dl.Heartbeats(
+        draw.of(1, 2, 3, 5, 8), every=every, detector=detector, seed=seed, **draw.environment(disk=False)
+    )
 
 
 def _hardware(draw, names, most_ppm):
@@ -69,7 +71,7 @@ def ntp(seed):
         seed=seed,
         **_discipline(draw),
         **_hardware(draw, names, tolerance),
-        **draw.environment(),
+        **draw.environment(disk=False),
     )
 
 
@@ -84,7 +86,7 @@ def cristian(seed):
         seed=seed,
         **_discipline(draw),
         **_hardware(draw, [f"c{i}" for i in range(clients)], tolerance),
-        **draw.environment(),
+        **draw.environment(disk=False),
     )
 
 
@@ -98,7 +100,7 @@ def berkeley(seed):
         seed=seed,
         **_discipline(draw),
         **_hardware(draw, ["master", *(f"m{i}" for i in range(members))], 100),
-        **draw.environment(),
+        **draw.environment(disk=False),
     )
 
 
@@ -118,7 +120,7 @@ def truetime(seed):
         epsilon=draw.of(0, "1ms", "50ms"),
         seed=seed,
         **_hardware(draw, [f"dc{dc}.d{i}" for dc in range(centres) for i in range(daemons)], tolerance),
-        **draw.environment(),
+        **draw.environment(disk=False),
     )
 
 

@@ -96,7 +96,7 @@ def drawn_dsm(seed):
         page_size=page_size,
         retry=retry,
         collect_above=draw.of("256MiB", 16),
-        **draw.environment(loss=retry is not None),
+        **draw.environment(disk=False, loss=retry is not None),
     )
     work = draw.of(None, None, "races", "program")
     if work == "races" and variables:

@@ -1,0 +1,152 @@
+"""Regions by name: translates the places of named nodes into the simulator's list of places by node index."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import combinations
+from numbers import Integral
+from string import digits
+from typing import Any, ClassVar, cast
+
+from .. import units
+from .._core import World, nanoseconds
+from ..distributions import plain_numbers
+from ..errors import ParameterError, ParameterTypeError
+from ..errors.no_effect import warn_no_effect
+
+__all__ = ["Placed", "places_data", "sites_by_name"]
+
+OTHERS = "*"
+"""The key in ``places`` for all nodes that it does not name."""
+
+MAX_OTHERS = 10_000
+"""The maximum number of unnamed nodes that can join a cluster. The simulator's list has an entry for each."""
+
+_PLACES = "a region for each node, such as {'n0': 'eu', 'n1': 'us', 'ann': 'us', '*': 'eu'}"
+_BETWEEN = "one delay such as '40ms', or a delay for each pair of regions, such as {('eu', 'us'): '40ms'}"
+
+
+def places_data(places: Any, between: Any) -> dict[str, Any]:
+    """Validate ``places`` and ``between`` of a network, and return them as data for the simulator."""
+    if isinstance(places, Mapping):
+        sites, regions = list(sites_by_name(places).values()), _regions(places)
+    else:
+        sites, regions = units.listed(places, "network.places", _PLACES), []
+        if any(isinstance(it, str) for it in sites):
+            raise ParameterTypeError("network.places", places, _PLACES)
+    if regions:
+        return {"of": sites, "between": _delays(regions, between)}
+    allowed = "a square matrix of durations, since places has numbers and not names of regions"
+    rows = [units.listed(it, "network.between", allowed) for it in units.listed(between, "network.between", allowed)]
+    delays = [[nanoseconds(it, "network.between") for it in plain_numbers(row)] for row in rows]
+    return {"of": sites, "between": delays}
+
+
+def sites_by_name(places: Mapping[Any, Any]) -> dict[str, int]:
+    """Return the index of each named node's region."""
+    kinds = [str if isinstance(it, str) else int if isinstance(it, Integral) else None for it in places.values()]
+    if not places or {*kinds} not in ({str}, {int}) or not all(isinstance(it, str) for it in places):
+        raise ParameterTypeError("network.places", places, _PLACES)
+    index = {region: number for number, region in enumerate(_regions(places))}
+    return {name: index[it] if index else int(it) for name, it in places.items()}
+
+
+def _regions(places: Mapping[str, Any]) -> list[str]:
+    """Return the names of the regions, in the order of their first use; none if they are numbers."""
+    return list(dict.fromkeys(it for it in places.values() if isinstance(it, str)))
+
+
+def _delays(regions: Sequence[str], between: Any) -> list[list[int]]:
+    """Return the matrix of one-way delays in nanoseconds. A pair counts for both directions, unless both are given."""
+    if isinstance(between, Iterable) and not isinstance(between, str | Mapping):
+        raise ParameterTypeError("network.between", between, _BETWEEN)
+    if not isinstance(between, Mapping):
+        delay = nanoseconds(between, "network.between")
+        return [[0 if a == b else delay for b in regions] for a in regions]
+    for pair in between:
+        if not isinstance(pair, tuple) or len(pair) != 2:
+            raise ParameterTypeError("network.between", between, _BETWEEN)
+        for region in pair:
+            units.choice(region, "network.between", regions)
+    given = {pair: nanoseconds(it, f"network.between[{pair!r}]") for pair, it in between.items()}
+    delays = {(b, a): it for (a, b), it in given.items()} | given
+    for pair in combinations(regions, 2):
+        if pair not in delays:
+            raise ParameterError("network.between", between, f"a delay for each pair of regions, also for {pair!r}")
+    return [[delays.get((a, b), 0) for b in regions] for a in regions]
+
+
+class Placed:
+    """Gives each node the index at which the simulator has its region.
+
+    The simulator's list is fixed when the world is created. So the named nodes that do not exist yet get the next
+    indexes, and must be created in that order, before any other node.
+    """
+
+    _world: World
+    _kept: ClassVar[tuple[str, ...]] = ("_node_regions",)
+    _node_regions: Mapping[str, int] | None = (
+        None  # the region of each initial or named node in index order, then of OTHERS
+    )
+    _placed_count: int = 0  # the number of nodes whose indexes have been verified
+
+    def _assign_regions(self, sites: Mapping[str, int], initial: Iterable[str]) -> list[int]:
+        """Assign indexes to the initial and the named nodes, and return the simulator's list of regions."""
+        ordered = {name: _site(sites, name) for name in initial}
+        ordered |= {name: site for name, site in sites.items() if name != OTHERS}
+        if OTHERS not in sites:
+            self._node_regions = ordered
+            return list(ordered.values())
+        self._node_regions = ordered | {OTHERS: sites[OTHERS]}
+        return [*ordered.values(), *[sites[OTHERS]] * MAX_OTHERS]
+
+    def _warn_of_missing_servers(self) -> None:
+        """Warn about the names in ``places`` that look like those of servers, but belong to no node."""
+        cluster = cast("Any", self)
+        missing = [it for it in self._node_regions or () if it != OTHERS and not self._world.has_node(it)]
+        clients = set(getattr(cluster, "clients", ()))
+        stems = {it.rstrip(digits) for it in cluster.nodes if it not in clients}
+        if typos := [it for it in missing if it.rstrip(digits) in stems]:
+            warn_no_effect(f"places: {typos[0]!r} has no effect unless you add a server with that name. Check it")
+
+    def _spawn_in_regions(self, nodes: Mapping[str, Any]) -> None:
+        """Add nodes to the world. Named clients with lower indexes are created first."""
+        rest = dict(nodes)
+        if self._node_regions is not None and self._world.node_count:
+            for name in rest:
+                _site(self._node_regions, name)
+            for name in [it for it in self._node_regions if it != OTHERS][self._world.node_count :]:
+                if name in rest:
+                    self._world.spawn({name: rest.pop(name)})
+                elif rest and hasattr(self, "client"):
+                    cast("Any", self).client(name)
+                elif rest:
+                    raise _out_of_order(self._node_regions, next(iter(rest)))
+        if rest or not nodes:
+            self._world.spawn(rest)
+
+    def _verify_places(self) -> None:
+        """Raise an error if a node is not in its region, as can happen in a system that adds nodes in its own way."""
+        if self._node_regions is None or self._placed_count == self._world.node_count:
+            return
+        listed = [site for name, site in self._node_regions.items() if name != OTHERS]
+        listed += [self._node_regions[OTHERS]] * MAX_OTHERS if OTHERS in self._node_regions else []
+        for index, name in enumerate(self._world.names):
+            if _site(self._node_regions, name) != listed[index % len(listed)]:
+                raise _out_of_order(self._node_regions, name)
+        self._placed_count = self._world.node_count
+
+
+def _site(sites: Mapping[str, int], node: str) -> int:
+    if (site := sites.get(node, sites.get(OTHERS))) is None:
+        problem = f"{node!r} has no region: add it to places, or add '*' for all nodes that are not named"
+        raise ParameterError("network.places", list(sites), _PLACES, problem)
+    return site
+
+
+def _out_of_order(sites: Mapping[str, int], node: str) -> ParameterError:
+    problem = (
+        f"{node!r} cannot be put into its region. Name only nodes that will exist, and create them in that order, "
+        f"before at most {MAX_OTHERS:,} others"
+    )
+    return ParameterError("network.places", list(sites), _PLACES, problem)

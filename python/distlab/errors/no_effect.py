@@ -1,0 +1,33 @@
+"""The warning for a fault or an option that cannot act."""
+
+from __future__ import annotations
+
+from .base import DistlabError
+from .vacuous import QUIET, warn_at_caller
+
+__all__ = ["NoEffectWarning", "warn_no_effect"]
+
+
+class NoEffectWarning(DistlabError, RuntimeWarning):
+    """A fault or an option cannot change the run. The message gives the reason, and says what to set.
+
+    The fault is still injected and recorded. To make such calls fail, turn the warning into an error:
+    ``warnings.simplefilter("error", dl.NoEffectWarning)``.
+
+    Examples
+    --------
+    >>> import distlab as dl, warnings
+    >>> with warnings.catch_warnings(action="error"):
+    ...     dl.Raft(3).slow("n0", factor=10)
+    Traceback (most recent call last):
+    ...
+    distlab.NoEffectWarning: slow(factor=...) has no effect on n0: its service time is 0. ...
+    """
+
+    __module__ = "distlab"
+
+
+def warn_no_effect(message: str) -> None:
+    """Issue a :class:`NoEffectWarning`, attributed to the first caller outside this package."""
+    if not QUIET.get():
+        warn_at_caller(message, NoEffectWarning)
