@@ -105,8 +105,10 @@ class LogNormal(Distribution):
     sigma: float
 
     def __init__(self, median: Duration, sigma: float | None = None, *, p99: Duration | None = None) -> None:
-        if (sigma is None) == (p99 is None):
+        if sigma is None and p99 is None:
             raise ParameterTypeError("sigma", sigma, "either sigma or p99, as in LogNormal('10ms', p99='100ms')")
+        if sigma is not None and p99 is not None:
+            raise ParameterError("p99", p99, "one of them", "either sigma or p99 sets the spread: leave one out")
         if p99 is not None:
             ratio = nanoseconds(p99, "p99") / units.positive(median, "median")
             if ratio < 1:

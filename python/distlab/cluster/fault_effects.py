@@ -217,7 +217,9 @@ class FaultEffects:
             return None
         if fields.get("torn"):
             return "a torn write has no effect", f"its writes are durable at once. {_SET_SYNC}"
-        return "Disk(fsync=False) has no effect", 'its writes are durable at once. Set sync="1ms" as well'
+        if "fsync" in options:
+            return "Disk(fsync=False) has no effect", 'its writes are durable at once. Set sync="1ms" as well'
+        return None
 
     def _check_roles(self) -> None:
         """Warn about the faults that have missed because no node had their role, as the trace tells."""

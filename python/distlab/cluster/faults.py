@@ -181,10 +181,11 @@ class FaultVerbs(RenamedMethods):
 
     def _unknown_first(self, nodes: Sequence[str]) -> Sequence[str]:
         """Validate the types of names. Put unknown ones first, so that their error comes before any fault."""
-        for node in nodes:
+        for index, node in enumerate(nodes):
+            parameter = "others" if index else "node"
             if isinstance(node, list | tuple | set | frozenset):
-                raise ParameterTypeError("node", node, "names as separate arguments, as in crash(*nodes)")
-            units.text(node, "node", "the name of a node, or a role (options go by name, as in duration=1)")
+                raise ParameterTypeError(parameter, node, "names as separate arguments, as in crash(*nodes)")
+            units.text(node, parameter, "the name of a node, or a role (options go by name, as in duration=1)")
         if len(nodes) == 1 or (cluster := self._faulted_cluster()) is None:
             return nodes
         roles = cluster._roles

@@ -121,7 +121,8 @@ class Network(Setting):
             if (rate := getattr(self, name)) is not None:
                 data[name] = int(units.bandwidth(rate, f"network.{name}"))
         if (self.places is None) != (self.between is None):
-            raise ParameterError("network.places", self.places, "given together with between, or neither")
+            problem = "places and between go together, as in places={'n0': 'us', '*': 'eu'}, between='40ms'"
+            raise ParameterError("network.places", self.places, "given together with between, or neither", problem)
         if self.places is not None:
             data["places"] = places_data(self.places, self.between)
         return data
