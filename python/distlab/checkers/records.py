@@ -227,11 +227,15 @@ class Trace(Savable):
 
     level: str | None = None
     _timeline: dict[str, Any] | None = None  # the parameters of faults and the roles of nodes, which plots read
+    _origin: Any = None  # the run, which diagrams repeat to read the contents of its messages; it is not saved
 
     def __init__(self, columns: Mapping[str, Any], dropped: int = 0, level: str | None = None) -> None:
         self.columns: dict[str, Any] = Columns(columns)
         self.dropped = dropped
         self.level = level
+
+    def _parts(self) -> dict[str, Any]:
+        return {name: it for name, it in super()._parts().items() if name != "_origin"}
 
     @classmethod
     def _made_of(cls, parts: Mapping[str, Any]) -> Self:

@@ -18,6 +18,7 @@ from ..units import Duration
 from .journal import Journal
 from .node_load import NodeLoad
 from .options import TraceLevel
+from .payloads import Origin
 from .portrait import LogSummary, NodeSummary, plain_portrait
 from .tolerance import Tolerance
 
@@ -320,6 +321,8 @@ class Observed(Journal):
         """The trace: the events recorded so far."""
         trace = Trace._of(self._world.trace())
         trace._timeline = self._timeline()
+        if trace.level == "full":
+            trace._origin = Origin(self._run_record(), self._world.events, self._world.fingerprint)
         return trace
 
     def _timeline(self) -> dict[str, Any]:

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Literal
 
+from .. import units
 from .._saved import Savable
 from ..errors import ParameterError, ParameterTypeError
 
@@ -84,6 +85,12 @@ class NodeSummary(Savable):
         The log of the node.
     reached : mapping of str to int
         For each other node, the last index up to which its log is known to match this node's (Raft's match index).
+    column : int, optional
+        The column of the node, counted from 0 on the left, such as 0 for clients and 1 for their servers. If any node
+        has one, all are drawn in columns instead of a ring, and those without one are in column 0.
+    waiting, in_service : int
+        The number of requests in the node's queue, and the number that it is working on. In columns, each request is
+        drawn as a box.
 
     Examples
     --------
@@ -104,6 +111,17 @@ class NodeSummary(Savable):
     votes: Mapping[str, bool | None] = field(default_factory=dict)
     log: LogSummary | None = None
     reached: Mapping[str, int] = field(default_factory=dict)
+    column: int | None = None
+    waiting: int = 0
+    in_service: int = 0
+
+    def __post_init__(self) -> None:
+        units.count(self.waiting, "waiting", least=0)
+        units.count(self.in_service, "in_service", least=0)
+        if self.column is not None:
+            units.count(self.column, "column", least=0)
+        elif self.waiting or self.in_service:
+            raise ParameterError("column", None, "the number of a column, since only columns show queues")
 
 
 @dataclass(frozen=True)

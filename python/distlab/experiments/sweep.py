@@ -126,10 +126,12 @@ class Sweep(Columns):
 
         return importlib.import_module(units.choice(library, "library", ("pandas", "polars"))).DataFrame(self)
 
-    def plot(self, x: str, y: str | None = None, by: str | None = None, ax: Any = None, **options: Any) -> Any:
+    def plot(
+        self, x: str | None = None, y: str | None = None, by: str | None = None, ax: Any = None, **options: Any
+    ) -> Any:
         """Plot means over seeds: a line for each value of ``by``, or a heat map if ``x`` and ``y`` are both parameters.
 
-        See :func:`distlab.plot.sweep`.
+        If only one parameter varies, it is the default of ``x``. See :func:`distlab.plot.sweep`.
         """
         return _deferred.plot.sweep(self, x, y, by, ax, **options)
 

@@ -239,8 +239,15 @@ class Counterexample:
         return self.system.replay([*self.before, *self.actions[:steps]], calls=self.calls, clock=self.clock, **options)
 
     def _trace_by_steps(self) -> dict[str, Any]:
-        cluster = self.replay()
-        return _by_steps(cluster.trace.columns, cluster._steps[len(self.before) :])
+        payloads: dict[int, Any] = {}
+
+        def read(cluster: Any) -> bool:
+            payloads.update((it["id"], it["payload"]) for it in cluster._world.pending() if it["kind"] == "message")
+            return True
+
+        read(self.system)
+        cluster = self._replay(len(self.actions), always={"payloads": read})
+        return _by_steps(cluster.trace.columns, cluster._steps[len(self.before) :]) | {"payloads": payloads}
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the steps: as a space-time diagram of a cluster, or as the changes between states of a specification.

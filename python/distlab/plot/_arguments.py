@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -9,7 +10,7 @@ from numpy.typing import NDArray
 
 from .. import units
 from .._expect import INTEGER, NONE, Kind, expect
-from ..errors import ParameterTypeError
+from ..errors import ParameterError, ParameterTypeError
 from . import _style as style
 
 if TYPE_CHECKING:
@@ -37,6 +38,17 @@ def axes(ax: Any, size: tuple[float, float] = (6.4, 3.4)) -> Axes:
     if ax is not None and not _is_axes(ax):
         raise ParameterTypeError("ax", ax, "matplotlib Axes, or None")
     return style.axes(ax, size)
+
+
+def window(value: Any) -> tuple[float, float]:
+    """Return the start and the end of a window in seconds."""
+    allowed = '(from, until) in seconds or as text such as "150ms", from < until'
+    if isinstance(value, str) or not isinstance(value, Collection) or len(value) != 2:
+        raise ParameterTypeError("window", value, allowed)
+    begin, end = (style.seconds(it, "window") for it in value)
+    if not begin < end:
+        raise ParameterError("window", value, allowed)
+    return begin, end
 
 
 def optional_text(value: Any, parameter: str) -> str | None:

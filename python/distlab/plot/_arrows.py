@@ -25,12 +25,6 @@ DENSE = 400
 #: Dash patterns of messages in flight, and of duplicates.
 PENDING, COPY = (0, (5, 3)), (0, (1.5, 1.5))
 
-#: Colours of the message kinds. Vermillion is reserved for losses and errors.
-COLOURS = (
-    *(style.BLUE, style.GREEN, style.PURPLE, style.ORANGE, style.SKY),
-    *("#882255", "#999933", "#44AA99", "#5B4DB2", style.BLACK),
-)
-
 #: Opacity of the messages outside the causal past and future of the selected event.
 FAINT = 0.16
 
@@ -119,14 +113,6 @@ def lines_of(messages: Messages, lanes: list[int], default_delay: float) -> Line
 def _median_delay(messages: Messages, default: float) -> float:
     delays = (messages.arrived - messages.sent)[np.isfinite(messages.arrived) & ~messages.lost]
     return float(np.median(delays)) if len(delays) else default
-
-
-def colours_of(label: NDArray[np.str_]) -> dict[str | None, str]:
-    """Assign colours to the most frequent labels. The key ``None`` holds the colour of all remaining labels."""
-    names, counts = np.unique(label, return_counts=True)
-    frequent = [str(it) for it in names[np.argsort(-counts, kind="stable")]]
-    colours: dict[str | None, str] = dict(zip(sorted(frequent[: len(COLOURS)]), COLOURS, strict=False))
-    return colours | ({None: style.GREY} if len(frequent) > len(COLOURS) else {})
 
 
 def draw_messages(

@@ -8,17 +8,19 @@ from typing import Any
 
 import numpy as np
 
-from .._expect import FLAG, LIST, NUMBER, expect
+from .._expect import FLAG, LIST, expect
+from ..units import Duration
 from ._records import LEADERSHIP, UP, FaultInterval, Trace
 from ._run import Run
 from ._sources import trace_of
+from ._style import seconds
 
 #: The labels of faults that last until the network is healed, and the labels that heal it.
 _BEGINS = ("partition", "isolate", "cut")
 _ENDS = ("heal", "mend")
 
 
-def fault_intervals(trace: Any, until: float = math.inf, *, detailed: bool = False) -> list[FaultInterval]:
+def fault_intervals(trace: Any, until: Duration = math.inf, *, detailed: bool = False) -> list[FaultInterval]:
     """List the faults in a trace, and when each began and ended.
 
     Parameters
@@ -26,8 +28,8 @@ def fault_intervals(trace: Any, until: float = math.inf, *, detailed: bool = Fal
     trace : Cluster, Trace or mapping
         A cluster, its trace, or the columns ``time, kind, node, peer, id, label`` with the lists
         ``kinds, labels, names``.
-    until : float
-        The end time to give to faults that never ended, in seconds.
+    until : duration
+        The end time to give to faults that never ended.
     detailed : bool
         Whether to use the parameters of faults, which a cluster and its ``Trace`` have. Labels then name the nodes, as
         in "partition n0 | n1 n2", and slow nodes and faults of clocks, disks and links last until their repair.
@@ -49,7 +51,7 @@ def fault_intervals(trace: Any, until: float = math.inf, *, detailed: bool = Fal
     >>> dl.plot.fault_intervals(raft, detailed=True)
     [FaultInterval(start=1.0, end=2.0, label='n2 slow +5 ms')]
     """
-    expect(NUMBER, until=until)
+    until = seconds(until, "until")
     expect(FLAG, detailed=detailed)
     if detailed:
         return Run.of(trace_of(trace)).faults(until)

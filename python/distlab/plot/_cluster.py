@@ -1,4 +1,4 @@
-"""Plot of a cluster at one moment: nodes in a ring, messages in flight, and replicated logs."""
+"""Plot of a cluster at one moment: nodes in a ring or in columns, messages in flight, queues and logs."""
 
 from __future__ import annotations
 
@@ -10,8 +10,9 @@ from .. import units
 from .._expect import FLAG, MAPPING, NONE, expect, instance_of
 from ..cluster.portrait import LogSummary, NodeSummary
 from . import _arguments as given
+from . import _node_columns
 from . import _style as style
-from ._arrows import colours_of
+from ._kind_colours import colours_of
 from ._logs import draw_boxes
 from ._text import literal_text
 
@@ -33,11 +34,12 @@ MAX_NODES = 60
 
 @literal_text
 def cluster_ring(
-    cluster: Cluster, ax: Axes | None = None, *, sent: Mapping[int, float] | None = None, logs: bool = True
+    cluster: Cluster, ax: Axes | None = None, *, sent: Mapping[int, units.Duration] | None = None, logs: bool = True
 ) -> Axes:
     """Plot the current state of a cluster: nodes in a ring with roles and timers, messages in flight, cut links.
 
-    More than 60 nodes are drawn as dots, coloured by role.
+    Nodes whose :class:`distlab.NodeSummary` has a column, such as those of a pool, are drawn in columns, with their
+    queues. More than 60 nodes are drawn as dots, coloured by role.
 
     Parameters
     ----------
@@ -45,8 +47,8 @@ def cluster_ring(
         The cluster to draw. Its simulation does not advance.
     ax : matplotlib.axes.Axes, optional
         The axes to draw on; by default those of a new figure.
-    sent : mapping of int to float, optional
-        The send time of each message in flight, in seconds, by message id. By default it is read from the cluster's
+    sent : mapping of int to duration, optional
+        The send time of each message in flight, by message id. By default it is read from the cluster's
         trace. A message with an unknown send time is drawn halfway.
     logs : bool
         Whether to draw the nodes' replicated logs below the ring.
@@ -75,13 +77,19 @@ def cluster_ring(
     ax = given.axes(ax, (6.4, 4.4 + 0.28 * len(with_logs)))
     ax.set(xticks=[], yticks=[], aspect="equal", xlim=(-2.1 if len(names) == len(cluster.nodes) else -2.75, 2.1))
     ax.spines[:].set_visible(False)
-    positions = _positions(cluster)
+    columns = _node_columns.columns_of(summaries)
+    positions = _node_columns.positions(columns) if columns else _positions(cluster)
     waiting = cluster._world.pending(False)
     _draw_cuts(ax, cluster, positions)
-    _draw_messages(ax, cluster, positions, waiting, _send_times(cluster) if sent is None else sent)
-    if len(names) > MAX_NODES:
+    times = _send_times(cluster) if sent is None else {id: style.seconds(it, "sent") for id, it in sent.items()}
+    _draw_messages(ax, cluster, positions, waiting, times)
+    if columns:
+        roles = _role_colours(summaries)
+        colours = {name: TONES.get(it.tone) or roles.get(it.role, TONES["calm"]) for name, it in summaries.items()}
+        _node_columns.draw(ax, columns, summaries, {name: it for name, it in colours.items() if cluster.up(name)})
+    elif len(names) > MAX_NODES:
         _draw_dots(ax, cluster, summaries, positions)
-    for name in names if len(names) <= MAX_NODES else ():
+    for name in names if len(names) <= MAX_NODES and not columns else ():
         _draw_node(ax, cluster, name, summaries[name], positions[name], _role_colours(summaries))
     low = -1.45
     if with_logs:

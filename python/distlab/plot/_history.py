@@ -12,6 +12,7 @@ from .._expect import LIST, MAPPING, NONE, expect, instance_of
 from ..checkers.history import History, Operation
 from ..checkers.verdict import Classification, Verdict
 from ..errors import ParameterError
+from ..units import Duration
 from . import _arguments as given
 from . import _style as style
 from ._empty import nothing_to_draw, outside_window
@@ -57,10 +58,10 @@ def history_intervals(
     history: History | Cluster | Load,
     ax: Axes | None = None,
     *,
-    points: Mapping[int, float] | None = None,
+    points: Mapping[int, Duration] | None = None,
     numbers: Mapping[int, int] | None = None,
     stuck: Collection[int] = (),
-    window: tuple[float, float] | None = None,
+    window: tuple[Duration, Duration] | None = None,
     names: Mapping[int, str] | None = None,
 ) -> Axes:
     """Plot the operations of a history as bars, a lane for each process.
@@ -74,14 +75,14 @@ def history_intervals(
         The operations.
     ax : matplotlib.axes.Axes, optional
         The axes to draw on; by default those of a new figure.
-    points : mapping of int to float, optional
-        The linearization point of each operation, in seconds, by row; drawn as a dot on its bar.
+    points : mapping of int to duration, optional
+        The linearization point of each operation, by row; drawn as a dot on its bar.
     numbers : mapping of int to int, optional
         The position of each operation in an order, by row; written before its name.
     stuck : collection of rows
         Rows of the operations to draw in red.
-    window : pair of float, optional
-        Draw only operations that overlap this time, in seconds; all by default.
+    window : (duration, duration), optional
+        Draw only operations that overlap this time; all by default.
     names : mapping of int to str, optional
         A name for each operation, by row; written before it.
 
@@ -112,7 +113,8 @@ def history_intervals(
     begin = np.asarray(column["invoked"], dtype=np.float64)
     end = np.asarray(column["completed"], dtype=np.float64)
     last = float(np.nanmax(np.concatenate([begin, end, [0.0]]))) if len(begin) else 1.0
-    low, high = window or (float(begin.min(initial=last)), last)
+    low, high = (float(begin.min(initial=last)), last) if window is None else given.window(window)
+    dots = {row: style.seconds(it, "points") for row, it in (points or {}).items()}
     margin = 0.06 * (high - low or 1.0)
     rows = [i for i in range(len(history)) if begin[i] <= high and not end[i] < low]
     if len(rows) > LIMIT:
@@ -129,11 +131,10 @@ def history_intervals(
         number = f"{numbers[row]} " if numbers and row in numbers else ""
         name = f"{names[row]}: " if names and row in names else ""
         text = number + name + short(history[row])
-        has_point = points is not None and row in points
-        _label(ax, text, lane, (float(begin[row]), float(stop)), row in stuck, has_point)
-        if points is not None and row in points:
-            ax.plot([points[row]] * 2, [lane - 0.25, lane + 0.25], color=style.BLACK, linewidth=1.2)
-            ax.plot([points[row]], [lane], "o", color=style.BLACK, markersize=4)
+        _label(ax, text, lane, (float(begin[row]), float(stop)), row in stuck, row in dots)
+        if row in dots:
+            ax.plot([dots[row]] * 2, [lane - 0.25, lane + 0.25], color=style.BLACK, linewidth=1.2)
+            ax.plot([dots[row]], [lane], "o", color=style.BLACK, markersize=4)
     ax.set_yticks(range(len(lanes)), lanes)
     ax.tick_params(axis="y", length=0)
     ax.spines["left"].set_visible(False)

@@ -172,10 +172,10 @@ def job_rates(
         if name in curves:
             times, values = np.array(curves[name], dtype=float).reshape(-1, 2).T
             panel.plot(times, values, color=style.BLACK, linewidth=1, linestyle="--", label="published")
-            if place == 0:
-                panel.legend(frameon=False, fontsize=style.SMALL)
         panel.set(ylabel=f"{name}\n(MiB/s)", ylim=(0, None))
         panel.set_xlim(min(begin, 0.0), None)
+        if place == 0 and name in curves:
+            style.legend(panel)
         if place < 2:
             panel.tick_params(labelbottom=False)
         else:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Literal
 
 import numpy as np
@@ -14,19 +14,19 @@ from .._expect import INTEGER, LIST, MAPPING, NONE, NUMBER, expect
 from ..checkers.records import Latency
 from ..cluster import Cluster
 from ..cluster.workload import Load as RunningLoad
-from ..errors import ParameterError, ParameterTypeError
+from ..errors import ParameterError
 from . import _arguments as given
 from . import _style as style
 from ._changes import fault_intervals
 from ._empty import nothing_to_draw
-from ._records import FAIL, INFO, OK, FaultInterval, Floats, Load
+from ._named import is_load, named_loads
+from ._records import FAIL, INFO, OK, Floats, Load
 from ._sources import why_no_operations
+from ._style import Faults
 from ._text import literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
-
-Faults = Iterable[FaultInterval | tuple[float, float, str]]
 
 #: Above this number of operations, quantiles are drawn instead of points.
 MAX_POINTS = 5_000
@@ -85,7 +85,7 @@ def latency_cdf(
     """
     expect(LIST, quantiles=quantiles)
     given.check_common(ax, seed)
-    sources = _named_loads(load)
+    sources = named_loads(load)
     loads = [(prefix, Load.of(source)) for prefix, source in sources]
     latency = np.concatenate([it.latency for _, it in loads])
     units.choice(scale, "scale", ("linear", "logit"))
@@ -114,26 +114,6 @@ def latency_cdf(
     return ax
 
 
-def _is_load(source: Any) -> bool:
-    """Return whether ``source`` holds whole operations, as opposed to a single column."""
-    return isinstance(source, Mapping | Cluster) or isinstance(getattr(source, "columns", None), Mapping)
-
-
-def _named_loads(load: Any) -> list[tuple[str, Any]]:
-    """Return each load of a mapping of names with its prefix for the legend, or a single load without a prefix."""
-    if not isinstance(load, Mapping):
-        return [("", load)]
-    if not load:
-        raise ParameterError("load", load, "a mapping with at least one load, or with the columns of one")
-    others = [name for name, it in load.items() if not (isinstance(it, Latency) or _is_load(it))]
-    if any(name in Load.__dataclass_fields__ for name in others):
-        return [("", load)]
-    if others:
-        allowed = "a Load, Cluster, History or Latency, or a mapping of columns"
-        raise ParameterTypeError(f"load[{others[0]!r}]", load[others[0]], allowed)
-    return [(f"{name}: ", it) for name, it in load.items()]
-
-
 def _log_latencies(axis: Any, latency: Floats, source: Any) -> str | None:
     """Make the axis of latencies logarithmic, and say why if it can show none. Returns a caption if it hides some."""
     ax, count = axis.axes, len(latency)
@@ -155,11 +135,16 @@ def _log_latencies(axis: Any, latency: Floats, source: Any) -> str | None:
     return f"{zeros:,} of the latencies are 0 s, which is off the axis" if zeros else None
 
 
-def _faults(source: Any, given: Faults) -> Faults:
-    """Return the faults to shade: those of a cluster, unless others are given."""
-    if isinstance(source, Cluster) and isinstance(given, tuple) and not given:
-        return fault_intervals(source, source.now, detailed=True)
-    return given
+def _faults(sources: list[tuple[str, Any]], given: Faults) -> Faults:
+    """Return the faults to shade: those given, or else those of the clusters. One that only some have is named."""
+    if not isinstance(given, tuple) or given:
+        return given
+    own = {prefix: fault_intervals(it, it.now, detailed=True) for prefix, it in sources if isinstance(it, Cluster)}
+    return [
+        it if all(it in others for others in own.values()) else (it.start, it.end, prefix + it.label)
+        for prefix, faults in own.items()
+        for it in faults
+    ]
 
 
 def _cdf_curve(ax: Axes, load: Load, prefix: str, colour: str, quantiles: Sequence[float], *, alone: bool) -> None:
@@ -187,7 +172,7 @@ def _cdf_curve(ax: Axes, load: Load, prefix: str, colour: str, quantiles: Sequen
 
 @literal_text
 def latency_steps(
-    groups: Mapping[str, Any],
+    groups: Any,
     ax: Axes | None = None,
     *,
     quantile: float | None = 0.5,
@@ -197,7 +182,7 @@ def latency_steps(
 
     Parameters
     ----------
-    groups : mapping of str to load or array_like
+    groups : mapping of str to load or array_like, or a single load
         For each name a load (as for :func:`latency_cdf`), a :class:`distlab.Latency`, or latencies in seconds.
         Operations without a response (nan) are counted, so a curve that has some ends below 1.
     ax : matplotlib.axes.Axes, optional
@@ -226,6 +211,8 @@ def latency_steps(
     >>> [it.get_text() for it in ax.get_legend().get_texts()]
     ['3 servers: p50 11 ms', '5 servers: p50 13.5 ms, 1 without a response']
     """
+    if isinstance(groups, Latency) or (is_load(groups) and not isinstance(groups, Mapping)):
+        groups = {"all": groups}
     expect(MAPPING, groups=groups)
     expect(NUMBER, NONE, quantile=quantile)
     given.check_common(ax, seed)
@@ -256,7 +243,7 @@ def latency_steps(
 
 def _latencies(source: Any, parameter: str) -> Floats:
     """Return the latencies in seconds, with nan for operations without a response."""
-    if _is_load(source):
+    if is_load(source):
         return Load.of(source).latency
     found = given.numbers(source, parameter, "a load, or latencies in seconds")
     if found.ndim != 1:
@@ -290,12 +277,14 @@ def latency_series(
     Parameters
     ----------
     load : Load, Cluster, History or mapping
-        As for :func:`latency_cdf`. Operations that failed or are indeterminate are also marked at the top. If a
-        :class:`distlab.Load` has a changing rate or a trace, its offered rate is drawn on a second axis.
+        As for :func:`latency_cdf`; named loads have a colour each. Operations that failed or are indeterminate are
+        marked with crosses. One without a response is a triangle at the time that it has waited so far, which is a
+        lower bound of its latency. If a :class:`distlab.Load` has a changing rate or a trace, its offered rate is drawn
+        on a second axis.
     ax : matplotlib.axes.Axes, optional
         The axes to draw on; by default those of a new figure.
     faults : iterable of (start, end, label)
-        The faults to shade, with times in seconds; see :func:`fault_intervals`. For a cluster, by default its own.
+        The faults to shade; see :func:`fault_intervals`. For a cluster, by default its own.
     draw : {"auto", "points", "quantiles"}
         "points" draws one point for each operation, "quantiles" the median and the 99th percentile of each time bin.
         "auto" draws points for up to 5,000 operations.
@@ -323,24 +312,30 @@ def latency_series(
 
     expect(INTEGER, bins=bins)
     given.check_common(ax, seed)
-    columns = Load.of(load)
+    sources = named_loads(load)
+    loads = [Load.of(source) for _, source in sources]
     if draw not in ("auto", "points", "quantiles"):
         raise ParameterError("draw", draw, "'auto', 'points' or 'quantiles'")
     if not 1 <= bins <= MAX_BINS:
         raise ParameterError("bins", bins, f"at least 1 and at most {MAX_BINS:,}")
     ax = given.axes(ax, (7.2, 3.4))
-    good = columns.pick(columns.answered)
-    if draw == "points" or (draw == "auto" and len(good.latency) <= MAX_POINTS):
-        for colour, (name, group) in zip(_cycle(), _by_kind(good), strict=False):
-            ax.plot(group.invoked, group.latency, ".", color=colour, markersize=2.5, alpha=0.6, label=name)
-    else:
-        _quantile_band(ax, good, bins)
-    hidden = _log_latencies(ax.yaxis, columns.latency, load)
-    _mark_unsuccessful(ax, columns)
+    has_points = draw == "points" or (draw == "auto" and all(it.answered.sum() <= MAX_POINTS for it in loads))
+    for colour, (prefix, source), columns in zip(_cycle(), sources, loads, strict=False):
+        good = columns.pick(columns.answered)
+        if has_points:
+            groups = (
+                [(colour, (prefix.removesuffix(": "), good))] if prefix else zip(_cycle(), _by_kind(good), strict=False)
+            )
+            for shade, (name, group) in groups:
+                ax.plot(group.invoked, group.latency, ".", color=shade, markersize=2.5, alpha=0.6, label=name)
+        else:
+            _quantile_band(ax, good, bins, prefix, colour)
+        _mark_unsuccessful(ax, columns, _now(source, columns), prefix, colour if prefix else "0.2")
+    hidden = _log_latencies(ax.yaxis, np.concatenate([it.latency for it in loads]), sources[0][1])
     ax.set(xlabel="time of the request (s)", ylabel="latency")
     ax.grid(axis="y", color="0.92")
-    has_second_axis = _offered_on_second_axis(ax, load)
-    style.shade_faults(ax, _faults(load, faults))
+    has_second_axis = _offered_on_second_axis(ax, _offered(sources))
+    style.shade_faults(ax, _faults(sources, faults))
     beside = offset_copy(ax.transAxes, ax.figure.figure, x=52 if has_second_axis else 0, units="points")
     style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5), bbox_transform=beside, markerscale=2)
     style.caption(ax, hidden, style.seed_text(seed))
@@ -355,14 +350,25 @@ def _changing_rate(load: Any) -> tuple[Floats, Floats] | None:
     return line if line is not None and len(np.unique(line[1])) > 1 else None
 
 
-def _offered_on_second_axis(ax: Axes, load: Any) -> bool:
-    """Draw a changing offered rate with an axis on the right, and return whether there is one."""
-    if (line := _changing_rate(load)) is None:
+def _offered(sources: list[tuple[str, Any]]) -> list[tuple[Floats, Floats, dict[str, Any]]]:
+    """Return the times, rates and style of each changing offered rate. If all are equal, they share a line."""
+    lines = [
+        (*line, _OFFERED | {"color": colour, "label": f"{prefix}offered rate"})
+        for colour, (prefix, source) in zip(_cycle(), sources, strict=False)
+        if (line := _changing_rate(source)) is not None
+    ]
+    is_shared = len(lines) == len(sources) and all(np.array_equal(it[:2], lines[0][:2]) for it in lines)
+    return [(*lines[0][:2], _OFFERED)] if is_shared else lines
+
+
+def _offered_on_second_axis(ax: Axes, lines: list[tuple[Floats, Floats, dict[str, Any]]]) -> bool:
+    """Draw changing offered rates with an axis on the right, and return whether there is one."""
+    if not lines:
         return False
-    times, rates = line
-    top = 1.15 * rates.max()
-    # The line is drawn on `ax` itself, so that it is in the legend, and pyplot's current axes stay the same.
-    ax.plot(times, rates / top, transform=ax.get_xaxis_transform(), scaley=False, **_OFFERED)
+    top = 1.15 * max(rates.max() for _, rates, _ in lines)
+    # The lines are drawn on `ax` itself, so that they are in the legend, and pyplot's current axes stay the same.
+    for times, rates, look in lines:
+        ax.plot(times, rates / top, transform=ax.get_xaxis_transform(), scaley=False, **look)
     right = ax.inset_axes((1, 0, 1e-6, 1), xticks=[], ylim=(0, top))
     right.yaxis.tick_right()
     right.yaxis.set_label_position("right")
@@ -370,7 +376,7 @@ def _offered_on_second_axis(ax: Axes, load: Any) -> bool:
     return True
 
 
-def _quantile_band(ax: Axes, load: Load, bins: int) -> None:
+def _quantile_band(ax: Axes, load: Load, bins: int, prefix: str, colour: str) -> None:
     edges = _edges(load.invoked, bins)
     middle = (edges[1:] + edges[:-1]) / 2
     which = np.clip(np.searchsorted(edges, load.invoked, side="right") - 1, 0, bins - 1)
@@ -378,29 +384,31 @@ def _quantile_band(ax: Axes, load: Load, bins: int) -> None:
     parts = np.split(load.latency[order], np.searchsorted(which[order], np.arange(1, bins)))
     rows = [Latency(part).quantile((0.5, 0.99)) if len(part) else (math.nan, math.nan) for part in parts]
     median, p99 = np.asarray(rows, dtype=np.float64).T
-    ax.plot(middle, p99, color=style.VERMILLION, linewidth=1.2, marker=".", markersize=3, label="p99")
-    ax.plot(middle, median, color=style.BLUE, linewidth=1.5, marker=".", markersize=3, label="median")
-    ax.fill_between(middle, median, p99, color=style.BLUE, alpha=0.12, linewidth=0)
+    tail: dict[str, Any] = {"color": colour, "linestyle": ":"} if prefix else {"color": style.VERMILLION}
+    ax.plot(middle, p99, linewidth=1.2, marker=".", markersize=3, label=f"{prefix}p99", **tail)
+    ax.plot(middle, median, color=colour, linewidth=1.5, marker=".", markersize=3, label=f"{prefix}median")
+    ax.fill_between(middle, median, p99, color=colour, alpha=0.12, linewidth=0)
 
 
-def _mark_unsuccessful(ax: Axes, load: Load) -> None:
-    """Mark failed and indeterminate operations along the top edge."""
-    marks = ((FAIL, "failed", style.BLACK, "x"), (INFO, "indeterminate", style.VERMILLION, "|"))
-    for row, (code, name, colour, marker) in enumerate(marks):
-        at = load.invoked[load.status == code]
-        if len(at):
-            height = np.full(len(at), 0.97 - 0.05 * row)
-            ax.plot(
-                at,
-                height,
-                marker,
-                color=colour,
-                markersize=5,
-                linestyle="none",
-                clip_on=False,
-                transform=ax.get_xaxis_transform(),
-                label=f"{name} ({len(at):,})",
-            )
+def _mark_unsuccessful(ax: Axes, load: Load, now: float, prefix: str, colour: str) -> None:
+    """Mark the operations that did not succeed. One without a response is at the time that it has waited ``now``."""
+    waited = np.where(load.answered, load.latency, now - load.invoked)
+    for chosen, name, marker in (
+        (load.answered & (load.status == FAIL), "failed ({:,})", "x"),
+        (load.answered & (load.status == INFO), "indeterminate ({:,})", "+"),
+        (~load.answered, "no response ({:,}),\nat the time waited so far", "^"),
+    ):
+        if count := np.count_nonzero(chosen):
+            shown = np.flatnonzero(chosen)[:: math.ceil(count / MAX_POINTS)]
+            look: dict[str, Any] = {"markersize": 3.5, "markeredgewidth": 0.6, "markerfacecolor": "none", "zorder": 3}
+            ax.plot(load.invoked[shown], waited[shown], marker, color=colour, label=prefix + name.format(count), **look)
+
+
+def _now(source: Any, load: Load) -> float:
+    """Return the time up to which a load was observed: that of its cluster, or else the last one in its columns."""
+    cluster = source._cluster if isinstance(source, RunningLoad) else source
+    times = np.concatenate([load.invoked, load.completed[np.isfinite(load.completed)]])
+    return cluster.now if isinstance(cluster, Cluster) else float(times.max(initial=0.0))
 
 
 @literal_text
@@ -408,7 +416,7 @@ def throughput(
     load: Any,
     ax: Axes | None = None,
     *,
-    bin_width: float | None = None,
+    bin_width: units.Duration | None = None,
     faults: Faults = (),
     seed: int | None = None,
 ) -> Axes:
@@ -417,14 +425,14 @@ def throughput(
     Parameters
     ----------
     load : Load, Cluster, History or mapping
-        As for :func:`latency_cdf`. If a :class:`distlab.Load` has a changing rate or a trace, its offered rate is drawn
-        too.
+        As for :func:`latency_cdf`; named loads have a colour each. If a :class:`distlab.Load` has a changing rate or a
+        trace, its offered rate is drawn too.
     ax : matplotlib.axes.Axes, optional
         The axes to draw on; by default those of a new figure.
-    bin_width : float, optional
-        The width of the time bins in seconds; a hundredth of the run by default.
+    bin_width : duration, optional
+        The width of the time bins; a hundredth of the run by default.
     faults : iterable of (start, end, label)
-        The faults to shade, with times in seconds; see :func:`fault_intervals`. For a cluster, by default its own.
+        The faults to shade; see :func:`fault_intervals`. For a cluster, by default its own.
     seed : int, optional
         The seed of the run, for the caption.
 
@@ -439,35 +447,33 @@ def throughput(
     >>> t = np.linspace(0, 10, 500)
     >>> load = {"invoked": t, "completed": t + 0.002, "latency": np.full(500, 0.002),
     ...         "status": np.zeros(500), "kind": np.repeat("get", 500)}
-    >>> dl.plot.throughput(load, bin_width=0.5).get_ylabel()
+    >>> dl.plot.throughput(load, bin_width="500ms").get_ylabel()
     'operations / s'
     """
-    expect(NUMBER, NONE, bin_width=bin_width)
     given.check_common(ax, seed)
-    columns = Load.of(load)
-    if bin_width is not None and not (math.isfinite(bin_width) and bin_width > 0):
-        raise ParameterError("bin_width", bin_width, "a positive number of seconds")
+    sources = named_loads(load)
+    loads = [Load.of(source) for _, source in sources]
+    width = None if bin_width is None else style.seconds(bin_width, "bin_width")
+    if width is not None and not (math.isfinite(width) and width > 0):
+        raise ParameterError("bin_width", bin_width, "a positive number of seconds, or text such as '100ms'")
     ax = given.axes(ax, (7.2, 2.8))
-    known = columns.completed[np.isfinite(columns.completed)]
-    offered = _changing_rate(load)
-    edges = _edges(np.concatenate([columns.invoked, known, offered[0] if offered else []]), 100, bin_width)
-    succeeded = columns.completed[columns.answered & (columns.status == OK)]
-    lost = columns.invoked[columns.status != OK]
-    for times, colour, name in (
-        (succeeded, style.BLUE, "succeeded"),
-        (lost, style.VERMILLION, "failed or indeterminate"),
-    ):
-        if len(times) or colour == style.BLUE:
-            rate = np.histogram(times, edges)[0] / np.diff(edges)
-            ax.stairs(rate, edges, color=colour, linewidth=1.3, label=name)
-    if offered is not None:
-        ax.plot(*offered, **_OFFERED)
+    offered = _offered(sources)
+    times = [*(it.invoked for it in loads), *(it.completed[np.isfinite(it.completed)] for it in loads)]
+    edges = _edges(np.concatenate([*times, *(it[0] for it in offered)]), 100, width)
+    for colour, (prefix, _), columns in zip(_cycle(), sources, loads, strict=False):
+        succeeded = np.histogram(columns.completed[columns.answered & (columns.status == OK)], edges)[0]
+        ax.stairs(succeeded / np.diff(edges), edges, color=colour, linewidth=1.3, label=f"{prefix}succeeded")
+        if (lost := np.histogram(columns.invoked[columns.status != OK], edges)[0]).any():
+            look: dict[str, Any] = {"color": colour, "linestyle": ":"} if prefix else {"color": style.VERMILLION}
+            ax.stairs(lost / np.diff(edges), edges, linewidth=1.3, label=f"{prefix}failed or indeterminate", **look)
+    for at, rates, look in offered:
+        ax.plot(at, rates, **look)
     ax.set(xlabel="time (s)", ylabel="operations / s", xlim=(edges[0], edges[-1]))
     ax.set_ylim(bottom=0)
-    if not len(columns.invoked):
-        nothing_to_draw(ax, why_no_operations(load))
+    if not any(len(it.invoked) for it in loads):
+        nothing_to_draw(ax, why_no_operations(sources[0][1]))
     ax.grid(axis="y", color="0.92")
-    style.shade_faults(ax, _faults(load, faults))
+    style.shade_faults(ax, _faults(sources, faults))
     style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
     style.caption(ax, style.seed_text(seed))
     return ax

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -15,6 +15,7 @@ from ..errors import ParameterError, ParameterTypeError
 from . import _arguments as given
 from . import _style as style
 from ._empty import nothing_to_draw
+from ._named import named_panels
 from ._text import literal_text
 
 if TYPE_CHECKING:
@@ -45,7 +46,7 @@ LABELS = {
 
 @literal_text
 def node_load(
-    load: Cluster | NodeLoad,
+    load: Cluster | NodeLoad | Mapping[str, Cluster | NodeLoad],
     ax: Axes | None = None,
     *,
     quantity: str | Sequence[str] | None = None,
@@ -62,8 +63,9 @@ def node_load(
 
     Parameters
     ----------
-    load : Cluster or NodeLoad
-        A cluster that has run, or the result of :meth:`distlab.Cluster.node_load`.
+    load : Cluster, NodeLoad or mapping
+        A cluster that has run, or the result of :meth:`distlab.Cluster.node_load`. A mapping of names to these draws
+        one quantity, in a panel for each name.
     ax : matplotlib.axes.Axes, optional
         The axes on which to draw one quantity; by default a new figure with a panel for each.
     quantity : str or list of str, optional
@@ -91,7 +93,12 @@ def node_load(
     'requests: n0 is busiest, at 3 times the mean'
     """
     given.check_common(ax)
-    load = _read(load, every=every, nodes=nodes, clients=clients, start=start, until=until)
+    options: dict[str, Any] = {"every": every, "nodes": nodes, "clients": clients, "start": start, "until": until}
+    if isinstance(load, Mapping):
+        loads = {name: _read(it, **options) for name, it in load.items()}
+        shared = [_quantities(it, quantity, only_one=True)[0] for it in loads.values()]
+        return named_panels(loads, ax, lambda it, panel: node_load(it, panel, quantity=shared[0]))[0]
+    load = _read(load, **options)
     quantities = _quantities(load, quantity, only_one=ax is not None)
     panels = [given.axes(ax)] if ax is not None else _new_panels(len(quantities), len(load.nodes))
     for panel, it in zip(panels, quantities, strict=True):
@@ -126,7 +133,7 @@ def _quantities(load: NodeLoad, quantity: Any, *, only_one: bool) -> list[str]:
     if not found or len(set(found)) < len(found):
         raise ParameterError("quantity", quantity, "at least one quantity, and none twice")
     if only_one and len(found) > 1:
-        raise ParameterError("quantity", quantity, "a single quantity if ax is given")
+        raise ParameterError("quantity", quantity, "a single quantity if ax or named loads are given")
     for it in found:
         load.totals(it)
     return found

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -12,6 +13,7 @@ from . import _arguments as given
 from . import _style as style
 from ._bars import count_ticks, entitle, name_ticks
 from ._empty import nothing_to_draw
+from ._named import named_panels
 from ._text import literal_text
 
 if TYPE_CHECKING:
@@ -24,13 +26,15 @@ _MAX_BARS = 100
 
 
 @literal_text
-def key_load(load: Load, ax: Axes | None = None, *, sort: bool = False, title: str | None = None) -> Axes:
+def key_load(
+    load: Load | Mapping[str, Load], ax: Axes | None = None, *, sort: bool = False, title: str | None = None
+) -> Axes:
     """Plot the number of keys on each server, and each server's fair share.
 
     Parameters
     ----------
-    load : distlab.hashing.Load
-        The result of ``load(keys)`` of any placement.
+    load : distlab.hashing.Load or mapping
+        The result of ``load(keys)`` of any placement. A mapping of names to these draws a panel for each name.
     ax : matplotlib.axes.Axes, optional
         The axes to draw on; by default a new figure.
     sort : bool
@@ -52,8 +56,17 @@ def key_load(load: Load, ax: Axes | None = None, *, sort: bool = False, title: s
     """
     from ..hashing import Load
 
-    given.instance(Load, load, "load")
     title = given.optional_text(title, "title")
+    if isinstance(load, Mapping):
+        given.check_common(ax)
+        for name, it in load.items():
+            given.instance(Load, it, f"load[{name!r}]")
+        panels = named_panels(load, ax, lambda it, panel: key_load(it, panel, sort=sort))
+        for panel in panels:
+            panel.set_ylim(0, max(it.get_ylim()[1] for it in panels))
+        panels[0].set_title(title or "", loc="right")
+        return panels[0]
+    given.instance(Load, load, "load")
     order = np.argsort(-load.counts, kind="stable") if flag(sort, "sort") else np.arange(len(load.nodes))
     ax = given.axes(ax)
     _columns(ax, load.counts[order], 0, style.SKY, "keys")

@@ -11,16 +11,19 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import units
-from .._expect import INTEGER, LIST, NONE, TEXT, expect
+from .._expect import FLAG, INTEGER, LIST, NONE, TEXT, expect
 from ..checkers import records
 from ..errors import DistlabError, ParameterError, ParameterTypeError
 from . import _arguments as given
 from . import _style as style
-from ._arrows import DENSE, Messages, colours_of, draw_messages, lines_of, messages_of
+from ._arrows import DENSE, FAINT, Lines, Messages, draw_messages, lines_of, messages_of
 from ._causality import chain_of, cuts_of, event_of, order_of
 from ._changes import fault_intervals
+from ._contents import Contents, contents_of
 from ._empty import nothing_to_draw, outside_window
-from ._overlays import Cone, cone_of, draw_chain, draw_cone, draw_cuts
+from ._kind_colours import colours_of
+from ._message_text import wordings
+from ._overlays import cone_of, draw_chain, draw_cone, draw_cuts
 from ._records import NO_NODE, UP, FaultInterval, Trace
 from ._sources import TRACE_OFF, trace_of
 from ._text import literal_text
@@ -44,6 +47,9 @@ MARKS = {
 #: Above this number of notes, they are marked but not labelled.
 MAX_LABELLED_NOTES = 60
 MAX_LANE_LABELS = 100
+
+MAX_CONTENTS = 60
+"""Above this number of messages in the window, arrows are not labelled with their contents."""
 
 
 class TooManyArrows(DistlabError, ValueError):
@@ -78,7 +84,7 @@ class TooManyArrows(DistlabError, ValueError):
 @literal_text
 def spacetime(
     trace: Any,
-    window: tuple[float, float] | None = None,
+    window: tuple[units.Duration, units.Duration] | None = None,
     ax: Axes | None = None,
     *,
     nodes: Collection[str] | None = None,
@@ -90,6 +96,7 @@ def spacetime(
     cone: int | None = None,
     chain: Any = None,
     limit: int = 50_000,
+    contents: bool = True,
     seed: int | None = None,
 ) -> Axes:
     """Plot the space-time diagram of a trace: a horizontal line for each node, and an arrow for each message.
@@ -100,14 +107,17 @@ def spacetime(
     paused. Network faults are shaded. If there are at most 60 notes, they are labelled where there is space. With more
     than 100 nodes, only some lanes are labelled.
 
+    If the window has at most 60 messages, arrows are labelled with their contents, which are shortened where room is
+    scarce. Equal messages that a node sends at once share one label.
+
     Parameters
     ----------
     trace : Cluster, Trace or mapping
         The run; messages need ``trace="full"``. A mapping has the columns ``time`` (seconds), ``kind, node, peer, id,
         label``; the lists ``kinds`` and ``labels``, if those columns hold indices into them; and the list ``names``.
-    window : (float, float), optional
-        The start and end of the part to draw, in seconds (in Lamport timestamps with ``axis="order"``); by default the
-        whole trace.
+        Its optional ``payloads`` maps the ids of messages to their contents.
+    window : (duration, duration), optional
+        The start and end of the part to draw (Lamport timestamps with ``axis="order"``); by default the whole trace.
     ax : matplotlib.axes.Axes, optional
         The axes to draw on; by default those of a new figure.
     nodes : collection of str, optional
@@ -131,6 +141,9 @@ def spacetime(
         the rows of the chain itself. See :meth:`Causality.critical_path`.
     limit : int
         The maximum number of messages to draw.
+    contents : bool
+        Whether to label the arrows of a small diagram. A trace does not store contents, so the run is repeated in a
+        child process, where your handlers' output and their changes to your variables are discarded.
     seed : int, optional
         The seed of the run, for the caption.
 
@@ -166,16 +179,18 @@ def spacetime(
     expect(TEXT, axis=axis)
     expect(INTEGER, NONE, cone=cone)
     expect(INTEGER, limit=limit)
+    expect(FLAG, contents=contents)
     given.check_common(ax, seed)
     trace = trace_of(trace)
     rows, order = Trace.of(trace), None
+    true_time = rows.time
     limit = _limit(limit)
     units.choice(axis, "axis", ("time", "order"))
     if axis == "order" or any(it is not None for it in (cut, cone, chain)):
         order = order_of(trace)
     if axis == "order" and order is not None:
         rows = replace(rows, time=lamport_timestamps(rows, order))
-    begin, end = _window(rows, window)
+    begin, end = _window(rows, window, axis)
     lanes = _lanes(rows, nodes)
     _check_names("kinds", kinds, MARKS)
     for parameter, chosen in (("labels", labels), ("notes", notes)):
@@ -185,14 +200,17 @@ def spacetime(
     if len(messages.sent) > limit:
         raise TooManyArrows(len(messages.sent), limit)
     around = None if cone is None or order is None else cone_of(order, event_of(order, cone, "cone"), rows.time)
-    ax = style.axes(ax, (8.0, 0.9 + 0.65 * min(max(len(lanes), 2), 8) + 0.3 * min(max(len(lanes) - 8, 0), 40)))
+    said = _contents(trace, rows, messages, true_time) if contents else Contents({})
+    ax = style.axes(ax, _figure_size(len(lanes), has_contents=any(said.fields.values())))
     ax.set(
         xlim=(begin, end),
         ylim=(max(len(lanes), 1) - 0.5, -1.0 if "note" in kinds and (rows.kind == "note").any() else -0.5),
     )
     _draw_lanes(ax, rows, lanes, begin, end)
     colours = colours_of(rows.label[np.isin(rows.kind, ["send", "duplicate"])])
-    _draw_messages(ax, messages, lanes, around, colours)
+    lines = lines_of(messages, lanes, (end - begin) / 20)
+    faint = np.zeros(len(messages.sent), np.bool_) if around is None else ~around.touches(messages.row, messages.fate)
+    draw_messages(ax, messages, lines, faint, colours)
     size = 1.0 if len(messages.sent) <= DENSE else 0.6
     has_marks = _draw_marks(ax, rows.without_notes(notes), lanes, begin, end, kinds, size)
     if around is not None:
@@ -200,17 +218,63 @@ def spacetime(
     if order is not None:
         draw_chain(ax, chain_of(order, chain), rows, order, lanes)
         draw_cuts(ax, cuts_of(order, cut), rows, order, lanes)
-    named = range(0, len(lanes), math.ceil(len(lanes) / MAX_LANE_LABELS) or 1)
-    ax.set_yticks(named, [rows.name(lanes[lane]) for lane in named])
-    ax.tick_params(axis="y", length=0)
-    ax.spines["left"].set_visible(False)
+    _name_lanes(ax, [rows.name(it) for it in lanes])
     ax.set(xlabel="time (s)" if axis == "time" else "Lamport timestamp")
     if axis == "time":
-        style.shade_faults(ax, network_faults(rows, end))
+        style.shade_faults(ax, network_faults(trace, end), fills=False)
     style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
-    style.caption(ax, style.seed_text(seed))
+    style.caption(ax, said.problem, style.seed_text(seed))
+    _label_arrows(ax, messages, lines, [said.fields.get(it) for it in rows.id[messages.row].tolist()], faint, colours)
     _explain(ax, trace, rows, (begin, end), has_events=has_marks or bool(len(messages.sent)))
     return ax
+
+
+def _figure_size(lanes: int, *, has_contents: bool) -> tuple[float, float]:
+    pitch = 0.9 if has_contents else 0.65
+    return 10.0 if has_contents else 8.0, 0.9 + pitch * min(max(lanes, 2), 8) + 0.3 * min(max(lanes - 8, 0), 40)
+
+
+def _name_lanes(ax: Axes, names: list[str]) -> None:
+    named = range(0, len(names), math.ceil(len(names) / MAX_LANE_LABELS) or 1)
+    ax.set_yticks(named, [names[lane] for lane in named])
+    ax.tick_params(axis="y", length=0)
+    ax.spines["left"].set_visible(False)
+
+
+def _contents(trace: Any, rows: Trace, messages: Messages, true_time: NDArray[np.float64]) -> Contents:
+    """Return the contents of the messages, if they are few enough to label."""
+    if not 0 < len(messages.row) <= MAX_CONTENTS:
+        return Contents({})
+    kinds = dict(zip(rows.id[messages.row].tolist(), messages.label.tolist(), strict=True))
+    return contents_of(trace, kinds, float(true_time[messages.row].min()))
+
+
+def _label_arrows(
+    ax: Axes,
+    messages: Messages,
+    lines: Lines,
+    contents: list[list[tuple[str, str]] | None],
+    faint: NDArray[np.bool_],
+    colours: dict[str | None, str],
+) -> None:
+    """Write each content on its arrow, or on one of the arrows of equal messages that a node sends at once."""
+    from ._arrow_labels import ArrowLabels, Label
+
+    alike: dict[tuple[Any, ...], list[int]] = {}
+    left, right = ax.get_xlim()
+    for at, content in enumerate(contents):
+        if content and left <= (lines.x0[at] + lines.x1[at]) / 2 <= right:
+            alike.setdefault(
+                (str(messages.label[at]), tuple(content), messages.source[at], messages.sent[at]), []
+            ).append(at)
+    is_whole = ~messages.lost & np.isfinite(messages.arrived)
+    alike = {key: [it for it in arrows if is_whole[it]] or arrows for key, arrows in alike.items()}
+    labels = [
+        Label(wordings(list(content)), arrows, colours.get(kind, style.GREY), 3 * FAINT if faint[arrows].all() else 1.0)
+        for (kind, content, *_), arrows in alike.items()
+    ]
+    if labels:
+        ArrowLabels(ax, labels, lines)
 
 
 def _explain(ax: Axes, trace: Any, rows: Trace, window: tuple[float, float], *, has_events: bool) -> None:
@@ -259,27 +323,16 @@ def lamport_timestamps(rows: Trace, order: Causality) -> NDArray[np.float64]:
     return found
 
 
-def _draw_messages(
-    ax: Axes, messages: Messages, lanes: list[int], around: Cone | None, colours: dict[str | None, str]
-) -> None:
-    left, right = ax.get_xlim()
-    lines = lines_of(messages, lanes, (right - left) / 20)
-    faint = np.zeros(len(messages.sent), np.bool_) if around is None else ~around.touches(messages.row, messages.fate)
-    draw_messages(ax, messages, lines, faint, colours)
-
-
-def _window(rows: Trace, window: tuple[float, float] | None) -> tuple[float, float]:
+def _window(rows: Trace, window: Any, axis: str) -> tuple[float, float]:
     if window is None:
         begin, end = (float(rows.time.min()), float(rows.time.max())) if len(rows.time) else (0.0, 1.0)
         margin = 0.02 * (end - begin) or 1e-3
         return begin - margin, end + margin
-    allowed = "(from, until) in seconds, from < until"
-    try:
-        begin, end = (float(it) for it in window)
-    except (TypeError, ValueError):
-        raise ParameterTypeError("window", window, allowed) from None
-    if not (math.isfinite(begin) and math.isfinite(end) and begin < end):
-        raise ParameterError("window", window, allowed)
+    if axis == "order" and any(isinstance(it, str) for it in window):
+        raise ParameterTypeError("window", window, "two Lamport timestamps, since axis is 'order'")
+    begin, end = given.window(window)
+    if not math.isfinite(end - begin):
+        raise ParameterError("window", window, "(from, until) in finite times, from < until")
     return begin, end
 
 
@@ -377,6 +430,7 @@ def _write_notes(ax: Axes, rows: Trace, notes: NDArray[np.int64], lanes: list[in
     return unlabelled
 
 
-def network_faults(rows: Trace, end: float) -> list[FaultInterval]:
+def network_faults(trace: Any, end: float) -> list[FaultInterval]:
     """Return the faults other than crashes and pauses, which the nodes' lines already show."""
-    return [it for it in fault_intervals(rows, end) if not it.label.endswith((" crashed", " paused"))]
+    faults = style.readable_faults(fault_intervals(trace, end, detailed=bool(getattr(trace, "_timeline", None))))
+    return [FaultInterval(*it) for it in faults if not it[2].endswith((" crashed", " paused"))]

@@ -9,7 +9,7 @@ from .._expect import MAPPING, NONE, TEXT, expect
 from ..errors import ParameterTypeError
 from . import _arguments as given
 from . import _style as style
-from ._text import legend, literal_text
+from ._text import literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -74,6 +74,6 @@ def speed_up(
         xlim=(0.8, max_machines + 0.2),
         ylim=(0, max_machines + 0.4),
     )
-    legend(ax, frameon=False, loc="upper left")
+    style.legend(ax, loc="upper left")
     style.caption(ax, "crosses: published" if published else None, style.seed_text(seed))
     return ax

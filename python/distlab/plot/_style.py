@@ -4,18 +4,22 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Sequence
+from numbers import Real
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+import numpy as np
+
+from .. import units
 from .._extras import MissingExtra as MissingExtra
 from .._extras import optional
 from ..errors import ParameterTypeError
-from . import _text
+from . import _legends, _text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
-    from ._records import FaultInterval
+Faults = Iterable[tuple[units.Duration, units.Duration, str]]
 
 BLUE, VERMILLION, GREEN, PURPLE = "#0072B2", "#D55E00", "#009E73", "#CC79A7"
 ORANGE, SKY, BLACK, GREY, PALE = "#E69F00", "#56B4E9", "#000000", "#8C8C8C", "#DEDEDE"
@@ -37,6 +41,8 @@ def axes(ax: Axes | None, size: tuple[float, float] = (6.4, 3.4)) -> Axes:
     """Return ``ax``, or the axes of a new figure, with the top and right spines hidden."""
     plt = pyplot()
     found: Axes = plt.subplots(figsize=size, layout="constrained")[1] if ax is None else ax
+    if ax is None:
+        _legends.OWN_HEIGHTS[figure_of(found)] = size[1]
     found.spines[["top", "right"]].set_visible(False)
     found.set_axisbelow(True)
     return found
@@ -132,22 +138,36 @@ def log_durations(axis: Any) -> None:
     axis.set_minor_formatter(NullFormatter())
 
 
-def shade_faults(ax: Axes, faults: Iterable[FaultInterval | tuple[float, float, str]]) -> None:
+def seconds(value: Any, parameter: str) -> float:
+    """Convert a time to seconds. A number is in seconds already, and may be negative, infinite or nan."""
+    if isinstance(value, Real) and not isinstance(value, bool | np.timedelta64):
+        return float(value)
+    return units.seconds(units.offset(value, parameter))
+
+
+def readable_faults(faults: Faults) -> list[tuple[float, float, str]]:
+    """Return the distinct faults in order, with times in seconds, and the simulator's name for link faults replaced."""
+    try:
+        listed = [(start, end, str(label)) for start, end, label in faults]
+    except (TypeError, ValueError):
+        raise ParameterTypeError("faults", faults, "a list of (start, end, label)") from None
+    words = {"weather": "link quality changes"}
+    return sorted({(seconds(a, "faults"), seconds(b, "faults"), words.get(it, it)) for a, b, it in listed})
+
+
+def shade_faults(ax: Axes, faults: Faults, *, fills: bool = True) -> None:
     """Shade the interval of each fault, and label it above the axes.
 
     A fault without an end (nan or infinity) lasts until the right edge, so shade after the data is drawn.
+    Without ``fills``, a fault that lasts from edge to edge is only labelled.
     """
     left, right = ax.get_xlim()
-    try:
-        known = sorted((float(start), float(end), str(label)) for start, end, label in faults)
-    except (TypeError, ValueError):
-        raise ParameterTypeError("faults", faults, "a list of (start, end, label), with times in seconds") from None
-    seen = [it for it in known if it[0] <= right and not it[1] < left]
+    seen = [it for it in readable_faults(faults) if it[0] <= right and not it[1] < left]
     starts = [max(start, left) for start, _, _ in seen]
     found = places(ax, starts, [label for _, _, label in seen])
     unlabelled: str | None = f"{found.count(None)} more faults"  # one legend entry for all unlabelled faults
     for (_, end, label), start, place in zip(seen, starts, found, strict=True):
-        if end > start or not math.isfinite(end):
+        if (end > start or not math.isfinite(end)) and (fills or start > left or end < right):
             stop = min(end, right) if math.isfinite(end) else right
             ax.axvspan(start, stop, color=ORANGE, alpha=0.16, linewidth=0, zorder=0)
         ax.axvline(start, color=ORANGE, linewidth=0.8, zorder=0.5, label=None if place else unlabelled)
@@ -209,5 +229,6 @@ def characters(ax: Axes) -> float:
 
 
 def legend(ax: Axes, **options: Any) -> None:
-    """Add a legend without a frame, unless no artist has a label."""
-    _text.legend(ax, frameon=False, fontsize=SMALL, **options)
+    """Add a legend without a frame, unless no artist has a label. Without an anchor, it avoids what is drawn."""
+    add = _text.legend if "bbox_to_anchor" in options else _legends.place
+    add(ax, frameon=False, fontsize=SMALL, **options)

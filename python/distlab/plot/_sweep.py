@@ -13,7 +13,7 @@ from . import _arguments as given
 from . import _style as style
 from ._empty import nothing_to_draw
 from ._heatmap import heatmap
-from ._text import legend, literal_text
+from ._text import literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -27,7 +27,7 @@ SPREAD = (10, 90)
 @literal_text
 def sweep(
     found: Sweep,
-    x: str,
+    x: str | None = None,
     y: str | None = None,
     by: str | None = None,
     ax: Axes | None = None,
@@ -41,8 +41,8 @@ def sweep(
     ----------
     found : Sweep
         The result of :func:`distlab.sweep`.
-    x : str
-        The parameter on the horizontal axis.
+    x : str, optional
+        The parameter on the horizontal axis. It can be left out if only one parameter varies, besides ``y`` and ``by``.
     y : str, optional
         The result to plot: its mean over all seeds, with the middle 80 % of the runs shaded; by default the first
         result. Or a second parameter, for a heat map of the mean.
@@ -76,10 +76,9 @@ def sweep(
     from ..experiments import Sweep  # only this plot needs the experiments
 
     expect(instance_of(Sweep), found=found)
-    expect(TEXT, x=x)
-    expect(TEXT, NONE, y=y, by=by, value=value)
+    expect(TEXT, NONE, x=x, y=y, by=by, value=value)
     given.check_common(ax)
-    _one_of(x, "x", found.grid)
+    x = _only_parameter(found, (y, by)) if x is None else _one_of(x, "x", found.grid)
     if y is not None and y in found.grid:
         return _surface(found, x, y, _one_of(value or found.results[0], "value", found.results), ax, options)
     if options:
@@ -103,12 +102,24 @@ def sweep(
     if ticks is not None:
         ax.set_xticks(positions, ticks)
     if by is not None:
-        legend(ax, frameon=False)
+        style.legend(ax)
     if np.isnan(result).all():
         nothing_to_draw(ax, f"Every value of {ax.get_ylabel()!r} is nan or missing. Plot another result of the sweep.")
     runs = found.runs // max(len(positions) * len(lines), 1)
     style.caption(ax, f"mean of {runs:,} runs each; shaded: from the {SPREAD[0]}th to the {SPREAD[1]}th percentile")
     return ax
+
+
+def _only_parameter(found: Sweep, taken: tuple[str | None, ...]) -> str:
+    """Return the one parameter that is left for the horizontal axis. Those with a single value come last."""
+    free = [name for name in found.grid if name not in taken]
+    varied = [name for name in free if len(found.grid[name]) > 1] or free
+    if len(varied) > 1:
+        example = f"plot(x={varied[0]!r}, by={varied[1]!r})"
+        raise ParameterError("x", None, f"{' or '.join(map(repr, varied))}, since several parameters vary: {example}")
+    if not varied:
+        raise ParameterError("x", None, "a parameter of the grid, which has none besides y and by")
+    return varied[0]
 
 
 def _surface(found: Sweep, x: str, y: str, value: str, ax: Axes | None, options: dict[str, Any]) -> Axes:

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from matplotlib.legend import Legend
     from matplotlib.text import Text
+    from matplotlib.transforms import Bbox
 
 _P = ParamSpec("_P")
 _A = TypeVar("_A", bound="Axes")
@@ -71,6 +72,16 @@ def legend(ax: Axes, handles: Iterable[Any] | None = None, **options: Any) -> Le
     for text in made.get_texts() if made else ():
         text.set_text(text.get_text().removeprefix("\0"))
     return made
+
+
+def extent(text: Text) -> Bbox:
+    """Return the box of a text in pixels. Unlike ``get_window_extent``, this accepts an invalid formula."""
+    parses = text.get_parse_math()
+    text.set_parse_math(False)
+    try:
+        return text.get_window_extent()
+    finally:
+        text.set_parse_math(parses)
 
 
 def _has_hidden_name(artist: Any) -> bool:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Mapping
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any
 
@@ -18,7 +18,7 @@ from . import _arguments as given
 from . import _style as style
 from ._empty import nothing_to_draw
 from ._lanes import MIN_VISIBLE_WIDTH, ROLE_STYLES, Lanes
-from ._records import FaultInterval, column, columns_of
+from ._records import column, columns_of
 from ._run import DOWN, PAUSED, Run
 from ._sources import NOT_RUN, TRACE_OFF
 from ._text import legend, literal_text
@@ -38,7 +38,7 @@ def timeline(
     columns: Any,
     ax: Axes | None = None,
     *,
-    faults: Iterable[FaultInterval | tuple[float, float, str]] = (),
+    faults: style.Faults = (),
     until: units.Duration | None = None,
     window: tuple[units.Duration, units.Duration] | None = None,
     nodes: Collection[str] | None = None,
@@ -61,7 +61,7 @@ def timeline(
     ax : matplotlib.axes.Axes, optional
         The axes to draw on; by default those of a new figure.
     faults : iterable of (start, end, label)
-        Periods to shade and label, with times in seconds; see :func:`fault_intervals`. Their labels replace those of
+        Periods to shade and label; see :func:`fault_intervals`. Their labels replace those of
         the run's own faults.
     until : duration, optional
         The end of the time axis. By default the cluster's current time, or shortly after the last row.
@@ -102,6 +102,7 @@ def timeline(
     ['n0', 'n1']
     """
     expect(LIST, faults=faults)
+    shaded = style.readable_faults(faults)
     expect(LIST, NONE, window=window, nodes=nodes)
     if isinstance(until, str | timedelta | np.timedelta64):
         until = units.seconds(nanoseconds(until, "until"))
@@ -112,11 +113,11 @@ def timeline(
     if "time" not in table:
         raise ParameterError("columns", columns, "a cluster, a trace, or columns that include 'time'")
     if "kind" in table and "role" not in table:
-        return _of_run(source, ax, list(faults), _limits(window, until), nodes, seed)
+        return _of_run(source, ax, shaded, _limits(window, until), nodes, seed)
     for name, value in (("window", window), ("nodes", nodes)):
         if value is not None:
             raise ParameterError(name, value, "None for columns of roles; pass the cluster or its trace instead")
-    return _of_roles(table, ax, faults, until, seed)
+    return _of_roles(table, ax, shaded, until, seed)
 
 
 def _limits(window: Any, until: float | None) -> tuple[float, float | None]:

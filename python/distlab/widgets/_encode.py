@@ -16,8 +16,10 @@ from ..checkers import records
 from ..checkers.causality import Causality
 from ..errors import ParameterError, ParameterTypeError
 from ..plot import _records
-from ..plot._arrows import colours_of
 from ..plot._causality import DrawnCut
+from ..plot._contents import contents_of
+from ..plot._kind_colours import colours_of
+from ..plot._message_text import in_full, wordings
 from ..plot._spacetime import lane_breaks, network_faults
 from ._knowledge import Lasting
 
@@ -26,6 +28,9 @@ ROW_LIMIT = 4_000_000
 
 TEXT_LIMIT = 2_000
 """The maximum length of a detail text. A longer one is truncated, and ends with the number of omitted characters."""
+
+MAX_CONTENTS = 1_000
+"""The maximum number of messages whose contents a view has."""
 
 _NANOS = 1_000_000_000
 
@@ -115,7 +120,7 @@ def encode(trace: records.Trace, order: Causality) -> dict[str, Any]:
         "colour_of": index,
         "spans": lane_breaks(rows),
         "faults": [
-            [it.start, it.end if np.isfinite(it.end) else None, it.label] for it in network_faults(rows, math.inf)
+            [it.start, it.end if np.isfinite(it.end) else None, it.label] for it in network_faults(trace, math.inf)
         ],
         "dropped": int(trace.dropped),
     }
@@ -126,6 +131,23 @@ def _colours(rows: _records.Trace, labels: Sequence[str]) -> tuple[list[str], li
     named = colours_of(rows.label[np.isin(rows.kind, ["send", "duplicate"])])
     colours = list(dict.fromkeys([*named.values(), "#8C8C8C"]))
     return colours, [colours.index(named.get(str(it), "#8C8C8C")) for it in labels]
+
+
+def encode_contents(source: Any, trace: records.Trace, since: float) -> dict[str, Any]:
+    """Encode the contents of the first messages sent from the time ``since`` on, or else of the last before it.
+
+    ``texts`` has a line for each of the ``rows``: the content in full, then ever shorter wordings, with tabs between.
+    """
+    columns, kinds = trace.columns, list(trace.columns["kinds"])
+    sends = np.flatnonzero(np.isin(columns["kind"], [kinds.index("send"), kinds.index("duplicate")]))
+    first = int(np.searchsorted(columns["time"][sends], since)) - MAX_CONTENTS // 10  # some are in flight at that time
+    sends = sends[max(min(first, len(sends) - MAX_CONTENTS), 0) :][:MAX_CONTENTS]
+    ids = columns["id"][sends].tolist()
+    labels = {id: str(columns["labels"][it]) for id, it in zip(ids, columns["label"][sends].tolist(), strict=True)}
+    found = contents_of(source, labels, float(columns["time"][sends[0]]) if len(sends) else 0.0).fields
+    known = {row: found[id] for row, id in zip(sends.tolist(), ids, strict=True) if found.get(id)}
+    texts = ["\t".join([in_full(it), *wordings(it)[1:]]).replace("\n", " ") for it in known.values()]
+    return {"rows": column(np.asarray(list(known), np.int64)), "texts": words(texts)}
 
 
 def encode_cut(cut: DrawnCut) -> dict[str, Any]:

@@ -27,7 +27,7 @@ PARTS: Mapping[str, tuple[str, ...]] = MappingProxyType(
             *("shared.js", "trace.js", "marks.js"),
             *("view.js", "arrows.js", "lanes.js", "diagram.js", "spacetime.js"),
         ),
-        "player.js": ("shared.js", "recording.js", "ring.js", "strip.js", "player.js"),
+        "player.js": ("shared.js", "recording.js", "columns.js", "ring.js", "strip.js", "player.js"),
     }
 )
 """The source files that are concatenated into each module. A file may use only those before it."""

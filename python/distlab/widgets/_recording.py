@@ -364,6 +364,12 @@ class Recording(Runner):
             "votes": [[self._number(it), said] for it, said in summary.votes.items()],
             "reached": [[self._number(it), index] for it, index in summary.reached.items()],
         }
+        if summary.column is not None:
+            state |= {
+                "column": int(summary.column),
+                "waiting": int(summary.waiting),
+                "serving": int(summary.in_service),
+            }
         if summary.log is not None:
             state |= {"committed": summary.log.committed, "applied": summary.log.applied, "unit": summary.log.unit}
         return json.dumps(state, separators=(",", ":"))

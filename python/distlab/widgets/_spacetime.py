@@ -36,6 +36,7 @@ def spacetime(
     cone: int | None = None,
     chain: Any = None,
     details: Mapping[str, Any] | None = None,
+    contents: bool = True,
     title: str = "",
     height: int = 480,
 ) -> SpaceTime:
@@ -70,6 +71,9 @@ def spacetime(
         More details about events: for each heading, such as ``"message"`` or ``"state after"``, a mapping of rows to
         texts, or a list with a text (or None) for every row. Other values are converted by ``str``. Texts are cut off
         after 2,000 characters. See :func:`distlab.widgets.watched`.
+    contents : bool
+        Whether to show the contents of 1,000 messages from the start of ``window`` on: on their arrows where there is
+        room, and in their tooltips. They are read as in :func:`distlab.plot.spacetime`.
     title : str
         The title above the view.
     height : int
@@ -105,7 +109,8 @@ def spacetime(
     >>> picture.to_html().count("<script")
     2
     """
-    trace = _encode.checked(ordered_trace(_trace_of(source)))
+    recorded = _trace_of(source)
+    trace = _encode.checked(ordered_trace(recorded))
     order = order_of(trace)
     names = [str(it) for it in trace.columns["names"]]
     wanted = list(dict.fromkeys(_names("nodes", nodes, names)))
@@ -126,11 +131,13 @@ def spacetime(
         "title": units.text(title, "title"),
         "notice": trace.gap,
     }
+    if units.flag(contents, "contents"):
+        payload["contents"] = _encode.encode_contents(recorded, trace, (payload["window"] or [0.0])[0])
     selected = -1 if cone is None else event_of(order, cone, "cone")
     shown = {"window": payload["window"], "nodes": nodes, "labels": labels, "cut": cut, "cone": cone, "chain": chain}
-    found = SpaceTime(trace, payload, selected, height_of(height), shown)
+    found = SpaceTime(trace, payload, selected, height_of(height), shown | {"contents": contents})
     if trace.gap is not None and isinstance(source, Cluster):
-        given: dict[str, Any] = {"nodes": nodes, "kinds": kinds, "title": title, "height": height}
+        given: dict[str, Any] = {"nodes": nodes, "kinds": kinds, "contents": contents, "title": title, "height": height}
         found._again = lambda: spacetime(source.again(), window, **given)
     return found
 

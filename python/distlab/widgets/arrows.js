@@ -15,7 +15,8 @@ const COLUMN = 2;
 
 /** Returns whether two labels, each written along a line, overlap. */
 function collide(a, b) {
-  return [-1, -0.5, 0, 0.5, 1].some((share) => {
+  const steps = Math.ceil(a.half / 6) || 1;
+  return Array.from({ length: 2 * steps + 1 }, (_, i) => i / steps - 1).some((share) => {
     const x = a.x + share * a.half * a.along[0] - b.x,
       y = a.y + share * a.half * a.along[1] - b.y;
     const beside = Math.abs(x * b.along[1] - y * b.along[0]);
@@ -229,6 +230,7 @@ class Arrows extends View {
     g.stroke();
   }
 
+  /** Labels each arrow with as much as fits along it: its kind and content, a part of its content, or its kind. */
   writeKinds(count) {
     const { g, sent, placed, found, data } = this,
       taken = [];
@@ -238,23 +240,35 @@ class Arrows extends View {
     for (let k = 0; k < count; k++) {
       const message = placed.order[found[k]],
         [x0, y0, x1, y1] = this.ends(found[k]);
-      const text = data.labels[sent.label[message]],
-        half = g.measureText(text).width / 2,
+      const kind = data.labels[sent.label[message]],
+        wordings = data.contents.get(sent.row[message]) ?? [],
         angle = Math.atan2(y1 - y0, x1 - x0),
-        word = { x: (x0 + x1) / 2, y: (y0 + y1) / 2, half, along: [Math.cos(angle), Math.sin(angle)] },
-        { x, y } = word;
-      if (Math.hypot(x1 - x0, y1 - y0) < 2 * half + 24 || taken.some((it) => collide(it, word))) continue;
+        length = Math.hypot(x1 - x0, y1 - y0),
+        along = [Math.cos(angle), Math.sin(angle)];
+      const turn = Math.abs(angle) > Math.PI / 2 ? angle + Math.PI : angle,
+        [left, top] = [x0 + 8 * Math.sin(turn), y0 - 8 * Math.cos(turn)]; // a label is beside its arrow
+      const word = [...wordings.slice(0, 2).map((it) => `${kind} ${it}`), ...wordings.slice(1), kind]
+        .flatMap((text) => {
+          const half = g.measureText(text).width / 2;
+          return [0.5, 0.7, 0.3]
+            .filter((share) => Math.min(share, 1 - share) * length >= half + 12)
+            .map((share) => ({ text, half, along, x: left + share * (x1 - x0), y: top + share * (y1 - y0) }));
+        })
+        .find((word) => !taken.some((it) => collide(it, word) || collide(word, it)));
+      if (!word) continue;
+      const { text, x, y } = word;
       taken.push(word);
       g.save();
       g.translate(x, y);
-      g.rotate(Math.abs(angle) > Math.PI / 2 ? angle + Math.PI : angle);
+      g.rotate(turn);
       g.strokeStyle = this.look.back;
       g.lineWidth = 3;
       g.globalAlpha = this.inCone(message) ? 1 : 0.3;
-      g.strokeText(text, 0, -2);
+      g.strokeText(text, 0, 6);
       g.fillStyle = this.colours[data.colour_of[sent.label[message]]];
-      g.fillText(text, 0, -2);
+      g.fillText(text, 0, 6);
       g.restore();
     }
+    this.stats.words = taken.map((it) => it.text);
   }
 }

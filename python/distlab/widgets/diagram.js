@@ -234,6 +234,7 @@ class Diagram extends Lanes {
         ["to", name(sent.to[message])],
         ["arrived", end],
       ];
+      if (data.contents.has(row)) pairs.unshift(["content", data.contents.get(row)[0]]);
       if (sent.copy[message]) pairs.push(["duplicate", "made by the network"]);
       return [data.labels[sent.label[message]], [...pairs, ...this.detailsOf(row)]];
     }

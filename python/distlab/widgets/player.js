@@ -1,7 +1,7 @@
 /**
  * The player: plays a recorded run forwards and backwards, and sends the user's actions to the Python kernel.
  *
- * Plain JavaScript without dependencies. Python prepends `shared.js`, `recording.js`, `ring.js` and `strip.js` to this
+ * Plain JavaScript without dependencies. Python prepends the files that `_picture.py` lists to this
  * file to form one ES module; each file may use only those before it. anywidget calls `render({ model, el })`, and a
  * stand-alone page calls it with a model of its own.
  */
@@ -217,6 +217,11 @@ class Player {
       g.stroke();
     }, "time until its timer fires");
     if (ring.hasLogs) this.logLegend(line, look);
+    const box = (colour) => (g) => Object.assign(g, { fillStyle: colour }).fillRect(6, 3, 10, 10);
+    if (ring.longestQueue) {
+      line(box(IN_SERVICE), "request in service");
+      line(box(ring.waitingColour), "request in a queue");
+    }
     const kinds = ring.kinds.slice(0, 12).map((label) =>
       make(
         "div",

@@ -17,12 +17,6 @@ const NOTABLE = ["note", "crash", "pause", "resume", "fault", "step", "edit"];
  */
 const HALF = 0.5;
 
-/** Decodes a compressed string table. */
-async function words(packed) {
-  const stream = new Blob([bytes(packed.data)]).stream().pipeThrough(new DecompressionStream("deflate"));
-  return JSON.parse(await new Response(stream).text());
-}
-
 /** Decodes the payload of `distlab.player`. `known` caches the decoded columns of unchanged recordings. */
 export async function decode(payload, known = new Map()) {
   if (payload.version !== 1) throw new Error(`data of version ${payload.version}, expected 1`);

@@ -1,8 +1,10 @@
-/** Draws one moment of a run on a canvas: nodes in a ring, messages in flight between them, and their logs. */
+/** Draws one moment of a run on a canvas: nodes in a ring or in columns, messages in flight, queues and logs. */
 
 /** Messages are drawn with tails if at most `TAIL_LIMIT` are in flight, and with labels if at most `WORD_LIMIT` are. */
 const TAIL_LIMIT = 400;
 const WORD_LIMIT = 7;
+/** The maximum number of lines between two columns of nodes. */
+const LINK_LIMIT = 200;
 const TAU = 2 * Math.PI;
 const TONES = { leading: "#0072B2", running: "#E69F00" };
 const ROLE_COLOURS = ["#009E73", "#CC79A7", "#56B4E9", "#B2912F", "#5B4DB2", "#8C8C8C"];
@@ -59,6 +61,12 @@ class Ring {
     this.kinds = [...sent].sort((a, b) => b[1] - a[1] || a[0] - b[0]).map(([label]) => label);
     this.shapeOf = new Map(this.kinds.map((label, i) => [label, SHAPES[i % SHAPES.length]]));
     this.hasLogs = data.recordings.some((it) => it.logs.size > 0);
+    this.columnsOf = new Map(data.recordings.map((it) => [it, columnsOf(it)]));
+    this.longestQueue = data.states.reduce((most, it) => Math.max(most, (it.waiting ?? 0) + (it.serving ?? 0)), 0);
+  }
+
+  get waitingColour() {
+    return this.dark ? LIGHTER[WAITING] : WAITING;
   }
 
   theme(dark) {
@@ -102,6 +110,8 @@ class Ring {
       this.logArea = { x: 0, y: height - h, w: width, h };
       ring.h = height - above - h;
     }
+    this.columns = this.columnsOf.get(recording);
+    if (this.columns) return this.layOutColumns(recording, ring);
     const beside = recording.others.length ? Math.min(78, ring.w * 0.18) : 0;
     const fitting = (words, lines) => Math.min((ring.w - beside) / 2 - words - 26, ring.h / 2 - lines - 30);
     let radius = fitting(Math.min(this.widest(recording) + 28, ring.w / 4), this.hasLogs ? 46 : 26);
@@ -135,6 +145,14 @@ class Ring {
     });
   }
 
+  layOutColumns(recording, area) {
+    this.g.font = `600 ${FONT}`;
+    const widths = this.columns.at(-1).map((node) => this.g.measureText(recording.names[node]).width);
+    this.nameWidth = Math.min(Math.max(...widths), 90);
+    this.center = { x: area.x + area.w / 2, y: area.y + area.h / 2, radius: 0 };
+    this.nodes = placeInColumns(this.columns, area, this.nameWidth);
+  }
+
   /** Returns the width of the widest node label, in pixels. */
   widest(recording) {
     if (this.measured !== recording) {
@@ -166,6 +184,7 @@ class Ring {
     this.cuts = recording.cutsAt(at);
     this.flying = recording.flyingAt(at, head.time);
     this.boxes = [];
+    if (this.columns) this.drawLinks();
     this.drawGroups();
     this.drawCuts();
     this.drawMessages();
@@ -196,10 +215,27 @@ class Ring {
     return `${text.slice(0, end)}…`;
   }
 
+  /** Joins the nodes of adjacent columns with faint lines, unless there are too many of them. */
+  drawLinks() {
+    const { g, look, nodes } = this,
+      present = this.columns.map((column) => column.filter((node) => this.states[node]));
+    Object.assign(g, { strokeStyle: look.grid, lineWidth: 1 });
+    g.beginPath();
+    present.slice(1).forEach((right, i) => {
+      if (present[i].length * right.length > LINK_LIMIT) return;
+      for (const a of present[i])
+        for (const b of right) {
+          g.moveTo(nodes[a].x, nodes[a].y);
+          g.lineTo(nodes[b].x, nodes[b].y);
+        }
+    });
+    g.stroke();
+  }
+
   /** Draws a band behind the nodes of each partition, if the cluster is partitioned. */
   drawGroups() {
     const { g, look, recording } = this;
-    this.groups = groupsOf(recording.ring, this.cuts);
+    this.groups = this.columns ? [] : groupsOf(recording.ring, this.cuts); // in columns, each cut link is drawn
     if (this.groups.length < 2) return;
     const { r } = this.nodes[recording.ring[0]],
       band = 2 * (r + 13);
@@ -278,7 +314,7 @@ class Ring {
       ];
     }
     const [ux, uy] = [(to.x - from.x) / length, (to.y - from.y) / length],
-      bend = 0.07 * length;
+      bend = (this.columns ? 0.025 : 0.07) * length;
     const [x0, y0] = [from.x + ux * from.r, from.y + uy * from.r],
       [x1, y1] = [to.x - ux * to.r, to.y - uy * to.r];
     const arch = 4 * share * (1 - share) * bend;
@@ -370,7 +406,7 @@ class Ring {
       const hits = (it) => box.x < it.x + it.w && it.x < box.x + box.w && box.y < it.y + it.h && it.y < box.y + box.h;
       if (
         taken.some(hits) ||
-        this.nodes.some((it) => it && hits({ x: it.x - it.r, y: it.y - it.r, w: 2 * it.r, h: 2 * it.r }))
+        this.nodes.some((it) => it && hits({ x: it.x - it.r - 8, y: it.y - it.r - 8, w: 2 * it.r + 16, h: 2 * it.r + 16 }))
       )
         continue;
       taken.push(box);
@@ -392,7 +428,7 @@ class Ring {
       g.fill();
       g.globalAlpha = 1;
     }
-    if (ring && state.up && !state.paused) this.drawTimer(node, state, place);
+    if (ring && state.up && !state.paused && (!this.columns || r >= 16)) this.drawTimer(node, state, place);
     g.beginPath();
     if (ring) g.arc(x, y, r, 0, TAU);
     else g.roundRect(x - r, y - r, 2 * r, 2 * r, r * 0.35);
@@ -413,11 +449,33 @@ class Ring {
     if (!state.up) this.drawCross(x, y, r * 0.62, look.lost);
     if (state.paused) this.drawPause(place);
     if (state.votes.length) this.drawVotes(state, place);
-    this.writeBeside(recording.names[node], state, place);
+    if (!place.queue) return this.writeBeside(recording.names[node], state, place);
+    this.drawQueue(state, place.queue);
+    if (!place.name || this.nameInside(recording.names[node], state, r)) return;
+    const [px, py, align] = place.name,
+      bold = `600 ${FONT}`;
+    this.write(this.fit(recording.names[node], 90, bold), px, py, look.ink, align, bold, look.back);
+  }
+
+  /** Draws a box for each request of a node: first those in service, then those that wait. All queues have one scale. */
+  drawQueue({ waiting = 0, serving = 0 }, area) {
+    const { g, look } = this,
+      { pitch, across, each } = queueGrid(area, this.longestQueue);
+    const count = Math.ceil((waiting + serving) / each),
+      height = Math.min(pitch - 1, area.h),
+      rows = Math.ceil(count / across),
+      top = area.centred ? area.y - ((rows - 1) * pitch + height) / 2 : area.y;
+    for (let i = 0; i < count; i++) {
+      g.fillStyle = i * each < serving ? IN_SERVICE : this.waitingColour;
+      g.fillRect(area.x + (i % across) * pitch, top + Math.floor(i / across) * pitch, pitch - 1, height);
+    }
+    if (each === 1 || !count || area.h < 9) return;
+    const right = area.x + Math.min(count, across) * pitch + 4;
+    this.write(number(waiting + serving), right, top + (rows * pitch) / 2, look.soft, "left", TINY, look.back);
   }
 
   writeInside(name, state, { x, y, r, ring }, ink) {
-    if (!state.up || (!ring && r < 12)) return;
+    if (!state.up || (!ring && r < 12) || (this.columns && r < 6)) return;
     if (ring && this.nameInside(name, state, r)) return this.write(name, x, y, ink, "center", `600 ${FONT}`);
     const size = clamp(r * 0.62, 8, 17),
       big = `600 ${size}px ${FONT.slice(5)}`,

@@ -27,6 +27,12 @@ async function column(packed) {
   return sums;
 }
 
+/** Decodes a compressed string table. */
+async function words(packed) {
+  const stream = new Blob([bytes(packed.data)]).stream().pipeThrough(new DecompressionStream("deflate"));
+  return JSON.parse(await new Response(stream).text());
+}
+
 /** Returns the first index in sorted `values` whose value is at least `value`, or greater than it if `after` is set. */
 export function bisect(values, value, after = false) {
   let low = 0,

@@ -23,6 +23,10 @@ export async function decode(payload) {
       words: await column(it.words),
     })),
   );
+  const { contents } = payload,
+    [rows, texts] = contents ? await Promise.all([column(contents.rows), words(contents.texts)]) : [[], []];
+  // The content of a message by the row of its send: in full, and in ever shorter wordings.
+  data.contents = new Map(texts.map((it, i) => [rows[i], it.split("\t")]));
   data.code = Object.fromEntries(payload.kinds.map((name, code) => [name, code]));
   return data;
 }

@@ -529,8 +529,8 @@ class LoadBalancer(Measured, Cluster):
         >>> pool = dl.LoadBalancer(1, work="1s")
         >>> _ = pool.request(), pool.request()
         >>> face = pool.run_for("0.5s").node_summary("s0")
-        >>> face.role, face.badge
-        ('busy', '2')
+        >>> face.role, face.badge, face.in_service, face.waiting
+        ('busy', '2', 1, 1)
         """
         facts = self.status(node)
         role = str(facts.pop("role", "down"))
@@ -538,7 +538,15 @@ class LoadBalancer(Measured, Cluster):
             role = "drained" if not self._settings.weights[node] else "busy" if facts["queue"] else "idle"
         held = sum(facts.get(it, 0) for it in ("queue", "outstanding", "waiting", "open"))
         badge = "" if role == "down" else str(held) if held < 100_000 else f"{min(held // 1_000, 9_999)}k"
-        return NodeSummary(role, "running" if role == "busy" else "calm" if role == "idle" else "", badge, facts=facts)
+        return NodeSummary(
+            role,
+            "running" if role == "busy" else "calm" if role == "idle" else "",
+            badge,
+            facts=facts,
+            column=2 if node in self._settings.work else 1 if node in self._settings.balancers else 0,
+            waiting=facts.get("waiting", 0) + facts.get("queue", 0) - facts.get("busy", 0),
+            in_service=facts.get("busy", 0),
+        )
 
     def __repr__(self) -> str:
         count, load = len(self._settings.work), self._present_load()

@@ -1,0 +1,104 @@
+"""Places a legend where it covers nothing: inside the axes if there is room, and otherwise beside or below them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Any
+from weakref import WeakKeyDictionary
+
+import numpy as np
+
+from . import _text
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+    from matplotlib.figure import Figure
+    from matplotlib.legend import Legend
+    from matplotlib.transforms import Bbox
+
+#: The places inside the axes in order of preference, each as the fractions of the free width and height before it.
+PLACES = {
+    "upper right": (1.0, 1.0),
+    "upper left": (0.0, 1.0),
+    "lower right": (1.0, 0.0),
+    "lower left": (0.0, 0.0),
+    "center right": (1.0, 0.5),
+    "center left": (0.0, 0.5),
+    "upper center": (0.5, 1.0),
+    "lower center": (0.5, 0.0),
+}
+
+SLACK = 1.12
+"""The factor by which a legend may grow relative to its axes, whose size is final only when the figure is drawn."""
+
+BELOW = 44.0
+"""The distance in points from the axes to a legend below them, which leaves room for the axis and the caption."""
+
+OWN_HEIGHTS: WeakKeyDictionary[Figure, float] = WeakKeyDictionary()
+"""The height in inches of each figure that a plotting function created. Such a figure may grow for its legend."""
+
+
+def place(ax: Axes, loc: str = "best", **options: Any) -> None:
+    """Add a legend at ``loc`` if that covers no data, and otherwise at the first place that does not."""
+    from matplotlib.transforms import Bbox, offset_copy
+
+    made = _text.legend(ax, loc="upper right", **options)
+    if made is None:
+        return
+    figure, frame = ax.figure.figure, ax.get_window_extent()
+    width, height = _size(made)
+    size = SLACK * np.array([width, height]) + 6 * figure.dpi / 72
+    places = {"center": (0.5, 0.5)} if loc == "center" else PLACES
+    for name in sorted(places, key=lambda it: it != loc) if (size <= frame.size).all() else ():
+        if not covers(ax, Bbox.from_bounds(*(frame.min + places[name] * (frame.size - size)), *size)):
+            _text.legend(ax, loc=name, **options)
+            return
+    column_width = width / options.pop("ncols", 1)
+    if column_width < 0.3 * frame.width and len(made.get_texts()) * 13 * figure.dpi / 72 < frame.height:
+        _text.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5), **options)
+        return
+    below = offset_copy(ax.transAxes, figure, y=-BELOW, units="points")
+    anchor: dict[str, Any] = {"bbox_to_anchor": (0.5, 0), "bbox_transform": below, "borderaxespad": 0}
+    made = _text.legend(ax, loc="upper center", ncols=max(int(frame.width / column_width), 1), **anchor, **options)
+    if made is not None and figure in OWN_HEIGHTS:
+        figure.set_figheight(OWN_HEIGHTS[figure] + _size(made)[1] / figure.dpi)
+
+
+def _size(legend: Legend) -> tuple[float, float]:
+    """Return the width and the height of a legend in pixels, with its entries as plain text."""
+    before = [(it, it.get_parse_math()) for it in legend.get_texts()]
+    for text, _ in before:
+        text.set_parse_math(False)
+    box = legend.get_window_extent()
+    for text, parses in before:
+        text.set_parse_math(parses)
+    return box.width, box.height
+
+
+def covers(ax: Axes, box: Bbox) -> bool:
+    """Return whether a box in pixels touches a curve, a marker, a bar or a text of the axes."""
+    ax.get_xlim(), ax.get_ylim()  # applies pending autoscaling
+    return any(_touches(ax, box))
+
+
+def _touches(ax: Axes, box: Bbox) -> Iterator[bool]:
+    from matplotlib.collections import PathCollection
+
+    for line in ax.lines:
+        path = line.get_transform().transform_path(line.get_path())
+        if line.get_linestyle() == "None" or len(path) < 2:
+            yield bool(len(path) and box.count_contains(path.vertices))
+        else:
+            yield path.intersects_bbox(box, filled=False)
+    for shape in (*ax.patches, *ax.collections):
+        if (shape.get_alpha() or 1.0) <= 0.3:  # text is legible on a faint background
+            continue
+        if isinstance(shape, PathCollection):
+            yield bool(box.count_contains(shape.get_offset_transform().transform(np.asarray(shape.get_offsets()))))
+            continue
+        drawn: Any = shape
+        is_filled = drawn.get_fill() if hasattr(drawn, "get_path") else bool(len(drawn.get_facecolor()))
+        for path in [drawn.get_path()] if hasattr(drawn, "get_path") else drawn.get_paths():
+            yield shape.get_transform().transform_path(path).intersects_bbox(box, filled=is_filled)
+    for text in ax.texts:
+        yield bool(text.get_text()) and _text.extent(text).overlaps(box)
