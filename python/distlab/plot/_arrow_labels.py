@@ -107,6 +107,7 @@ class ArrowLabels(Artist):
         lanes = ax.transData.transform([(0, it) for it in range(math.ceil(max(ax.get_ylim())))])[:, 1]
         taken = [[-np.inf, y - LANE_CLEARANCE * scale, np.inf, y + LANE_CLEARANCE * scale] for y in lanes]
         taken += [list(_text.extent(it).extents) for it in self._obstacles if it.get_text()]
+        taken += [[*(it - LANE_CLEARANCE * scale), *(it + LANE_CLEARANCE * scale)] for it in ends]  # such as crosses
         room = [np.abs(ends - starts)[list(it.arrows), 1].sum() for it in self._labels]
         found = {}
         for index in np.argsort(room, kind="stable").tolist():  # the labels with the fewest choices come first

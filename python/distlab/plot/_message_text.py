@@ -51,6 +51,8 @@ def fields_of(payload: Any, kind: str) -> list[Field]:
     """
     found = _built_in_fields(payload, kind)
     if found is None:
+        if isinstance(payload, dict) and payload.keys() == {kind}:
+            payload = payload[kind]
         named = _named(payload)
         if named is None:
             named = [("", it) for it in (payload[: MAX_FIELDS + 1] if isinstance(payload, list | tuple) else [payload])]
@@ -182,7 +184,7 @@ def in_full(content: list[Field]) -> str:
 
 
 def wordings(content: list[Field]) -> list[str]:
-    r"""Return ever shorter texts for an arrow. Up to two fields lose their names, and of more the last are left out.
+    r"""Return ever shorter texts for an arrow. One or two texts lose their names; otherwise the last fields go.
 
     Examples
     --------
@@ -191,10 +193,11 @@ def wordings(content: list[Field]) -> list[str]:
     >>> wordings([("term", "2"), ("index", "7"), ("commit", "6")])[:3]
     ['term=2 index=7\ncommit=6', 'term=2 index=7 …', 'term=2 …']
     """
-    if len(content) <= 2 or not content[-1][0]:
+    has_numbers = any(name and value.lstrip("-").isdigit() for name, value in content)  # they need their names
+    if not has_numbers and (len(content) <= 2 or not content[-1][0]):
         shorter = [" ".join(value for _, value in content)] * 2
     else:
-        shorter = [f"{in_full(content[:count])} …" for count in (2, 1)]
+        shorter = [in_full(content[:count]) + " …" * (len(content) > count) for count in (2, 1)]
     return [_wrap(in_full(content), 20, 4), _wrap(shorter[0], 20, 3), _wrap(shorter[1], 12, 3), _cut(shorter[1], 14)]
 
 

@@ -189,7 +189,7 @@ def test_series_marks_unsuccessful_operations_and_shades_faults():
     failed, unknown = (int((load["status"] == code).sum()) for code in (1, 2))
     assert failed
     assert unknown
-    assert {f"failed ({failed})", f"indeterminate ({unknown})"} <= set(legend(ax))
+    assert {f"failed ({failed})", f"no response ({unknown}),\nat the time waited so far"} <= set(legend(ax))
     assert texts(ax)[:2] == ["n0 crashed", "partition"]
     shaded = [it.get_path().get_extents(it.get_patch_transform()).intervalx.tolist() for it in ax.patches]
     assert shaded == [pytest.approx(it) for it in ([3.0, 5.0], [7.0, ax.get_xlim()[1]])]

@@ -375,3 +375,11 @@ def test_a_trace_without_messages_says_so_above_the_picture(opened):
     assert "Messages were not recorded" in notice.inner_text()
     assert 'trace="full"' in notice.inner_text()
     assert opened(dl.spacetime(raft())).page.locator(".dlst-notice").count() == 0
+
+
+def test_arrows_and_tooltips_show_the_contents_of_messages(opened):
+    synod = dl.Synod(network=dl.Network(latency="1ms"), trace="full")
+    synod.propose("p0", "<b>tea")
+    driven = opened(dl.spacetime(synod.run_for("5ms")))
+    assert "accept ballot=(1,p0) value=<b>tea" in driven.ask("d.stats.words")
+    assert driven.ask("d.describe({ row: -1, place: 6 })[1][0]") == ["content", "ballot=(1,p0) value=<b>tea"]

@@ -7,8 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
+import numpy as np
+
 from ...checkers.story import StoryStep
-from .drawing import Point, arrow, diagram, fit, hue, polygon
+from ...plot._kind_colours import colours_of
+from ...plot._style import GREY
+from .drawing import Point, arrow, diagram, fit, polygon
 from .page import Html, join, note, shorten, tag
 
 MAX_TOOLTIP, MAX_CHANGES = 1_000, 12
@@ -53,6 +57,12 @@ def effects(step: StoryStep, limit: int) -> list[str]:
     return [*replies, *changes, *([f"and {left_out:,} more"] if left_out else [])]
 
 
+def _styles(labels: Sequence[str]) -> dict[str, str]:
+    """Return the inline style of each kind of message: its colour in plots, adapted to the page's theme."""
+    colours = colours_of(np.asarray(labels, np.str_))
+    return {it: f"color:color-mix(in oklab,{colours.get(it, GREY)} 70%,var(--ink))" for it in labels}
+
+
 def lamport_diagram(nodes: Sequence[str], steps: Sequence[StoryStep], culprit: int | None, *, has_links: bool) -> Html:
     """Return the diagram. With ``has_links``, each step links to the anchor ``step-NUMBER``."""
     lane = min(max((_WIDTH - _LEFT) // max(len(nodes), 1), _MIN_LANE), _MAX_LANE)
@@ -60,8 +70,7 @@ def lamport_diagram(nodes: Sequence[str], steps: Sequence[StoryStep], culprit: i
     rows = lamport_rows(steps, culprit)
     width, height = _LEFT + max(len(nodes), 1) * lane, _y(max(rows.values())) + _ROW / 2 + 6
     places = {step.number: (lanes.get(step.node, _LEFT), _y(rows[step.number])) for step in steps}
-    labels = dict.fromkeys(step.label for step in steps if step.kind == "message")
-    colours = {label: hue(index) for index, label in enumerate(labels)}
+    colours = _styles([step.label for step in steps if step.kind == "message"])
     parts = [tag("line", x1=x, x2=x, y1=_HEADER, y2=height) for x in lanes.values()]
     for step in steps:
         if step.number == culprit or not step.node:
