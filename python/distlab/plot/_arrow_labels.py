@@ -82,7 +82,7 @@ class ArrowLabels(Artist):
     def _arrange(self) -> None:
         """Use the longest wordings with which the most labels fit."""
         ax = self._ax
-        frame = (*ax.bbox.size / style.figure_of(ax).dpi, *ax.viewLim.bounds)
+        frame = (*np.array(ax.bbox.size) / style.figure_of(ax).dpi, *ax.viewLim.bounds)
         if frame == self._frame:
             return
         self._frame, best = frame, dict[int, tuple[int, Floats]]()
@@ -114,7 +114,7 @@ class ArrowLabels(Artist):
             sizes, own = self._sizes[index], list(self._labels[index].arrows)
             for wording in range(min(first, len(sizes) - 1), len(sizes)):
                 half = (sizes[wording] / 2 + PADDING) * scale
-                centre = _best_centre(half, own, (starts, ends), np.array(taken), ax.bbox.extents)
+                centre = _best_centre(half, own, (starts, ends), np.array(taken), np.array(ax.bbox.extents))
                 if centre is not None:
                     found[index] = (wording, centre)
                     taken.append([*(centre - half), *(centre + half)])
@@ -148,7 +148,8 @@ def _best_centre(
     cost = np.tile((np.abs(SHARES - 0.5)[:, None] + 0.4 * np.abs(SHIFTS)).ravel(), len(own))
     low, high = centres - half, centres + half
     is_free = ((low >= frame[:2]) & (high <= frame[2:])).all(axis=1)
-    is_free &= ~((low[:, None] < taken[:, 2:]) & (high[:, None] > taken[:, :2])).all(axis=2).any(axis=1)
+    overlaps: Any = ((low[:, None] < taken[:, 2:]) & (high[:, None] > taken[:, :2])).all(axis=2)
+    is_free &= ~overlaps.any(axis=1)
     if not is_free.any():
         return None
     centres, cost = centres[is_free], cost[is_free]

@@ -140,7 +140,7 @@ def _named(value: Any) -> list[tuple[str, Any]] | None:
         return [(it.name, getattr(value, it.name, None)) for it in fields(value) if it.repr]
     if isinstance(value, tuple) and hasattr(value, "_fields"):
         return list(zip(value._fields, value, strict=True))
-    if type(value).__repr__ is object.__repr__:  # the default repr has an address, and no content
+    if not any("__repr__" in vars(it) for it in type(value).__mro__[:-1]):  # the default shows only an address
         return list(getattr(value, "__dict__", {}).items())
     return None
 

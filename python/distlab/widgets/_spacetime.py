@@ -132,7 +132,7 @@ def spacetime(
         "notice": trace.gap,
     }
     if units.flag(contents, "contents"):
-        payload["contents"] = _encode.encode_contents(recorded, trace, (payload["window"] or [0.0])[0])
+        payload["contents"] = _encode.encode_contents(recorded, trace, (_window(window) or [0.0])[0])
     selected = -1 if cone is None else event_of(order, cone, "cone")
     shown = {"window": payload["window"], "nodes": nodes, "labels": labels, "cut": cut, "cone": cone, "chain": chain}
     found = SpaceTime(trace, payload, selected, height_of(height), shown | {"contents": contents})
