@@ -9,6 +9,7 @@ from typing import Any
 import numpy as np
 
 from .._expect import FLAG, LIST, expect
+from ..errors import ParameterError
 from ..units import Duration
 from ._records import LEADERSHIP, UP, FaultInterval, Trace
 from ._run import Run
@@ -52,6 +53,8 @@ def fault_intervals(trace: Any, until: Duration = math.inf, *, detailed: bool = 
     [FaultInterval(start=1.0, end=2.0, label='n2 slow +5 ms')]
     """
     until = seconds(until, "until")
+    if math.isnan(until):
+        raise ParameterError("until", until, "a time, or infinity")
     expect(FLAG, detailed=detailed)
     if detailed:
         return Run.of(trace_of(trace)).faults(until)
