@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias, get_args, overload
 
@@ -12,7 +13,8 @@ from .. import _deferred
 from .._core import emat_parts, emat_solve, emat_times
 from .._room import fits
 from .._saved import savable
-from ..errors import ParameterTypeError
+from ..errors import ParameterError, ParameterTypeError
+from ..errors.vacuous import warn_at_caller
 from . import _arguments as arguments
 
 if TYPE_CHECKING:
@@ -39,7 +41,15 @@ _DEFAULTS: Final = {
 }
 """All terms with their defaults, in the order that the native module expects."""
 
-_REQUIRED: Final = ("h", "t", "m", "n")
+_REQUIRED: Final = {
+    "h": "the TLB hit rate, as h or hit_rate",
+    "t": "the time of a TLB lookup",
+    "m": "the time of a memory access",
+    "n": "the number of page table levels",
+}
+
+_LETTERS: Final = {"hit_rate": "h", "fault_rate": "p"}
+"""The letter of the formula that each name stands in for."""
 
 _TIMES: Final = ("t", "m", "S", "t2", "cache_time", "target")
 
@@ -80,15 +90,17 @@ class Emat:
 
     Parameters
     ----------
-    h : array_like
-        The TLB hit rate, from 0 to 1.
+    h, hit_rate : array_like
+        The TLB hit rate, from 0 to 1, under either name.
     t, m : array_like
         The time of a TLB lookup, and of a memory access.
     n : array_like
         The levels of the page table: how many memory accesses a walk takes. It may be a fractional mean. A nested walk
         with ``n`` guest levels and ``k`` host levels takes ``(n + 1) * (k + 1) - 1`` accesses.
+    fault_rate : array_like, default 0
+        The share of page table walks, and so of TLB misses, that end in a page fault. It needs ``S``.
     p : array_like, default 1
-        The share of walks that find their page in memory; the others are page faults.
+        The page *hit* rate of the lecture notes, ``1 - fault_rate``. Give only one of the two.
     S : array_like, default 0
         The service time of a page fault.
     form : {"example", "definition", "no_walk_on_fault"}
@@ -118,6 +130,11 @@ class Emat:
     ParameterTypeError
         If an argument is not a number, or arrays cannot be broadcast.
 
+    Warns
+    -----
+    RuntimeWarning
+        If ``p`` is so small that it looks like a fault rate, such as 0.001; or if ``fault_rate`` lacks ``S``.
+
     Notes
     -----
     Lecture notes, Definition 7.17 and Example 7.2. They differ: the definition leaves out the data access after the
@@ -132,6 +149,8 @@ class Emat:
     165.0
     >>> dl.memory.emat(h=np.array([0.80, 0.98]), t=5, m=100, n=3, form="definition")
     array([145., 109.])
+    >>> round(dl.memory.emat(hit_rate=0.9, fault_rate=0.001, t=10, m=100, n=1, S="8ms"))
+    920
 
     Arrays give a whole surface in one call. ``solve_for`` finds the argument that gives a wanted time:
 
@@ -146,13 +165,15 @@ class Emat:
     @overload
     def __call__(
         self,
-        h: float,
-        t: float,
-        m: float,
-        n: float,
+        h: float = ...,
+        t: float = ...,
+        m: float = ...,
+        n: float = ...,
         p: float = ...,
         S: float = ...,  # noqa: N803
         *,
+        hit_rate: float = ...,
+        fault_rate: float = ...,
         form: Form = ...,
         dirty_fraction: float = ...,
         write_back: float = ...,
@@ -164,13 +185,15 @@ class Emat:
     @overload
     def __call__(
         self,
-        h: ArrayLike,
-        t: ArrayLike,
-        m: ArrayLike,
-        n: ArrayLike,
+        h: ArrayLike = ...,
+        t: ArrayLike = ...,
+        m: ArrayLike = ...,
+        n: ArrayLike = ...,
         p: ArrayLike = ...,
         S: ArrayLike = ...,  # noqa: N803
         *,
+        hit_rate: ArrayLike = ...,
+        fault_rate: ArrayLike = ...,
         form: Form = ...,
         dirty_fraction: ArrayLike = ...,
         write_back: ArrayLike = ...,
@@ -181,13 +204,15 @@ class Emat:
     ) -> float | _Floats: ...
     def __call__(
         self,
-        h: ArrayLike,
-        t: ArrayLike,
-        m: ArrayLike,
-        n: ArrayLike,
+        h: ArrayLike | None = None,
+        t: ArrayLike | None = None,
+        m: ArrayLike | None = None,
+        n: ArrayLike | None = None,
         p: ArrayLike = 1.0,
         S: ArrayLike = 0.0,  # noqa: N803
         *,
+        hit_rate: ArrayLike | None = None,
+        fault_rate: ArrayLike | None = None,
         form: Form = "example",
         dirty_fraction: ArrayLike = 0.0,
         write_back: ArrayLike = 1.0,
@@ -198,7 +223,12 @@ class Emat:
     ) -> float | _Floats:
         """Return the mean time of an access."""
         given = (h, t, m, n, p, S, dirty_fraction, write_back, h2, t2, cache_hit_rate, cache_time)
-        columns, shape = _columns(dict(zip(_DEFAULTS, given, strict=True)))
+        terms = dict(zip(_DEFAULTS, given, strict=True)) | {"hit_rate": hit_rate, "fault_rate": fault_rate}
+        optional = {*_REQUIRED, *_LETTERS}
+        named = {name: it for name, it in terms.items() if it is not None or name not in optional}
+        if fault_rate is not None and isinstance(p, float) and p == 1:
+            del named["p"]
+        columns, shape = _columns(_with_defaults(named))
         return _shaped(emat_times(_form(form), columns, _rows(shape)), shape)
 
     def parts(self, *, form: Form = "example", **terms: ArrayLike) -> EmatParts:
@@ -251,16 +281,17 @@ class Emat:
         How rare must page faults be for a mean of 200 ns?
 
         >>> import distlab as dl
-        >>> p = dl.memory.emat.solve_for("p", target=200, h=0.8, t=5, m=100, n=3, S=8e6)
-        >>> f"one walk in {1 / (1 - p):,.0f}"
+        >>> rate = dl.memory.emat.solve_for("fault_rate", target=200, hit_rate=0.8, t=5, m=100, n=3, S=8e6)
+        >>> f"one walk in {1 / rate:,.0f}"
         'one walk in 45,714'
         """
-        arguments.choice(term, "term", tuple(_DEFAULTS))
-        if term in terms:
-            raise ParameterTypeError(term, terms[term], problem="is the term to solve for, so it cannot be given")
-        columns, shape = _columns(_with_defaults(terms | {term: _DEFAULTS[term]}), target)
+        letter = _LETTERS.get(arguments.choice(term, "term", (*_DEFAULTS, *_LETTERS)), term)
+        for name in (it for it in terms if _LETTERS.get(it, it) == letter):
+            raise ParameterTypeError(name, terms[name], problem="is the term to solve for, so it cannot be given")
+        columns, shape = _columns(_with_defaults(terms | {letter: _DEFAULTS[letter]}, unknown=letter), target)
         targets = columns.pop()
-        return _shaped(emat_solve(_form(form), columns, _rows(shape), term, targets), shape)
+        found = _shaped(emat_solve(_form(form), columns, _rows(shape), letter, targets), shape)
+        return 1 - found if term == "fault_rate" else found
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
         """Plot the mean access time against one term: see :func:`distlab.plot.emat_curve`.
@@ -285,14 +316,49 @@ class Emat:
 emat: Final = Emat()
 
 
-def _with_defaults(terms: dict[str, ArrayLike]) -> dict[str, ArrayLike]:
-    """Check the names of the terms, and fill in defaults for the optional ones."""
-    for name, value in terms.items():
-        if name not in _DEFAULTS:
-            raise ParameterTypeError(name, value, problem=f"is not a term; the terms are {', '.join(_DEFAULTS)}")
+def _with_defaults(given: Mapping[str, Any], unknown: str | None = None) -> dict[str, ArrayLike]:
+    """Check the names of the terms, and return all terms by their letters. ``unknown`` is the one to solve for."""
+    for name, value in given.items():
+        if name not in _DEFAULTS and name not in _LETTERS:
+            known = ", ".join((*_DEFAULTS, *_LETTERS))
+            raise ParameterTypeError(name, value, problem=f"is not a term; the terms are {known}")
+    terms = _with_hit_rate_as_h(given)
     if missing := [name for name in _REQUIRED if name not in terms]:
-        raise ParameterTypeError(missing[0], problem="is missing, and has no default")
+        raise ParameterTypeError(missing[0], problem=f"is missing, and has no default: give {_REQUIRED[missing[0]]}")
+    has_fault_time = bool(_numbers("S", terms.get("S", 0)).any())
+    if "fault_rate" in terms:
+        if "p" in terms:
+            raise ParameterError("fault_rate", terms["fault_rate"], "either fault_rate or p, which is 1 - fault_rate")
+        rate = _rate("fault_rate", terms.pop("fault_rate"))
+        terms["p"] = 1 - rate
+        if rate.any() and not has_fault_time and unknown != "S":
+            warn_at_caller("page faults take no time without S: give their service time, as in S='8ms'", RuntimeWarning)
+    elif "p" in terms and has_fault_time and _looks_like_a_fault_rate(p := _numbers("p", terms["p"]).max(initial=0)):
+        problem = f"p={p:g} is the page hit rate, so {100 * (1 - p):.9g} % of the page table walks end in a page fault"
+        warn_at_caller(f"{problem}; write fault_rate={p:g} for rare faults, or fault_rate={1 - p:.9g}", RuntimeWarning)
     return _DEFAULTS | terms
+
+
+def _looks_like_a_fault_rate(p: float) -> bool:
+    """Return whether a page hit rate is tiny, or a small whole percentage. A thrashing replay can measure a few %."""
+    return bool(0 < p <= 0.01 or (0 < p <= 0.1 and p == round(p, 2)))
+
+
+def _with_hit_rate_as_h(given: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a copy of the terms in which ``hit_rate`` has its letter."""
+    terms = dict(given)
+    if "hit_rate" in terms:
+        if "h" in terms:
+            raise ParameterError("hit_rate", terms["hit_rate"], "either hit_rate or h, which is the same rate")
+        terms["h"] = _rate("hit_rate", terms.pop("hit_rate"))
+    return terms
+
+
+def _rate(name: str, value: ArrayLike) -> _Floats:
+    found = _numbers(name, value)
+    if not ((found >= 0) & (found <= 1)).all():
+        raise ParameterError(name, value, "a rate from 0 to 1")
+    return found
 
 
 def _columns(terms: dict[str, ArrayLike], *more: ArrayLike) -> tuple[list[_Floats], tuple[int, ...]]:

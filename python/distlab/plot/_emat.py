@@ -11,7 +11,7 @@ from numpy.typing import ArrayLike, NDArray
 
 from ..errors import ParameterError, ParameterTypeError
 from ..memory import EmatParts, Replay, emat
-from ..memory.access_time import _DEFAULTS, _TIMES, Form, _numbers
+from ..memory.access_time import _DEFAULTS, _TIMES, Form, _numbers, _with_hit_rate_as_h
 from ..units import choice, flag, text
 from . import _arguments as given
 from . import _style as style
@@ -118,8 +118,9 @@ def emat_curve(
     """
     parts, title = flag(parts, "parts"), given.optional_text(title, "title")
     replays = _replays(simulated)
-    values = _read_terms(terms, text(unit, "unit", "text"), bool(replays))
+    values = _read_terms(_with_hit_rate_as_h(terms), text(unit, "unit", "text"), bool(replays))
     longest = max(values, key=lambda name: values[name].size)
+    against = "h" if isinstance(against, str) and against == "hit_rate" else against
     against = choice(against, "against", tuple(_TERMS)) if against is not None else None
     against = against or (longest if values[longest].size > 1 else "h")
     measured = [_measured(it, against) for it in replays]
@@ -194,7 +195,7 @@ def _x_values(against: str, values: dict[str, _Floats], measured: list[float]) -
     own = values.pop(against, np.zeros(0))
     if own.size > 1:
         return np.sort(own)
-    if own.size:
+    if own.size and against != "fault_rate":
         _parts_of("example", _EXAMPLE | {against: own})  # validates the value
     known = [*own.tolist(), *measured]
     if against == "fault_rate":
@@ -223,10 +224,7 @@ def _family(values: Mapping[str, _Floats], parts: bool) -> str | None:
 
 
 def _parts_of(form: Form, terms: Mapping[str, Any]) -> dict[str, Any]:
-    arguments = {name: it for name, it in terms.items() if name != "fault_rate"}
-    if "fault_rate" in terms:
-        arguments["p"] = 1 - terms["fault_rate"]
-    return emat.parts(form=form, **arguments)._asdict()
+    return emat.parts(form=form, **terms)._asdict()
 
 
 def _setting(name: str, value: float, unit: str) -> str:

@@ -60,6 +60,7 @@ def test_arrays_agree_with_the_printed_formulas(form):
     np.testing.assert_allclose(sum(parts), expected, rtol=1e-9)
 
 
+@pytest.mark.filterwarnings("ignore:p=.* is the page hit rate")
 @settings(max_examples=scaled(30, 200), deadline=None)
 @given(
     term=st.sampled_from(["h", "t", "m", "n", "p", "S", "dirty_fraction", "h2", "t2", "cache_hit_rate"]),
@@ -94,7 +95,7 @@ def test_solving_broadcasts():
         ({"n": float("inf")}, ValueError, "n: expected a finite number"),
         ({"cache_hit_rate": 7}, ValueError, "cache_hit_rate: expected a rate"),
         ({"n": "5 ns"}, TypeError, "n: expected a number"),
-        ({"t": None}, TypeError, "t: expected a number"),
+        ({"t": None}, TypeError, "t: is missing"),
         ({"h": [0.1, 0.2], "t": [1, 2, 3]}, TypeError, "h (2,), t (3,)"),
         ({"form": "textbook"}, ValueError, "form: expected 'example' or 'definition' or 'no_walk_on_fault'"),
     ],
@@ -130,8 +131,8 @@ def test_unsolvable_target_reports_the_possible_range():
         emat.solve_for("h", h=0.5, target=500, **NOTES)
     with pytest.raises(dl.ParameterTypeError, match="m: is missing"):
         emat.solve_for("h", target=500, t=1, n=1)
-    with pytest.raises(dl.ParameterTypeError, match="hit_rate: is not a term"):
-        emat.solve_for("h", target=500, hit_rate=1, **NOTES)
+    with pytest.raises(dl.ParameterTypeError, match="miss_rate: is not a term"):
+        emat.solve_for("h", target=500, miss_rate=1, **NOTES)
 
 
 # --- contiguous and paged memory ---------------------------------------------------------------------

@@ -1,0 +1,75 @@
+"""``emat`` takes the TLB hit rate and the fault rate by name, and warns of a fault rate that is passed as ``p``."""
+
+import numpy as np
+import pytest
+from matplotlib.figure import Figure
+
+import distlab as dl
+
+emat = dl.memory.emat
+TERMS = {"t": 10, "m": 100, "n": 1, "S": "8ms"}
+
+
+def test_one_fault_in_a_thousand_walks_gives_920_ns():
+    assert emat(hit_rate=0.9, fault_rate=0.001, **TERMS) == emat(0.9, 10, 100, 1, 0.999, 8e6) == pytest.approx(920)
+    assert emat.parts(hit_rate=0.9, fault_rate=0.001, **TERMS).fault == pytest.approx(800)
+    assert emat(hit_rate=[[0.9], [1]], fault_rate=[0, 0.001], **TERMS) == pytest.approx(
+        np.array([[120, 920], [110, 110]])
+    )
+
+
+def test_either_rate_can_be_solved_for():
+    assert emat.solve_for("fault_rate", target=920, hit_rate=0.9, **TERMS) == pytest.approx(0.001)
+    assert emat.solve_for("hit_rate", target=920, fault_rate=0.001, **TERMS) == pytest.approx(0.9)
+    assert emat.solve_for("S", target=920, hit_rate=0.9, fault_rate=0.001, t=10, m=100, n=1) == pytest.approx(8e6)
+
+
+def test_the_plot_takes_the_same_names():
+    ax = emat.plot(Figure().add_subplot(), against="hit_rate", hit_rate=[0.9, 1], fault_rate=0.001, **TERMS)
+    assert ax.lines[0].get_ydata() == pytest.approx([920, 110])
+
+
+def test_a_tiny_page_hit_rate_warns_and_keeps_its_meaning():
+    with pytest.warns(RuntimeWarning, match="page hit rate.*fault_rate=0.001") as caught:
+        assert emat(h=0.9, p=0.001, **TERMS) == pytest.approx(799_320)
+    assert caught[0].filename == __file__
+    assert emat(h=0.9, fault_rate=0.999, **TERMS) == pytest.approx(799_320)
+    assert emat(h=0.9, p=np.linspace(0, 1, 1001), **TERMS)[1] == pytest.approx(799_320)
+
+
+def test_faults_without_a_service_time_warn():
+    with pytest.warns(RuntimeWarning, match="without S"):
+        emat(hit_rate=0.9, fault_rate=0.001, t=10, m=100, n=1)
+
+
+@pytest.mark.parametrize(
+    ("call", "message"),
+    [
+        (lambda: emat(hit_rate=90, **TERMS), "hit_rate: expected a rate from 0 to 1"),
+        (lambda: emat(h=0.9, fault_rate=-1, **TERMS), "fault_rate: expected a rate from 0 to 1"),
+        (lambda: emat(h=0.9, hit_rate=0.9, **TERMS), "either hit_rate or h"),
+        (lambda: emat(h=0.9, p=0.5, fault_rate=0.5, **TERMS), "either fault_rate or p"),
+        (lambda: emat(hit_rate=0.9, t=10, m=100), "n: is missing.*page table levels"),
+        (lambda: emat(fault_rate=0.1, **TERMS), "as h or hit_rate"),
+        (lambda: emat.solve_for("h", target=1, hit_rate=0.9, **TERMS), "hit_rate: is the term to solve for"),
+    ],
+)
+def test_wrong_rates_are_refused(call, message):
+    with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match=message):
+        call()
+
+
+@pytest.mark.parametrize(
+    ("guess", "name"),
+    [
+        ("emat", "memory.emat"),
+        ("EMAT", "memory.[eE]mat"),
+        ("Mmu", "memory.Mmu"),
+        ("CRDT", "Crdt"),
+        ("GFS", "Gfs"),
+        ("HashRing", "hashing.HashRing"),
+    ],
+)
+def test_a_guessed_name_points_to_the_right_one(guess, name):
+    with pytest.raises(AttributeError, match=f"distlab.{name}"):
+        getattr(dl, guess)
