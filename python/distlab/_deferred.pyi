@@ -4,6 +4,7 @@ from . import systems  # load() finds the class of a saved cluster
 from . import widgets  # a failed test writes a player; stories and failed verdicts are shown as HTML
 from .checkers import exports, staleness, verdict  # methods of Trace and History delegate to them
 from .live import cluster as live_cluster  # live() starts the processes
+from .plot import _systems as system_plots  # each system's plot() draws its own picture
 from .systems.dsm import programs as dsm_programs  # the only system whose nodes run programs
 
-__all__ = ["cluster", "dsm_programs", "exports", "live_cluster", "plot", "staleness", "systems", "verdict", "widgets"]
+__all__ = ["cluster", "dsm_programs", "exports", "live_cluster", "plot", "staleness", "system_plots", "systems", "verdict", "widgets"]

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Unpack
+from typing import Any, Unpack
 
-from .. import units
+from .. import _deferred, units
 from .._aliases import aliases
 from .._core import nanoseconds
 from ..cluster import Cluster, Op
@@ -162,6 +162,13 @@ class Bank(Cluster):
         if not isinstance(snapshot, Snapshot) or not isinstance(snapshot.cluster, Bank):
             raise ParameterTypeError("snapshot", snapshot, "a Snapshot of a Bank")
         return int(snapshot.total(lambda it: it["balance"] if "balance" in it else it["money"]))
+
+    def plot(self, ax: Any = None, **options: Any) -> Any:
+        """Plot the balance of each account over time.
+
+        The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
+        """
+        return _deferred.system_plots.draw("bank", self, ax, **options)
 
 
 def _check_total(bank: Bank, money: int) -> None:

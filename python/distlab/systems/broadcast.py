@@ -9,7 +9,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any, ClassVar, Literal, Unpack
 
-from .. import units
+from .. import _deferred, units
 from ..checkers.broadcast import BroadcastReport, Deliveries, check_logs, known_nodes
 from ..cluster import Cluster, Op
 from ..cluster.network import Network
@@ -31,6 +31,7 @@ from ..distributions import distribution
 from ..errors import DistlabError, ParameterError
 from ..units import Duration
 from ._limits import allow_recovery, identical, limited_names, narrow
+from ._readable import ReadableCluster, ReadableState, id_text, pairs, short
 
 __all__ = ["Broadcast"]
 
@@ -68,7 +69,7 @@ def broadcast_next(group: Broadcast, node: str) -> None:
     group.broadcast(node, f"{node}.{group.status(node)['broadcast'] + 1}")
 
 
-class Broadcast(Cluster):
+class Broadcast(ReadableCluster):
     """A group in which each node can broadcast messages to all nodes, including itself.
 
     Parameters
@@ -193,6 +194,41 @@ class Broadcast(Cluster):
         """Return the messages that a node has delivered, in order. They are on its disk, so it may be down."""
         return [it["payload"] for it in self._stored(node, "delivered", {"payload": True})]
 
+    def state(self, node: str) -> dict[str, Any]:
+        """Return the state of a node.
+
+        Returns
+        -------
+        dict
+            The messages that it has ``broadcast``, has ``delivered``, and has ``held_back`` for their order,
+            and the number of its ``unacknowledged`` packets. ``state`` and ``disk`` have the simulator's data, as for
+            :meth:`edit`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> group = dl.Broadcast(2)
+        >>> _ = group.broadcast("n0", "hello")
+        >>> group.run().state("n1")
+        <n1: broadcast=[], delivered=['hello'], held_back=[], unacknowledged=0>
+        """
+        data = super().state(node)
+        disk = data["disk"]["broadcast"]
+        done = {tuple(it["id"].values()) for it in disk["delivered"]}
+        facts = {
+            "broadcast": [message["payload"] for message, _ in disk["sent"]],
+            "delivered": [it["payload"] for it in disk["delivered"]],
+            "held_back": [it["payload"] for _, it in pairs(disk["accepted"]) if tuple(it["id"].values()) not in done],
+            "unacknowledged": len(disk["outbox"]),
+        }
+        return ReadableState(node, data, facts)
+
+    def _content_text(self, kind: str, fields: Any) -> str:
+        if kind not in self._request_kinds:
+            return "" if kind == "ack" else super()._content_text(kind, fields)
+        after = f", after {' '.join(map(id_text, fields['after']))}" if fields["after"] else ""
+        return f"{id_text(fields['id'])} {short(fields['payload'])}{after}"
+
     def _stored(self, node: str, field: str, parts: Any = True) -> Any:
         return self.excerpt(self._member(node), {"disk": {"broadcast": {field: parts}}})["disk"]["broadcast"][field]
 
@@ -304,6 +340,13 @@ class Broadcast(Cluster):
         mix = {"append" if units.flag(wait, "wait") else "enqueue": 1.0}
         senders = calling_nodes(self, clients, self._members, options)
         return self.load(workload_of(self, senders, options, mix=mix, think=think_time(options)))
+
+    def plot(self, ax: Any = None, **options: Any) -> Any:
+        """Plot the deliveries of each node in their order or, if there are ten or more, their number over time.
+
+        The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
+        """
+        return _deferred.system_plots.draw("broadcast", self, ax, **options)
 
 
 def _default_timeout(network: Any) -> int:

@@ -6,20 +6,22 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, ClassVar, Literal, Unpack, cast
 
-from .. import units
+from .. import _deferred, units
 from .._room import fits
-from ..cluster import Cluster, Op
+from ..cluster import Op
 from ..cluster.arrivals.trace import RequestTrace
 from ..cluster.network import Disk, Network
 from ..cluster.options import ClusterOptions
 from ..cluster.portrait import NodeSummary
 from ..cluster.scenarios import Limit, MutantScenario
 from ..cluster.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
-from ..cluster.workload import Load
+from ..cluster.workload import Load, Workload
 from ..cluster.workload_options import Clients, WorkloadOptions, calling_nodes, workload_method, workload_of
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
+from ._crdt_text import message_text, state_facts
 from ._limits import allow_recovery, identical, limited_names
+from ._readable import ReadableCluster, ReadableState
 
 __all__ = ["Crdt"]
 
@@ -36,6 +38,7 @@ OPERATIONS = {
     "pn-counter": ("add",),
     "lww-register": ("set",),
     "mv-register": ("set",),
+    "g-set": ("add",),
     "2p-set": ("add", "remove"),
     "or-set": ("add", "remove"),
     "rga": ("insert", "delete"),
@@ -47,12 +50,12 @@ def _write_simultaneously(register: Crdt) -> None:
         register.update(node, "set", node)
 
 
-class Crdt(Cluster):
+class Crdt(ReadableCluster):
     """Replicas of a conflict-free replicated data type (CRDT): each accepts updates on its own, and all converge.
 
     Parameters
     ----------
-    kind : {"g-counter", "pn-counter", "lww-register", "mv-register", "2p-set", "or-set", "rga"}
+    kind : {"g-counter", "pn-counter", "lww-register", "mv-register", "g-set", "2p-set", "or-set", "rga"}
         The data type. :meth:`update` lists the operations of each.
     nodes : int or list of str
         The number of replicas (``n0, n1, ...``; at most 200), or their names.
@@ -115,11 +118,19 @@ class Crdt(Cluster):
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
+        if isinstance(kind, type) or (
+            isinstance(kind, str) and kind.lower().endswith(("lww-set", "element-set", "map"))
+        ):
+            way = (
+                "run your own class on a dl.Node, as the manual's page on CRDTs shows, and test it with dl.check_merge"
+            )
+            error = ParameterError if isinstance(kind, str) else ParameterTypeError
+            raise error("kind", kind, f"one of {', '.join(map(repr, self.kinds))}; for another type, {way}")
         self._kind = units.choice(kind, "kind", self.kinds)
         names, interval = limited_names(nodes, "nodes", MAX_REPLICAS), units.positive(sync_interval, "sync_interval")
         config = {
             "peers": names,
-            "kind": kind.replace("2p", "two-phase").replace("-", "_"),
+            "kind": kind.replace("g-set", "2p-set").replace("2p", "two-phase").replace("-", "_"),
             "ship": units.choice(ship, "ship", ("state", "delta", "operations")),
             "causal": units.flag(causal, "causal"),
             "interval": interval,
@@ -147,7 +158,7 @@ class Crdt(Cluster):
         operation, *arguments
             - counters: ``"add", amount=1``, an integer that only a ``"pn-counter"`` allows to be negative;
             - registers: ``"set", value``;
-            - sets: ``"add", element`` or ``"remove", element``;
+            - sets: ``"add", element`` or, except in a ``"g-set"``, ``"remove", element``;
             - ``"rga"``: ``"insert", position, text`` or ``"delete", position, count=1``.
 
         Returns
@@ -193,6 +204,32 @@ class Crdt(Cluster):
         """Return the :meth:`value` of each replica."""
         return {node: self.value(node) for node in self.nodes}
 
+    def state(self, node: str) -> dict[str, Any]:
+        """Return the state of a replica.
+
+        Returns
+        -------
+        dict
+            Its ``value`` and, while it is up, the number of updates that it has ``seen`` of each replica, and the parts
+            of its type: ``increments`` and ``decrements``; the ``timestamp``; ``added`` and ``removed``; the elements
+            by their ``tags``, such as ``"n0#2"`` for the second update of ``n0``; or the numbers of ``characters`` and
+            ``tombstones``. ``state`` and ``disk`` have the simulator's data, as for :meth:`edit`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> counter = dl.Crdt("g-counter", nodes=2)
+        >>> _ = counter.update("n0", "add", 3), counter.update("n1", "add", 4)
+        >>> counter.run().state("n0")
+        <n0: value=7, increments={'n0': 3, 'n1': 4}, seen={'n0': 1, 'n1': 1}>
+        """
+        data = super().state(node)
+        parts = state_facts(self.kind, data["state"]["crdt"]["replica"]) if data["state"] else {}
+        return ReadableState(node, data, {"value": self.value(node), **parts})
+
+    def _content_text(self, kind: str, fields: Any) -> str:
+        return message_text(self.kind, kind, fields)
+
     def node_summary(self, node: str) -> NodeSummary:
         """Return the summary of a replica: the number of updates that it has seen, and the start of its value."""
         plain = super().node_summary(node)
@@ -204,7 +241,8 @@ class Crdt(Cluster):
     def workload(self, clients: Clients = None, **options: Unpack[WorkloadOptions]) -> Load:
         """Start a workload of updates. About a third of them decrement, remove or delete, if the type can.
 
-        Only sets use ``keys``, as their elements. A request takes no time, so ``think`` is 1 ms by default.
+        Only sets use ``keys``, as their elements; a ``"g-set"`` gets a new element in each update. A request takes no
+        time, so ``think`` is 1 ms by default.
 
         Parameters
         ----------
@@ -221,12 +259,34 @@ class Crdt(Cluster):
         >>> counter.run().values()
         {'n0': 50, 'n1': 50, 'n2': 50}
         """
+        if self.kind == "g-set":
+            return self._grow(clients, options)
         if not self.kind.endswith("set"):
             if options["keys"] is not None:
                 raise ParameterError("keys", options["keys"], "None: only sets use keys")
             if (trace := options["trace"]) is not None:
                 cast(RequestTrace, trace)._refuse(["keys"], "only sets use them")
         return self.load(workload_of(self, calling_nodes(self, clients, self.nodes, options), options))
+
+    def _grow(self, clients: Clients, options: WorkloadOptions) -> Load:
+        """Start a workload of inserts. A G-set runs as a 2P-set, from which a workload's updates would also remove."""
+        for name, given in (("keys", options["keys"]), ("mix", options["mix"])):
+            if given is not None:
+                raise ParameterError(name, given, "None: each update of a 'g-set' adds a new element")
+        if (trace := options["trace"]) is not None:
+            cast(RequestTrace, trace)._refuse(["keys", "kinds"], "each update of a 'g-set' adds a new element")
+        mix = {"read": options["reads"], "insert": 1 - options["reads"]}
+        nodes = calling_nodes(self, clients, self.nodes, options)
+        return self.load(workload_of(self, nodes, options, mix=mix, reads=Workload.reads))
+
+    def plot(self, ax: Any = None, **options: Any) -> Any:
+        """Plot the value of each replica over time: a curve for a counter, and otherwise a colour for each value.
+
+        Of a set or a text with many values, the size is drawn.
+
+        The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
+        """
+        return _deferred.system_plots.draw("crdt", self, ax, **options)
 
 
 def _argument(kind: str, operation: str, arguments: tuple[Any, ...]) -> Any:

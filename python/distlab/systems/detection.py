@@ -149,6 +149,13 @@ class DetectingCluster(Cluster):
         replay.move_to(self.now)
         return replay.quality(self.metrics["sent"])
 
+    def plot(self, ax: Any = None, **options: Any) -> Any:
+        """Plot when each node was down, and by how many others it was suspected, rightly or falsely.
+
+        The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
+        """
+        return _deferred.system_plots.draw("detection", self, ax, **options)
+
 
 def _relevant_events(columns: Mapping[str, Any], labels: tuple[str, ...]) -> Any:
     """Yield the crashes, starts and changes of suspicion in a trace, as (time, kind, label, node, id of the note)."""

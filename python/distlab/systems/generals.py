@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, ClassVar, Literal, NamedTuple, Unpack
 
-from .. import units
+from .. import _deferred, units
 from .._aliases import aliases
 from .._saved import savable
 from ..cluster import Cluster
@@ -367,6 +367,13 @@ class Generals(Cluster):
         [6, 30, 120]
         """
         return [math.perm(len(self.nodes) - 1, it + 1) for it in range(self._config["rounds"] + 1)]
+
+    def plot(self, ax: Any = None, **options: Any) -> Any:
+        """Plot the traitors, and the number of orders that each lieutenant has heard until its decision.
+
+        The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
+        """
+        return _deferred.system_plots.draw("generals", self, ax, **options)
 
 
 def _behavior(lie: Any, names: list[str], rounds: int) -> tuple[Any, dict[str, list[str]]]:

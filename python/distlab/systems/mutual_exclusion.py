@@ -7,7 +7,7 @@ from typing import Any, ClassVar, Literal, Unpack
 
 import numpy as np
 
-from .. import units
+from .. import _deferred, units
 from .._aliases import aliases
 from .._core import nanoseconds
 from ..clocks import Lamport
@@ -219,3 +219,10 @@ class MutualExclusion(Cluster):
         kinds = (np.str_, np.uint64, np.float64, np.float64)
         names = ("node", "counter", "start", "end")
         return {name: np.array(column, kind) for name, column, kind in zip(names, columns, kinds, strict=True)}
+
+    def plot(self, ax: Any = None, **options: Any) -> Any:
+        """Plot when each node waits for the critical section and is inside, with the timestamp of its request.
+
+        The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
+        """
+        return _deferred.system_plots.draw("mutual_exclusion", self, ax, **options)

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
+from types import MappingProxyType
 from typing import Any, NamedTuple, Unpack
 
 import numpy as np
 from numpy.typing import NDArray
 
-from .. import units
+from .. import _deferred, units
 from .._aliases import aliases, with_defaults
 from .._core import nanoseconds, stored_value
 from .._saved import savable
@@ -25,7 +27,9 @@ from ..cluster.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tole
 from ..cluster.workload import YCSB, Load, Zipf
 from ..cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
+from ..errors.vacuous import warn_at_caller
 from ..units import Duration
+from ._timestamp_order import Footprint, checked_timestamps, in_timestamp_order, parts_by_server
 from .sizes import KEY_ENTRIES, check_placement, check_width, client_names, limited_names, new_clients
 
 __all__ = ["Transaction", "TransactionClient", "Transactions", "Validation", "contention", "validate"]
@@ -432,6 +436,13 @@ class Transactions(Cluster):
             mix = mixes.get(units.choice(mix, "mix", (*mixes, *YCSB)), mix)
         return self.load(workload_of(self, names, options, mix=mix, first_value=earlier + 1))
 
+    def plot(self, ax: Any = None, **options: Any) -> Any:
+        """Plot the transactions of each client by outcome, and when servers are prepared or make them wait for locks.
+
+        The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
+        """
+        return _deferred.system_plots.draw("transactions", self, ax, **options)
+
 
 def without_retries(tolerance: Tolerance) -> Tolerance:
     """Return the fault model that remains without retransmissions: it excludes crashes and message loss."""
@@ -493,17 +504,33 @@ def _operation(op: Any) -> dict[str, Any]:
     return {kind: dict(zip(names, rest, strict=True))}
 
 
-@savable
-class Validation(NamedTuple):
-    """The result of :func:`validate`: the serial order, the aborted transactions, and a cycle if there is one."""
-
+class _Fields(NamedTuple):
     order: list[str]
     aborted: list[str]
     cycle: list[str] | None
 
 
-def validate(transactions: Mapping[str, str], policy: str = "all") -> Validation:
-    """Find a serial order of transactions, as the validation of centralized OCC does.
+@savable
+class Validation(_Fields):
+    """The result of :func:`validate`: the serial ``order``, the ``aborted`` transactions, and a ``cycle`` or None.
+
+    Attributes
+    ----------
+    servers : mapping of str to Validation
+        The result of each server for the accesses to its keys, if ``servers`` was given. It is not part of the tuple.
+    """
+
+    servers: Mapping[str, Validation] = MappingProxyType({})
+
+
+def validate(
+    transactions: Mapping[str, str],
+    policy: str = "all",
+    *,
+    timestamps: Mapping[str, float] | None = None,
+    servers: Mapping[str, Sequence[str]] | None = None,
+) -> Validation:
+    """Find a serial order of transactions, as the validation of optimistic concurrency control (OCC) does.
 
     Parameters
     ----------
@@ -512,6 +539,11 @@ def validate(transactions: Mapping[str, str], policy: str = "all") -> Validation
         notes, Example 6.1).
     policy : {"all", "validator", "minimum"}
         The transactions to abort in a cycle: all of them, the one that closes it, or as few as possible.
+    timestamps : mapping of str to number, optional
+        A different timestamp for each transaction. The serial order must then be that of the timestamps. In place of a
+        ``policy``, each transaction aborts if it cannot follow the earlier ones that commit (Example 6.3).
+    servers : mapping of str to list of str, optional
+        The keys of each server. The result's ``servers`` then has the result of each for its own keys (Example 6.2).
 
     Examples
     --------
@@ -520,13 +552,39 @@ def validate(transactions: Mapping[str, str], policy: str = "all") -> Validation
     ['T4', 'T1', 'T3', 'T2']
     >>> dl.validate({"T1": "Rx0 Wx1", "T2": "Rx0 Wy1", "T3": "Ry0 Rx1"})
     Validation(order=[], aborted=['T1', 'T2', 'T3'], cycle=['T2', 'T1', 'T3'])
+    >>> dl.validate({"T1": "Rx0 Wx1", "T2": "Rx0"}, timestamps={"T1": 100, "T2": 110})
+    Validation(order=['T1'], aborted=['T2'], cycle=None)
     """
     units.choice(policy, "policy", POLICIES)
     if not isinstance(transactions, Mapping):
         raise ParameterTypeError("transactions", transactions, "a mapping of names to accesses such as 'Rx0 Wx1'")
-    names = list(transactions)
+    batch = {name: _footprint(name, text) for name, text in transactions.items()}
+    if timestamps is not None:
+        timestamps = checked_timestamps(timestamps, list(batch))
+        if policy != "all":
+            raise ParameterError("policy", policy, "the default, since the timestamps decide which transactions abort")
+    elif stamped := [name for name in batch if re.fullmatch(r".+@\d+", str(name))]:
+        example = {name: int(str(name).rpartition("@")[2]) for name in stamped}
+        warn_at_caller(f"the names of transactions set no order; to do so, pass timestamps={example}", RuntimeWarning)
+    parts = {} if servers is None else parts_by_server(servers, batch)
+    result = _validated(batch, policy, timestamps)
+    if servers is not None:
+        result.servers = {server: _validated(part, policy, timestamps) for server, part in parts.items()}
+    return result
+
+
+def _validated(batch: Mapping[str, Footprint], policy: str, timestamps: Mapping[str, float] | None) -> Validation:
+    """Validate by the dependency graph, or by timestamps. The cycle always comes from the graph."""
+    by_graph = _by_graph(list(batch), list(batch.values()), policy)
+    if timestamps is None:
+        return by_graph
+    order = in_timestamp_order(batch, timestamps)
+    committed = set(order)
+    return Validation(order, [name for name in batch if name not in committed], by_graph.cycle)
+
+
+def _by_graph(names: Sequence[str], batch: Sequence[Footprint], policy: str) -> Validation:
     cluster = Transactions(1, trace="off")
-    batch = [_footprint(name, text) for name, text in transactions.items()]
     reads, writes = (Counter(key for it in batch for key, _ in it[kind]) for kind in ("reads", "writes"))
     if (conflicts := sum(count * (count + reads[key]) for key, count in writes.items())) > MAX_CONFLICTS:
         raise ParameterError("transactions", conflicts, f"at most {MAX_CONFLICTS:,} pairs of conflicting accesses")

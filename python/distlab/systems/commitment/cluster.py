@@ -8,7 +8,7 @@ from typing import Any, ClassVar, Unpack
 
 import numpy as np
 
-from ... import units
+from ... import _deferred, units
 from ..._aliases import aliases
 from ..._core import nanoseconds
 from ..._expect import INTEGER, LIST, expect
@@ -544,6 +544,13 @@ class AtomicCommit(Cluster):
             self.run_for(min(step := 2 * step, left))
         ends = [row for row in self.trace.rows("note") if row["label"] in DECIDED and row["node"] in starts]
         return max((row["time"] - starts[row["node"]], row["label"]) for row in ends)
+
+    def plot(self, ax: Any = None, **options: Any) -> Any:
+        """Plot when each participant is in doubt, and otherwise the latest decision that each node has made.
+
+        The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
+        """
+        return _deferred.system_plots.draw("commitment", self, ax, **options)
 
 
 def parts_per_million(value: float, parameter: str) -> int:

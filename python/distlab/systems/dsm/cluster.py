@@ -13,7 +13,7 @@ from typing import Any, ClassVar, Literal, Self, Unpack, cast
 import numpy as np
 from numpy.typing import ArrayLike
 
-from ... import units
+from ... import _deferred, units
 from ..._aliases import aliases, with_new_names
 from ..._core import Content, World, nanoseconds
 from ..._expect import CALLABLE, LIST, MAPPING, NONE, TEXT, expect
@@ -746,6 +746,13 @@ class Dsm(Cluster):
             blockers = ", ".join(f"{it} (has ended)" if it not in waits else it for it in others[:8])
             words.append(f"{name} waits for {what}: {blockers}")
         return "; ".join(words)
+
+    def plot(self, ax: Any = None, **options: Any) -> Any:
+        """Plot the pages that each machine may read and write over time.
+
+        The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
+        """
+        return _deferred.system_plots.draw("dsm", self, ax, **options)
 
 
 def _lock_names(locks: Any) -> list[str]:

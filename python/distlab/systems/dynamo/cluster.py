@@ -9,7 +9,7 @@ from typing import Any, ClassVar, Self, Unpack
 
 import numpy as np
 
-from ... import units
+from ... import _deferred, units
 from ...checkers._history_columns import STATUS
 from ...checkers.history import History, Operation
 from ...checkers.staleness import StaleRead
@@ -649,6 +649,13 @@ class Dynamo(ClientCluster):
         n, r, w = self._client_config["ring"]["n"], quorum["r"], quorum["w"]
         weak = "" if r + w > n else ": r + w <= n, so reads may miss the last write"
         return f"{super().__repr__()[:-1]}, n={n} r={r} w={w}{weak}>"
+
+    def plot(self, ax: Any = None, **options: Any) -> Any:
+        """Plot the keys, hints and unreachable peers of each node, and the requests of each client by outcome.
+
+        The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
+        """
+        return _deferred.system_plots.draw("dynamo", self, ax, **options)
 
 
 def _members(ring: Mapping[str, Any]) -> list[str]:

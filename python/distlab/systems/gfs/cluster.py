@@ -746,6 +746,13 @@ class Gfs(Cluster):
         """Model-check as :meth:`distlab.Cluster.explore` does, with frozen clocks, so that no lease expires."""
         return super().explore(depth, **{"clock": "frozen", **options})
 
+    def plot(self, ax: Any = None, **options: Any) -> Any:
+        """Plot the chunks, leases and repairs of each server, and the requests of each client by outcome.
+
+        The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
+        """
+        return _deferred.system_plots.draw("gfs", self, ax, **options)
+
 
 def _overlap_writes(gfs: Gfs) -> None:
     """Start clients that issue overlapping writes and snapshots."""

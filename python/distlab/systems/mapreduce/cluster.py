@@ -9,7 +9,7 @@ from functools import lru_cache
 from itertools import zip_longest
 from typing import Any, ClassVar, Unpack
 
-from ... import units
+from ... import _deferred, units
 from ..._aliases import aliases
 from ..._core import Content
 from ...cluster.contents import Generated
@@ -572,6 +572,13 @@ class MapReduce(Gfs):
             }
             for at, it in enumerate(before.contents)
         ]
+
+    def plot(self, ax: Any = None, **options: Any) -> Any:
+        """Plot the map and reduce tasks of all jobs on each machine. ``job.plot()`` shows one job in more detail.
+
+        The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
+        """
+        return _deferred.system_plots.draw("map_reduce", self, ax, **options)
 
 
 def _bytes_of(text: str, parameter: str) -> Content:

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from dataclasses import replace
 from typing import Any, ClassVar, Literal, Self, Unpack
 
-from ... import units
+from ... import _deferred, units
 from ..._aliases import aliases
 from ..._core import decode, encode_state, machine_class, nanoseconds, state_machine
 from ...cluster import Cluster, Op
@@ -528,6 +528,13 @@ class Rpc(Cluster):
             return size + 2 + len(method.encode()), size + failed
         reply = '{{"id":{},"result":null,"error":}}\n' if failed else '{{"id":{},"result":,"error":null}}\n'
         return len(f'{{"method":,"params":[],"id":{number}}}\n') + _json_size(method), len(reply.format(number))
+
+    def plot(self, ax: Any = None, **options: Any) -> Any:
+        """Plot the calls of each client by outcome, and the executions on each server.
+
+        The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
+        """
+        return _deferred.system_plots.draw("rpc", self, ax, **options)
 
 
 def _json_size(text: str) -> int:

@@ -18,7 +18,7 @@ class State(NamedTuple):
 
     p0: tuple[str, int]
     p1: tuple[str, int]
-    promised: tuple[int, str] | None
+    promised: tuple[int, str | None] | None
     chosen: str | None
 
 

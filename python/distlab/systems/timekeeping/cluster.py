@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Unpack
 
-from ... import units
+from ... import _deferred, units
 from ..._core import nanoseconds
 from ...cluster import Cluster
 from ...cluster.options import ClusterOptions
@@ -99,6 +99,13 @@ class ClockCluster(Cluster):
         hardware, time, within = (int(seen[name][at]) for name in ("hardware_ns", "time_ns", "within_ns"))
         bound = float("nan") if within < 0 else units.seconds(within)
         return ClockReading(units.seconds(hardware), units.seconds(time), bound, units.seconds(time - self._world.now))
+
+    def plot(self, ax: Any = None, **options: Any) -> Any:
+        """Plot the error of each node's clock over time.
+
+        The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
+        """
+        return _deferred.system_plots.draw("clocks", self, ax, **options)
 
 
 def check_size(parameter: str, value: Any, nodes: int, links: int) -> None:

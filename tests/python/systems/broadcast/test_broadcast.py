@@ -185,3 +185,12 @@ def test_copies_continue_the_committed_run():
 def test_bad_options_are_refused(options):
     with pytest.raises(dl.ParameterError, match=next(iter(options))):
         dl.Broadcast(**options)
+
+
+def test_states_and_messages_print_their_payloads():
+    group = dl.Broadcast(2, reliability="best-effort", order="causal", manual=True)
+    group.broadcast("n0", "first"), group.broadcast("n0", "second")
+    assert "n0 -> n1 data n0#2 'second', after n0#1>" in repr(group.messages)
+    group.deliver(max(it["id"] for it in group.messages))
+    assert repr(group.state("n1")) == "<n1: broadcast=[], delivered=[], held_back=['second'], unacknowledged=0>"
+    assert group.state("n0")["broadcast"] == ["first", "second"] and "n1 -> n0 ack>" in repr(group.messages)

@@ -180,3 +180,37 @@ def test_a_text_that_cannot_fit_into_memory_is_refused(nodes, inserts, length, m
         for _ in range(inserts):
             text.update("n0", "insert", 0, "x" * length)
     assert text.update("n0", "insert", 0, "short")
+
+
+def test_a_g_set_only_grows():
+    grown = dl.Crdt("g-set", seed=1)
+    load = grown.workload(rate=100, limit=60, reads=0.5)
+    assert {op.kind for op in grown.run().history} == {"add", "read"} and load.counts()["ok"] == 60
+    assert len(grown.value("n0")) == sum(op.kind == "add" for op in grown.history)
+    for wrong in (lambda: grown.update("n0", "remove", 1), lambda: grown.workload(keys=3)):
+        with pytest.raises(dl.ParameterError):
+            wrong()
+
+
+@pytest.mark.parametrize("kind", [dict, "lww-map", "lww-set"])
+def test_the_error_for_another_type_names_the_way(kind):
+    with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match="own class on a dl.Node"):
+        dl.Crdt(kind)
+
+
+def test_states_and_messages_print_in_the_terms_of_the_type():
+    cart = dl.Crdt("or-set", 2, ship="operations", manual=True)
+    cart.update("n0", "add", "milk"), cart.update("n0", "add", "eggs"), cart.update("n0", "remove", "milk")
+    assert repr(cart.state("n0")) == "<n0: value={'eggs'}, tags={'n0#2': 'eggs'}, seen={'n0': 3}>"
+    assert "n0 -> n1 operation n0#3 remove n0#1, after n0#2>" in repr(cart.messages)
+    assert repr(cart.crash("n0").state("n0")) == "<n0: value={'eggs'}>"
+
+
+@pytest.mark.parametrize("ship", SHIPS)
+@pytest.mark.parametrize("kind", dl.Crdt.kinds)
+def test_no_message_or_state_prints_the_simulators_fields(kind, ship):
+    cluster = stormy(kind, ship)
+    for _ in range(60):
+        cluster.step()
+        text = repr(cluster.pending()) + repr(cluster.state("n0"))
+        assert "actor" not in text and "origin" not in text and "'crdt'" not in text

@@ -45,7 +45,7 @@ def specified(kind, updates, seen):
 
     def cancels(other, index):
         removes = other.operation == "remove" and other.arguments == (written[index],)
-        return {"mv-register": index in other.past, "2p-set": removes, "or-set": removes and index in other.past}[kind]
+        return {"mv-register": index in other.past, "or-set": removes and index in other.past}.get(kind, removes)
 
     return {it for index, it in written.items() if not any(cancels(updates[other], index) for other in seen)}
 
@@ -55,6 +55,8 @@ def random_update(kind, value, rng):
         return "add", (rng.randint(0 if kind == "g-counter" else -9, 9),)
     if kind.endswith("register"):
         return "set", (rng.randrange(100),)
+    if kind == "g-set":
+        return "add", (rng.randrange(9),)
     if kind != "rga":
         return (
             ("remove", (rng.choice(sorted(value)),)) if value and rng.random() < 0.4 else ("add", (rng.randrange(4),))

@@ -1,0 +1,180 @@
+"""Each system's ``plot()`` shows what the system does, and the past that it shows is the true one."""
+
+import numpy as np
+import pytest
+from matplotlib.figure import Figure
+
+import distlab as dl
+from distlab.systems import _replay
+from distlab.systems._replay import past_of
+
+
+def drawn(cluster, **options):
+    return cluster.plot(Figure(figsize=(12, 4)).add_subplot(), **options)
+
+
+def legend(ax):
+    return [it.get_text() for it in ax.get_legend().get_texts()]
+
+
+def texts(ax):
+    return [" ".join(it.get_text().split()) for it in ax.texts]
+
+
+def bars(ax, node):
+    """Return the coloured bars of a row from left to right, as (legend entry, start, end)."""
+    row = [it.get_text() for it in ax.get_yticklabels()].index(node)
+    boxes = [(it.get_gid(), path.get_extents()) for it in ax.collections if it.get_gid() for path in it.get_paths()]
+    return sorted(((kind, it.x0, it.x1) for kind, it in boxes if it.y0 < row < it.y1), key=lambda it: it[1])
+
+
+def kinds(ax, node):
+    return [it[0] for it in bars(ax, node)]
+
+
+def counter(**options):
+    views = dl.Crdt("pn-counter", seed=1, **options)
+    views.workload(rate=60, until="1s")
+    views.at("0.2s").isolate("n2").at("0.4s").crash("n1").at("0.7s").heal().recover("n1")
+    return views
+
+
+def cart():
+    cart = dl.Crdt("or-set", seed=1)
+    cart.update("n0", "add", "milk")
+    cart.run_for("1s").isolate("n2").update("n2", "add", "eggs")
+    return cart.run_for("1s").heal().run_for("1s")
+
+
+@pytest.mark.parametrize("limit", [_replay.MAX_EXACT_EVENTS, 0], ids=["every event", "sampled"])
+def test_the_curves_of_a_counter_are_the_values_that_its_replicas_had(limit, monkeypatch):
+    monkeypatch.setattr(_replay, "MAX_EXACT_EVENTS", limit)
+    views = counter(check_invariants=True)
+    seen = {time: views.run(until=time).values() for time in (np.arange(1, 51) / 50).tolist()}
+    before, ax = views.fingerprint, drawn(views)
+    curves = {it.get_label(): it.get_data() for it in ax.lines if it.get_label() in views.nodes}
+    for time, values in seen.items():
+        assert {node: y[np.searchsorted(x, time, "right") - 1] for node, (x, y) in curves.items()} == values, time
+    assert "n2 isolated" in texts(ax) and views.fingerprint == before
+    assert ("sampled" in texts(ax)[-1]) == (limit == 0)
+
+
+def test_a_set_has_a_colour_for_each_value():
+    ax = drawn(cart(), until="3s")
+    assert legend(ax) == ["{'milk'}", "{'eggs', 'milk'}", "isolated"]
+    assert bars(ax, "n0")[1][:2] == ("{'eggs', 'milk'}", pytest.approx(2.03, abs=0.03))
+    assert ("{'eggs', 'milk'}", 1, 3) in bars(ax, "n2")
+
+
+def test_a_set_with_many_values_is_drawn_by_its_size():
+    grown = dl.Crdt("g-set")
+    grown.workload(rate=100, limit=30)
+    ax = drawn(grown.run())
+    assert ax.get_ylabel() == "elements" and [it.get_ydata()[-1] for it in ax.lines] == [30] * 3
+
+
+@pytest.mark.parametrize(
+    ("order", "expected", "remark"),
+    [
+        ("fifo", ["'answer' from n1", "'question' from n0"], "another order than at n0: n2"),
+        ("causal", ["holds a message back", "'question' from n0", "'answer' from n1"], "no node delivers in another"),
+    ],
+)
+def test_a_broadcast_shows_each_nodes_deliveries_in_order(order, expected, remark):
+    group = dl.Broadcast(3, reliability="best-effort", order=order).script_messages("n0", "n2", ["9ms"])
+    group.broadcast("n0", "question")
+    group.run_for("3ms").broadcast("n1", "answer")
+    ax = drawn(group.run_for("1s"))
+    assert kinds(ax, "n2") == expected and texts(ax)[-1].startswith(remark)
+    assert min(end - start for _, start, end in bars(ax, "n2")) > 0.05 * ax.get_xlim()[1]
+
+
+@pytest.mark.parametrize("check", [False, ["OneValueChosen"]])
+def test_a_synod_shows_both_chosen_values_with_their_ballots(check):
+    synod = dl.Synod(4, quorums=(2, 2), manual=True, check_invariants=check)
+    synod.propose("p0", "tea", ballot=3), synod.propose("p1", "coffee", ballot=5)
+    try:
+        for proposer, acceptors in [("p0", ["a0", "a1"])] * 2 + [("p1", ["a2", "a3"])] * 2:
+            synod.deliver(src=proposer, dst=acceptors), synod.deliver(dst=proposer)
+    except dl.InvariantViolation:
+        assert check
+    expected = {"'tea' chosen", "'coffee' chosen", "accepted 'tea' in (3, p0)", "accepted 'coffee' in (5, p1)"}
+    assert expected < set(texts(drawn(synod)))
+    assert "'coffee' chosen" in texts(drawn(synod, nodes=["a0"]))
+
+
+def test_given_states_are_drawn_before_anything_has_run():
+    synod = dl.Synod(manual=True).set_state("a0", accepted=(2, "x")).set_state("a1", promised=3)
+    assert {"accepted 'x' in 2", "promised 3"} < set(texts(drawn(synod)))
+
+
+def test_a_counterexample_names_both_chosen_values():
+    synod = dl.Synod(2, quorums=(1, 1), tries=1)
+    synod.propose("p0", "tea"), synod.propose("p1", "coffee")
+    steps = synod.explore(invariants=["OneValueChosen"], timing="synchronous").violation.actions
+    assert texts(drawn(synod.replay(steps)))[-1].startswith("'tea' and 'coffee' chosen")
+
+
+def test_a_run_that_cannot_be_repeated_shows_its_present_state_and_says_so():
+    ax = drawn(dl.load(cart().save()))
+    assert kinds(ax, "n0") == ["{'eggs', 'milk'}"] and "loaded from a file" in texts(ax)[-1]
+    changed = cart()
+    changed._world.call("n0", {"crdt": {"add": "unrecorded"}})
+    assert "cannot be repeated" in past_of(changed.run(), dl.Crdt.value, ["n0"], (0, 1)).remark
+
+
+def test_the_past_follows_a_fork_with_another_seed():
+    fork = counter().run(until="0.3s").fork(seed=9).run(until="1s")
+    past = past_of(fork, dl.Crdt.value, fork.nodes, (0, 1))
+    assert past.remark is None and any(0.3 < it.time < 1 for it in past.changes)
+
+
+def test_the_options_of_the_timeline_apply():
+    ax = drawn(cart(), window=("0.5s", 2), nodes=["n2", "n0"], faults=[(1, 2, "mine")], seed=5)
+    assert ax.get_xlim() == (0.5, 2) and [it.get_text() for it in ax.get_yticklabels()] == ["n2", "n0"]
+    assert {"mine", "seed 5"} < set(texts(ax))
+    ax = drawn(counter().run(until="1s"), until="0.5s", nodes=["n1"])
+    assert ax.get_xlim() == (0, 0.5) and legend(ax) == ["n1"]
+    for wrong in ({"window": (9, 10)}, {"until": 1, "window": (0, 1)}, {"nodes": []}, {"until": [1]}, {"colour": 1}):
+        with pytest.raises((dl.ParameterError, dl.ParameterTypeError)):
+            drawn(cart(), **wrong)
+
+
+def loaded(system, until=2, **options):
+    cluster = system(seed=1, **options)
+    cluster.workload(**cluster.tolerance.load, until=until)
+    return cluster.at(until / 4).crash(cluster.nodes[1]).run(until=until)
+
+
+def word_count():
+    cluster = dl.MapReduce(3).install({"/in": "a b"})
+    cluster.run_until(cluster.submit(dl.Job("word_count"), "/in", "/out"))
+    return cluster
+
+
+@pytest.mark.parametrize(
+    ("run", "expected"),
+    [
+        (lambda: dl.Generals(4, traitors=["g1"]).run(), {"traitor"}),
+        (lambda: loaded(dl.MutualExclusion), {"waiting", "inside"}),
+        (lambda: loaded(dl.TwoPhaseCommit), {"in doubt", "committed", "aborted"}),
+        (lambda: loaded(dl.Transactions, control="2pl"), {"commits", "locks are held"}),
+        (lambda: loaded(dl.Dynamo), {"holds hints", "request ok"}),
+        (lambda: loaded(dl.Gfs), {"holds a lease", "request ok"}),
+        (lambda: loaded(dl.Dsm), {"may read", "may write"}),
+        (lambda: loaded(dl.Rpc), {"call returns"}),
+        (word_count, {"map", "reduce"}),
+        (lambda: dl.Heartbeats(3).at(2).crash("n0").pause("n1").run(until=20), {"suspected", "falsely suspected"}),
+        (lambda: dl.Bank(2, every="50ms").run(until=1), {"n0", "n1"}),
+    ],
+)
+def test_other_systems_show_more_than_that_their_nodes_are_up(run, expected):
+    ax = drawn(run())
+    assert expected <= set(legend(ax)) and "only the present" not in texts(ax)[-1]
+
+
+def test_the_curves_of_clocks_are_their_errors():
+    ntp = dl.Ntp((1, 1), drift_ppm={"s1n0": 50})
+    errors = dl.clock_errors(ntp, "100s", every="10s", nodes=["s1n0"])
+    (curve,) = [it for it in drawn(ntp).lines if it.get_label() == "s1n0"]
+    assert np.interp(errors.time, *curve.get_data()) == pytest.approx(1e3 * errors.error[:, 0])
