@@ -242,7 +242,8 @@ class Synod(ReadableCluster):
         if accepted is not ...:
             if votes:
                 self._use_ballot(node, *votes[0])
-            self.edit(node, disk={"synod": disk | {"votes": []}})  # the invariants notice only a shorter list of votes
+            if disk["votes"]:  # the invariants notice that votes are gone only if their list is shorter
+                self.edit(node, disk={"synod": disk | {"votes": []}})
             disk["votes"] = [{"ballot": ballots.data(ballot), "value": value} for ballot, value in votes]
         return self.edit(node, disk={"synod": disk})
 
