@@ -123,7 +123,7 @@ def workload_method(
             texts = entries(inspect.cleandoc(Workload.__doc__))
             texts |= dict.fromkeys(unused, f"{', '.join(unused)}\n    Not used by this system.")
             call.__doc__ = documented(inspect.cleandoc(method.__doc__), texts, default_values)
-        return cast("_Method", _with_frozen_arrivals(journaled(call)))
+        return cast("_Method", _with_frozen_arrivals(journaled(call), not_recorded))
 
     return decorate
 
@@ -139,12 +139,20 @@ def _warn_of_idle_options(options: Mapping[str, Any], defaults: Mapping[str, Any
         warn_no_effect("reads= has no effect together with mix=. Give the share of reads in mix=, or leave that out")
 
 
-def _with_frozen_arrivals(method: Callable[..., Load]) -> Callable[..., Load]:
-    """Decorate a recorded method, so that a replay does not depend on a file or an array that may have changed."""
+def _with_frozen_arrivals(method: Callable[..., Load], unused: Collection[str]) -> Callable[..., Load]:
+    """Decorate a recorded method, so that a replay does not depend on a file or an array that may have changed.
+
+    Columns that a reader only guessed, such as a log's URLs, are dropped if they are unused or an option replaces them.
+    """
 
     @wraps(method)
     def call(self: Cluster, /, *arguments: Any, **options: Any) -> Load:
-        return method(self, *arguments, **frozen_arrivals(options))
+        options = frozen_arrivals(options)
+        if options.get("trace") is not None:
+            columns = {"keys": "keys", "mix": "kinds", "reads": "kinds"}
+            replaced = [column for name, column in columns.items() if options.get(name) is not None]
+            options["trace"] = options["trace"]._without_guessed({*unused, *replaced})
+        return method(self, *arguments, **options)
 
     return call
 

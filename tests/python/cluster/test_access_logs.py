@@ -243,6 +243,13 @@ def test_any_kind_is_read_and_refused_only_by_a_system_that_must_execute_it():
     assert read(written(START, [(0, "MKCALENDAR", "/", 0)])).kinds == ["update"]
 
 
+def test_guessed_columns_yield_to_options_and_to_systems_without_them():
+    load = (bank := dl.Bank(3, every=0)).workload(trace=read(written(FORMATS["envoy"])))
+    assert bank.run(until=6) and len(load) == 3
+    load = (store := dl.Dynamo(3)).workload(trace=io.StringIO("time,url\n1,/a\n"), keys=1)
+    assert store.run(until=2) and [it.key for it in load.history] == ["k0"]
+
+
 def test_only_columns_that_were_not_named_count_as_guessed():
     every = ("keys", "kinds", "costs")
     assert read(written(FORMATS["envoy"]))._without_guessed(every) == dl.RequestTrace([0, 2, 5])

@@ -66,7 +66,7 @@ def in_whole_rounds(workload: Workload, now: int) -> tuple[Workload, int]:
         times = trace._nanoseconds[: int(operations)]
         further = np.arange(1, changes["limit"] - len(times) + 1, dtype=np.int64)
         rest = times[-1] + max(times[-1] // len(times), 1) * further
-        changes["trace"] = RequestTrace(np.concatenate([times, rest]), unit="ns", origin=0)
+        changes["trace"] = RequestTrace(np.concatenate([times, rest]), unit="ns", origin=0, spread=False)
     elif line is not None and not line.repeats and span < math.inf:
         changes["rate"] = _continued(line, int(span))
     return replace(workload, **changes), rounds
