@@ -6,8 +6,7 @@ model checking, measurements and plots.
 >>> import distlab as dl
 >>> raft = dl.Raft(5, seed=7, check_invariants=True)
 >>> load = raft.workload(clients=4, rate=200, until="3s")
->>> _ = raft.at("1s").crash("n0").at("2s").recover("n0")
->>> raft.run(until="4s").now
+>>> raft.at("1s").crash("n0").at("2s").recover("n0").run(until="4s").now
 4.0
 >>> load.counts()["fail"]
 0
