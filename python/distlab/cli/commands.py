@@ -18,7 +18,7 @@ from .terminal import show, show_error
 COMMANDS = {
     "test": ("distlab.cli.testing.command", "test a program that speaks Maelstrom's protocol"),
     "check": ("distlab.cli.check", "check a recorded history against a consistency model"),
-    "serve": ("distlab.cli.serve", "print the path of the latest test's report"),
+    "serve": ("distlab.cli.serve", "print the path of the latest test's report, which needs no server"),
     "assignment": ("distlab.cli.assignment", "write the task, skeleton and tests of an assignment"),
     "grade": ("distlab.cli.grade", "grade submissions of an assignment"),
     "notebooks": ("distlab.notebooks.copying", "copy the notebooks into a folder"),

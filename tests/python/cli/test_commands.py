@@ -75,7 +75,9 @@ def test_serve_prints_the_latest_report_of_a_moved_store(tmp_path, capsys):
         store.link_latest(folder)
     (tmp_path / "old").rename(tmp_path / "new")
     assert main(words) == 0
-    assert capsys.readouterr().out == f"{tmp_path / 'new' / 'echo' / folders[-1].name / 'index.html'}\n"
+    printed = capsys.readouterr()
+    assert printed.out == f"{tmp_path / 'new' / 'echo' / folders[-1].name / 'index.html'}\n"
+    assert "no server is started, so --port 8080 has no effect" in printed.err
 
 
 def test_control_characters_are_escaped():
