@@ -1,16 +1,18 @@
 # `make help` lists the targets. Python packages are installed into .venv, and Rust builds into target/.
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help demo test test-all test-rust test-python lint lint-rust lint-python verify fix notebooks site docs api wheel bench clean
+.PHONY: help demo test test-all test-rust test-python lint lint-rust lint-python verify fix lab notebooks pictures site docs api wheel bench clean
 
 PYTHON ?= python3
 # The Cargo profile of the native module and of the Rust tests. After an edit, PROFILE=dev rebuilds fastest.
 PROFILE ?= local
+# More options for `make lab`, such as --no-browser, or --allow-root in a container.
+LAB_FLAGS ?=
 
 BIN := .venv/bin
 CARGO_FLAGS := --locked --profile $(PROFILE)
 CORE := .venv/core-$(PROFILE)
-PYTHON_CODE := python examples notebooks tests docs benches .ci/backend.py $(shell grep -l '^.!.*python' .ci/*)
+PYTHON_CODE := conftest.py python examples notebooks tests docs benches .ci/backend.py $(shell grep -l '^.!.*python' .ci/*)
 # The protocols are declared inside a macro, so `cargo fmt` does not find them by itself.
 FORMAT_RUST := cargo fmt --all -- $(wildcard src/protocols/*.rs src/protocols/*/mod.rs)
 # With huge pages, the allocator of rustc causes far fewer page faults.
@@ -29,6 +31,9 @@ help: ## list the targets
 
 demo: $(CORE) .venv/extra-plot ## run a Raft cluster under faults: a short report, and plots in ./out
 	$(BIN)/python -m distlab --out out
+
+lab: $(CORE) .venv/extra-lab ## open the notebooks in JupyterLab, beginning with the tour
+	$(BIN)/jupyter lab $(LAB_FLAGS) notebooks/00_tour.ipynb
 
 test: export DISTLAB_TESTS := quick
 test: test-rust test-python ## test every area, in Rust and Python, with few seeds and options
@@ -72,6 +77,9 @@ fix: $(CORE) .venv/extra-dev ## format the code, and apply the linters' fixes
 
 notebooks: $(CORE) .venv/extra-dev ## run every notebook and store its output
 	UPDATE=1 $(BIN)/python -m pytest tests/python/docs/test_notebooks.py
+
+pictures: $(CORE) .venv/extra-plot ## draw the pictures of the manual again, from the code of its pages
+	$(BIN)/python docs/tools/page_pictures.py
 
 site: $(CORE) .venv/extra-dev ## build the manual and the Python reference as a website in ./out/site
 	$(BIN)/python -m sphinx -q -W --keep-going -j auto -c docs -d out/doctrees . out/site

@@ -1,4 +1,4 @@
-"""Sphinx configuration for ``make site``. README.md is the first page, and its tables of links become the menu.
+"""Sphinx configuration for ``make site``. README.md is the first page, and docs/README.md gives the menu.
 
 The source folder is the whole repository, so that relative links work in a checkout, on GitHub and on the site.
 """
@@ -6,12 +6,17 @@ The source folder is the whole repository, so that relative links work in a chec
 from __future__ import annotations
 
 import inspect
+import posixpath
 import re
 import sys
 from functools import cache
 from importlib import import_module
 from pathlib import Path
 from typing import Any
+
+sys.path.insert(0, str(Path(__file__).parent / "tools"))
+
+from page_pictures import all_pictures, pictures_in
 
 project = "distlab"
 author = "the distlab contributors"
@@ -52,16 +57,50 @@ toc_object_entries_show_parents = "hide"
 
 
 def add_menu(app: Any, name: str, source: list[str]) -> None:
-    """Add the links in the first column of each table to the menu, under the title of the table's subsection."""
-    if name not in (root_doc, "notebooks/README"):
-        return
-    for section in re.split(r"^(?=### )", source[0], flags=re.MULTILINE):
-        pages = re.findall(r"^\| *\[([^\]]+)\]\(([\w/.-]+)\) *\|", section, re.MULTILINE)
-        if pages:
-            heading = re.match(r"### (.+)", section)
-            caption = f":caption: {heading[1]}\n" if heading else ""
-            entries = "\n".join(f"{title} <{path.rsplit('.', 1)[0]}>" for title, path in pages)
-            source[0] += f"\n```{{toctree}}\n:hidden:\n{caption}\n{entries}\n```\n"
+    """Give the first page the menu of the manual's index, and the index of the notebooks its own."""
+    if name == root_doc:
+        index = Path(__file__).with_name("README.md").read_text(encoding="utf-8")
+        source[0] += toctree("", ["All pages </docs/README>"]) + menu(index, "docs")
+    elif name == "notebooks/README":
+        source[0] += menu(source[0], "notebooks")
+
+
+def menu(index: str, folder: str) -> str:
+    """Return the links in the first column of each table of an index as a menu, under the titles of its sections."""
+    found = ""
+    for section in re.split(r"^(?=## )", index, flags=re.MULTILINE):
+        if pages := re.findall(r"^\| *\[([^\]]+)\]\(([\w/.-]+)\.\w+\) *\|", section, re.MULTILINE):
+            heading = re.match(r"## (.+)", section)
+            entries = [f"{title} <{posixpath.normpath(f'/{folder}/{path}')}>" for title, path in pages]
+            found += toctree(heading[1] if heading else "", entries)
+    return found
+
+
+def toctree(caption: str, entries: list[str]) -> str:
+    """Return the directive for one part of the menu."""
+    options = [":hidden:", f":caption: {caption}"] if caption else [":hidden:"]
+    return "\n".join(["", "```{toctree}", *options, "", *entries, "```", ""])
+
+
+def add_players(app: Any, name: str, source: list[str]) -> None:
+    """Embed a player below each picture whose code makes one. :func:`write_pictures` writes its page."""
+    for picture in pictures_in(source[0]):
+        if picture.has_player:
+            address = f"{'../' * name.count('/')}_players/{picture.name}.html"
+            frame = f'<iframe class="player" src="{address}" title="An interactive player" loading="lazy"></iframe>'
+            source[0] = source[0].replace(picture.markup, f"{picture.markup}\n\n{frame}")
+
+
+def write_pictures(app: Any, error: Exception | None) -> None:
+    """Run the code of the pages, and write their players and, in place of the committed files, their pictures."""
+    if error is None and app.builder.format == "html":
+        players = Path(app.outdir, "_players")
+        players.mkdir(exist_ok=True)
+        for picture in all_pictures():
+            png, player = picture.make()
+            Path(app.outdir, "_images", picture.path.name).write_bytes(png)
+            if player is not None:
+                player.to_html(players / f"{picture.name}.html")
 
 
 def add_objects(app: Any, name: str, source: list[str]) -> None:
@@ -214,11 +253,13 @@ def setup(app: Any) -> None:
     """Register the hooks above with Sphinx."""
     app.connect("source-read", add_menu)
     app.connect("source-read", add_objects)
+    app.connect("source-read", add_players)
     app.connect("autodoc-process-bases", name_bases)
     app.connect("autodoc-skip-member", skip_old_names)
     app.connect("doctree-read", tidy_up)
     app.connect("missing-reference", find_object)
     app.connect("doctree-resolved", link_names)
+    app.connect("build-finished", write_pictures)
     app.add_html_math_renderer(
         "mathml",
         inline_renderers=(lambda writer, node: write_math(writer, node, block=False), None),
