@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import shlex
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -69,5 +70,5 @@ def main(arguments: Sequence[str] | None = None) -> int:
     print(f"{len(copied)} notebooks are in {options.folder}")
     for path in kept:
         print(f"  {path.name} was changed there and is kept; --force overwrites it")
-    print("to run them: pip install 'distlab[notebooks,widgets]' jupyterlab, then jupyter lab")
+    print(f"to open them: pip install 'distlab[lab]', then jupyter lab {shlex.quote(str(options.folder))}")
     return 0

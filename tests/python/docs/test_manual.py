@@ -1,4 +1,4 @@
-"""The manual has no dead links, the README lists every page, and the reference documents every public name."""
+"""The manual has no dead links, its index lists every page, its guides are short, and the reference is complete."""
 
 import importlib
 import re
@@ -57,11 +57,28 @@ def test_no_link_is_dead(page):
         assert not anchor or anchor in anchors(target), f"{page.name}: {link}"
 
 
-def test_readme_lists_every_page():
-    readme = (ROOT / "README.md").read_text(encoding="utf-8")
-    pages = [page.relative_to(ROOT).as_posix() for page in ROOT.glob("docs/**/*.md")]
-    assert pages
-    assert [page for page in pages if f"]({page}) |" not in readme] == []
+def test_the_index_lists_every_page():
+    index = (ROOT / "docs" / "README.md").read_text(encoding="utf-8")
+    pages = [page.relative_to(ROOT / "docs").as_posix() for page in ROOT.glob("docs/**/*.md")]
+    assert [page for page in pages if f"]({page}) |" not in index] == ["README.md"]
+
+
+def test_no_guide_has_more_than_2500_words():
+    words = {page.name: len(page.read_text(encoding="utf-8").split()) for page in ROOT.glob("docs/guide/*.md")}
+    assert words
+    assert {name: count for name, count in words.items() if count > 2_500} == {}
+
+
+def test_only_the_installation_page_names_distlab_to_pip():
+    """No package index has distlab, so ``pip install 'distlab[plot]'`` needs the explanation that is given there."""
+    naming = [it.name for it in PAGES if re.search(r"pip install ['\"]?distlab", it.read_text(encoding="utf-8"))]
+    assert naming == ["installation.md"]
+
+
+def test_no_example_assigns_to_an_underscore():
+    """``conftest.py`` at the root lets an example omit a result that is of no interest."""
+    assignment = re.compile(r"^(>>>|\.\.\.) +_ = ", re.MULTILINE)
+    assert [it.name for it in PAGES if assignment.search(it.read_text(encoding="utf-8"))] == []
 
 
 @pytest.mark.slow

@@ -14,14 +14,13 @@ import pytest
 
 import distlab as dl
 from distlab.__main__ import main
+from small_png import EDGE_ERROR, compressed
 from support.paths import ROOT
 from support.tiers import slow
 
 FOLDER = ROOT / "notebooks"
 NOTEBOOKS = sorted(FOLDER.glob("*.ipynb"))
 SECONDS = 240
-EDGE_ERROR = 12
-"""The most that storing may change a colour channel (0 to 255) of a pixel at an edge."""
 
 QUICK = NOTEBOOKS if "UPDATE" in os.environ else NOTEBOOKS[:1]
 
@@ -30,46 +29,6 @@ def pictures(notebook):
     """Return the number of images in the output of each code cell."""
     outputs = [cell.get("outputs", []) for cell in notebook.cells if cell.cell_type == "code"]
     return [sum("image/png" in it.get("data", {}) for it in each) for each in outputs]
-
-
-def palette(colours, areas):
-    """Choose 256 colours: those of areas, then repeatedly the one that is farthest from all chosen so far."""
-    chosen, distances = [], np.full(len(colours), np.inf)
-    while len(chosen) < 256 and distances.max() > 0:
-        chosen.append(areas[len(chosen)] if len(chosen) < len(areas) else distances.argmax())
-        distances = np.minimum(distances, np.square(colours - colours[chosen[-1]]).sum(1))
-    return colours[chosen]
-
-
-def png(picture):
-    """Return the smallest PNG file of a picture that keeps all of its pixels."""
-    out = io.BytesIO()
-    picture.save(out, "png", optimize=True)
-    return out.getvalue()
-
-
-def compressed(original):
-    """Return a PNG file with 256 colours, a third of the size, if that is not visible; otherwise with all colours.
-
-    Only the blended pixels at the edges of lines and letters may change, and only slightly. Every area keeps its colour.
-    """
-    from PIL import Image
-
-    picture = Image.open(io.BytesIO(original)).convert("RGBA")
-    whole = np.asarray(picture)
-    packed, places = np.unique(whole.view(np.uint32).ravel(), return_inverse=True)
-    colours = packed.view(np.uint8).reshape(-1, 4).astype(int)
-    places = places.reshape(whole.shape[:2])
-    is_area = (places[1:, 1:] == places[:-1, 1:]) & (places[1:, 1:] == places[1:, :-1])
-    areas = np.unique(places[1:, 1:][is_area & (places[1:, 1:] == places[:-1, :-1])])
-    kept = palette(colours, areas)
-    nearest = np.array([np.square(kept - colour).sum(1).argmin() for colour in colours])
-    errors = np.abs(kept[nearest] - colours).max(1)
-    if errors[areas].any() or errors.max() > EDGE_ERROR:
-        return png(picture.convert("RGB") if whole[..., 3].min() == 255 else picture)
-    small = Image.fromarray(nearest.astype(np.uint8)[places], "P")
-    small.putpalette(kept.astype(np.uint8).tobytes(), "RGBA")
-    return png(small)
 
 
 def compress_outputs(notebook):
@@ -112,9 +71,12 @@ def test_there_are_notebooks():
     assert NOTEBOOKS
 
 
-def test_the_tour_comes_first_and_has_ten_cells():
+def test_the_tour_comes_first_is_short_and_has_a_player():
     assert NOTEBOOKS[0].name == "00_tour.ipynb"
-    assert len(json.loads(NOTEBOOKS[0].read_text(encoding="utf-8"))["cells"]) == 10
+    cells = json.loads(NOTEBOOKS[0].read_text(encoding="utf-8"))["cells"]
+    code = ["".join(it["source"]) for it in cells if it["cell_type"] == "code"]
+    assert len(code) <= 6
+    assert any("dl.player(" in it for it in code)
 
 
 def test_the_index_lists_every_notebook_with_a_question():
@@ -144,6 +106,7 @@ def test_copying_notebooks_keeps_edited_ones(tmp_path, capsys):
     folder = tmp_path / "course" / "week 1"
     assert main(["notebooks", str(folder)]) == 0
     assert [path.name for path in sorted(folder.iterdir())] == [path.name for path in NOTEBOOKS]
+    assert capsys.readouterr().out.endswith(f"jupyter lab '{folder}'\n")
     mine = folder / NOTEBOOKS[0].name
     mine.write_text("my answers")
     assert main(["notebooks", str(folder)]) == 0
