@@ -267,7 +267,7 @@ class Workload(Setting):
         They are used in order, cyclically.
     trace : RequestTrace, path, data frame or array_like, optional
         Instead of ``rate``: recorded requests to replay in an open loop. This is a :class:`distlab.RequestTrace`, the
-        path of a CSV file, a data frame or dict of columns, a list of times, or a list of rows (time, key, kind,
+        path of a log or CSV, a data frame or dict of columns, a list of times, or a list of rows (time, key, kind,
         client). Its times count from the start of the workload.
     value_size : int or str, optional
         If given, values are written as text that is padded with zeros to this many bytes, at most 65,535. Each

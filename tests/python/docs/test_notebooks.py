@@ -33,6 +33,7 @@ def pictures(notebook):
 
 def compress_outputs(notebook):
     """Compress each image, and remove widget outputs, which need a kernel. Each widget is stored with a static image."""
+    notebook.metadata.pop("widgets", None)
     for cell in notebook.cells:
         if cell.cell_type == "code":
             cell.outputs = [it for it in cell.outputs if "data" not in it or "text/plain" in it["data"]]
