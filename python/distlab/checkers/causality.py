@@ -65,7 +65,7 @@ def causality(trace: Trace, *, memory_bytes: units.Size = BUDGET_BYTES) -> Causa
     --------
     >>> import distlab as dl
     >>> raft = dl.Raft(3, seed=7, trace="full")
-    >>> _ = raft.run_until(raft.has_leader)
+    >>> raft.run_until(raft.has_leader)
     >>> order = dl.causality(raft.trace)
     >>> chain = order.longest_chain()
     >>> bool(order.happens_before(chain[0], chain[-1]))
@@ -311,7 +311,7 @@ class Causality(Savable):
         --------
         >>> import distlab as dl
         >>> raft = dl.Raft(3, seed=7, trace="full")
-        >>> _ = raft.run_until(raft.has_leader)
+        >>> raft.run_until(raft.has_leader)
         >>> order = dl.causality(raft.trace)
         >>> bool(order.cut(raft.trace.columns["time"] <= 0.2))
         True

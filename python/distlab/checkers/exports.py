@@ -68,7 +68,7 @@ def shiviz(trace: Trace, path: str | Path | None = None) -> str | None:
     --------
     >>> import distlab as dl
     >>> raft = dl.Raft(3, seed=7, trace="full")
-    >>> _ = raft.run_until(raft.has_leader)
+    >>> raft.run_until(raft.has_leader)
     >>> print("\n".join(raft.trace.to_shiviz().splitlines()[2:4]))
     0.000000000 start start
     n0 {"n0": 1}
@@ -111,7 +111,7 @@ def perfetto(trace: Trace, path: str | Path | None = None) -> str | None:
     --------
     >>> import json, distlab as dl
     >>> raft = dl.Raft(3, seed=7, trace="full")
-    >>> _ = raft.run_until(raft.has_leader)
+    >>> raft.run_until(raft.has_leader)
     >>> events = json.loads(raft.trace.to_perfetto())["traceEvents"]
     >>> sum(it["ph"] == "s" for it in events) == sum(it["ph"] == "f" for it in events) > 0
     True

@@ -117,10 +117,10 @@ class History(Savable):
     --------
     >>> import distlab as dl
     >>> raft = dl.Raft(3, seed=1)
-    >>> _ = raft.run_until(raft.client("alice").put("x", 1))
+    >>> raft.run_until(raft.client("alice").put("x", 1))
     >>> [(op.process, op.kind, op.key, op.argument, op.status) for op in raft.history]
     [('alice', 'write', 'x', 1, 'ok')]
-    >>> _ = raft.run_until(raft.client("bob").get("x"))
+    >>> raft.run_until(raft.client("bob").get("x"))
     >>> raft.history.check("linearizable").ok
     True
     """

@@ -139,7 +139,7 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
         >>> import distlab as dl
         >>> bank = dl.Transactions(2, seed=1)
         >>> load = bank.workload(clients=16, keys=2, until="1s")
-        >>> _ = bank.run(until="2s")
+        >>> bank.run(until="2s")
         >>> committed = load.latency.only("ok")
         >>> len(committed) == load.counts()["ok"], bool(committed.quantile(0.99) < load.latency.quantile(0.99))
         (True, True)

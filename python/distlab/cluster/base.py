@@ -471,7 +471,7 @@ class Cluster(
         --------
         >>> import distlab as dl
         >>> raft = dl.Raft(3, seed=1, network=dl.Network(fifo=True))
-        >>> _ = raft.run_until(raft.has_leader)
+        >>> raft.run_until(raft.has_leader)
         >>> snapshot = raft.snapshot("n2").wait()
         >>> [status["role"] for status in map(raft.status, raft.nodes)].count("leader"), snapshot.consistent
         (1, True)

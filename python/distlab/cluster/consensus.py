@@ -102,7 +102,7 @@ class RaftSafety(_Safety):
     ...     def status(self):
     ...         return {"role": self.role, "term": 1}
     >>> cluster = dl.Cluster.of([Usurper(), Usurper()], manual=True, check_invariants=True)
-    >>> _ = cluster.call("n0", "lead")
+    >>> cluster.call("n0", "lead")
     >>> cluster.crash("n0").call("n1", "lead")
     Traceback (most recent call last):
     ...

@@ -512,7 +512,7 @@ class FaultVerbs(RenamedMethods):
 
         >>> import distlab as dl
         >>> raft = dl.Raft(["a", "b", "c"], manual=True, check_invariants=["ElectionSafety"])
-        >>> _ = raft.lie("c", set={"vote_granted": True}).campaign("a").campaign("b")
+        >>> raft.lie("c", set={"vote_granted": True}).campaign("a").campaign("b")
         >>> raft.deliver(src="a", dst="c") + raft.deliver(src="b", dst="c")
         2
         >>> raft.deliver(src="c")

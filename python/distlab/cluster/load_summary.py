@@ -45,7 +45,7 @@ class LoadSummary(Savable, dict[str, float]):
     >>> import distlab as dl
     >>> raft = dl.Raft(3, seed=1)
     >>> load = raft.workload(rate=100, arrivals="fixed", start="1s", until="3s")
-    >>> _ = raft.at("2s").crash("n0", "n1").run(until="4s")
+    >>> raft.at("2s").crash("n0", "n1").run(until="4s")
     >>> summary = load.summary()
     >>> summary.availability, summary["unanswered"], summary.throughput
     (0.5, 100, 50.0)

@@ -80,7 +80,7 @@ class NodeLoad(Savable):
     --------
     >>> import distlab as dl
     >>> raft = dl.Raft(3, seed=1, service="1ms")
-    >>> _ = raft.workload(clients=2, rate=100, until="2s")
+    >>> raft.workload(clients=2, rate=100, until="2s")
     >>> load = raft.run(until="2s").node_load(every="500ms")
     >>> load.busiest() == raft.leader, load.matrix("utilization").shape
     (True, (3, 4))
@@ -179,7 +179,7 @@ class NodeLoad(Savable):
         --------
         >>> import distlab as dl
         >>> chain = dl.Chain(3)
-        >>> _ = chain.run_until(chain.client("ann").put("x", 1))
+        >>> chain.run_until(chain.client("ann").put("x", 1))
         >>> chain.node_load().totals("requests")
         {'n0': 1, 'n1': 0, 'n2': 0}
         """

@@ -234,7 +234,7 @@ class Observed(Journal):
         --------
         >>> import distlab as dl
         >>> pair = dl.PrimaryBackup(3)
-        >>> _ = pair.run_until(pair.client("ann").put("x", 1))
+        >>> pair.run_until(pair.client("ann").put("x", 1))
         >>> pair.message_counts()
         {'request': 1, 'forward': 2, 'ack': 2, 'answer': 1}
         """
@@ -281,7 +281,7 @@ class Observed(Journal):
         --------
         >>> import distlab as dl
         >>> raft = dl.Raft(3, seed=1)
-        >>> _ = raft.workload(clients=2, rate=100, until="2s")
+        >>> raft.workload(clients=2, rate=100, until="2s")
         >>> raft.run(until="2s").node_load().busiest("requests") == raft.leader
         True
         """

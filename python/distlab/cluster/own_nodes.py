@@ -51,7 +51,7 @@ class OwnNodes(Journal):
         ...         cx.reply(op)
         >>> cluster = dl.Cluster.of([Sink(), Sink()])
         >>> load = cluster.workload(rate=100, limit=50)
-        >>> _ = cluster.run_for("10s")
+        >>> cluster.run_for("10s")
         >>> load.counts()
         {'ok': 50, 'fail': 0, 'info': 0}
         """

@@ -106,7 +106,7 @@ class Plan(Savable, list[tuple[float, Any]]):
     --------
     >>> import distlab as dl
     >>> plan = dl.Plan()
-    >>> _ = plan.at("1s").crash("leader").at("2s").recover("leader")
+    >>> plan.at("1s").crash("leader").at("2s").recover("leader")
     >>> plan += [(1.5, {"cut": {"from": "n0", "to": "n1"}})]
     >>> len(plan), plan.nodes, len(plan["0s":"1.2s"])
     (3, ['leader', 'n0', 'n1'], 2)

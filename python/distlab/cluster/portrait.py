@@ -96,7 +96,7 @@ class NodeSummary(Savable):
     --------
     >>> import distlab as dl
     >>> raft = dl.Raft(3, seed=7)
-    >>> _ = raft.run_until(raft.has_leader)
+    >>> raft.run_until(raft.has_leader)
     >>> face = raft.node_summary(raft.leader)
     >>> face.role, face.badge, face.log.entries
     ('leader', 'T1', [(1, 'noop')])

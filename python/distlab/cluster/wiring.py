@@ -56,7 +56,7 @@ class Wiring(Journal, FaultEffects):
         ...     def __init__(self): self.heard = []
         ...     def on_message(self, cx, sender, msg): self.heard.append((msg, cx.now))
         >>> cluster = dl.Cluster.of([Ear(), Ear()], network=dl.Network(latency="1ms"))
-        >>> _ = cluster.script_messages("n0", "n1", ["lost", "ok", "twice", "5ms"])
+        >>> cluster.script_messages("n0", "n1", ["lost", "ok", "twice", "5ms"])
         >>> for word in "abcd":
         ...     cluster._world.post("n0", "n1", word)
         >>> cluster.run_for("1s").node("n1").heard

@@ -426,7 +426,7 @@ class Load:
     >>> import distlab as dl
     >>> raft = dl.Raft(3, seed=2)
     >>> load = raft.workload(clients=4, rate=500, reads=0.9, until="2s")
-    >>> _ = raft.run(until="3s")
+    >>> raft.run(until="3s")
     >>> len(load) > 900, load.counts()["fail"]
     (True, 0)
     """
@@ -493,7 +493,7 @@ class Load:
         >>> import distlab as dl
         >>> raft = dl.Raft(3, seed=1)
         >>> load = raft.workload(rate=100, arrivals="fixed", start="1s", until="3s")
-        >>> _ = raft.at("2s").crash("n0", "n1").run(until="4s")
+        >>> raft.at("2s").crash("n0", "n1").run(until="4s")
         >>> load.summary(end="2s").availability, load.summary(start="2s").unanswered
         (1.0, 100)
         """
@@ -540,8 +540,8 @@ class Load:
         >>> import distlab as dl
         >>> raft = dl.Raft(3, seed=2)
         >>> load = raft.workload(clients=2, rate=100, until="8s")
-        >>> _ = raft.at("3s").partition(["n0"], ["n1"], ["n2"]).at("6s").heal()
-        >>> _ = raft.run(until="9s")
+        >>> raft.at("3s").partition(["n0"], ["n1"], ["n2"]).at("6s").heal()
+        >>> raft.run(until="9s")
         >>> load.within("300ms", "1s", "2.5s"), load.within("300ms", "3s", "5.5s")
         (1.0, 0.0)
         """
@@ -573,7 +573,7 @@ class Load:
         >>> import distlab as dl
         >>> raft = dl.Raft(3, seed=2)
         >>> load = raft.workload(rate=dl.Ramp(0, 100, over="1s"), start="1s")
-        >>> _ = raft.run(until="3s")
+        >>> raft.run(until="3s")
         >>> times, rates = load.offered()
         >>> times.tolist()[-3:], rates.tolist()[-3:]
         ([1.0, 2.0, 3.0], [0.0, 100.0, 100.0])

@@ -90,7 +90,7 @@ class TransactionAborted(DistlabError, RuntimeError):
     >>> import distlab as dl
     >>> bank = dl.Spanner(groups=1, seed=1)
     >>> old, young = bank.client("ann").begin(), bank.run_for("1s").client("bob").begin()
-    >>> _ = young.get("x")
+    >>> young.get("x")
     >>> old.put("x", 1)
     >>> old.commit().status
     'ok'
@@ -125,7 +125,7 @@ class TransactionPending(DistlabError, RuntimeError):
     >>> import distlab as dl
     >>> bank = dl.Spanner(groups=1, seed=1).run_for("1s")
     >>> for server in bank.replicas("g0"):
-    ...     _ = bank.crash(server)
+    ...     bank.crash(server)
     >>> with bank.client("ann").begin() as txn:
     ...     txn.put("x", 1)
     Traceback (most recent call last):

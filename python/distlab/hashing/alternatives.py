@@ -334,7 +334,7 @@ class BoundedLoadRing(_Weighted):
     --------
     >>> import distlab as dl
     >>> ring = dl.hashing.BoundedLoadRing(list("ABCD"), epsilon=0.25)
-    >>> _ = ring.place_many(range(100))
+    >>> servers = ring.place_many(range(100))
     >>> ring.loads.counts.max() <= 32, ring.capacity["A"]
     (np.True_, 32)
     """

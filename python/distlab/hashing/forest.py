@@ -150,7 +150,8 @@ class MerkleForest(Savable):
     >>> data = {f"key{i}": i for i in range(500)}
     >>> a, b = (dl.hashing.MerkleForest(ring, node, data, copies=2) for node in "AB")
     >>> shared = next(key for key in data if key in a and key in b)
-    >>> _ = b.put(shared, "newer")
+    >>> b.put(shared, "newer")
+    False
     >>> a.diff(b).keys == [shared]
     True
 

@@ -127,7 +127,10 @@ class ContiguousMemory(_Memory):
         --------
         >>> import distlab as dl
         >>> memory = dl.memory.ContiguousMemory(4)
-        >>> _ = memory.allocate("A", 1), memory.allocate("B", 2)
+        >>> memory.allocate("A", 1)
+        0
+        >>> memory.allocate("B", 2)
+        1
         >>> memory.free("A")
         >>> memory.compact(), memory.allocate("C", 2)
         (2, 2)
@@ -225,7 +228,8 @@ class PagedMemory(_Memory):
     >>> memory.allocate("C", 2)
     [0, 3]
     >>> coarse = dl.memory.PagedMemory(4096, page_size=1024)
-    >>> _ = coarse.allocate("A", 1500)
+    >>> coarse.allocate("A", 1500)
+    [0, 1]
     >>> coarse.wasted_units
     548
     """

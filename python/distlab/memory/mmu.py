@@ -731,7 +731,8 @@ class Mmu:
         --------
         >>> import distlab as dl
         >>> mmu = dl.memory.Mmu(frames=4)
-        >>> _ = mmu.translate(0x1000)
+        >>> mmu.translate(0x1000)
+        <Translation read 0x1000 -> 0x0, major-fault, 4 references, 8,000,501 ns>
         >>> other = mmu.copy()
         >>> other.translate(0x1008).outcome, mmu.counters.accesses, other.counters.accesses
         ('tlb-hit', 1, 2)

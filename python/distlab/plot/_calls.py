@@ -146,7 +146,7 @@ def call_stack(stack: Sequence[Any], ax: Axes | None = None, *, seed: int | None
     >>> import distlab as dl
     >>> rpc = dl.Rpc("arith", latency="10ms", compute="50ms")
     >>> call = rpc.client("ann").call("ArithService.Multiply", {"A": 7, "B": 8})
-    >>> _ = rpc.run()
+    >>> rpc.run()
     >>> ax = dl.plot.call_stack(call.stack)
     """
     expect(LIST, stack=stack)

@@ -62,7 +62,7 @@ def cluster_ring(
     --------
     >>> import distlab as dl
     >>> raft = dl.Raft(5, seed=7)
-    >>> _ = raft.run_until(raft.has_leader)
+    >>> raft.run_until(raft.has_leader)
     >>> ax = dl.plot.cluster_ring(raft)
     """
     from ..cluster import Cluster  # only this plot needs the simulator

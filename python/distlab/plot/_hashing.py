@@ -555,7 +555,8 @@ def merkle_descent(
     >>> import distlab as dl
     >>> here = dl.hashing.MerkleTree({"a": 1, "b": 2}, leaves=8)
     >>> there = here.copy()
-    >>> _ = there.put("b", 3)
+    >>> there.put("b", 3)
+    False
     >>> ax = here.diff(there).plot(tree=here)
     >>> ax.get_legend() is not None
     True

@@ -88,7 +88,7 @@ def node_load(
     --------
     >>> import distlab as dl
     >>> chain = dl.Chain(3, seed=1)
-    >>> _ = chain.workload(clients=4, rate=200, reads=0, until="2s")
+    >>> chain.workload(clients=4, rate=200, reads=0, until="2s")
     >>> dl.plot.node_load(chain.run(until="2s")).get_title(loc="left")
     'requests: n0 is busiest, at 3 times the mean'
     """

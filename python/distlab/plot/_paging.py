@@ -132,7 +132,8 @@ def memory_layout(memory: ContiguousMemory | PagedMemory, ax: Axes | None = None
     --------
     >>> import distlab as dl
     >>> memory = dl.memory.ContiguousMemory(8)
-    >>> _ = memory.allocate("A", 3)
+    >>> memory.allocate("A", 3)
+    0
     >>> [it.get_text() for it in dl.plot.memory_layout(memory).texts]
     ['A', '5 of 8 units free, largest hole 5']
     """

@@ -71,7 +71,7 @@ def load_balancer(pool: Any, ax: Axes | None = None, *, show: str | Sequence[str
     --------
     >>> import distlab as dl
     >>> pool = dl.LoadBalancer(4, policy="random", network=dl.Network(latency=0))
-    >>> _ = pool.workload(rate=200, until="2s")
+    >>> pool.workload(rate=200, until="2s")
     >>> ax = dl.plot.load_balancer(pool.run(), show="latency")
     >>> ax.get_legend().get_texts()[-1].get_text().splitlines()
     ['predicted mean: 20 ms', '(M/M/1)']

@@ -92,7 +92,7 @@ def timeline(
     --------
     >>> import distlab as dl
     >>> dynamo = dl.Dynamo(4, seed=1)
-    >>> _ = dynamo.at("1s").partition(["n0"], ["n1", "n2", "n3"]).at("2s").heal().crash("n3").run(until="3s")
+    >>> dynamo.at("1s").partition(["n0"], ["n1", "n2", "n3"]).at("2s").heal().crash("n3").run(until="3s")
     >>> [text.get_text() for text in dl.plot.timeline(dynamo).get_legend().get_texts()]
     ['server', 'down', 'side A', 'side B']
     >>> rows = {"time": [0.0, 0.2, 0.0], "node": [0, 0, 1], "role": ["follower", "leader", "follower"],

@@ -106,7 +106,8 @@ class Broadcast(ReadableCluster):
     --------
     >>> import distlab as dl
     >>> group = dl.Broadcast(nodes=4, reliability="uniform", order="causal", seed=1)
-    >>> _ = group.broadcast("n0", "question"), group.run_for("1s")
+    >>> group.broadcast("n0", "question")
+    >>> group.run_for("1s")
     >>> group.delivered("n2"), group.message_counts(), group.check().ok
     (['question'], {'data': 12}, True)
     """
@@ -208,7 +209,7 @@ class Broadcast(ReadableCluster):
         --------
         >>> import distlab as dl
         >>> group = dl.Broadcast(2)
-        >>> _ = group.broadcast("n0", "hello")
+        >>> group.broadcast("n0", "hello")
         >>> group.run().state("n1")
         <n1: broadcast=[], delivered=['hello'], held_back=[], unacknowledged=0>
         """
@@ -333,7 +334,8 @@ class Broadcast(ReadableCluster):
         --------
         >>> import distlab as dl
         >>> group = dl.Broadcast(3, order="total", seed=1)
-        >>> _ = group.workload(limit=20), group.run_for("2s")
+        >>> group.workload(limit=20)
+        >>> group.run_for("2s")
         >>> len(group.delivered("n0")), group.delivered("n0") == group.delivered("n2")
         (20, True)
         """

@@ -78,7 +78,8 @@ class Crdt(ReadableCluster):
     --------
     >>> import distlab as dl
     >>> cart = dl.Crdt("or-set", nodes=3, seed=1)
-    >>> _ = cart.update("n0", "add", "milk"), cart.run_for("1s")
+    >>> cart.update("n0", "add", "milk")
+    >>> cart.run_for("1s")
     >>> cart.value("n2")
     {'milk'}
     """
@@ -176,7 +177,8 @@ class Crdt(ReadableCluster):
         --------
         >>> import distlab as dl
         >>> text = dl.Crdt("rga")
-        >>> _ = text.update("n0", "insert", 0, "heat"), text.update("n0", "delete", 1)
+        >>> text.update("n0", "insert", 0, "heat")
+        >>> text.update("n0", "delete", 1)
         >>> text.run().value("n1")
         'hat'
         """
@@ -219,7 +221,8 @@ class Crdt(ReadableCluster):
         --------
         >>> import distlab as dl
         >>> counter = dl.Crdt("g-counter", nodes=2)
-        >>> _ = counter.update("n0", "add", 3), counter.update("n1", "add", 4)
+        >>> counter.update("n0", "add", 3)
+        >>> counter.update("n1", "add", 4)
         >>> counter.run().state("n0")
         <n0: value=7, increments={'n0': 3, 'n1': 4}, seen={'n0': 1, 'n1': 1}>
         """

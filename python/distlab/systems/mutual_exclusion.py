@@ -89,10 +89,11 @@ class MutualExclusion(Cluster):
     >>> import distlab as dl
     >>> cluster = dl.MutualExclusion(3, seed=1, check_invariants=True)
     >>> first, second = cluster.acquire("n0"), cluster.acquire("n1")
-    >>> _ = cluster.run_for("1s")
+    >>> cluster.run_for("1s")
     >>> cluster.inside, first.status, second.status
     (['n0'], 'ok', 'pending')
-    >>> _ = cluster.release("n0"), cluster.run_for("1s")
+    >>> cluster.release("n0")
+    >>> cluster.run_for("1s")
     >>> cluster.inside, second.stamp
     (['n1'], Lamport(counter=1, process='n1'))
     """
@@ -202,7 +203,9 @@ class MutualExclusion(Cluster):
         --------
         >>> import distlab as dl
         >>> cluster = dl.MutualExclusion(["a", "b"], network=dl.Network(latency="5ms", fifo=True))
-        >>> _ = cluster.enter("a", "20ms"), cluster.enter("b", "20ms"), cluster.run_for("1s")
+        >>> cluster.enter("a", "20ms")
+        >>> cluster.enter("b", "20ms")
+        >>> cluster.run_for("1s")
         >>> {name: column.tolist() for name, column in cluster.entries().items()}
         {'node': ['a', 'b'], 'counter': [1, 1], 'start': [0.005, 0.03], 'end': [0.025, 0.05]}
         """

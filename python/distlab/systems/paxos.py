@@ -194,7 +194,7 @@ class Paxos(LeaderCluster):
         --------
         >>> import distlab as dl
         >>> paxos = dl.Paxos(["a"], machine="counter")
-        >>> _ = paxos.run_until(paxos.client("ann").add(5))
+        >>> paxos.run_until(paxos.client("ann").add(5))
         >>> paxos.state("a")["accepted"]
         {1: ((1, 'a'), {'add': {'by': 5}})}
         """

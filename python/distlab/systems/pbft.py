@@ -222,7 +222,7 @@ class Pbft(StoreCluster):
         --------
         >>> import distlab as dl
         >>> pbft = dl.Pbft(4)
-        >>> _ = pbft.run_until(pbft.client("ann").put("x", 1))
+        >>> pbft.run_until(pbft.client("ann").put("x", 1))
         >>> pbft.requests("n0")
         [{'put': {'key': 'x', 'value': 1}}]
         """

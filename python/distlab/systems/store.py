@@ -206,7 +206,7 @@ class ClientCluster(Cluster):
         >>> import distlab as dl
         >>> raft = dl.Raft(3, seed=2)
         >>> load = raft.workload(clients=8, mix="A", limit=1_000)
-        >>> _ = raft.run_for("10s")
+        >>> raft.run_for("10s")
         >>> load.counts()
         {'ok': 1000, 'fail': 0, 'info': 0}
         """

@@ -274,7 +274,7 @@ class Tcp(Cluster):
     >>> import distlab as dl
     >>> tcp = dl.Tcp(a=[("connect",), ("send", 67), ("recv", 34), ("close",)],
     ...              b=[("listen",), ("recv", 67), ("send", 34), ("eof",), ("close",)], latency="50ms")
-    >>> _ = tcp.script_messages("a", "b", ["lost"])
+    >>> tcp.script_messages("a", "b", ["lost"])
     >>> for segment in tcp.run().segments[:4]: print(segment)
     0.000000 a > b: Flags [S], seq 100, win 10000, length 0
     1.000000 a > b: Flags [S], seq 100, win 10000, length 0

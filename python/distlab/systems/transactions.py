@@ -149,7 +149,7 @@ class TransactionClient:
         >>> import distlab as dl
         >>> bank = dl.Transactions(2, control="2pl", seed=1)
         >>> alice = bank.client("alice")
-        >>> _ = bank.run_until(alice.transaction([("put", "x", 100), ("put", "y", 0)]))
+        >>> bank.run_until(alice.transaction([("put", "x", 100), ("put", "y", 0)]))
         >>> move = alice.transaction([("add", "x", -30), ("add", "y", 30), ("get", "x"), ("get", "y")])
         >>> bank.run_until(move), move.status, move.result
         (True, 'ok', [100, 0, 70, 30])
@@ -233,7 +233,7 @@ class Transactions(Cluster):
     >>> stock = dl.Transactions(2, control="occ", seed=1)
     >>> trade = [("get", "A"), ("get", "B"), ("put", "A", 1), ("put", "B", 2)]
     >>> ops = [stock.client(name).transaction(trade) for name in ("alice", "bob")]
-    >>> _ = stock.run_for("1s")
+    >>> stock.run_for("1s")
     >>> sorted((op.status, op.reason) for op in ops)
     [('fail', 'stale'), ('ok', None)]
     >>> stock.history.check("strict-serializable").ok
@@ -423,7 +423,7 @@ class Transactions(Cluster):
         >>> import distlab as dl
         >>> bank = dl.Transactions(2, control="2pl", deadlock="wound_wait", tries=None, seed=2)
         >>> load = bank.workload(clients=4, mix="bank", keys=dl.Zipf(10), limit=200)
-        >>> _ = bank.run_for("60s")
+        >>> bank.run_for("60s")
         >>> load.counts()["ok"], sum(bank.values().values())
         (200, 0)
         """

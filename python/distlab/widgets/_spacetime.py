@@ -102,7 +102,7 @@ def spacetime(
     --------
     >>> import distlab as dl
     >>> raft = dl.Raft(3, seed=7, trace="full")
-    >>> _ = raft.run_until(raft.has_leader)
+    >>> raft.run_until(raft.has_leader)
     >>> picture = dl.spacetime(raft, chain=True)
     >>> picture
     <SpaceTime of 6 messages between 3 nodes, 24 rows>

@@ -91,7 +91,7 @@ class RequestTrace(Savable):
     <RequestTrace of 3 requests until 1.5 s: 2 keys, 2 kinds>
     >>> raft = dl.Raft(3, seed=1)
     >>> load = raft.workload(trace=trace)
-    >>> _ = raft.run(until="2s")
+    >>> raft.run(until="2s")
     >>> [(it.invoked, it.kind, it.key) for it in load.history]
     [(1.0, 'write', 'cart'), (1.2, 'read', 'stock'), (1.5, 'read', 'cart')]
     """

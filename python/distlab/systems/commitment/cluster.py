@@ -127,9 +127,9 @@ class CommitClient:
         >>> pay = alice.transaction({"db0": [("add", "alice", -30, 0)], "db1": [("add", "bob", 30)]})
         >>> bank.run_until(pay), pay.result
         (True, 'aborted')
-        >>> _ = bank.run_until(alice.transaction({"db0": [("put", "alice", 100)]}))
+        >>> bank.run_until(alice.transaction({"db0": [("put", "alice", 100)]}))
         >>> pay = alice.transaction({"db0": [("add", "alice", -30, 0)], "db1": [("add", "bob", 30)]})
-        >>> _ = bank.run_for("1s")
+        >>> bank.run_for("1s")
         >>> pay.result, pay.answers, bank.values("db0"), bank.values("db1")
         ('committed', [100, None], {'alice': 70}, {'bob': 30})
         """
@@ -312,7 +312,7 @@ class AtomicCommit(Cluster):
         >>> import distlab as dl
         >>> bank = dl.TwoPhaseCommit(nodes=4, seed=2)
         >>> load = bank.workload(clients=3, rate=100, keys=1_000, limit=200)
-        >>> _ = bank.run_for("5s")
+        >>> bank.run_for("5s")
         >>> sum(load.counts().values()), load.counts()["ok"] > 180
         (200, True)
         >>> sum(sum(bank.values(name).values()) for name in bank.participants)
@@ -341,8 +341,8 @@ class AtomicCommit(Cluster):
         --------
         >>> import distlab as dl
         >>> cluster = dl.TwoPhaseCommit(nodes=2, network=dl.Network(latency="5ms"))
-        >>> _ = cluster.client("c0").transaction({"db0": [("put", "x", 1)], "db1": [("put", "x", 1)]})
-        >>> _ = cluster.run_for("12ms")
+        >>> cluster.client("c0").transaction({"db0": [("put", "x", 1)], "db1": [("put", "x", 1)]})
+        >>> cluster.run_for("12ms")
         >>> [cluster.transactions(name) for name in cluster.nodes]
         [{'c0.1': 'collecting'}, {'c0.1': 'prepared'}, {'c0.1': 'prepared'}]
         """
@@ -420,7 +420,7 @@ class AtomicCommit(Cluster):
         >>> import distlab as dl
         >>> cluster = dl.TwoPhaseCommit(nodes=3, network=dl.Network(latency="5ms"))
         >>> work = {name: [("put", "x", 1)] for name in cluster.participants}
-        >>> _ = cluster.client("c0").transaction(work)
+        >>> cluster.client("c0").transaction(work)
         >>> doubts = cluster.run_for("1s").in_doubt_intervals()
         >>> doubts["node"].tolist(), (doubts["end"] - doubts["start"]).round(6).tolist()
         (['db0', 'db1', 'db2'], [0.01, 0.01, 0.01])

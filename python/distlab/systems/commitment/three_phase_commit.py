@@ -113,7 +113,7 @@ class ThreePhaseCommit(AtomicCommit):
     >>> import distlab as dl
     >>> cluster = dl.ThreePhaseCommit(nodes=3, seed=1, network=dl.Network(latency="5ms"))
     >>> op = cluster.client("alice").transaction({name: [("put", "x", 1)] for name in cluster.participants})
-    >>> _ = cluster.at("22ms").crash("tc")
+    >>> cluster.at("22ms").crash("tc")
     >>> cluster.run(until="1s").decisions("alice.1")
     {'tc': None, 'db0': 'commit', 'db1': 'commit', 'db2': 'commit'}
 

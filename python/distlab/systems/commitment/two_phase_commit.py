@@ -67,12 +67,12 @@ class TwoPhaseCommit(AtomicCommit):
     >>> import distlab as dl
     >>> cluster = dl.TwoPhaseCommit(nodes=3, seed=1, network=dl.Network(latency="5ms"))
     >>> op = cluster.client("alice").transaction({name: [("put", "x", 1)] for name in cluster.participants})
-    >>> _ = cluster.at("12ms").crash("tc").at("1s").recover("tc")
+    >>> cluster.at("12ms").crash("tc").at("1s").recover("tc")
     >>> cluster.run(until="500ms").in_doubt()
     {'db0': ['alice.1'], 'db1': ['alice.1'], 'db2': ['alice.1']}
     >>> cluster.locks_held()["db0"]
     {'x': 'alice.1'}
-    >>> _ = cluster.run(until="2s")
+    >>> cluster.run(until="2s")
     >>> op.result, cluster.decisions(op)
     ('committed', {'tc': 'commit', 'db0': 'commit', 'db1': 'commit', 'db2': 'commit'})
     """

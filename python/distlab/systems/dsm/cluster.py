@@ -506,7 +506,7 @@ class Dsm(Cluster):
         >>> import distlab as dl
         >>> dsm = dl.Dsm(4, variables={"x": ("P", 0), "y": ("P", 1)}, protocol="ivy", seed=1)
         >>> load = dsm.workload(reads=0.9, limit=200)
-        >>> _ = dsm.run_for("10s")
+        >>> dsm.run_for("10s")
         >>> load.counts()["ok"], dsm.history.check("linearizable").ok
         (200, True)
         """

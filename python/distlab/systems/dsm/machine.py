@@ -64,7 +64,7 @@ class DsmMachine:
     >>> dsm = dl.Dsm(2, variables={"x": ("P", 0)}, locks=["A"], seed=1)
     >>> m0, m1 = dsm.machine("m0"), dsm.machine("m1")
     >>> for op in m0.lock("A"), m0.write("x", 7), m0.unlock("A"), m1.lock("A"):
-    ...     _ = dsm.run_until(op)
+    ...     dsm.run_until(op)
     >>> op = m1.read("x")
     >>> dsm.run_until(op), op.result
     (True, 7)

@@ -185,7 +185,7 @@ class Run(Op):
         >>> import distlab as dl
         >>> dsm = dl.Dsm(2)
         >>> run = dsm.start("sum", count=4_096)
-        >>> _ = dsm.run_until(run)
+        >>> dsm.run_until(run)
         >>> dl.memory.Mmu(frames=64).replay(run.accesses("m0")).page_faults
         5
         """

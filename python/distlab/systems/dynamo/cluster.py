@@ -155,12 +155,15 @@ class Dynamo(ClientCluster):
     >>> import distlab as dl
     >>> shop = dl.Dynamo(["A", "B", "C", "D", "E"], seed=1)
     >>> ann, bob = shop.client("ann"), shop.client("bob")
-    >>> _ = shop.run_until(ann.put("cart", ["milk"])), shop.run_until(seen := ann.get("cart"))
-    >>> _ = ann.put("cart", ["milk", "tea"], context=seen), bob.put("cart", ["milk", "rye"], context=seen)
-    >>> _ = shop.run_for("1s").run_until(both := bob.get("cart"))
+    >>> shop.run_until(ann.put("cart", ["milk"]))
+    >>> shop.run_until(seen := ann.get("cart"))
+    >>> ann.put("cart", ["milk", "tea"], context=seen)
+    >>> bob.put("cart", ["milk", "rye"], context=seen)
+    >>> shop.run_for("1s").run_until(both := bob.get("cart"))
     >>> sorted(both.values)
     [['milk', 'rye'], ['milk', 'tea']]
-    >>> _ = shop.run_until(bob.update("cart", "union")), shop.run_until(merged := ann.get("cart"))
+    >>> shop.run_until(bob.update("cart", "union"))
+    >>> shop.run_until(merged := ann.get("cart"))
     >>> sorted(merged.values[0]), shop.lost()
     (['milk', 'rye', 'tea'], [])
     """
@@ -335,7 +338,8 @@ class Dynamo(ClientCluster):
         --------
         >>> import distlab as dl
         >>> shop = dl.Dynamo(["A", "B", "C", "D"]).crash("D")
-        >>> _ = [shop.client("ann").put(f"k{i}", i) for i in range(20)]
+        >>> for i in range(20):
+        ...     shop.client("ann").put(f"k{i}", i)
         >>> shop.run_for("1s").view("A")
         {'members': ['A', 'B', 'C', 'D'], 'joining': [], 'leaving': [], 'unreachable': ['D']}
         """
@@ -365,7 +369,8 @@ class Dynamo(ClientCluster):
         --------
         >>> import distlab as dl
         >>> shop = dl.Dynamo(["A", "B", "C"], placement="even")
-        >>> _ = shop.run_until(shop.client("ann").put("x", 1)), shop.run_for("10ms")
+        >>> shop.run_until(shop.client("ann").put("x", 1))
+        >>> shop.run_for("10ms")
         >>> {node: found[0].value for node, found in shop.versions("x").items()}
         {'A': 1, 'B': 1, 'C': 1}
         """
@@ -380,7 +385,8 @@ class Dynamo(ClientCluster):
         --------
         >>> import distlab as dl
         >>> shop = dl.Dynamo(["A", "B", "C"], placement="even")
-        >>> _ = shop.run_until(shop.client("ann").put("x", "milk")), shop.run_for("10ms")
+        >>> shop.run_until(shop.client("ann").put("x", "milk"))
+        >>> shop.run_for("10ms")
         >>> shop.node_summary("B").facts["x"]
         'milk [A1]'
         """
@@ -398,7 +404,7 @@ class Dynamo(ClientCluster):
         --------
         >>> import distlab as dl
         >>> shop = dl.Dynamo(["A", "B", "C", "D"]).crash("A").crash("B").crash("C")
-        >>> _ = shop.client("ann").put("x", 1, w=1)
+        >>> shop.client("ann").put("x", 1, w=1)
         >>> shop.run_for("1s").hints()["D"]
         {'A': ['x'], 'C': ['x']}
         """

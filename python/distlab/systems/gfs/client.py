@@ -95,7 +95,8 @@ class GfsClient:
     >>> import distlab as dl
     >>> gfs = dl.Gfs(seed=1)
     >>> web = gfs.client("web")
-    >>> _ = gfs.run_until(web.create("/log")), gfs.run_until(web.append("/log", b"GET /"))
+    >>> gfs.run_until(web.create("/log"))
+    >>> gfs.run_until(web.append("/log", b"GET /"))
     >>> op = web.read("/log", 0, 100)
     >>> gfs.run_until(op), op.result
     (True, b'GET /')
@@ -250,7 +251,7 @@ class GfsClient:
         >>> gfs = dl.Gfs(seed=1)
         >>> ann = gfs.client("ann")
         >>> for call in (ann.create, lambda path: ann.record(path, b"one"), lambda path: ann.record(path, b"two")):
-        ...     _ = gfs.run_until(call("/log"))
+        ...     gfs.run_until(call("/log"))
         >>> op = ann.records("/log")
         >>> gfs.run_until(op), op.result
         (True, [b'one', b'two'])

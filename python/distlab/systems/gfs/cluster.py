@@ -466,9 +466,9 @@ class Gfs(Cluster):
         >>> import distlab as dl
         >>> gfs = dl.Gfs(chunk_size=40, record_limit=20)
         >>> ann = gfs.client("ann")
-        >>> _ = gfs.run_until(ann.create("/log"))
+        >>> gfs.run_until(ann.create("/log"))
         >>> for record in (b"A" * 16, b"B" * 16, b"C" * 16):
-        ...     _ = gfs.run_until(ann.append("/log", record))
+        ...     gfs.run_until(ann.append("/log", record))
         >>> [tuple(region) for region in gfs.regions("/log")]
         [(0, 32, 'defined'), (32, 40, 'unwritten'), (40, 56, 'defined')]
         """
@@ -672,7 +672,8 @@ class Gfs(Cluster):
         >>> import distlab as dl
         >>> gfs = dl.Gfs(shadows=1, seed=1)
         >>> ann = gfs.client("ann")
-        >>> _ = gfs.run_until(ann.create("/log")), gfs.crash("master").promote("shadow0")
+        >>> gfs.run_until(ann.create("/log"))
+        >>> gfs.crash("master").promote("shadow0")
         >>> op = ann.list("/")
         >>> gfs.run_until(op), op.result, gfs.master
         (True, ['log'], 'shadow0')

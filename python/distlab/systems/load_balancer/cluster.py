@@ -551,7 +551,7 @@ class LoadBalancer(Measured, Cluster):
         --------
         >>> import distlab as dl
         >>> pool = dl.LoadBalancer(3)
-        >>> _ = pool.workload(rate=200, until="1s")
+        >>> pool.workload(rate=200, until="1s")
         >>> pool.run().plot(show="latency").get_ylabel()
         'latency'
         """
@@ -593,7 +593,8 @@ class LoadBalancer(Measured, Cluster):
         --------
         >>> import distlab as dl
         >>> pool = dl.LoadBalancer(1, work="1s")
-        >>> _ = pool.request(), pool.request()
+        >>> pool.request()
+        >>> pool.request()
         >>> face = pool.run_for("0.5s").node_summary("s0")
         >>> face.role, face.badge, face.in_service, face.waiting
         ('busy', '2', 1, 1)

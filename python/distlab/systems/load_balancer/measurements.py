@@ -56,7 +56,7 @@ class Measured:
         --------
         >>> import distlab as dl
         >>> pool = dl.LoadBalancer(["a", "b"], weights={"a": 3})
-        >>> _ = pool.workload(rate=50, limit=100)
+        >>> pool.workload(rate=50, limit=100)
         >>> pool.run().served()
         {'a': 75, 'b': 25}
         """
@@ -103,7 +103,7 @@ class Measured:
         --------
         >>> import distlab as dl
         >>> pool = dl.LoadBalancer(2, work="1s", workers=2)
-        >>> _ = pool.request()
+        >>> pool.request()
         >>> pool.run(until="2s").utilization()
         {'s0': 0.25, 's1': 0.0}
         """
@@ -126,7 +126,7 @@ class Measured:
         --------
         >>> import distlab as dl
         >>> pool = dl.LoadBalancer(10, work="10ms")
-        >>> _ = pool.workload(rate=1_200)
+        >>> pool.workload(rate=1_200)
         >>> pool.offered_load()
         1.2
         """
@@ -189,7 +189,7 @@ class Measured:
         --------
         >>> import distlab as dl
         >>> pool = dl.LoadBalancer(["a", "b", "c"], weights={"a": 5})
-        >>> _ = pool.workload(limit=7)
+        >>> pool.workload(limit=7)
         >>> " ".join(pool.run().assigned())
         'a a b a c a a'
         """
@@ -220,7 +220,8 @@ class Measured:
         --------
         >>> import distlab as dl
         >>> pool = dl.LoadBalancer(1, work="1s", network=dl.Network(latency=0))
-        >>> _ = pool.request(), pool.request()
+        >>> pool.request()
+        >>> pool.request()
         >>> visits = pool.run().visits()
         >>> visits["started"] - visits["arrived"]
         array([0., 1.])

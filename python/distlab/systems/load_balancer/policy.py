@@ -79,7 +79,7 @@ class ServerView(NamedTuple):
     >>> def first_idle(request, servers):
     ...     return min(servers, key=lambda name: servers[name].outstanding)
     >>> pool = dl.LoadBalancer(3, work="1s", policy=first_idle)
-    >>> _ = pool.workload(rate=10, limit=3)
+    >>> pool.workload(rate=10, limit=3)
     >>> pool.run().assigned().tolist()
     ['s0', 's1', 's2']
     """

@@ -88,7 +88,7 @@ class MapReduce(Gfs):
     --------
     >>> import distlab as dl
     >>> mr = dl.MapReduce(nodes=8, seed=3)
-    >>> _ = mr.install({"/books/a": "to be or not", "/books/b": "to be"})
+    >>> mr.install({"/books/a": "to be or not", "/books/b": "to be"})
     >>> job = mr.submit(dl.Job("word_count"), "/books/*", "/counts")
     >>> mr.run_until(job), job.output
     (True, [[('be', 2), ('not', 1), ('or', 1), ('to', 2)]])

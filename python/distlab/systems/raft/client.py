@@ -60,7 +60,8 @@ class Client(StoreClient):
         >>> import distlab as dl
         >>> raft = dl.Raft(["a"], machine="counter", manual=True).campaign("a")
         >>> client = raft.client("ann")
-        >>> _ = client.send("a", ("add", 5), seq=1).send("a", ("add", 5), seq=1).send("a", ("add", 5), seq=2)
+        >>> client.send("a", ("add", 5), seq=1).send("a", ("add", 5), seq=1).send("a", ("add", 5), seq=2)
+        <Client ann of <Raft of 1 node at 0 s, seed 0>>
         >>> raft.state("a")["machine"]
         10
         """

@@ -282,7 +282,7 @@ class Raft(LeaderCluster):
         --------
         >>> import distlab as dl
         >>> raft = dl.Raft(["a"], seed=1)
-        >>> _ = raft.run_for("1s")
+        >>> raft.run_for("1s")
         >>> raft.state("a")["role"], raft.state("a")["log"]
         ('leader', [Entry(index=1, term=1, command=None)])
         """
@@ -326,7 +326,11 @@ class Raft(LeaderCluster):
         --------
         >>> import distlab as dl
         >>> raft = dl.Raft(["a"], disk=dl.Disk(sync="10ms"), manual=True).campaign("a")
-        >>> _ = raft.settle(), raft.propose("a", ("put", "x", 1)), raft.deliver(kind="call")
+        >>> raft.settle()
+        4
+        >>> raft.propose("a", ("put", "x", 1))
+        >>> raft.deliver(kind="call")
+        0
         >>> raft.state("a")["log"][-1].index, raft.durable_index("a")
         (2, 1)
         >>> raft.complete_write("a").durable_index("a")
@@ -475,7 +479,7 @@ class Raft(LeaderCluster):
         --------
         >>> import distlab as dl
         >>> raft = dl.Raft(3, seed=1)
-        >>> _ = raft.run_for("2s")
+        >>> raft.run_for("2s")
         >>> to = next(name for name in raft.nodes if name != raft.leader)
         >>> op = raft.transfer(to)
         >>> raft.run_until(op), op.status, raft.leader == to
@@ -546,7 +550,7 @@ class Raft(LeaderCluster):
         --------
         >>> import distlab as dl
         >>> raft = dl.Raft(["a", "b", "c"], seed=1).add_server("d").add_server("e")
-        >>> _ = raft.run_for("1s")
+        >>> raft.run_for("1s")
         >>> op = raft.change_membership(["c", "d", "e"])
         >>> raft.run_until(op), op.status, str(raft.membership("d"))
         (True, 'ok', 'voters=(c d e)')

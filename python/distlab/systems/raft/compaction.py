@@ -49,7 +49,7 @@ class Compaction(Setting):
     >>> import distlab as dl
     >>> raft = dl.Raft(3, seed=1, compaction=dl.Compaction(entries=100, keep=10))
     >>> load = raft.workload(clients=4, limit=1_000)
-    >>> _ = raft.run_for("20s")
+    >>> raft.run_for("20s")
     >>> state = raft.state(raft.leader)
     >>> state["snapshot"].index >= 900, len(state["log"]) <= 120
     (True, True)

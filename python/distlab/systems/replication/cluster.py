@@ -62,7 +62,8 @@ class ReplicaClient(StoreClient):
         >>> chain = dl.Chain(3, reads="weak", network=dl.Network(latency="1ms"))
         >>> ann = chain.client("ann")
         >>> write, read = ann.put("x", 1), ann.execute_at("n0", ("get", "x"))
-        >>> _ = chain.run_until(write), chain.run_until(read)
+        >>> chain.run_until(write)
+        >>> chain.run_until(read)
         >>> read.result  # None: the write is not acknowledged yet
         """
         cluster, protocol = cast("ReplicatedCluster", self._cluster), self._cluster._protocol
@@ -213,7 +214,7 @@ class ReplicatedCluster(StoreCluster):
         --------
         >>> import distlab as dl
         >>> chain = dl.Chain(3, network=dl.Network(latency="1ms"))
-        >>> _ = chain.client("ann").put("x", 1)
+        >>> chain.client("ann").put("x", 1)
         >>> chain.run(until="3.5ms").sent("n0")
         [{'put': {'key': 'x', 'value': 1}}]
         >>> chain.run(until="6ms").sent("n0")
@@ -323,7 +324,7 @@ class ReplicatedCluster(StoreCluster):
         >>> import distlab as dl
         >>> pair = dl.PrimaryBackup(3, network=dl.Network(latency="1ms"))
         >>> one, two = pair.test_and_set("n1", 1), pair.test_and_set("n2", 1)
-        >>> _ = pair.run(until="2ms")
+        >>> pair.run(until="2ms")
         >>> one.status, two.status, two.reply
         ('ok', 'fail', {'primary_backup': {'tested': {'won': False, 'value': 2}}})
         """
@@ -402,7 +403,9 @@ class ReplicatedCluster(StoreCluster):
         --------
         >>> import distlab as dl
         >>> pair = dl.PrimaryBackup(3, network=dl.Network(latency="1ms"), detector=dl.Told("10ms"))
-        >>> _ = pair.client("ann"), pair.at("1.5ms").crash("n0").run(until="1s")
+        >>> pair.client("ann")
+        <ReplicaClient ann of <PrimaryBackup of 3 nodes at 1 s, seed 0>>
+        >>> pair.at("1.5ms").crash("n0").run(until="1s")
         >>> {name: column.tolist() for name, column in pair.outages().items()}
         {'node': ['n0'], 'crash': [0.0015], 'told': [0.0115], 'served': [0.0165]}
         """

@@ -75,7 +75,7 @@ class PrimaryBackup(ReplicatedCluster):
     >>> import distlab as dl
     >>> pair = dl.PrimaryBackup(3, machine="counter", network=dl.Network(latency="1ms"), detector=dl.Told("10ms"))
     >>> op = pair.client("ann").add(5)
-    >>> _ = pair.at("1.5ms").crash("n0").run(until="1s")
+    >>> pair.at("1.5ms").crash("n0").run(until="1s")
     >>> op.result, op.latency, pair.config()
     (5, 0.0185, {'epoch': 2, 'serving': ['n1', 'n2'], 'joining': []})
     """

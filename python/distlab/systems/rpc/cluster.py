@@ -108,7 +108,9 @@ class RpcCall(Op):
         >>> import distlab as dl
         >>> rpc = dl.Rpc("counter", nodes=["ann"], compute="1s", latency="10ms")
         >>> call = rpc.client("ann").call("Counter.Add", 1)
-        >>> _ = rpc.run_for("0.5s"), call.cancel(), rpc.run()
+        >>> rpc.run_for("0.5s")
+        >>> call.cancel()
+        >>> rpc.run()
         >>> call.error, rpc.executions
         ('cancelled', 0)
         """
@@ -244,7 +246,7 @@ class Rpc(Cluster):
     --------
     >>> import distlab as dl
     >>> rpc = dl.Rpc("arith", nodes=["ann"], retry=dl.Retry("100ms", factor=2), latency="10ms")
-    >>> _ = rpc.script_messages("server", "ann", ["lost"])
+    >>> rpc.script_messages("server", "ann", ["lost"])
     >>> call = rpc.client("ann").call("ArithService.Multiply", {"A": 7, "B": 8})
     >>> rpc.run_until(call), call.result, call.status, call.attempts, call.latency
     (True, 56, 'ok', 2, 0.12)

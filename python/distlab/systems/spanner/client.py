@@ -141,7 +141,7 @@ class SpannerSteps:
     >>> import distlab as dl
     >>> bank = dl.Spanner(groups=2, placement={"A": "g0", "B": "g1"}, seed=1)
     >>> ann = bank.client("ann")
-    >>> _ = bank.run_until(ann.transaction([("put", "A", 2), ("put", "B", 5)]))
+    >>> bank.run_until(ann.transaction([("put", "A", 2), ("put", "B", 5)]))
     >>> with ann.begin() as txn:
     ...     a, b = txn.get("A"), txn.get("B")
     ...     txn.put("A", a + 1)
@@ -346,10 +346,10 @@ class SpannerClient:
         >>> import distlab as dl
         >>> bank = dl.Spanner(seed=1)
         >>> ann = bank.client("ann")
-        >>> _ = bank.run_until(pay := ann.transaction([("put", "x", 1)]))
-        >>> _ = bank.run_until(ann.transaction([("put", "x", 2)]))
+        >>> bank.run_until(pay := ann.transaction([("put", "x", 1)]))
+        >>> bank.run_until(ann.transaction([("put", "x", 2)]))
         >>> now, then = ann.read("x"), ann.read("x", at=pay.stamp)
-        >>> _ = bank.run_for("1s")
+        >>> bank.run_for("1s")
         >>> now.result, then.result
         ([2], [1])
         """

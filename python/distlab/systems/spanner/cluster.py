@@ -176,7 +176,7 @@ class Spanner(Cluster):
     >>> txn.put("A", a + 1), txn.put("B", b * (a + 1)), txn.commit().status
     (None, None, 'ok')
     >>> seen, before = bob.read(["A", "B"]), bob.read(["A", "B"], at=pay.stamp)
-    >>> _ = bank.run_for("1s")
+    >>> bank.run_for("1s")
     >>> seen.result, before.result
     ([3, 15], [2, 5])
     >>> bank.history.check("strict-serializable").ok
@@ -449,7 +449,7 @@ class Spanner(Cluster):
         >>> import distlab as dl
         >>> bank = dl.Spanner(seed=1)
         >>> for value in (1, 2):
-        ...     _ = bank.run_until(bank.client("ann").transaction([("put", "x", value)]))
+        ...     bank.run_until(bank.client("ann").transaction([("put", "x", value)]))
         >>> [version.value for version in bank.versions("x")]
         [1, 2]
         """
@@ -467,7 +467,8 @@ class Spanner(Cluster):
         --------
         >>> import distlab as dl
         >>> bank = dl.Spanner(placement={"A": "g0", "M": "g1"}, seed=1).run_for("1s")
-        >>> _ = bank.run_until(bank.split("G")), bank.run_until(bank.move("G", to="g1"))
+        >>> bank.run_until(bank.split("G"))
+        >>> bank.run_until(bank.move("G", to="g1"))
         >>> bank.directory
         {'A': 'g0', 'G': 'g1', 'M': 'g1'}
         """
@@ -595,7 +596,7 @@ class Spanner(Cluster):
         >>> bank = dl.Spanner(zones=["us", "eu", "asia"], seed=1).run_for("1s")
         >>> bank.leader("g0"), bank.replicas("g0")
         ('us.0', ['us.0', 'eu.0', 'asia.0'])
-        >>> _ = bank.transfer_leadership("g0", to="eu.0")
+        >>> bank.transfer_leadership("g0", to="eu.0")
         >>> bank.run_for("1s").leader("g0")
         'eu.0'
         """
@@ -661,7 +662,7 @@ class Spanner(Cluster):
         >>> import distlab as dl
         >>> bank = dl.Spanner(seed=2)
         >>> load = bank.workload(clients=4, mix="bank", keys=10, limit=200)
-        >>> _ = bank.run_for("60s")
+        >>> bank.run_for("60s")
         >>> load.counts()["ok"], bank.history.check("strict-serializable").ok
         (200, True)
         """
