@@ -359,10 +359,13 @@ class LoadBalancer(Measured, Cluster):
         load = self.load(workload)
         if demands.costs[0] or priority is not None:
             self._costs = {**self._costs, len(self._world.workloads()) - 1: demands.costs}
+        if self._balancer_service and (busy := self._balancer_load()) >= 1:
+            cause = f"service= applies to every message, and overloads the balancers (utilization {busy:.3g})"
+            warn_at_caller(f"{cause}. work= sets the service time of the servers", RuntimeWarning)
         return load
 
     def _demands(self, cost: Any, priority: Any, options: WorkloadOptions) -> Demands:
-        """Return the costs and priorities of a workload, and its trace without the columns that a pool does not send."""
+        """Return the costs and priorities of a workload, and its trace in the form that a pool replays."""
         trace = options["trace"]
         if priority is not None:
             check_waiting(self._settings, "priority", priority)

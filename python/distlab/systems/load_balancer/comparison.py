@@ -124,8 +124,8 @@ def compare_policies(
 ) -> Any:
     """Run a :class:`LoadBalancer` for each policy, with Poisson arrivals at each load or with one trace.
 
-    Without a trace, the first tenth of each run is not measured. Near a utilization of 1, queues change slowly and a run needs many
-    more requests. From 1 on, the latency of an unbounded queue only reflects the length of the run.
+    Without a trace, the first tenth of each run is not measured. Near a utilization of 1, queues change slowly and a
+    run needs many more requests. From 1 on, the latency of an unbounded queue only reflects the length of the run.
 
     Parameters
     ----------

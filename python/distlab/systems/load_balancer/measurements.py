@@ -155,8 +155,14 @@ class Measured:
             mean = hit_work + ((1 - hits) * miss_work if hits < 1 else 0)
             throughputs += [settings._workers_of(name) / mean if mean else math.inf] if settings.weights[name] else []
         throughput = math.fsum(throughputs)
-        of_balancers = rate * (1 + settings.fanout) * self._balancer_service / len(settings.balancers)
+        of_balancers = self._balancer_load(rate)
         return round(float(max(rate * settings.fanout / throughput, of_balancers)), 12) if throughput else math.inf
+
+    def _balancer_load(self, rate: float | None = None) -> float:
+        """Return the utilization of the balancers at this rate of requests; by default at the highest."""
+        if rate is None:
+            rate = max((sum(rates.values()) for rates in _overlapping_rates(self._world.workloads())), default=0.0)
+        return rate * (1 + self._settings.fanout) * self._balancer_service / len(self._settings.balancers)
 
     def queue_lengths(self) -> dict[str, int]:
         """Return the number of requests in each server now, waiting or in service. A server that is down has none."""

@@ -162,7 +162,8 @@ def test_an_option_that_is_wrong_or_cannot_act_is_refused(options):
 @pytest.mark.parametrize("service", ["10ms", {"lb0": "10ms"}])
 def test_an_overloaded_balancer_is_reported(service):
     pool = dl.LoadBalancer(10, service=service)
-    pool.workload(rate=500)
+    with pytest.warns(RuntimeWarning, match="overloads the balancers"):
+        pool.workload(rate=500)
     assert (pool.offered_load(), "overloaded" in repr(pool)) == (10, True)
 
 
