@@ -39,8 +39,11 @@ def may_omit(value: object, expression: ast.expr) -> bool:
 def is_omitted(value: object, example: doctest.Example, line: int) -> bool:
     """Return whether to hide the value that a line of an example displays.
 
-    The expected output of a single expression is its value. That of a loop or a ``with`` block is what it prints.
+    The expected output of a single expression is its value. That of a loop or a ``with`` block is what it prints, and
+    the values that it shows.
     """
+    if example.want and repr(value) in example.want.splitlines():
+        return False
     tree = ast.parse(example.source)
     if example.want and all(isinstance(it, ast.Expr) for it in tree.body):
         return False

@@ -24,6 +24,7 @@ ACCEPTED = {
     "condition_shown": ">>> raft.run_until(raft.has_leader)\nTrue",
     "cluster_shown": '>>> raft.crash("n0")\n<Raft...>',
     "two_lines": '>>> raft.crash(\n...     "n0")',
+    "shown_in_a_block": ">>> if raft:\n...     raft.run_until(raft.has_leader)\nTrue",
     "loop": '>>> for node in ("n0", "n1"):\n...     raft.crash(node)\n...     print(node)\nn0\nn1',
 }
 
