@@ -404,7 +404,7 @@ class ReplicatedCluster(StoreCluster):
         >>> import distlab as dl
         >>> pair = dl.PrimaryBackup(3, network=dl.Network(latency="1ms"), detector=dl.Told("10ms"))
         >>> pair.client("ann")
-        <ReplicaClient ann of <PrimaryBackup of 3 nodes at 1 s, seed 0>>
+        <ReplicaClient ann of <PrimaryBackup of 3 nodes at 0 s, seed 0>>
         >>> pair.at("1.5ms").crash("n0").run(until="1s")
         >>> {name: column.tolist() for name, column in pair.outages().items()}
         {'node': ['n0'], 'crash': [0.0015], 'told': [0.0115], 'served': [0.0165]}
