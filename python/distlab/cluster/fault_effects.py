@@ -69,6 +69,7 @@ class FaultEffects:
     _disk_options: tuple[str, ...] | None = None  # the options of the disk that differ from their defaults
     _fault_kinds: frozenset[str] | None = None  # the kinds of the faults that were injected or scheduled
     _role_times: frozenset[int] = frozenset()  # the times in ns of the faults on roles that may still miss
+    _is_in_fault_run = False  # whether a search injects faults too, after which any role may be vacant
 
     def _note_settings(self, settings: Mapping[str, Any]) -> None:
         """Record which of the cluster's options give the faults something to act on."""
@@ -223,7 +224,7 @@ class FaultEffects:
 
     def _check_roles(self) -> None:
         """Warn about the faults that have missed because no node had their role, as the trace tells."""
-        if not self._role_times or min(self._role_times) > (now := self._world.now):
+        if self._is_in_fault_run or not self._role_times or min(self._role_times) > (now := self._world.now):
             return
         due, missed = self._role_times, {}
         labels = self._world.trace(sys.maxsize)["labels"]

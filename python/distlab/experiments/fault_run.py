@@ -238,6 +238,7 @@ def _run(
 ) -> None:
     """Inject the faults, repair them, and run until requests have completed and the nodes have converged."""
     world, schedule = cluster._world, plan.schedule
+    cluster._is_in_fault_run = True
     run = world.begin_fault_run(plan._for(cluster), criteria)
     if not vars(cluster.tolerance).get("always_responds", True):
         run.allow_unanswered()

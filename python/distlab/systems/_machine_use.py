@@ -26,7 +26,7 @@ _NO_CLOCK = (
 _UNTIMED_POOL_SETTINGS = {
     *("work", "weights", "errors", "default_work", "default_errors", "workers", "capacity", "policy", "choices"),
     *("bound", "backlog", "balancers", "timeout", "retry", "fanout", "cache", "hit_work", "health_check", "ejection"),
-    *("breaker", "slow_start"),
+    *("breaker", "slow_start", "own_workers", "own_capacity", "red", "cancel_hedges", "random_start"),
 }
 
 

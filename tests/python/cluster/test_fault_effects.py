@@ -243,6 +243,16 @@ def test_a_warning_says_what_to_set(action, advice):
     assert len(caught) == 1
 
 
+def test_a_role_that_is_vacant_in_a_swarm_is_no_failure():
+    def make(seed):
+        raft = dl.Raft(3, seed=seed)
+        raft.at("1ms").pause("leader", duration="1ms").at("2ms").do(lambda it: it.pause("leader", duration="1ms"))
+        return raft
+
+    assert messages(lambda: dl.swarm(make, runs=2, until="1s")) == []
+    assert dl.swarm(make, runs=2, until="1s").ok
+
+
 def test_a_plan_that_is_empty_by_chance_does_not_warn():
     rare = dl.Hazard("crash", every=dl.Exponential("2s"))
     assert {bool(dl.Raft(3, seed=seed).nemesis(rare, until="1s")) for seed in range(10)} == {False, True}

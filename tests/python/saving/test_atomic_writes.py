@@ -159,6 +159,8 @@ DIRECT = {
     ("hosts/disk.py", "shutil.copyfile"): "gives such a file a new inode",
     ("hosts/file_versions.py", "file.truncate"): "takes such a file back to its last sync",
     ("hosts/patches/files.py", "os.open"): "opens such a file for its program",
+    ("plot/_isolated.py", "open"): "a pipe",
+    ("plot/_isolated.py", "os.open"): "the null device",
     ("checkers/verdict.py", "figure.savefig"): "to memory",
     ("widgets/_picture.py", "figure.savefig"): "to memory",
 }

@@ -33,7 +33,7 @@ def exported():
 
 def is_of_a_run(kind):
     """Return whether a class belongs to a running cluster, or can only be created by the simulator."""
-    if issubclass(kind, BaseException):
+    if issubclass(kind, BaseException | dict):
         return False
     if issubclass(kind, dl.Cluster | dl.Here) or "cluster" in inspect.signature(kind).parameters:
         return True

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Collection, Mapping, Sequence
+from copy import copy
 from dataclasses import replace
 from numbers import Integral
 from typing import Any, ClassVar, Literal, Self, Unpack
@@ -236,13 +237,14 @@ class LoadBalancer(Measured, Cluster):
         with naming_work():
             super().__init__(server_nodes(settings, names) | dict.fromkeys(settings.balancers, balancer), **options)
         self._hop = hop_latency(options.get("network"), options.get("service"))
-        self._costs, self._balancer_service = {}, balancer_service(options.get("service"), settings.balancers)
+        self._balancer_service = balancer_service(options.get("service"), settings.balancers)
         warn_of_early_retries(settings, self._hop)
         if (tolerance := tolerance_of(settings, options.get("network"))) != TOLERANCE:
             self.tolerance = tolerance
 
     def _restore(self) -> None:
         super()._restore()
+        self._settings = copy(self._settings)  # gives the fields that an older file lacks their defaults
         if self._function is not None:
             function_named(*self._function)  # fails now, and not at the first request
 
@@ -358,7 +360,7 @@ class LoadBalancer(Measured, Cluster):
             self._join(dict.fromkeys(new, client_node(self._settings, demands.classes)))
         load = self.load(workload)
         if demands.costs[0] or priority is not None:
-            self._costs = {**self._costs, len(self._world.workloads()) - 1: demands.costs}
+            self._costs = (*self._costs, (len(self._world.workloads()) - 1, *demands.costs))
         if self._balancer_service and (busy := self._balancer_load()) >= 1:
             cause = f"service= applies to every message, and overloads the balancers (utilization {busy:.3g})"
             warn_at_caller(f"{cause}. work= sets the service time of the servers", RuntimeWarning)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 from bisect import bisect_right
 from collections.abc import Mapping
-from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, cast
 
 import numpy as np
@@ -34,7 +33,7 @@ class Measured:
     _world: World
     _settings: PoolSettings
     _added_ns: dict[str, int]  # the time at which each later server was added
-    _costs: Mapping[int, tuple[float, float]] = MappingProxyType({})  # by workload, as `Demands.costs`
+    _costs: tuple[tuple[int, float, float], ...] = ()  # the number of a workload, and its `Demands.costs`
     _balancer_service: float = 0.0  # the mean time in which a balancer handles a message, in seconds
 
     def _stats(self, node: str, *names: str) -> dict[str, Any]:
@@ -143,9 +142,7 @@ class Measured:
         settings, rate = self._settings, sum(rates.values())
         if not rate:
             return math.nan
-        costs = [
-            (rates[number] * share / rate, mean) for number, (share, mean) in self._costs.items() if rates.get(number)
-        ]
+        costs = [(rates[number] * share / rate, mean) for number, share, mean in self._costs if rates.get(number)]
         own, cost = sum(share for share, _ in costs), sum(share * mean for share, mean in costs)
         hits = 0.0 if settings.hit_work is None else np.nan_to_num(self.hit_rate())
         hit_work = hits * mean_of(settings.hit_work) if hits and settings.hit_work is not None else 0.0

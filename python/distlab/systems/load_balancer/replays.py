@@ -52,8 +52,8 @@ class TraceComparison(Savable):
     >>> trace = dl.RequestTrace([0.0, 0.1, 0.2, 0.3], costs=[1.0, 0.01, 0.01, 0.01])
     >>> dl.compare_policies(["round-robin", "least-connections"], trace=trace, servers=2)
     policy               mean     p50     p99  failed  tries
-    round-robin        460 ms   10 ms     1 s    0.0%   1.00
-    least-connections  258 ms   10 ms     1 s    0.0%   1.00
+    round-robin        458 ms  410 ms  994 ms    0.0%   1.00
+    least-connections  258 ms   10 ms  970 ms    0.0%   1.00
     """
 
     times: Floats

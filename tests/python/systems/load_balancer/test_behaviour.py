@@ -269,6 +269,7 @@ def test_the_repr_follows_a_changing_rate(arrivals):
         ({"retry": dl.Retry("50ms", tries=9), "breaker": dl.CircuitBreaker(2, "1min")}, 2, 10.1),
     ],
 )
+@pytest.mark.filterwarnings("ignore:without timeout=")
 def test_without_a_timeout_a_request_ends_some_time_after_its_last_try(options, tries, seconds):
     pool = instant_pool(2, **options)
     client = pool.client("ann")
@@ -278,7 +279,8 @@ def test_without_a_timeout_a_request_ends_some_time_after_its_last_try(options, 
 
 
 def test_without_a_timeout_a_response_counts_long_after_the_last_backoff():
-    pool = instant_pool(1, work="1min", retry=dl.Retry("1ms", tries=2))
+    with pytest.warns(RuntimeWarning, match="sent again after 0.001 s"):
+        pool = instant_pool(1, work="1min", retry=dl.Retry("1ms", tries=2))
     assert pool.run_until(request := pool.client("ann").request(), timeout="1h") and request.status == "ok"
 
 
