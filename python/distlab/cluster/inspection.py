@@ -111,7 +111,11 @@ def has_status(node: object) -> bool:
 
 def status_of(node: object) -> dict[str, Any]:
     """Return the node's ``status()``. If it lacks a role, add that of ``node_summary()`` or the ``role`` attribute."""
-    status = dict(_reported(node) or {})
+    return _with_role(node, _reported(node))
+
+
+def _with_role(node: object, reported: Mapping[str, Any] | None) -> dict[str, Any]:
+    status = dict(reported or {})
     if "role" not in status:
         with suppress(Exception):  # a node need not have a role in every state
             summary = _method(node, "node_summary") or _method(node, "portrait")
@@ -127,14 +131,18 @@ def may_have_role(node: object) -> bool:
     return _has_role.get(type(node), True) or "role" in attributes_of(node)
 
 
-def has_role_after_start(node: object) -> bool:
-    """Return whether the trace should read the node's role after each handler. Other nodes are spared that cost."""
+def has_role_after_start(node: Any) -> tuple[bool, bool]:
+    """Return whether the trace should read the node's role after each handler, and whether ``status()`` has it."""
     owner = type(node)
     if owner not in _has_role:
         codes = [it.__code__ for it in functions_of(owner).values()]
         is_named = hasattr(owner, "role") or _has_summary(owner) or any(map(_mentions_role, codes))
         _has_role[owner] = is_named or role_of(node) is not None
-    return may_have_role(node)
+    has_role = may_have_role(node)
+    with suppress(Exception):
+        if has_role and type(node.status) is MethodType:
+            return True, type(status := node.status()) is dict and type(status.get("role")) is str
+    return has_role, False
 
 
 def _has_summary(node: object) -> bool:
@@ -172,9 +180,14 @@ def role_of(node: Any) -> tuple[str, int] | None:
 
 def facts_of(node: object) -> list[tuple[str, object]]:
     """Return the status as values that the engine can compare. Without ``status()``, the attributes are the status."""
-    status = status_of(node) if has_status(node) else _class_defaults(node) | attributes_of(node) | status_of(node)
+    status = _with_role(node, reported := _reported(node))
+    if reported is None:
+        status = _class_defaults(node) | attributes_of(node) | status
     facts: list[tuple[str, object]] = [("__class__", type(node).__name__)]
     for name, value in status.items():
+        if type(value) is int and abs(value) < 2**63:  # the usual case; a fault run polls this
+            facts.append((str(name), value))
+            continue
         with suppress(RecursionError):  # a value that contains itself cannot be compared
             facts.append((str(name), _comparable(value)))
     return facts

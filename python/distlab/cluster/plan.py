@@ -292,10 +292,11 @@ class Plan(Savable, list[tuple[float, Any]]):
         others = set(self.nodes).difference(known)
         if not others:
             return [(_ns(at), fault) for at, fault in self]
-        missing = sorted(others.difference(cluster._roles))
+        roles = cluster._roles  # reads the status of every node
+        missing = sorted(others.difference(roles))
         if missing:
             raise UnknownNode(missing[0] if len(missing) == 1 else tuple(missing), tuple(known))
-        return [(_ns(at), to_core(fault, known, cluster._roles)) for at, fault in self]
+        return [(_ns(at), to_core(fault, known, roles)) for at, fault in self]
 
     def save(self, path: str | os.PathLike[str]) -> Path:
         """Write the plan to a JSON file, one fault per line, which you may edit. Returns the path."""
@@ -530,12 +531,12 @@ def named(fault: Fault) -> list[str]:
     """Return the nodes that a fault names."""
     found: list[Any] = []
     for fields in () if isinstance(fault, str) else fault.values():
-        if not isinstance(fields, Mapping):
+        if not isinstance(fields, (dict, Mapping)):
             break
-        found += [fields.get(name) for name in ("node", "from", "to", "peer")]
-        if isinstance(how := fields.get("how"), Mapping):
+        found += map(fields.get, ("node", "from", "to", "peer"))
+        if "how" in fields and isinstance(how := fields["how"], Mapping):
             found.append(how.get("as"))
-        if isinstance(groups := fields.get("groups"), Sequence) and not isinstance(groups, str):
+        if "groups" in fields and isinstance(groups := fields["groups"], Sequence) and not isinstance(groups, str):
             found += [it for group in groups for it in group]
     return [it for it in found if isinstance(it, str)]
 

@@ -16,6 +16,7 @@ use distlab_sim::{
     Whole, label,
 };
 use parking_lot::Mutex;
+use pyo3::exceptions::PyException;
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
@@ -53,6 +54,8 @@ struct Handlers {
     on_down: bool,
     /// Whether the object may report a role.
     role: bool,
+    /// Whether `status()` had a role as text after `on_start`, so that it probably always has one.
+    status_has_role: bool,
 }
 
 impl Handlers {
@@ -77,6 +80,7 @@ impl Handlers {
                 .import(intern!(py, INSPECT))?
                 .call_method1(intern!(py, "may_have_role"), (object,))?
                 .is_truthy()?,
+            status_has_role: false,
         })
     }
 
@@ -151,7 +155,21 @@ impl PyNode {
     /// Returns the role and the term that the node reports.
     fn role(&self, py: Python<'_>) -> PyResult<Option<(String, i64)>> {
         static ROLE_OF: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
+        if self.handlers.status_has_role {
+            match self.role_in_status(py) {
+                Ok((role, term)) if term >= 0 => return Ok(Some((role, term))),
+                Err(error) if !error.is_instance_of::<PyException>(py) => return Err(error),
+                _ => {}
+            }
+        }
         ROLE_OF.import(py, INSPECT, "role_of")?.call1((&self.object,))?.extract()
+    }
+
+    /// Reads the role and the term from `status()`. This is the usual case of `role_of`, without its cost.
+    fn role_in_status(&self, py: Python<'_>) -> PyResult<(String, i64)> {
+        let status = self.object.bind(py).call_method0(intern!(py, "status"))?.cast_into::<PyDict>()?;
+        let role = status.as_any().get_item(intern!(py, "role"))?.cast_into_exact::<PyString>()?.extract()?;
+        Ok((role, status.get_item(intern!(py, "term"))?.map_or(Ok(0), |term| term.extract())?))
     }
 
     /// Returns a deep copy of the object's attributes.
@@ -265,10 +283,11 @@ impl Protocol for PyNode {
         }
         if self.handlers.role && !fault::is_pending() {
             static HAS_ROLE: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
-            let has_role = Python::attach(|py| {
-                HAS_ROLE.import(py, INSPECT, "has_role_after_start")?.call1((&self.object,))?.is_truthy()
+            let found = Python::attach(|py| {
+                HAS_ROLE.import(py, INSPECT, "has_role_after_start")?.call1((&self.object,))?.extract()
             });
-            self.handlers.role = has_role.map_err(|error| fault::store(None, error)).unwrap_or(false);
+            (self.handlers.role, self.handlers.status_has_role) =
+                found.map_err(|error| fault::store(None, error)).unwrap_or((false, false));
         }
     }
 
