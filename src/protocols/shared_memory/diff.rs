@@ -61,6 +61,14 @@ impl Diff {
         }
     }
 
+    /// Returns `true` if the diff can be applied to a page of this size.
+    pub(super) fn fits(&self, page_size: u32) -> bool {
+        let is_within =
+            |(first, len): &(u32, u32)| first.checked_add(*len).is_some_and(|end| end <= page_size);
+        self.runs.iter().all(is_within)
+            && self.runs.iter().map(|it| it.1 as usize).sum::<usize>() <= self.bytes.len()
+    }
+
     /// Returns the total size of the changed words, in bytes.
     pub fn len(&self) -> u64 {
         u64::from(self.words) * WORD as u64

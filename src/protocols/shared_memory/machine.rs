@@ -306,6 +306,9 @@ impl Machine {
     }
 
     fn process(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
+        if !self.is_well_formed(&msg) {
+            return;
+        }
         if let Some(order) = msg.order()
             && !self.is_new(cx, msg.tag(), order)
         {

@@ -202,7 +202,7 @@ pub struct Missing;
 /// One machine's page table, page contents and access logs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Memory {
-    page_size: u32,
+    pub(super) page_size: u32,
     /// Whether the protocol has multiple writers, so that a readable page may be written after making a twin.
     keeps_twins: bool,
     /// The page table.
@@ -287,8 +287,9 @@ impl Memory {
 
     /// Returns `true` if a page can be read, or with `write` written, without a page fault.
     pub fn allows(&self, page: u32, write: bool) -> bool {
-        let access = self.pages[page as usize].access;
-        if write && !self.keeps_twins { access == Access::Write } else { access != Access::None }
+        let Page { access, frame, .. } = &self.pages[page as usize];
+        let needed = if write && !self.keeps_twins { Access::Write } else { Access::Read };
+        *access >= needed && !frame.is_missing() // a Byzantine machine can grant access without the contents
     }
 
     /// Fills `to` with the bytes at address `at`.
@@ -389,7 +390,7 @@ impl Memory {
 
     /// Applies another machine's diff to a page and to its twin.
     pub fn apply(&mut self, page: u32, diff: &Arc<Diff>) {
-        if diff.is_empty() {
+        if diff.is_empty() || self.pages[page as usize].frame.is_missing() {
             return;
         }
         if let Some(recorded) = &mut self.recorded {

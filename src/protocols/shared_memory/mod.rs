@@ -46,6 +46,7 @@ mod message;
 mod owned;
 pub mod programs;
 mod requests;
+mod validation;
 mod versions;
 
 pub use barrier::BarrierArrivals;

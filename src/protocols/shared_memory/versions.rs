@@ -139,7 +139,7 @@ impl Machine {
     pub(super) fn on_fetch(&mut self, cx: &mut Cx<'_, Self>, tag: Tag, sent: &Sent) {
         let page = &mut self.memory.pages[sent.page as usize];
         let (owner, mut change) = (page.last_owner(), Change::Elsewhere);
-        if owner == self.me {
+        if owner == self.me && !page.frame.is_missing() {
             page.version = page.version.max(page.claimed); // the owner may have claimed the page without writing to it
             page.access = Access::Read;
             change = match &sent.content {

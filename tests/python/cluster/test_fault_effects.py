@@ -97,7 +97,7 @@ FAULTS = {
     "degrade_link": lambda cluster, node: cluster.degrade_link(node, delay="30ms").degrade_link(None, node, loss=1),
     "corrupt": lambda cluster, node: cluster.corrupt(1.0, node).corrupt(1.0, None, node),
     "omit": lambda cluster, node: cluster.omit(node, send=1, receive=1),
-    "lie": lambda cluster, node: cluster.lie(node, **{"replay" if isinstance(cluster, dl.Dsm) else "slight": True}),
+    "lie": lambda cluster, node: cluster.lie(node, slight=True),
     "skew(offset)": jumps,
     "skew(drift_ppm)": lambda cluster, node: cluster.skew(node, drift_ppm=500_000),
     "wander": lambda cluster, node: cluster.wander(node, step_ppm=1e5, most_ppm=5e5, every="50ms"),
