@@ -62,6 +62,9 @@ class _Safety(Savable):
         return [key for key in self._keys if not reports or not all(key in report for report in reports)]
 
     def _require_reports(self, world: World) -> None:
+        if not world.python_nodes():
+            problem = "it checks nodes of dl.Node. A built-in system has its own invariants: pass True"
+            raise ParameterError("invariants", type(self).__name__, "invariants of this system", problem)
         if missing := self._missing(self._reports(world)):
             possible = [check for check, keys in self._needs.items() if not set(keys) & set(missing)]
             advice = f", or choose checks={possible!r}" if possible else ""

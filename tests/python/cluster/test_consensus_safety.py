@@ -287,7 +287,7 @@ def test_swarms_explore_and_built_in_nodes_refuse_a_missing_status(kind):
         dl.swarm(make, runs=1, invariants=kind())
     with pytest.raises(dl.ParameterError, match="lacks"):
         make(0).explore(invariants=kind())
-    with pytest.raises(dl.ParameterError):
+    with pytest.raises(dl.ParameterError, match="has its own invariants"):
         dl.Raft(3).watch(kind())
 
 
