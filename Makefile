@@ -1,7 +1,7 @@
 # `make help` lists the targets. Python packages are installed into .venv, and Rust builds into target/.
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help demo test test-all test-rust test-python lint lint-rust lint-python verify fix lab notebooks pictures site docs api wheel bench clean
+.PHONY: help demo test test-all test-rust test-python lint lint-rust lint-python verify ci fix lab notebooks pictures site docs api wheel bench clean
 
 PYTHON ?= python3
 # The Cargo profile of the native module and of the Rust tests. After an edit, PROFILE=dev rebuilds fastest.
@@ -65,10 +65,14 @@ lint-rust: $(CORE)
 
 # The wheel comes first, because after clippy Cargo would compile the bindings again. The checks of Python code use one
 # core, so they run beside those of Rust code.
-verify: $(CORE) ## run all checks of CI: make test with all options, and the linters; changes no tracked file
+verify: $(CORE) ## run make test with all options, the linters, and a test of the wheel; changes no tracked file
 	.ci/wheel --quick $(PROFILE)
 	{ $(MAKE) lint-python api && .ci/browser; } & $(MAKE) lint-rust test-rust; status=$$?; wait $$! && exit $$status
 	$(MAKE) test-python
+
+ci: ## run the checks of CI: make test, the linters, a test of the wheel, and all tests of compatibility
+	DISTLAB_TESTS=quick $(MAKE) verify
+	$(BIN)/python -m pytest tests/python/package/test_released.py tests/python/saving/test_resaving.py
 
 fix: $(CORE) .venv/extra-dev ## format the code, and apply the linters' fixes
 	$(FORMAT_RUST)

@@ -10,6 +10,9 @@ from support.tiers import FULL, QUICK, TIER, sample
 
 LEFT_OUT = pytest.StashKey[int]()
 
+THOROUGH_PAGES = {"load-balancing.md", "model-checking.md", "testing-your-protocol.md"}
+"""The pages whose examples take many seconds. A page cannot carry the mark ``thorough``."""
+
 # A shell that starts the tests in the background makes them ignore SIGINT, which some tests need.
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
     signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -47,7 +50,7 @@ def repetitions(items):
     """Return the tests that the quick tier leaves out: thorough ones, and most cases of each parametrized test."""
     cases = {}
     for it in items:
-        if not it.get_closest_marker("thorough"):
+        if not it.get_closest_marker("thorough") and it.path.name not in THOROUGH_PAGES:
             cases.setdefault(it.nodeid.partition("[")[0], []).append(it)
     kept = {it for each in cases.values() for it in sample(each)}
     return [it for it in items if it not in kept]

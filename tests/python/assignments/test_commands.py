@@ -101,6 +101,7 @@ def test_an_oversized_submission_is_not_run(monkeypatch):
     assert "at most" in grade(submit("rpc", source("rpc"), Path("ann")))[0]["remark"]
 
 
+@pytest.mark.thorough
 def test_only_the_pristine_tests_count_and_no_process_survives(three_tests, monkeypatch):
     monkeypatch.setenv("PYTEST_ADDOPTS", "--collect-only")
     folder = submit("rpc", SPAWN + "from parts.nodes import *", Path("ann"))

@@ -19,6 +19,7 @@ def test_every_test_has_points_and_a_summary(name):
     assert all(it.summary and it.summary in files["README.md"] for it in tests)
 
 
+@pytest.mark.thorough
 def test_the_first_test_accepts_the_reference_but_not_the_skeleton_or_shared_state(name, tmp_path):
     first = catalog.criteria(name)[0].name
     assert failure(name, source(name), first, tmp_path) is None

@@ -51,6 +51,7 @@ def test_a_mistake_fails_the_test_of_its_rule(mistake, tmp_path):
 
 
 @pytest.mark.parametrize("test", ["test_random_faults", "test_model_checking"])
+@pytest.mark.thorough
 def test_the_searches_find_a_mistake_without_a_script(test, tmp_path):
     edits = MISTAKES["accepts below its promise"][2:]
     assert "agreement" in str(failure("paxos", source("paxos", "reference", *edits), test, tmp_path))

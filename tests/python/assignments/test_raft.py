@@ -76,6 +76,7 @@ VARIANTS = {
 
 
 @pytest.mark.parametrize("mistake", MISTAKES)
+@pytest.mark.thorough
 def test_a_mistake_fails_the_test_of_its_rule(mistake, tmp_path):
     test, message, *edits = MISTAKES[mistake]
     assert message in str(failure("raft", source("raft", "reference", *edits), f"test_{test}", tmp_path))

@@ -112,6 +112,7 @@ def respects_real_time(txns: list[Txn], order: tuple[Txn, ...]) -> bool:
 
 
 @pytest.mark.parametrize(("lists", "with_versions"), [(True, False), (True, True), (False, False), (False, True)])
+@pytest.mark.thorough
 def test_read_uncommitted_agrees_with_its_definition(lists: bool, with_versions: bool) -> None:
     found: Counter[str] = Counter()
     for seed in range(scaled(200, 5_000)):

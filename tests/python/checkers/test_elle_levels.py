@@ -168,6 +168,7 @@ def commit_orders(txns: list[Txn]) -> list[tuple[int, ...]]:
 
 
 @pytest.mark.parametrize("kind", ["lists", "registers", "repeated values", "given versions"])
+@pytest.mark.thorough
 def test_levels_agree_with_their_definitions(kind: str) -> None:
     failures: Counter[str] = Counter()
     seeds, lists = scaled(60, 3_000), kind == "lists"

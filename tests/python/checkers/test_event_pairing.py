@@ -204,6 +204,7 @@ def test_drains_of_a_correct_queue_are_valid_until_an_element_is_lost():
     assert losses > 20
 
 
+@pytest.mark.thorough
 def test_unknown_initial_balances_are_any_that_explain_the_history():
     valid = 0
     for seed in range(scaled(40, 2_000)):

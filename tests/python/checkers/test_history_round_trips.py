@@ -175,6 +175,7 @@ def verdicts(history, spec):
 
 @pytest.mark.parametrize("spec", SPECS)
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
+@pytest.mark.thorough
 def test_every_verdict_survives_every_round_trip(spec):
     outcomes = set()
     for seed in range(SEEDS):

@@ -72,6 +72,7 @@ def check_claims(case):
 
 
 @pytest.mark.parametrize(("model", "family"), FAMILIES)
+@pytest.mark.thorough
 def test_every_claim_of_a_reason_is_true_of_the_whole_history(model, family):
     violations = 0
     for seed in range(20_000):

@@ -62,6 +62,7 @@ def wait_for(condition):
         time.sleep(0.02)
 
 
+@pytest.mark.thorough
 def test_a_valid_test_stores_its_files_and_prints_logs_as_text():
     statement = r"print('\x1b[2J', sys.argv[2], file=sys.stderr)"
     status, output = run(command(statement, "--time-limit 1 --log-stderr --log-net-send \u2013-nemesis partition"))
@@ -103,6 +104,7 @@ def test_a_test_without_requests_is_unknown():
 
 
 @pytest.mark.parametrize("flags", [slow("--time-limit 1"), "--clock virtual --jobs 2"])
+@pytest.mark.thorough
 def test_a_series_runs_consecutive_seeds(flags):
     status, output = run(command("pass", f"--test-count 3 --seed 5 {flags}"))
     assert status == 0, output

@@ -250,6 +250,7 @@ def test_damaged_saves_are_refused(damage):
         dl.load(damage(saved), nodes=[Probe])
 
 
+@pytest.mark.thorough
 def test_every_flipped_byte_is_noticed():
     saved = probes().run_for("1s").save()
     for i in range(0, len(saved), 7):
@@ -458,6 +459,7 @@ def _by_process(history):
     return found
 
 
+@pytest.mark.thorough
 def test_memory_stays_bounded_with_tracing_off():
     import resource
 

@@ -31,6 +31,7 @@ def stormy(seed):
     return raft
 
 
+@pytest.mark.thorough
 def test_a_run_is_the_same_twice_forked_and_saved():
     for seed in range(scaled(2, 5)):
         first, second = stormy(seed).run(until="4s"), stormy(seed).run(until="4s")
@@ -44,6 +45,7 @@ def test_a_run_is_the_same_twice_forked_and_saved():
                 assert np.array_equal(column, run.trace.columns[name]), f"seed {seed}: {name}"
 
 
+@pytest.mark.thorough
 def test_observing_does_not_change_a_run():
     plain = stormy(3)
     plain.watch(False).set_trace("off")
@@ -164,6 +166,7 @@ def output_of(code, hash_seed):
     return ended.stdout.strip()
 
 
+@pytest.mark.thorough
 def test_runs_are_independent_of_the_hash_seed():
     code = "import test_determinism as t; print([t.stormy(s).run(until='5s').fingerprint for s in range(3)])"
     here = [stormy(seed).run(until="5s").fingerprint for seed in range(3)]
@@ -171,6 +174,7 @@ def test_runs_are_independent_of_the_hash_seed():
         assert output_of(code, hash_seed) == str(here)
 
 
+@pytest.mark.thorough
 def test_sets_of_text_have_one_order_in_every_process():
     runs = [
         json.loads(output_of("from support import set_runs; set_runs.main()", str(hash_seed)))
@@ -196,6 +200,7 @@ def test_trials_are_forks():
         assert fork.now - begin == pytest.approx(rows["took_ns"][i] / 1e9)
 
 
+@pytest.mark.thorough
 def test_chaos_under_many_seeds_breaks_nothing():
     for seed in range(int(os.environ.get("DISTLAB_SEEDS", scaled(4, 60)))):
         raft = stormy(seed).set_trace("summary", clear=True)

@@ -141,6 +141,7 @@ def test_load_equals_a_replay_of_the_full_trace_under_faults(seed):
 
 
 @pytest.mark.parametrize("system", CLUSTERS, ids=lambda it: it.__name__)
+@pytest.mark.thorough
 def test_every_cluster_has_its_load(system):
     cluster = started(system, seed=1, trace="full", service="10us").run(until="1.5s")
     if system is dl.LoadBalancer:  # its nodes report their own requests and queues, which no trace row shows

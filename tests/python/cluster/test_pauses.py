@@ -105,6 +105,7 @@ def test_only_a_timer_that_is_handled_is_counted_and_traced():
         assert cluster.metrics["timers"] == len(fired) + 1  # and that of the other node
 
 
+@pytest.mark.thorough
 def test_the_register_of_the_manual_survives_pauses():
     page, names = (ROOT / "docs/guide/testing-your-protocol.md").read_text(), {"dl": dl, "__name__": __name__}
     for example in doctest.DocTestParser().get_examples(page):

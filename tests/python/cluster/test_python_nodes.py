@@ -213,6 +213,7 @@ def test_a_fault_may_name_a_role(kind):
         cluster.crash("laeder")
 
 
+@pytest.mark.thorough
 def test_a_swarm_targets_declared_roles():
     class Declares(ByStatus):
         roles = ("leader",)

@@ -322,12 +322,14 @@ def inked(axes, colours):
 
 
 @pytest.mark.parametrize("nodes", [slow(200), slow(600), 1_800])
+@pytest.mark.thorough
 def test_lifelines_do_not_cover_the_messages(nodes):
     cluster = dl.Cluster.of([{"echo": {}}] * nodes, trace="full")
     cluster.inject("n0", "n1", {"echo": {"ping": 5}}).run(until="1s")
     assert inked(cluster.trace.plot(), lambda it: it.max(axis=-1) < 200) < 0.15
 
 
+@pytest.mark.thorough
 def test_every_replica_of_a_large_file_system_is_seen():
     gfs = dl.Gfs(1_800, chunk_size="64MB", seed=1).install({"/a": dl.Generated("3840MB")})
     axes = gfs.plot_layout()

@@ -160,6 +160,7 @@ def test_a_long_chain_of_tasks_without_bursts_finishes_at_once():
         slow(lambda names: {"after": {name: [name - 1] for name in names[1:]}}),
     ],
 )
+@pytest.mark.thorough
 def test_the_cost_per_task_does_not_grow_with_their_number(options):
     def cost(count):
         tasks = {number: [("cpu", 1), ("io", 1), ("cpu", 1)] for number in range(count)}

@@ -250,6 +250,7 @@ def test_code_that_the_default_workers_cannot_load_runs_in_threads():
 
 
 @pytest.mark.skipif(not hasattr(os, "sched_setaffinity"), reason="needs CPU affinity")
+@pytest.mark.thorough
 def test_default_workers_keep_to_the_allowed_cores_and_have_no_input(tmp_path):
     script = """
         import os, sys, threading
@@ -270,6 +271,7 @@ def test_default_workers_keep_to_the_allowed_cores_and_have_no_input(tmp_path):
 
 
 @pytest.mark.parametrize("pool", [FORK, slow("default"), slow("spawn"), slow("loky"), slow("dask")])
+@pytest.mark.thorough
 def test_only_the_runs_that_end_their_worker_are_errors(pool, tmp_path):
     script = """
         def experiment(seed):

@@ -36,6 +36,7 @@ def stale_reads(cluster):
 
 
 @pytest.mark.parametrize("model", ["linearizable", "sequential", "causal", "read-your-writes"])
+@pytest.mark.thorough
 def test_a_swarm_and_its_shrunk_failure_are_dated_by_a_stale_read(model):
     failure = dl.swarm(lambda seed: make(seed, model), until="4s", max_failures=1).failures[0]
     shrunk = failure.shrink()

@@ -112,6 +112,7 @@ class Remembers(dl.Node):
         self.started = cx.now
 
 
+@pytest.mark.thorough
 def test_a_shrunk_failure_of_a_swarm_keeps_most_down():
     def make(seed):
         cluster = dl.Cluster.of([Remembers(), Remembers(), Remembers()], seed=seed)

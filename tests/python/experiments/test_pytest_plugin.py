@@ -72,6 +72,7 @@ BROKEN = """
 """
 
 
+@pytest.mark.thorough
 def test_a_failure_prints_its_command_and_saves_artifacts(pytester, run):
     pytester.makepyfile(BROKEN)
     result = run("--dl-artifacts=kept")

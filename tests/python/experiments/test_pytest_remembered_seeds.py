@@ -135,6 +135,7 @@ def test_an_expected_failure_of_a_remembered_seed_counts_and_hides_no_failure(sc
     assert seeds_of(result) == [7, DERIVED[0]]
 
 
+@pytest.mark.thorough
 def test_a_seed_is_remembered_before_shrinking_which_may_be_interrupted(pytester, run):
     pytester.makepyfile(
         """
@@ -274,6 +275,7 @@ shutil.copytree("../ann/.pytest_cache", ".pytest_cache")
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="the grader is tested only on Linux")
+@pytest.mark.thorough
 def test_the_grader_runs_no_seed_from_a_submitted_cache(pytester, run, monkeypatch):
     test = catalog.criteria("rpc")[0]
     monkeypatch.setattr(catalog, "criteria", lambda _: [test])

@@ -322,6 +322,7 @@ def test_exitfirst_reports_the_teardown_of_the_session(pytester, run):
     assert "session" in printed(result, "ended")
 
 
+@pytest.mark.thorough
 def test_an_interrupted_run_names_its_seed(pytester, run):
     pytester.makepyfile(test_it="def test_it(dl_seed):\n    raise KeyboardInterrupt")
     result = run("--dl-runs=3", apart=True)

@@ -14,6 +14,7 @@ def careless(seed):
     return dl.Raft(3, seed=seed, disk=dl.Disk(sync="5ms"), unsafe_skip_sync=True)
 
 
+@pytest.mark.thorough
 def test_raft_survives_its_fault_model():
     runs = scaled(30, 60)
     found = dl.swarm(raft, runs=runs, until="6s", sometimes=["leader crashed between append and commit", "truncated"])
@@ -22,6 +23,7 @@ def test_raft_survives_its_fault_model():
     assert found.coverage["leader crashed"] > found.coverage["leader crashed between append and commit"] > 0
 
 
+@pytest.mark.thorough
 def test_a_run_does_not_depend_on_the_number_of_runs():
     one, other = (dl.swarm(careless, runs=runs, until="5s") for runs in (12, 24))
     assert [it.plan for it in one.failures] == [it.plan for it in other.failures][: len(one.failures)]
@@ -215,6 +217,7 @@ def test_a_failure_without_the_mutant_is_not_counted():
     assert card.missed == ["no_wait"]
 
 
+@pytest.mark.thorough
 def test_a_scorecard_names_the_check_that_found_each_mutant():
     card = dl.scorecard(dl.Raft, mutants=["vote_twice", "no_dedup", "read_without_round"], runs=150, until="5s")
     assert card.missed == [] and all(it.runs <= 150 and it.failure.broken == it.found for it in card.scores)

@@ -168,6 +168,7 @@ def test_runs_without_faults_may_be_asked_for():
     assert dl.swarm(lambda seed: dl.Raft(3, seed=seed), runs=2, until="1s", within=[]).evidence.faults == 0
 
 
+@pytest.mark.thorough
 def test_even_a_short_run_has_a_fault():
     found = dl.swarm(lambda seed: dl.Raft(3, seed=seed), runs=40, until="200ms", check=lambda _: False)
     assert all(it.plan or it.plan.schedule for it in found.failures) and len(found.failures) == 40
@@ -225,6 +226,7 @@ def test_an_untested_fault_model_is_not_shown_as_holding():
     assert "untested" in repr(found) and "yes" not in repr(found)
 
 
+@pytest.mark.thorough
 def test_results_can_be_pickled_and_shrunk_afterwards():
     card = pickle.loads(pickle.dumps(dl.scorecard(dl.Raft, mutants=["minority_quorum"], until="3s")))
     assert card.missed == [] and card.scores[0].failure.shrink().broken == card.scores[0].found

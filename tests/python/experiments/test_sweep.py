@@ -46,6 +46,7 @@ def test_dask_gives_the_same_rows(name):
     assert ran.returncode == 0, ran.stderr
 
 
+@pytest.mark.thorough
 def test_a_sweep_uses_processes_by_default():
     found = dl.sweep(sweeps.several, {"x": [1, 2, 3]}, seeds=range(5))
     assert os.getpid() not in found["process"][found["error"] == ""]
@@ -61,6 +62,7 @@ def test_rows_are_ordered_by_point_and_seed_and_include_errors():
     assert "<table" in found._repr_html_()
 
 
+@pytest.mark.thorough
 def test_a_script_needs_no_guard(tmp_path):
     """With ``multiprocessing``, every worker would run the script again, without end."""
     script = tmp_path / "script.py"
@@ -74,6 +76,7 @@ def test_a_script_needs_no_guard(tmp_path):
     assert "found [2, 2, 2, 4, 4, 4] []" in ran.stdout
 
 
+@pytest.mark.thorough
 def test_a_run_that_ends_its_process_is_a_row():
     found = dl.sweep(sweeps.deadly, {"x": [0, 1]}, seeds=30)
     assert found["error"][37] == "WorkerDied: the process ended with exit code 7"
@@ -81,6 +84,7 @@ def test_a_run_that_ends_its_process_is_a_row():
 
 
 @pytest.mark.parametrize("executor", [None, ThreadPoolExecutor(2)])
+@pytest.mark.thorough
 def test_a_run_that_exits_is_a_row(executor):
     found = dl.sweep(sweeps.leaving, {"x": [0, 1]}, seeds=3, executor=executor)
     assert found["error"].tolist() == ["", "SystemExit: 3", ""] * 2 and found["value"][5] == 3
@@ -107,6 +111,7 @@ def test_a_sweep_is_a_dict_of_columns():
     assert repr(again) == repr(found) and again.grid == {"x": [1, 2]}
 
 
+@pytest.mark.thorough
 def test_functions_of_a_notebook_run_too():
     factor = 3
     found = dl.sweep(lambda x, seed: factor * x, {"x": [1, 2]}, seeds=2)
@@ -254,6 +259,7 @@ def test_the_file_of_another_experiment_is_rejected(tmp_path):
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="signals")
+@pytest.mark.thorough
 def test_a_sweep_resumes_after_ctrl_c(tmp_path):
     path = tmp_path / "runs.jsonl"
     script = textwrap.dedent(f"""

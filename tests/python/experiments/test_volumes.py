@@ -27,6 +27,7 @@ def test_figure_7_on_a_ring(replicas, published):
         assert 1 / 1.3 < days(servers, replicas) / expected < 1.3, (servers, replicas)
 
 
+@pytest.mark.thorough
 def test_a_single_copy_is_gone_with_the_first_failure():
     """The mean is the MTBF divided by the number of servers, within 4 standard errors."""
     for servers in (1, 4, 32):

@@ -153,6 +153,7 @@ print(json.dumps(found))
 """
 
 
+@pytest.mark.thorough
 def test_a_generated_test_fails_in_the_same_way_or_names_what_is_missing(tmp_path):
     def run(*arguments, given=""):
         ran = subprocess.run([sys.executable, *arguments], input=given, capture_output=True, text=True, check=False)

@@ -97,6 +97,7 @@ def all_know(view):
 
 
 @pytest.mark.parametrize("options", [{}, {"presumed_abort": True}, slow({"cooperative": True}), slow({"acks": True})])
+@pytest.mark.thorough
 def test_two_phase_commit_is_atomic_whatever_crashes(options):
     faults = dl.Budget(crashes=2, recoveries=2)
     found = commitment(**options).explore(

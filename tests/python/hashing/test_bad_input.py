@@ -350,6 +350,7 @@ def test_invalid_value_is_rejected_and_the_parameter_is_named(call):
     [slow(it) if it.name in ("vnode_balance", "ring_change") else it for it in plot_calls()],
     ids=lambda it: it.name,
 )
+@pytest.mark.thorough
 def test_plots_reject_invalid_values(call):
     assert call.complaints() == []
 

@@ -490,6 +490,7 @@ def test_forest_ignores_keys_outside_its_ranges():
 # --- Dynamo's strategies -----------------------------------------------------------------------------------
 
 
+@pytest.mark.thorough
 def test_dynamo_figure_8():
     """Load-balancing efficiency of strategies 1 and 3 (published points read off figure 8, SOSP 2007).
 

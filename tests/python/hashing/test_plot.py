@@ -75,6 +75,7 @@ def test_the_parts_of_a_large_ring_add_up():
     assert [it.get_text() for it in ax.get_legend().get_texts()] == [f"n{i}" for i in range(12)]
 
 
+@pytest.mark.thorough
 def test_names_of_many_servers_stay_inside_the_ring():
     ring = HashRing(100, vnodes=4)
     ax = ring.plot(title="whose")

@@ -433,6 +433,7 @@ class TestTheory:
             slow(1000, 14, 0.0316, (0.92, 1.09), (0.01, 0.01)),
         ],
     )
+    @pytest.mark.thorough
     def test_shares_match_the_table_in_the_jump_hash_paper(self, v, rings, published, interval, digits):
         """Checks the standard deviation and the 99 % interval of the shares of 500 servers.
 
@@ -642,6 +643,7 @@ class TestOtherLibraries:
             ring.remove("guest")
             assert ring == H.HashRing.uhashring(nodes, **options)
 
+    @pytest.mark.thorough
     def test_jump_consistent_hash(self):
         schemes = {n: H.Jump(n, hash="identity") for n in range(1, 1001)}
         found = [

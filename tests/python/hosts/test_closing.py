@@ -279,6 +279,7 @@ def test_a_run_does_not_depend_on_when_the_collector_runs():
         assert run(lambda: gc.collect(1)) == run(lambda: None)
 
 
+@pytest.mark.thorough
 def test_closing_ends_code_that_catches_everything_and_the_exit_is_quiet(tmp_path):
     code = """
         async def waits_again():
@@ -341,6 +342,7 @@ def test_a_forked_child_leaves_the_folders_of_its_parent(tmp_path):
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="counts in /proc")
+@pytest.mark.thorough
 def test_many_clusters_in_a_row_leak_nothing(tmp_path):
     code = f"""
         async def program():
@@ -362,6 +364,7 @@ def test_many_clusters_in_a_row_leak_nothing(tmp_path):
 
 
 @pytest.mark.parametrize("ending", ["close()", "run_for('1s')"])
+@pytest.mark.thorough
 def test_a_cluster_that_outlives_the_modules_of_hosts_is_freed_quietly(tmp_path, ending):
     code = f"""
         os.hosts = dl.Hosts({{"a": None}})

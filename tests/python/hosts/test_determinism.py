@@ -63,6 +63,7 @@ def story(seed=7, **options):
         return hashlib.sha256(repr((heard, it.now, it.fingerprint)).encode()).hexdigest()
 
 
+@pytest.mark.thorough
 def test_a_run_depends_on_its_seed_but_not_on_addresses_the_collector_or_the_thread():
     first, thresholds = story(), gc.get_threshold()
     litter = [[object()] * (it % 7) for it in range(5000)][::3]

@@ -97,6 +97,7 @@ def test_lazy_imports_and_pickles_use_the_incarnations_copy(write):
         assert hosts.execute("a", order_class) is hosts.execute("a", order_class) is not hosts.execute("b", order_class)
 
 
+@pytest.mark.thorough
 def test_clusters_in_several_real_threads_do_not_share_copies(write):
     def run(_):
         with shops() as hosts:

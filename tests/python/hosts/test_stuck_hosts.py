@@ -156,6 +156,7 @@ def test_first_ctrl_c_stops_between_events_and_the_run_goes_on_unchanged():
     ("place", "function"),
     [("thread", "stubborn"), slow("task", "stubborn"), slow("callback", "endless"), slow("thread", "blocked")],
 )
+@pytest.mark.thorough
 def test_second_ctrl_c_stops_a_host_in_the_middle_of_its_code(place, function):
     run(f"""
         def start():

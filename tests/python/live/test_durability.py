@@ -122,6 +122,7 @@ def wait_for_progress(cluster, load):
 
 
 @pytest.mark.parametrize("system", [name if name == "raft" else slow(name) for name in SYSTEMS])
+@pytest.mark.thorough
 def test_random_kills_under_load_lose_nothing(system):
     rng = random.Random(system)
     with SYSTEMS[system]().live() as cluster:

@@ -23,6 +23,7 @@ pytestmark = linux_only
 ISOLATED = ["unshare", "--map-root-user", "--net"]
 
 
+@pytest.mark.thorough
 def test_faults_reach_a_node_through_a_command_that_joins_its_arguments(tmp_path):
     folder = tmp_path / "it's a $folder; really"
     with probes().live(folder, hosts={"a": mock_ssh.host(tmp_path / "home", "127.0.0.2")}) as cluster:

@@ -24,6 +24,7 @@ def received_until(cluster, message, node="b"):
     return request(cluster, node, "received")
 
 
+@pytest.mark.thorough
 def test_messages_wait_for_the_disk_and_a_crash_loses_unsynced_writes(cluster):
     first = {"set": frozenset({1, 2}), "pair": (b"\x00", 1.5)}
     assert request(cluster, "a", "write", "b", first) == (first, 1)
@@ -110,6 +111,7 @@ def test_each_node_and_incarnation_draws_other_numbers(cluster):
     assert len(set(map(tuple, drawn))) == 3
 
 
+@pytest.mark.thorough
 def test_faults_and_code_of_the_original_are_carried_over():
     original, seen = dl.Raft(3), []
     original.client("ann")

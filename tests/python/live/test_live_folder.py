@@ -187,6 +187,7 @@ with probes().live(hosts={"b": mock_ssh.host(Path.cwd())}) as cluster:
 """
 
 
+@pytest.mark.thorough
 def test_nodes_do_not_import_files_of_the_working_directory_that_the_owner_does_not(tmp_path):
     for module in ("types", "pickle", "ast", "select", "dataclasses"):
         (tmp_path / f"{module}.py").write_text("raise SystemExit('imported')")

@@ -52,6 +52,7 @@ def test_a_timer_that_expires_during_a_pause_does_not_fire_after_it_is_revoked()
     assert calls[-1] == "revoke"  # on a busy machine, a timer may fire before the pause
 
 
+@pytest.mark.thorough
 def test_status_is_not_called_while_a_node_boots_or_is_paused_before_its_start():
     with dl.Cluster.of({"a": Sleeper()}).live() as cluster:
         moment = cluster.crash("a").now + 0.05
@@ -62,6 +63,7 @@ def test_status_is_not_called_while_a_node_boots_or_is_paused_before_its_start()
         assert cluster.resume("a").status("a") == {"calls": 0}
 
 
+@pytest.mark.thorough
 def test_a_node_that_recovers_during_a_pause_is_up_once_it_resumes():
     def ups(cluster):
         return [

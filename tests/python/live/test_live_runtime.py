@@ -76,6 +76,7 @@ def test_a_full_trace_is_causally_ordered_and_agrees_with_the_metrics():
         assert len(rows[kind]) == metrics[f"{kind}s"] > 0
 
 
+@pytest.mark.thorough
 def test_a_cut_during_a_pause_applies_before_the_next_input():
     with start() as cluster:
         cluster.pause("b")

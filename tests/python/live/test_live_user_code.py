@@ -14,6 +14,7 @@ from support.live_probes import probes, request, result
 from support.scripts import run_script
 
 
+@pytest.mark.thorough
 def test_an_exception_ends_its_node_and_is_raised_once_with_its_traceback():
     with probes().live() as cluster:
         with pytest.raises(KeyError, match="broken on purpose") as raised:

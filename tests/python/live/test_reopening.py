@@ -79,6 +79,7 @@ def unpack_format_1(name, folder):
 # -- clocks and numbers ---------------------------------------------------------------------------------------
 
 
+@pytest.mark.thorough
 def test_clocks_and_operation_numbers_go_on_even_after_a_skew(tmp_path):
     with register().live(tmp_path) as cluster:
         time, number = request(cluster.skew("a", offset="1h"), "a", "stamp")
@@ -222,6 +223,7 @@ def test_without_the_whole_history_the_verdict_is_unknown_and_ids_still_go_on(da
 # -- folders of format 1 --------------------------------------------------------------------------------------
 
 
+@pytest.mark.thorough
 def test_a_folder_of_format_1_continues_after_any_time_and_gives_no_false_violation(tmp_path):
     with register().live(tmp_path) as cluster:
         request(cluster, "a", "write", "x", 1)

@@ -148,6 +148,7 @@ def in_the_model_checker(steps):
         yield walk.execute(step, {("a", name) for name in names})
 
 
+@pytest.mark.thorough
 def test_the_portrait_of_a_live_node_is_not_read_before_its_start():
     with witnesses().live() as cluster:
         cluster.crash("a").pause("a").recover("a")

@@ -888,6 +888,7 @@ def test_text_and_html_output():
         assert pickle.loads(pickle.dumps(value)) == value
 
 
+@pytest.mark.thorough
 def test_every_kind_of_walk_can_be_plotted():
     plt = pytest.importorskip("matplotlib.pyplot")
     plt.switch_backend("agg")

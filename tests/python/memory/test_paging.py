@@ -581,6 +581,7 @@ def test_ctrl_c_interrupts_the_call(work):
     assert simulate(BELADY, 3).faults == 10
 
 
+@pytest.mark.thorough
 def test_simulation_releases_the_gil():
     """The GIL is released: a second thread keeps counting during a simulation."""
     refs = mixed(1_000_000, 5) % np.uint64(200_000) * FAR

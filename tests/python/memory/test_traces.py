@@ -373,6 +373,7 @@ def test_sample_trace_is_small_varied_and_free_of_local_paths() -> None:
     ],
     ids=" ".join,
 )
+@pytest.mark.thorough
 def test_output_of_the_installed_valgrind_is_read(tmp_path: Path, flags: tuple[str, ...]) -> None:
     log = tmp_path / "log"
     program = shutil.which("true")

@@ -109,6 +109,7 @@ def test_breaking_changes_are_reported(released):
     assert said.startswith(f"since v1: breaking changes: {said.count(chr(10)) - 1}\n")
 
 
+@pytest.mark.thorough
 def test_names_may_move_if_the_old_path_still_works(released):
     module = released / "tiny" / "clusters.py"
     module.rename(module.with_name("_moved.py"))
@@ -118,6 +119,7 @@ def test_names_may_move_if_the_old_path_still_works(released):
     assert run(released)[0] == 0
 
 
+@pytest.mark.thorough
 def test_an_allowed_break_needs_a_reason_and_must_occur(released):
     (released / "v1" / "corrections.toml").write_text('"tiny.*.run(until)" = "it was never read"\n')
     code, said = run(released)

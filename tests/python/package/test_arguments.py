@@ -279,6 +279,7 @@ def _close():
 
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize("call", WAYS, ids=str)
+@pytest.mark.thorough
 def test_invalid_values_are_rejected_by_parameter_name(call):
     asked = [(it, value) for it in call.parameters() if (sorts := sorts_of(it)) for value in invalid_values(sorts)]
     if call.owner in ANY_SEED:

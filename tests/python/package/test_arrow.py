@@ -249,6 +249,7 @@ def test_a_frame_does_not_change_with_its_source():
     assert frame["n"].to_list() == [0, 1, 2]
 
 
+@pytest.mark.thorough
 def test_tables_can_be_released_in_any_thread_and_at_exit():
     tables = [pa.table(RAFT.trace) for _ in range(50)]
     threads = [threading.Thread(target=tables.clear) for _ in range(2)]

@@ -70,6 +70,7 @@ def deferred_names(source):
     return late, early
 
 
+@pytest.mark.thorough
 def test_deferred_modules_are_all_used_and_only_inside_functions():
     sources = (path.read_text(encoding="utf-8") for path in PACKAGE.rglob("*.py") if path.stem != "_deferred")
     late, early = zip(*(deferred_names(source) for source in sources if "_deferred" in source), strict=True)

@@ -121,6 +121,7 @@ def test_values_are_encoded_with_the_class_names_that_they_had():
     assert b"!distlab.judging.history:Operation" in encode(dl.Operation("a", "read"))
 
 
+@pytest.mark.thorough
 def test_a_new_process_loads_a_node_that_holds_values_of_moved_classes(tmp_path):
     node = """
 import distlab as dl

@@ -29,6 +29,7 @@ def run(script):
 # -- names ----------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.thorough
 def test_importing_costs_little():
     """Importing takes at most 50 ms of CPU time beyond numpy. The best of several runs is used, to filter out noise."""
     script = """
@@ -41,6 +42,7 @@ print(time.process_time() - before, *(it for it in sys.modules if it.startswith(
     assert set(modules[0].split()) == {"distlab", "distlab._lazy", "distlab._moved"}
 
 
+@pytest.mark.thorough
 def test_dir_lists_the_names_on_the_first_page_of_the_reference_whatever_was_imported():
     script = "import distlab as dl; print(*dir(dl)); print(*dl.__all__); from distlab import *; print(*dir(dl))"
     before, public, after = ({it for it in line.split() if it[0] != "_"} for line in run(script).splitlines())
@@ -49,6 +51,7 @@ def test_dir_lists_the_names_on_the_first_page_of_the_reference_whatever_was_imp
     assert 70 <= len(before) <= 90
 
 
+@pytest.mark.thorough
 def test_a_star_and_help_find_everything():
     scope = {}
     exec("from distlab import *", scope)
@@ -113,6 +116,7 @@ with provisionalcompleter():
     "text", ["dl.Raft(se", *map(slow, ["dl.Tran", "dl.Ntp(off", "dl.Cluster.of([], tr", "raft.run_u"])]
 )
 @pytest.mark.parametrize("jedi", [slow(True), False])
+@pytest.mark.thorough
 def test_notebooks_complete(text, jedi):
     """Runs in a separate process, like a notebook kernel, because jedi is confused by pytest's modules."""
     wanted = {

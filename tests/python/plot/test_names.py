@@ -179,6 +179,7 @@ def drawn(ax):
 
 
 @pytest.mark.parametrize("name", WITH_NAMES)
+@pytest.mark.thorough
 def test_a_name_is_drawn_as_it_is_written(name):
     ax = WITH_NAMES[name]()
     assert NAME[:5] in drawn(ax)
@@ -199,6 +200,7 @@ def test_a_name_that_is_a_valid_formula_is_not_typeset():
     assert drawn(ax).count(">$a$<") == 2  # the label of the axis, and a tick
 
 
+@pytest.mark.thorough
 def test_the_users_own_labels_and_settings_are_left_alone():
     before = dict(mpl.rcParams)
     _, (ax, other) = plt.subplots(1, 2)

@@ -160,6 +160,7 @@ def test_a_loaded_cluster_runs_fault_plans_identically(kind):
     assert runs[0].fingerprint == runs[1].fingerprint
 
 
+@pytest.mark.thorough
 def test_a_custom_fault_model_is_saved(tmp_path):
     cluster = dl.Raft(3, seed=1)
     cluster.tolerance = dl.Tolerance(("crash",), load={"clients": 2, "keys": dl.Zipf(9)}, amid=dl.Raft.tolerance.amid)

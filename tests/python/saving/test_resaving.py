@@ -117,6 +117,7 @@ def test_a_plan_round_trips_through_its_file(tmp_path):
     assert dl.Plan.load(plan.save(tmp_path / "plan.json")) == plan != dl.Plan()
 
 
+@pytest.mark.thorough
 def test_a_pickled_counterexample_opens_in_another_process(tmp_path):
     (tmp_path / "kept.py").write_text(
         """

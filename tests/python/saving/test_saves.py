@@ -138,6 +138,7 @@ class Counter(dl.Node):
 """
 
 
+@pytest.mark.thorough
 def test_a_node_class_that_moved_is_found_by_its_name(tmp_path):
     """The class moves from a notebook to a module, and the loading process has never seen it in its old place."""
     (tmp_path / "notebook.py").write_text(

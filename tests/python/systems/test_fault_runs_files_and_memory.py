@@ -53,6 +53,7 @@ def test_critical_sections_need_a_rate_and_an_end(options, parameter):
     assert refused.value.parameter == parameter
 
 
+@pytest.mark.thorough
 def test_single_writer_survives_reordered_messages():
     def make(seed):
         network = dl.Network(latency=dl.LogNormal("2ms", sigma=1.2), duplicate=0.2)
@@ -90,6 +91,7 @@ def test_jobs_run_during_and_after_the_faults():
     assert all(("to", 5) in job.output[0] + job.output[1] for job in dl.load(mr.save()).jobs if job.status == "ok")
 
 
+@pytest.mark.thorough
 def test_wrong_output_fails_a_run_and_its_replay():
     options = {"mutant": "count_pieces", "heartbeat": "0.2s", "record": "0.3s"}
     found = dl.swarm(lambda seed: dl.MapReduce(3, seed=seed, **options), 300, invariants=False, enough=1)

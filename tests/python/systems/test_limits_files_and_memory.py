@@ -82,5 +82,6 @@ def cost_per_event(run, size):
 
 
 @pytest.mark.parametrize("run", [many_files, many_clients, many_reduce_tasks, many_variables])
+@pytest.mark.thorough
 def test_cost_per_event_does_not_grow_with_the_size(run):
     assert cost_per_event(run, 4_000) < 5 * cost_per_event(run, 200)

@@ -39,6 +39,7 @@ def generals(seed):
     )
 
 
+@pytest.mark.thorough
 def test_pbft_survives_with_drawn_options():
     survives(pbft, 30, until="2s")
 

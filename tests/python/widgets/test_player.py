@@ -86,6 +86,7 @@ def moments(cluster, until, count, seed=0):
 
 
 @pytest.mark.parametrize("name", NAMES)
+@pytest.mark.thorough
 def test_the_given_cluster_is_not_changed(name):
     make, until = CLUSTERS[name]
     cluster, twin = make(), make()
@@ -96,6 +97,7 @@ def test_the_given_cluster_is_not_changed(name):
 
 
 @pytest.mark.parametrize("name", NAMES)
+@pytest.mark.thorough
 def test_any_moment_is_that_of_a_plain_run(name):
     make, until = CLUSTERS[name]
     show, plain = dl.player(make(), until=until), make()
@@ -108,6 +110,7 @@ def test_any_moment_is_that_of_a_plain_run(name):
 
 
 @pytest.mark.parametrize("name", NAMES)
+@pytest.mark.thorough
 def test_reading_only_affected_nodes_gives_the_same_recording(name, monkeypatch):
     make, until = CLUSTERS[name]
 
@@ -140,6 +143,7 @@ def test_logs_edited_by_a_callback_are_shown_correctly(tmp_path):
     assert len(cluster.node_summary("n1").log.entries) > 5
 
 
+@pytest.mark.thorough
 def test_a_branch_equals_a_fork_with_the_same_action():
     def break_it(it):
         it.crash(it.leader).cut("n0", "n1")
@@ -159,6 +163,7 @@ def test_a_branch_equals_a_fork_with_the_same_action():
     assert show.cluster("0.25s", "b").fingerprint == raft().run(until="0.25s").fingerprint
 
 
+@pytest.mark.thorough
 def test_more_can_be_recorded():
     show = dl.player(raft(), until="0.4s", branches={"a": ("0.2s", lambda it: it.crash("n0"))})
     show.extend("0.5s").extend("0.7s", "a")
@@ -226,6 +231,7 @@ def scene_matches(scene, cluster):
 
 @needs_node
 @pytest.mark.parametrize("name", NAMES)
+@pytest.mark.thorough
 def test_the_displayed_state_matches_the_core_at_any_time(tmp_path, name):
     make, until = CLUSTERS[name]
     plain = make()
@@ -308,6 +314,7 @@ return { seen, back: back.reverse(), from: head.course.from, last: head.course.l
 
 
 @needs_node
+@pytest.mark.thorough
 def test_switching_branches_keeps_the_time_and_new_data_keeps_the_position(tmp_path):
     show = dl.player(raft(), until="0.6s", branches={"a": ("0.3s", lambda it: it.crash("n2"))})
     first = show.payload
@@ -417,6 +424,7 @@ def test_no_protocol_is_named_in_the_module():
         assert not re.search(rf"\b{word}\b", text), word
 
 
+@pytest.mark.thorough
 def test_a_page_with_thousands_of_events_is_small():
     show = dl.player(raft(), until="1.4s")
     events, _ = show._branches[0].recording.counts()
@@ -469,6 +477,7 @@ def request(show, **question):
     return widget
 
 
+@pytest.mark.thorough
 def test_widget_requests_create_branches():
     pytest.importorskip("anywidget")
     show = dl.player(raft(), until="0.6s")
@@ -565,6 +574,7 @@ def test_a_player_without_matplotlib_has_no_still_picture(monkeypatch):
     assert "image/png" not in dl.player(raft(), until="0.3s")._repr_mimebundle_()
 
 
+@pytest.mark.thorough
 def test_the_static_image_shows_roles():
     matplotlib = pytest.importorskip("matplotlib")
     matplotlib.use("Agg")

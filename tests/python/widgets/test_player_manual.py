@@ -131,6 +131,7 @@ return v.places.map((position) => {
 });"""
 
 
+@pytest.mark.thorough
 def test_every_step_is_shown_as_the_core_has_it(tmp_path, show):
     if pictures.NODE is None:
         pytest.skip("there is no Node.js here")

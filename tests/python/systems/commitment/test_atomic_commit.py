@@ -191,6 +191,7 @@ def test_two_phase_commit_is_strict_serializable_under_all_faults(seed):
     assert load.history.check("strict-serializable").ok
 
 
+@pytest.mark.thorough
 def test_histories_show_lost_isolation():
     found, seeds = 0, scaled(3, 10)
     for seed in range(seeds):

@@ -309,6 +309,7 @@ def test_a_crash_ends_a_run() -> None:
     assert again.status == "fail"
 
 
+@pytest.mark.thorough
 def test_a_program_that_only_polls_is_aborted() -> None:
     def looks(m: Any) -> Any:
         while m.index and not (yield m.read("x")):

@@ -237,6 +237,7 @@ def pairs(beyond: Any) -> list[list[Any]]:
     return sorted(map(list, beyond))
 
 
+@pytest.mark.thorough
 def test_dynamo_cases() -> None:
     wrong = []
     for case in json.loads(FILE.read_text())["cases"]:

@@ -48,6 +48,7 @@ def out_of_balance(rate: float) -> float:
     return float(np.mean(shares))
 
 
+@pytest.mark.thorough
 def test_load_is_more_balanced_at_higher_rates() -> None:
     """Figure 6: about 10 % of the nodes are out of balance at peak load, and up to 20 % at an eighth of that load."""
     assert out_of_balance(2_000) < out_of_balance(250)

@@ -76,6 +76,7 @@ def outage(store: Any) -> list[float]:
     return [load.within("300ms", "5s", "9.5s") for load in loads]
 
 
+@pytest.mark.thorough
 def test_an_always_writeable_store_is_not_linearizable() -> None:
     always, strict, raft = dl.Dynamo(5, seed=1), dl.Dynamo(5, seed=1, sloppy=False), dl.Raft(5, seed=1)
     assert min(outage(always)) > 0.97
@@ -163,6 +164,7 @@ def test_bad_input_is_named(call: Any, error: type[Exception], named: str) -> No
     assert named in str(caught.value)
 
 
+@pytest.mark.thorough
 def test_a_join_spreads_by_gossip() -> None:
     """With push-pull gossip, a join reaches 100 nodes in about 6.5 rounds."""
     rounds = []
@@ -178,6 +180,7 @@ def test_a_join_spreads_by_gossip() -> None:
 
 
 @pytest.mark.parametrize(("versions", "ok"), [("dotted", True), ("vector", False)])
+@pytest.mark.thorough
 def test_all_orders_of_two_writers(versions: str, ok: bool) -> None:
     """Two clients write through the same one of three nodes, with a crash at any point."""
     shop = dl.Dynamo(3, versions=versions, gossip=None, anti_entropy=None, probe=None)

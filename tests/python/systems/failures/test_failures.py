@@ -70,6 +70,7 @@ LONG = (dl.Transactions, dl.TwoPhaseCommit, dl.ThreePhaseCommit, dl.Spanner, dl.
 @pytest.mark.parametrize(
     "system", [slow(it) if it in LONG else it for it in every_system()], ids=lambda it: it.__name__
 )
+@pytest.mark.thorough
 def test_a_guarantee_holds_until_the_fault_model_is_exceeded(system):
     assert system._breaking_point is not None, "the system must declare its fault limit"
     (promise,) = dl.promises(system).promises

@@ -128,6 +128,7 @@ def conflict(one: list[Any], other: list[Any]) -> bool:
     return any(a == b and "w" in (m, n) for a, m in one for b, n in other)
 
 
+@pytest.mark.thorough
 def test_gfs_cases() -> None:
     wrong = [it for case in CASES["files"] for it in CaseRunner(case).run_steps()]
     for case in CASES["locks"]:

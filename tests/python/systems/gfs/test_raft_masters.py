@@ -69,6 +69,7 @@ def test_promote_transfers_the_leadership() -> None:
         gfs.promote("c0")
 
 
+@pytest.mark.thorough
 def test_raft_masters_survive_random_faults() -> None:
     found = dl.swarm(lambda seed: elected(**HURRIED | {"seed": seed}), runs=scaled(8, 30))
     assert found.runs == scaled(8, 30) and not found.failures, found

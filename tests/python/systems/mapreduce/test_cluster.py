@@ -247,6 +247,7 @@ def manual() -> dict[str, str]:
     return {f"/manual/{name}": text for name, text in topics.items()}
 
 
+@pytest.mark.thorough
 def test_words_of_a_manual_are_counted_and_indexed():
     from collections import Counter
 

@@ -255,6 +255,7 @@ def test_four_attempts_may_fail() -> None:
 # -- in other processes -----------------------------------------------------------------------------------
 
 
+@pytest.mark.thorough
 def test_functions_are_given_to_a_saved_cluster_in_another_process(tmp_path: Path) -> None:
     mr = dl.MapReduce(4, seed=1).install({"/a": "x y x"})
     op = mr.submit(dl.Job(words, total), "/a", "/out")

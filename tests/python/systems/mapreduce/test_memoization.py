@@ -170,6 +170,7 @@ def test_saved_jobs_with_another_input_are_refused():
         dl.load(mr.save()).jobs[0].output  # noqa: B018
 
 
+@pytest.mark.thorough
 def test_built_in_jobs_are_read_in_another_process(tmp_path):
     mr = cluster()
     names = ("word_count", "grep:z", "inverted_index", "identity")

@@ -331,6 +331,7 @@ for partition in (
 """
 
 
+@pytest.mark.thorough
 def test_partitioning_by_hash_gives_the_same_run_in_every_process():
     first, second = (
         subprocess.check_output([sys.executable, "-c", BY_HASH], env=os.environ | {"PYTHONHASHSEED": it}) for it in "12"

@@ -324,6 +324,7 @@ def test_a_slow_replica_with_a_large_backlog_catches_up() -> None:
 
 
 @pytest.mark.parametrize("kind", SYSTEMS)
+@pytest.mark.thorough
 def test_every_mutant_is_found(kind: Any) -> None:
     card = dl.scorecard(kind, runs=60, until="6s")
     assert not card.missed, card

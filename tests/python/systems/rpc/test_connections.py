@@ -124,6 +124,7 @@ def test_nested_call_that_never_connects_fails_only_if_it_cannot_be_repeated(sem
     assert rpc.run_until(call) and (call.status, call.error) == (status, "Counter.Add: connection refused")
 
 
+@pytest.mark.thorough
 def test_calls_that_cannot_connect_have_no_effect_under_random_faults():
     failed = []
 

@@ -568,6 +568,7 @@ def test_run_ends_with_a_server_down_if_every_call_can_end():
 
 
 @pytest.mark.parametrize("system", BROKEN)
+@pytest.mark.thorough
 def test_each_mutant_violates_its_invariant_in_a_swarm(system):
     assert {it.mutant: it.found for it in dl.scorecard(system, runs=60).scores} == BROKEN[system]
 

@@ -150,6 +150,7 @@ print(rpc.fingerprint)
 """
 
 
+@pytest.mark.thorough
 def test_errors_are_the_same_in_every_process():
     outputs = {subprocess.check_output([sys.executable, "-c", FORGETFUL], text=True) for _ in range(2)}
     assert len(outputs) == 1

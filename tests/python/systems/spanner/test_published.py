@@ -28,6 +28,7 @@ def commit_over(count: int, vote: str, sync: str = "0ms", epsilon: str = "4ms") 
     return float(pay.latency * 1e3)
 
 
+@pytest.mark.thorough
 def test_commit_latency_grows_with_participants_as_published() -> None:
     """The paper has 71.4 and 150.5 ms for 100 and 200 participants. At 0.75 ms each, that is 75 and 150 plus delays."""
     for count, published in ((100, 71.4), (200, 150.5)):
@@ -204,6 +205,7 @@ def test_a_range_moves_with_all_its_versions() -> None:
     assert bank.history.check("strict-serializable").ok and bank.history.check("serializable").ok
 
 
+@pytest.mark.thorough
 def test_ranges_move_under_load() -> None:
     for seed in range(4):
         bank = dl.Spanner(groups=3, placement={"k0": "g0", "k3": "g1", "k6": "g2"}, check_invariants=True, seed=seed)
