@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, cast
 
@@ -65,18 +66,17 @@ def segments(segments: Sequence[Any] | Cluster, ax: Axes | None = None, *, seed:
     if len(hosts) != 2 or len(segments) > MAX_SEGMENTS:
         found = f"{len(segments)} between {len(hosts)} hosts" if len(segments) else "none: run the cluster first"
         raise ParameterError("segments", found, f"1 to {MAX_SEGMENTS} segments between two hosts")
-    positions = _positions(segments)
+    offsets = _offsets(segments)
+    positions = _positions(segments, offsets)
     ax = style.axes(ax, (6.4, 0.6 + 0.34 * max(positions.values()) / STAGGER))
     delays = [it.arrived - it.time for it in segments if it.arrived == it.arrived]
     median_delay = float(np.median(delays)) if delays else 1.0
-    rank: dict[tuple[str, float], int] = {}
-    for it in segments:
-        turn = rank[it.src, it.time] = rank.get((it.src, it.time), -1) + 1
+    for it, (leaves, arrives) in zip(segments, offsets, strict=True):
         left = it.src == hosts[0]
         begin, end = (0.0, 1.0) if left else (1.0, 0.0)
         lost = it.arrived != it.arrived
-        top = positions[it.time] + turn * STAGGER
-        below = positions[it.time] + 1.0 if lost else positions[it.arrived] + turn * STAGGER
+        top = positions[it.time] + leaves
+        below = top + 1.0 if lost else max(positions[it.arrived] + arrives, top)
         part = 0.55 if lost else 1.0
         tip = (begin + part * (end - begin), top + part * (below - top))
         colour = (
@@ -87,7 +87,7 @@ def segments(segments: Sequence[Any] | Cluster, ax: Axes | None = None, *, seed:
         if lost:
             ax.plot(*tip, marker="x", color=colour, markersize=6)
         ack = "" if it.ack is None else f", ack {it.ack}"
-        text = f"{it.flags}  seq {it.seq}{ack}" + (f", {it.bytes} bytes" if it.bytes else "")
+        text = f"{it.flags}  seq {it.seq}{ack}" + (f", {it.bytes} byte{'s' * (it.bytes > 1)}" if it.bytes else "")
         where = {"ha": "right" if left else "left", "va": "center", "color": colour}
         style.write(
             ax,
@@ -96,7 +96,7 @@ def segments(segments: Sequence[Any] | Cluster, ax: Axes | None = None, *, seed:
             (-6 if left else 6, 0),
             **where,
         )
-    bottom = max(positions.values()) + 1.0
+    bottom = max(positions.values()) + max(map(max, offsets)) + 1.0
     ax.vlines([0, 1], -0.3, bottom, color=style.BLACK, linewidth=1)
     ax.set(xlim=(-0.75, 1.75), ylim=(bottom, -0.9), xticks=[0, 1], xticklabels=hosts, yticks=[])
     ax.xaxis.tick_top()
@@ -106,19 +106,35 @@ def segments(segments: Sequence[Any] | Cluster, ax: Axes | None = None, *, seed:
     return ax
 
 
-def _positions(segments: Sequence[Any]) -> dict[float, float]:
+def _offsets(segments: Sequence[Any]) -> list[tuple[float, float]]:
+    """Return how far below its instant each segment leaves and arrives.
+
+    Segments at one host and instant are staggered. Departures begin at the last arrival, which they may acknowledge.
+    """
+    arrivals = Counter((it.dst, it.arrived) for it in segments if it.arrived > it.time)
+    left, arrived = Counter[tuple[str, float]](), Counter[tuple[str, float]]()
+    offsets = []
+    for it in segments:
+        source, target = (it.src, it.time), (it.dst, it.arrived)
+        offsets.append((STAGGER * (max(arrivals[source] - 1, 0) + left[source]), STAGGER * arrived[target]))
+        left[source] += 1
+        arrived[target] += 1
+    return offsets
+
+
+def _positions(segments: Sequence[Any], offsets: Sequence[tuple[float, float]]) -> dict[float, float]:
     """Return the vertical position of each instant. The one-way delay is one unit, and long pauses are shortened."""
     times = sorted({time for it in segments for time in (it.time, it.arrived) if time == time})
     delays = [it.arrived - it.time for it in segments if it.arrived == it.arrived]
     unit = float(np.median(delays)) if delays else max(times[-1], 1e-9)
-    leaving: dict[float, dict[str, int]] = {}
-    for it in segments:
-        at = leaving.setdefault(it.time, {})
-        at[it.src] = at.get(it.src, 0) + 1
+    crowds = dict.fromkeys(times, 0.0)  # the height that the staggered segments of an instant take
+    for it, (leaves, arrives) in zip(segments, offsets, strict=True):
+        crowds[it.time] = max(crowds[it.time], leaves)
+        if it.arrived == it.arrived:
+            crowds[it.arrived] = max(crowds[it.arrived], arrives)
     positions, position = {}, 0.0
     for before, time in zip([times[0], *times], times, strict=False):
-        crowd = STAGGER * (max(leaving.get(before, {"": 1}).values()) - 1) if time > before else 0.0
-        position += max(min((time - before) / unit, MAX_PAUSE), crowd)
+        position += min((time - before) / unit, MAX_PAUSE) + (crowds[before] if time > before else 0.0)
         positions[time] = position
     return positions
 

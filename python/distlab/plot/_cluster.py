@@ -107,7 +107,7 @@ def _positions(cluster: Cluster) -> dict[str, tuple[float, float]]:
         angle = math.pi / 2 - 2 * math.pi * i / n
         found[name] = (math.cos(angle), math.sin(angle)) if n > 1 else (0.0, 0.0)
     others = [name for name in cluster._world.names if name not in found]
-    apart = min(0.5, 2.4 / max(len(others), 1))
+    apart = min(0.7, 2.4 / max(len(others), 1))
     for i, name in enumerate(others):
         found[name] = (-2.45, ((len(others) - 1) / 2 - i) * apart)
     return found

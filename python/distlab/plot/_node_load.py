@@ -29,6 +29,9 @@ MAX_ROWS = 24
 BUSIEST, GROUPS = 10, 8
 """With more nodes: the number of those that get their own row, and the number of rows that the others share."""
 
+BALANCED = 1.05
+"""The ratio of the highest load to the mean below which no node is named or highlighted as the busiest."""
+
 MAX_NAME = 24
 """The maximum length of a row's label, in characters."""
 
@@ -174,8 +177,9 @@ def draw_heat_map(ax: Axes, load: NodeLoad, quantity: str) -> None:
     ax.set_yticks(range(len(rows)), labels, fontsize=style.SMALL)
     ax.tick_params(axis="y", length=0)
     ax.set(ylim=(len(rows) - 0.5, -0.5), ylabel="node" if len(rows) == len(means) else "node, or ranks by load")
-    _draw_means(ax, rows @ durations / durations.sum(), begin, end)
     compared = [at for at, node in enumerate(load.nodes) if means[at] or node not in load._relays]
+    has_busiest = bool(means.max() >= BALANCED * means[compared].mean())
+    _draw_means(ax, rows @ durations / durations.sum(), begin, end, has_busiest=has_busiest)
     title = quantity.replace("_", " ")
     if len(compared) > 1:
         title += f": {_imbalance([load.nodes[at] for at in compared], means[compared])}"
@@ -208,10 +212,10 @@ def _short(name: str) -> str:
     return name if len(name) <= MAX_NAME else f"{name[: MAX_NAME // 2]}…{name[1 - MAX_NAME // 2 :]}"
 
 
-def _draw_means(ax: Axes, means: Floats, begin: float, end: float) -> None:
-    """Draw the mean of each row as a bar to the right of the heat map."""
+def _draw_means(ax: Axes, means: Floats, begin: float, end: float, *, has_busiest: bool) -> None:
+    """Draw the mean of each row as a bar to the right of the heat map, and highlight the busiest if there is one."""
     left, lengths = end + 0.02 * (end - begin), 0.19 * (end - begin) * means / means.max()
-    colours = [style.VERMILLION if it == means.max() > means.min() else style.GREY for it in means]
+    colours = [style.VERMILLION if has_busiest and it == means.max() else style.GREY for it in means]
     ax.barh(range(len(means)), lengths, height=0.7, left=left, color=colours)
     for row, (mean, length) in enumerate(zip(means, lengths, strict=True)):
         style.write(ax, _number(mean), (left + length, row), (2, 0), va="center", fontsize=style.SMALL - 1)
@@ -228,7 +232,7 @@ def _number(value: float) -> str:
 
 def _imbalance(nodes: Sequence[str], means: Floats) -> str:
     ratio = float(means.max() / means.mean())
-    if ratio < 1.05:
+    if ratio < BALANCED:
         return "no node is more than 5% above the mean"
     times = f"{ratio:.2g}" if ratio < 10 else f"{ratio:,.0f}"
     return f"{_short(nodes[int(means.argmax())])} is busiest, at {times} times the mean"

@@ -296,7 +296,7 @@ def _mark(ax: Axes, place: float, text: str) -> None:
     if left <= place <= right:
         bottom, top = ax.get_ylim()
         ax.set_ylim(bottom + 0.4, top)
-        ax.axvline(place, color=style.BLACK, linewidth=1, linestyle=":", zorder=5)
+        ax.axvline(place, color=style.BLACK, linewidth=1, linestyle=":", zorder=0.9)  # behind the bars and their text
         is_late = place > left + 0.75 * (right - left)
         look: dict[str, Any] = {"ha": "right" if is_late else "left", "va": "center", "weight": "bold"}
         style.write(ax, text, (place, bottom + 0.1), (-3 if is_late else 3, 0), **look)

@@ -27,6 +27,9 @@ if TYPE_CHECKING:
 
 MAX_BINS, REQUESTS_PER_BIN = 60, 300
 
+MIN_P99_BINS, REQUESTS_PER_P99_BIN = 10, 1_500
+"""A long trace gets wider bins for p99, because the p99 of 300 requests is that of the three slowest: mostly noise."""
+
 _LABELS = {"mean": "mean latency", "p50": "median latency", "p99": "p99 latency", "failed": "requests failed (%)"}
 
 
@@ -95,12 +98,15 @@ def _over_time(found: TraceComparison, ax: Axes | None, quantity: str) -> Axes:
     ax = given.axes(ax, (8.4, 4.0))
     count = int(np.clip(len(found.times) // REQUESTS_PER_BIN, 1, MAX_BINS))
     edges = np.linspace(0, found.times[-1] or 1, count + 1)
-    cuts, middle = np.searchsorted(found.times, edges[1:-1]), (edges[1:] + edges[:-1]) / 2
     rates = np.histogram(found.times, edges)[0] / np.diff(edges)
     label = (
         f"requests / s (peak {rates.max():,.3g})" if rates.max() < 999 else f"requests / s (peak {rates.max():,.0f})"
     )
     ax.stairs(0.3 * rates / rates.max(), edges, fill=True, color="0.9", transform=ax.get_xaxis_transform(), label=label)
+    if quantity == "p99":
+        count = min(count, max(len(found.times) // REQUESTS_PER_P99_BIN, MIN_P99_BINS))
+        edges = np.linspace(0, edges[-1], count + 1)
+    cuts, middle = np.searchsorted(found.times, edges[1:-1]), (edges[1:] + edges[:-1]) / 2
     failed = found.failed
     for name, colour, marker in zip(found.latency, cycle(style.PALETTE), cycle("osD^v"), strict=False):
         values = [_statistic(part, quantity) for part in np.split(found.latency[name], cuts)]

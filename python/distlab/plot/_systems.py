@@ -262,10 +262,9 @@ def _order_remark(logs: Mapping[str, list[Any]]) -> str | None:
     orders = {node: [positions[it] for it in log if it in positions] for node, log in logs.items()}
     others = [node for node, order in orders.items() if order != sorted(order)]
     if not others:
-        return f"no node delivers in another order than {longest}"
-    return (
-        f"another order than at {longest}: {', '.join(others) if len(others) <= 4 else _counted(len(others), 'node')}"
-    )
+        return f"no node's order differs from {longest}'s"
+    named = ", ".join(others) if len(others) <= 4 else _counted(len(others), "node")
+    return f"the order at {named} differs from {longest}'s"
 
 
 def _bank(picture: Picture, _: Any) -> Axes:

@@ -243,6 +243,16 @@ def test_idle_balancers_do_not_make_an_even_pool_look_imbalanced():
         assert ax.get_title(loc="left") == f"{quantity}: no node is more than 5% above the mean"
 
 
+@pytest.mark.parametrize(("factor", "colours"), [(1.01, 1), (2, 2)])
+def test_a_bar_is_highlighted_only_if_the_title_names_a_busiest_node(factor, colours):
+    pool = dl.LoadBalancer(3, work="10ms").slow("s1", factor=factor)
+    pool.workload(rate=100, limit=300)
+    ax = pool.run().node_load().plot(quantity="utilization")
+    plt.close(ax.figure)
+    assert ("s1 is busiest" in ax.get_title(loc="left")) == (colours == 2)
+    assert len({it.get_facecolor() for it in ax.patches}) == colours
+
+
 def test_bytes_are_counted_at_both_ends_or_said_to_be_unknown():
     cluster = started(dl.Raft, network=dl.Network(count_bytes=True, latency=0)).run(until="1s")
     load = cluster.node_load(clients=True)

@@ -76,8 +76,8 @@ def test_a_set_with_many_values_is_drawn_by_its_size():
 @pytest.mark.parametrize(
     ("order", "expected", "remark"),
     [
-        ("fifo", ["'answer' from n1", "'question' from n0"], "another order than at n0: n2"),
-        ("causal", ["holds a message back", "'question' from n0", "'answer' from n1"], "no node delivers in another"),
+        ("fifo", ["'answer' from n1", "'question' from n0"], "the order at n2 differs from n0's"),
+        ("causal", ["holds a message back", "'question' from n0", "'answer' from n1"], "no node's order differs"),
     ],
 )
 def test_a_broadcast_shows_each_nodes_deliveries_in_order(order, expected, remark):
@@ -101,6 +101,23 @@ def test_a_synod_shows_both_chosen_values_with_their_ballots(check):
     expected = {"'tea' chosen", "'coffee' chosen", "accepted 'tea' in (3, p0)", "accepted 'coffee' in (5, p1)"}
     assert expected < set(texts(drawn(synod)))
     assert "'coffee' chosen" in texts(drawn(synod, nodes=["a0"]))
+
+
+def test_the_line_at_a_chosen_value_does_not_cross_the_text_of_bars():
+    synod = dl.Synod()
+    synod.propose("p0", "tea")
+    ax = drawn(synod.run_for("10ms"))
+    (line,) = [it for it in ax.lines if it.get_linestyle() == ":"]
+    assert line.get_zorder() < min(it.get_zorder() for it in ax.collections)
+
+
+def test_the_label_of_a_client_in_the_ring_ends_above_the_next_client():
+    shop = dl.Dynamo(3)
+    shop.client("ann"), shop.client("bob")
+    ax = dl.plot.cluster_ring(shop, Figure(figsize=(6.4, 4.4)).add_subplot())
+    ax.figure.draw_without_rendering()
+    (label,) = [it for it in ax.texts if it.get_text().startswith("ann")]
+    assert label.get_window_extent().y0 > ax.patches[-1].get_window_extent().y1 + 5
 
 
 def test_given_states_are_drawn_before_anything_has_run():
