@@ -2,7 +2,7 @@
 use std::collections::VecDeque;
 
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Reading, Time};
+use distlab_sim::{Reading, SortedMap, Time};
 
 use super::Context;
 
@@ -52,9 +52,14 @@ impl Shedding {
     }
 }
 
-/// The state of CoDel, in its form for servers (Maurer, *Fail at Scale*, 2015).
+/// The state of CoDel, in its form for servers (Maurer, *Fail at Scale*, 2015). Each priority has its own,
+/// because the short waits of a high priority would hide the standing queue of a low one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(super) struct Codel {
+pub(super) struct Codel(SortedMap<i32, Waits>);
+
+/// The recent waits of the requests of one priority.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+struct Waits {
     /// The end of the current interval.
     until: Reading,
     /// The shortest wait in the current interval.
@@ -65,15 +70,21 @@ pub(super) struct Codel {
 
 impl Codel {
     /// Notes that a request leaves the queue. Returns `true` if it is dropped.
-    pub fn drops(&mut self, cx: &Context<'_>, shedding: Shedding, arrived: Option<Reading>) -> bool {
+    pub fn drops(
+        &mut self,
+        cx: &Context<'_>,
+        shedding: Shedding,
+        arrived: Option<Reading>,
+        priority: i32,
+    ) -> bool {
         let (Some((target, interval)), Some(arrived)) = (shedding.codel, arrived) else { return false };
-        let now = cx.monotonic();
+        let (now, waits) = (cx.monotonic(), self.0.entry(priority).or_default());
         let waited = Time::try_from(now.saturating_sub(arrived)).unwrap_or(0);
-        if now >= self.until {
-            let is_overloaded = self.least > target;
-            *self = Self { until: now.saturating_add_unsigned(interval), least: waited, is_overloaded };
+        if now >= waits.until {
+            let is_overloaded = waits.least > target;
+            *waits = Waits { until: now.saturating_add_unsigned(interval), least: waited, is_overloaded };
         }
-        self.least = self.least.min(waited);
-        self.is_overloaded && waited > target.saturating_mul(2)
+        waits.least = waits.least.min(waited);
+        waits.is_overloaded && waited > target.saturating_mul(2)
     }
 }

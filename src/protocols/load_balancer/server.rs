@@ -255,7 +255,7 @@ impl Server {
         if self.config.discipline == Discipline::ProcessorSharing {
             self.start_sharing(cx, job);
         } else if self.waiting.is_empty() && self.has_idle_worker() {
-            self.codel.drops(cx, shedding, job.queued);
+            self.codel.drops(cx, shedding, job.queued, job.priority);
             self.start(cx, job);
         } else {
             queue::insert(&mut self.waiting, job, is_lifo, Job::priority);
@@ -304,7 +304,7 @@ impl Server {
         while self.has_idle_worker() {
             let next = if self.is_lifo() { self.waiting.pop_back() } else { self.waiting.pop_front() };
             let Some(mut job) = next else { return };
-            if self.codel.drops(cx, self.config.shedding, job.queued)
+            if self.codel.drops(cx, self.config.shedding, job.queued, job.priority)
                 || job.expires.is_some_and(|at| cx.now() >= at)
             {
                 record(cx, |stats| stats.dropped += 1);

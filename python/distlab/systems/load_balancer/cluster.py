@@ -184,7 +184,6 @@ class LoadBalancer(Measured, Cluster):
     _scale: float  # converts weights to the simulator's integers
     _policy_title: str
     _function: tuple[str, int] | None  # identifies a policy function, or the class of a policy object
-    _hop: tuple[float, float] | None  # the mean and deviation of a message's delay, for predictions
     tolerance = TOLERANCE
     mutants: ClassVar[tuple[str, ...]] = tuple(MUTANT_SCENARIOS)
     _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = MUTANT_SCENARIOS

@@ -173,7 +173,9 @@ def _key_shares(kind: str, fields: Mapping[str, Any], numbers: np.typing.NDArray
     if kind in ("zipf", "latest"):
         exponent, summed = fields["exponent"], min(count, MAX_KEYS)
         rest = np.geomspace(summed + 0.5, count + 0.5, 1_000)
-        total = (np.arange(1, summed + 1, dtype=float) ** -exponent).sum() + (rest[1:] ** -exponent * np.diff(rest)).sum()
+        total = (np.arange(1, summed + 1, dtype=float) ** -exponent).sum() + (
+            rest[1:] ** -exponent * np.diff(rest)
+        ).sum()
         return (numbers + 1.0 if kind == "zipf" else count - numbers + 0.0) ** -exponent / total
     if kind == "hotspot" and 0 < (hot := round(count * fields["hot_fraction"])) < count:
         share = fields["hot_probability"]

@@ -33,6 +33,7 @@ class Measured:
     _world: World
     _settings: PoolSettings
     _added_ns: dict[str, int]  # the time at which each later server was added
+    _hop: tuple[float, float] | None  # the mean and deviation of a message's delay, if they are known
     _costs: tuple[tuple[int, float, float], ...] = ()  # the number of a workload, and its `Demands.costs`
     _balancer_service: float = 0.0  # the mean time in which a balancer handles a message, in seconds
 
@@ -147,9 +148,10 @@ class Measured:
         hits = 0.0 if settings.hit_work is None else np.nan_to_num(self.hit_rate())
         hit_work = hits * mean_of(settings.hit_work) if hits and settings.hit_work is not None else 0.0
         scales, throughputs = cost_scales(settings), []
+        round_trip = 2 * self._hop[0] if self._hop and settings.policy == "queue" else 0.0  # a worker idles meanwhile
         for name, work in mean_work(settings).items():
             miss_work = ((1 - own) * work if own < 1 else 0) + cost * scales[name]
-            mean = hit_work + ((1 - hits) * miss_work if hits < 1 else 0)
+            mean = round_trip + hit_work + ((1 - hits) * miss_work if hits < 1 else 0)
             throughputs += [settings._workers_of(name) / mean if mean else math.inf] if settings.weights[name] else []
         throughput = math.fsum(throughputs)
         of_balancers = self._balancer_load(rate)

@@ -114,7 +114,8 @@ class TraceComparison(Savable):
         rows = [list(self.columns), *self._rows()]
         first, *widths = (max(map(len, column)) for column in zip(*rows, strict=True))
         cells = ([name.ljust(first), *map(str.rjust, others, widths)] for name, *others in rows)
-        return "\n".join(map("  ".join, cells))
+        note = "\nThe latencies are of successful requests only; failed includes timeouts."
+        return "\n".join(map("  ".join, cells)) + (note if any(self.failed.values()) else "")
 
     def _repr_html_(self) -> str:
         caption = f"latency of the successful ones of {len(self.times):,} requests"

@@ -239,7 +239,7 @@ impl Balancer {
             return;
         };
         if self.waiting.is_empty() && self.assign(cx, &mut new) {
-            self.codel.drops(cx, self.config.shedding, new.queued);
+            self.codel.drops(cx, self.config.shedding, new.queued, new.priority);
             return;
         }
         let waiting = self.waiting.len();
@@ -265,7 +265,7 @@ impl Balancer {
             let margin = drop_expired.unwrap_or(0);
             if is_too_small {
                 respond(cx, next.id, None, Some(Failure::NoServer));
-            } else if self.codel.drops(cx, self.config.shedding, next.queued)
+            } else if self.codel.drops(cx, self.config.shedding, next.queued, next.priority)
                 || next.deadline.is_some_and(|at| cx.now().saturating_add_unsigned(margin) >= at)
             {
                 record(cx, |stats| stats.dropped += 1);

@@ -34,6 +34,15 @@ def test_shedding_keeps_the_latency_low_and_the_server_busy(policy, options):
     assert sum((pool.dropped() if "codel" in options else pool.refused()).values()) == load.counts()["fail"] > 900
 
 
+@pytest.mark.parametrize("policy", ["round-robin", "queue"])
+def test_a_high_priority_does_not_hide_the_queue_of_a_low_one_from_codel(policy):
+    pool = dl.LoadBalancer(4, work="10ms", policy=policy, codel=("20ms", "100ms"), network=INSTANT, seed=1)
+    high, low = pool.workload(rate=200, until="5s", priority=1), pool.workload(rate=400, until="5s")
+    pool.run()
+    assert low.latency.only("ok").p99 < 0.3 and low.counts()["ok"] > 800
+    assert high.counts()["fail"] < 5
+
+
 def test_codel_lets_a_short_burst_pass():
     pool = dl.LoadBalancer(1, work="10ms", codel=True)
     load = pool.workload(trace=[1] * 9 + [2] * 9)
@@ -192,3 +201,17 @@ def test_the_plot_shows_retries():
     pool = dl.LoadBalancer(1, errors=1.0, timeout="1s", retry=dl.Retry("1ms", tries=3))
     pool.workload(rate=100, limit=50)
     assert "retries and hedges (100)" in pool.run().plot(show="outcomes").get_legend_handles_labels()[1]
+
+
+def test_the_load_of_a_shared_queue_includes_the_round_trip_to_a_worker():
+    pool = dl.LoadBalancer(4, work="10ms", policy="queue", network=dl.Network(latency="1ms"))
+    load = pool.workload(rate=360, until="10s")
+    assert pool.offered_load() == pytest.approx(1.08)
+    pool.run(until="10s")
+    assert load.throughput == pytest.approx(360 / 1.08, rel=0.01)
+
+
+def test_a_table_of_policies_says_which_latencies_it_has():
+    trace, note = [0.0, 0.001, 0.002], "successful requests only"
+    assert note in repr(dl.compare_policies(["random"], trace=trace, servers=1, work="10ms", timeout="15ms"))
+    assert note not in repr(dl.compare_policies(["random"], trace=trace, servers=1, work="10ms"))
