@@ -55,7 +55,7 @@ class _Observer:
     def __init__(self, cluster: Cluster, begin_ns: int, end_ns: int) -> None:
         self._world, self._begin_ns, self._end_ns = cluster._world, begin_ns, end_ns
         self._own = {} if cluster._forks_by_replay else self._world.python_nodes()
-        self._status = cluster.status
+        self._status, self._protocol = cluster.status, cluster._protocol
         self.steps: list[_Step] = []
         self._states: dict[str, Mapping[str, Any]] | None = None
         self._latest: dict[str, _Step] = {}
@@ -94,9 +94,14 @@ class _Observer:
             return None
         return self._world.state(node, {"state": True})[0] if node in self._own else self._status(node)
 
+    def _text(self, content: Any) -> str:
+        """Format an input, without the name of the built-in protocol around it."""
+        is_wrapped = self._protocol and isinstance(content, dict) and list(content) == [self._protocol]
+        return _TEXT.repr(content[self._protocol] if is_wrapped else content)
+
     def _add(self, handled: Mapping[str, Any]) -> None:
         node, kind, sender = handled["node"], handled["kind"], handled["sender"]
-        content = {"start": "", "notice": f"{sender} has crashed"}.get(kind, _TEXT.repr(handled["content"]))
+        content = {"start": "", "notice": f"{sender} has crashed"}.get(kind, self._text(handled["content"]))
         step = _Step(self._world.now, node, kind, handled["label"], content, sender if kind == "message" else None)
         if waiting := self._arrived[node, sender, step.label]:
             number = handled["id"] if handled["id"] in waiting else waiting[0]
@@ -117,7 +122,7 @@ class _Observer:
         elif row.kind == "reply" and step is not None:
             op = self._world.op(row.id)
             result = "" if op["result"] is None and op["kind"] != "read" else f" {_TEXT.repr(op['result'])}"
-            step.replies.append(f"{op['outcome']}{result} to {_TEXT.repr(op['call'])}")
+            step.replies.append(f"{op['outcome']}{result} to {self._text(op['call'])}")
 
 
 def _differences(name: str, old: Any, new: Any, depth: int = 0) -> Iterator[tuple[str, str, str]]:
@@ -165,7 +170,9 @@ def _needed(steps: list[_Step], culprit: _Step | None) -> list[_Step]:
             needed |= {step, step.sent_in}
             if step.sender == step.node:
                 local.add((step.node, step.time_ns))
-    return [step for step in steps if step in needed]
+    others = [step for step in steps if step in needed and (step.kind != "start" or step is culprit)]
+    involved = {name for step in others for name in (step.node, step.sender)}
+    return [step for step in steps if step in needed and step.node in involved]
 
 
 def story_of(run: Run, seed: int, plan: Plan, title: str, broken: str, max_steps: int, remark: str) -> Story:

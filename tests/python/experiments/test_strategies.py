@@ -557,3 +557,14 @@ def test_the_grader_takes_points_from_a_raft_that_commits_unverified_entries(tmp
     rows = csv.DictReader(Path("grades", "scores.csv").read_text(encoding="utf-8-sig").splitlines())
     full_marks = {Path(row["report"]).parts[0].partition(".")[0]: row["score"] == row["maximum"] for row in rows}
     assert full_marks == {"unsafe": False, "safe": True}
+
+
+@pytest.mark.thorough
+def test_a_story_omits_idle_nodes_and_the_name_of_the_protocol():
+    def make(seed):
+        return dl.Raft(3, seed=seed, disk=dl.Disk(sync="5ms"), unsafe_skip_sync=True)
+
+    story = dl.swarm(make, runs=1, seed=6, until="5s").failures[0].shrink().story()
+    starts = {it.node for it in story.steps if it.kind == "start"}
+    assert starts <= {it.node for it in story.steps if it.kind != "start"}
+    assert "request_vote" in str(story) and "'raft'" not in str(story)
