@@ -16,7 +16,11 @@ NEEDS = {dl.Dsm: {"variables": {"x": ("P", 0)}, "protocol": "ivy"}}
 
 def audit(cluster, seconds):
     """Check the cluster's next steps, and return the largest size in bytes of each kind of value."""
-    sizes = _core.audit_codec(cluster._world, round((cluster.now + seconds) * 1e9))
+    sizes, end = {}, round((cluster.now + seconds) * 1e9)
+    for at in sorted({at for at, *_ in cluster._scheduled if at < end}):  # the audit runs no scheduled Python code
+        sizes |= _core.audit_codec(cluster._world, at)
+        cluster.run(until=f"{at}ns")
+    sizes |= _core.audit_codec(cluster._world, end)
     assert {"message", "state", "disk"} <= {category for category, _ in sizes}
     return sizes
 
@@ -44,7 +48,8 @@ def test_the_rare_paths_of_mutant_scenarios_survive_serialization(system, name):
     scenario = system._mutant_scenarios[name]
     cluster = system(**scenario.options)
     scenario.prepare(cluster)
-    audit(cluster if scenario.begin else busy(cluster), 3)
+    has_own_requests = scenario.begin and (cluster._scheduled or cluster.pending())
+    audit(cluster if has_own_requests else busy(cluster), 3)
 
 
 @pytest.mark.parametrize(
