@@ -15,6 +15,8 @@ from ..errors.guesses import missing_attribute
 
 __all__ = ["LoadSummary"]
 
+LATE_SECONDS = 1.0
+
 
 class LoadSummary(Savable, dict[str, float]):
     """The results of a workload in numbers, as :meth:`Load.summary` returns them.
@@ -88,12 +90,17 @@ class LoadSummary(Savable, dict[str, float]):
 
         return [[name, text(name, value)] for name, value in self.items()]
 
+    def _remarks(self) -> list[str]:
+        """Return a remark if late responses may hide an outage from the availability."""
+        remark = 'The availability counts late responses too; load.within("1s") takes a deadline.'
+        return [remark] if self["p99"] > LATE_SECONDS and self["ok"] else []
+
     def __repr__(self) -> str:
-        return "\n".join(f"{name:<13}{text:>10}" for name, text in self._rows())
+        return "\n".join([*(f"{name:<13}{text:>10}" for name, text in self._rows()), *self._remarks()])
 
     def _repr_html_(self) -> str:
-        rows = self._rows()
-        return table([name for name, _ in rows], [[text for _, text in rows]], "Summary of a workload")
+        rows, caption = self._rows(), ". ".join(["Summary of a workload", *self._remarks()])
+        return table([name for name, _ in rows], [[text for _, text in rows]], caption)
 
 
 def summarize(

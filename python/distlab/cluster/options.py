@@ -65,6 +65,16 @@ def as_data(
     return config
 
 
+_ADVICE = {
+    **dict.fromkeys(("places", "region", "regions"), "pass network=dl.Network(places=..., between=...)"),
+    **dict.fromkeys(("latency", "loss", "bandwidth"), "that is an option of network=dl.Network(...)"),
+    **dict.fromkeys(("priority", "priorities"), "the workload() of a LoadBalancer takes priority="),
+    **dict.fromkeys(("log", "logs"), "workload() and compare_policies() take a log of requests as trace="),
+    "speed": "to replay requests faster, pass trace=dl.RequestTrace.read(path, speed=2)",
+}
+"""What to write instead of the options that users often guess."""
+
+
 def rejects_unknown_options(constructor: Callable[_P, None]) -> Callable[_P, None]:
     """Decorate the base constructor to reject unknown options, naming the subclass that the user called."""
     known = inspect.signature(constructor).parameters
@@ -72,7 +82,8 @@ def rejects_unknown_options(constructor: Callable[_P, None]) -> Callable[_P, Non
     @wraps(constructor)
     def checked(*given: _P.args, **options: _P.kwargs) -> None:
         if unknown := sorted(options.keys() - known.keys()):
-            raise TypeError(f"{type(given[0]).__name__}() got an unexpected keyword argument {unknown[0]!r}")
+            hint = f": {_ADVICE[unknown[0]]}" if unknown[0] in _ADVICE else ""
+            raise TypeError(f"{type(given[0]).__name__}() got an unexpected keyword argument {unknown[0]!r}{hint}")
         constructor(*given, **options)
 
     return checked

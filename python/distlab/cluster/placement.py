@@ -89,6 +89,7 @@ class Placed:
         None  # the region of each initial or named node in index order, then of OTHERS
     )
     _placed_count: int = 0  # the number of nodes whose indexes have been verified
+    _unasked_clients: tuple[str, ...] = ()  # the clients that exist only because places names them
 
     def _assign_regions(self, sites: Mapping[str, int], initial: Iterable[str]) -> list[int]:
         """Assign indexes to the initial and the named nodes, and return the simulator's list of regions."""
@@ -109,6 +110,20 @@ class Placed:
         if typos := [it for it in missing if it.rstrip(digits) in stems]:
             warn_no_effect(f"places: {typos[0]!r} has no effect unless you add a server with that name. Check it")
 
+    def _warn_of_idle_clients(self) -> None:
+        """Warn once if the names in ``places`` may be typos: a workload has used none of them."""
+        if not self._unasked_clients or not self._world.workloads():
+            return
+        if not ((ops := self._world.outcomes())["load"] >= 0).any():
+            return
+        senders = [self._world.names[index] for index in sorted(set(ops["node"].tolist()))]
+        unasked, self._unasked_clients = self._unasked_clients, ()
+        if not any(name in (self._node_regions or ()) for name in senders):
+            warn_no_effect(
+                f"places: {unasked[0]!r} has had no effect: no client of that name has sent a request, and "
+                f"{senders[0]!r} is in the region of '*'. Name each client in full, as in workload([{unasked[0]!r}])"
+            )
+
     def _spawn_in_regions(self, nodes: Mapping[str, Any]) -> None:
         """Add nodes to the world. Named clients with lower indexes are created first."""
         rest = dict(nodes)
@@ -120,6 +135,7 @@ class Placed:
                     self._world.spawn({name: rest.pop(name)})
                 elif rest and hasattr(self, "client"):
                     cast("Any", self).client(name)
+                    self._unasked_clients += (name,)
                 elif rest:
                     raise _out_of_order(self._node_regions, next(iter(rest)))
         if rest or not nodes:

@@ -36,6 +36,7 @@ KEY_OPTIONS = ("keys", "reads", "mix", "width")
 
 
 _ADVICE = {
+    "region": "name the clients, and give their regions in dl.Network(places=...)",
     **dict.fromkeys(("duration", "end", "stop"), "give the simulated time at which it ends, as in until={value}"),
     **dict.fromkeys(("requests", "count", "n", "operations"), "use limit={value}"),
     **dict.fromkeys(("rps", "qps", "throughput"), "use rate={value}"),

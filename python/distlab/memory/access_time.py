@@ -331,7 +331,10 @@ def _with_defaults(given: Mapping[str, Any], unknown: str | None = None) -> dict
             raise ParameterError("fault_rate", terms["fault_rate"], "either fault_rate or p, which is 1 - fault_rate")
         rate = _rate("fault_rate", terms.pop("fault_rate"))
         terms["p"] = 1 - rate
-        if rate.any() and not has_fault_time and unknown != "S":
+        if rate.any() and unknown != "h" and (_numbers("h", terms["h"]) == 1).all():
+            advice = "it is a share of the TLB misses. For a share of all accesses, pass h=0, t=0 and n=0"
+            warn_at_caller(f"fault_rate has no effect with h=1: {advice}", RuntimeWarning)
+        elif rate.any() and not has_fault_time and unknown != "S":
             warn_at_caller("page faults take no time without S: give their service time, as in S='8ms'", RuntimeWarning)
     elif "p" in terms and has_fault_time and _looks_like_a_fault_rate(p := _numbers("p", terms["p"]).max(initial=0)):
         problem = f"p={p:g} is the page hit rate, so {100 * (1 - p):.9g} % of the page table walks end in a page fault"

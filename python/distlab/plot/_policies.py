@@ -99,9 +99,8 @@ def _over_time(found: TraceComparison, ax: Axes | None, quantity: str) -> Axes:
     count = int(np.clip(len(found.times) // REQUESTS_PER_BIN, 1, MAX_BINS))
     edges = np.linspace(0, found.times[-1] or 1, count + 1)
     rates = np.histogram(found.times, edges)[0] / np.diff(edges)
-    label = (
-        f"requests / s (peak {rates.max():,.3g})" if rates.max() < 999 else f"requests / s (peak {rates.max():,.0f})"
-    )
+    peak = f"{rates.max():.3g}" if rates.max() < 999 else f"{rates.max():,.0f}"
+    label = f"arrivals, on their own scale\n(peak {peak} / s)"
     ax.stairs(0.3 * rates / rates.max(), edges, fill=True, color="0.9", transform=ax.get_xaxis_transform(), label=label)
     if quantity == "p99":
         count = min(count, max(len(found.times) // REQUESTS_PER_P99_BIN, MIN_P99_BINS))

@@ -294,7 +294,7 @@ def _explain(ax: Axes, trace: Any, rows: Trace, window: tuple[float, float], *, 
     else:
         reason = "No event in the window matches nodes, kinds, labels and notes. Select more of them."
     if gap is not None and len(rows.time):
-        reason = f"{reason} {gap}" if window[0] > rows.time.max() or not rows.time.any() else gap
+        reason = f"{gap} {reason}" if window[0] > rows.time.max() or not rows.time.any() else gap
     nothing_to_draw(ax, reason)
 
 

@@ -127,7 +127,7 @@ def _synod(picture: Picture, synod: Any) -> Axes:
             ballot, value = state["accepted"]
             lines = [f"accepted {short(value)}", f"in {ballot_text(ballot)}"]
             if state["promised"] != ballot:
-                lines = [f"promised {ballot_text(state['promised'])}", f"has {short(value)}"]
+                lines = [f"promised {ballot_text(state['promised'])}", f"has {short(value)} of {ballot_text(ballot)}"]
             return Phase(short(value), "\n".join(lines)), (ballot, short(value))
         ballot = ballot_text(state["ballot"])
         if state["role"] == "preparing":

@@ -161,3 +161,11 @@ def test_the_throughput_of_an_overloaded_server_is_its_capacity(end):
     load = pool.workload(rate=200, arrivals="fixed", **end)
     pool.run(until="60s")
     assert load.throughput == pytest.approx(100) and load.summary().availability == 1
+
+
+def test_a_summary_says_when_its_availability_counts_late_responses():
+    raft = dl.Raft(3, seed=1)
+    load = raft.workload(rate=50, until="5s")
+    raft.at("2s").crash("n0", "n1", duration="2s").run(until="7s")
+    assert "late responses" in repr(load.summary("2s", "4s"))
+    assert "late responses" not in repr(load.summary("1s", "1.5s"))

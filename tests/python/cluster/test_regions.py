@@ -90,3 +90,21 @@ def test_a_system_that_cannot_reorder_its_clients_says_so():
 def test_other_forms_are_refused_with_the_right_one(places, between, advice):
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match=advice):
         dl.Network(places=places, between=between)
+
+
+@pytest.mark.parametrize("name", ["c*", "clients", "alcie"])
+def test_a_client_that_never_sends_is_reported_once(name):
+    raft = single_server({name: "us", "*": "eu"}, "40ms")
+    raft.workload(clients=2, rate=50, until="3s")
+    with pytest.warns(dl.NoEffectWarning, match="has had no effect: no client of that name"):
+        raft.run(until="2s")
+    raft.run(until="3s")
+
+
+@pytest.mark.parametrize(
+    "guess",
+    [lambda: dl.Raft(3, regions=["eu"]), lambda: dl.Raft(3, places=["eu"]), lambda: dl.Raft(3).workload(region="eu")],
+)
+def test_a_guess_at_regions_names_the_right_option(guess):
+    with pytest.raises(TypeError, match=r"Network\(places="):
+        guess()

@@ -73,3 +73,9 @@ def test_wrong_rates_are_refused(call, message):
 def test_a_guessed_name_points_to_the_right_one(guess, name):
     with pytest.raises(AttributeError, match=f"distlab.{name}"):
         getattr(dl, guess)
+
+
+def test_faults_without_tlb_misses_warn_and_the_advice_gives_the_textbook_answer():
+    with pytest.warns(RuntimeWarning, match="no effect with h=1"):
+        emat(h=1, t=0, m=200, n=0, fault_rate=0.001, S="8ms")
+    assert emat(h=0, t=0, m=200, n=0, fault_rate=0.001, S="8ms") == pytest.approx(8_200, abs=0.5)
