@@ -34,7 +34,7 @@ _LABELS = {"mean": "mean latency", "p50": "median latency", "p99": "p99 latency"
 
 
 @literal_text
-def policies(found: Any, ax: Axes | None = None, *, quantity: str | None = None) -> Axes:
+def policies(found: Any, ax: Axes | None = None, *, quantity: str = "mean") -> Axes:
     """Plot the latency of balancing policies against the utilization, or for a trace against time.
 
     Points are measured, and dashed lines are formulas. A point at which requests failed has a ring and their share
@@ -46,8 +46,8 @@ def policies(found: Any, ax: Axes | None = None, *, quantity: str | None = None)
         The result of :func:`distlab.compare_policies`.
     ax : matplotlib.axes.Axes, optional
         The axes to draw on; by default those of a new figure.
-    quantity : {"mean", "p50", "p99", "failed"}, optional
-        The statistic of latency to draw, or the share of requests that failed; by default the mean, or for a trace p99.
+    quantity : {"mean", "p50", "p99", "failed"}
+        The statistic of latency to draw, or the share of requests that failed.
 
     Returns
     -------
@@ -63,11 +63,11 @@ def policies(found: Any, ax: Axes | None = None, *, quantity: str | None = None)
     """
     from ..systems.load_balancer import PolicyComparison, TraceComparison
 
-    if isinstance(found, TraceComparison):
-        return _over_time(found, ax, units.choice("p99" if quantity is None else quantity, "quantity", tuple(_LABELS)))
-    if not isinstance(found, PolicyComparison):
+    if not isinstance(found, PolicyComparison | TraceComparison):
         raise ParameterTypeError("found", found, "the result of distlab.compare_policies")
-    quantity = units.choice("mean" if quantity is None else quantity, "quantity", tuple(_LABELS))
+    quantity = units.choice(quantity, "quantity", tuple(_LABELS))
+    if isinstance(found, TraceComparison):
+        return _over_time(found, ax, quantity)
     ax = given.axes(ax, (7.6, 4.2))
     order = np.argsort(found.utilization)
     loads, measured = found.utilization[order], getattr(found, quantity)

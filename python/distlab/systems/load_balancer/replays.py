@@ -90,7 +90,7 @@ class TraceComparison(Savable):
         names = ("mean", "p50", "p99", "failed", "tries")
         return Columns(policy=list(self.latency), **{it: np.array(list(getattr(self, it).values())) for it in names})
 
-    def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
+    def plot(self, ax: Axes | None = None, *, quantity: str = "p99") -> Axes:
         """Plot the arrivals, and each policy's latency over time: :func:`distlab.plot.policies`.
 
         Examples
@@ -99,7 +99,7 @@ class TraceComparison(Savable):
         >>> dl.compare_policies(["random"], trace=[0.1, 0.2, 0.3]).plot().get_ylabel()
         'p99 latency'
         """
-        return _deferred.plot.policies(self, ax, **options)
+        return _deferred.plot.policies(self, ax, quantity=quantity)
 
     def _rows(self) -> list[list[str]]:
         def duration(seconds: float) -> str:
