@@ -124,8 +124,8 @@ class TransactionPending(DistlabError, RuntimeError):
     --------
     >>> import distlab as dl
     >>> bank = dl.Spanner(groups=1, seed=1).run_for("1s")
-    >>> for server in bank.replicas("g0"):
-    ...     bank.crash(server)
+    >>> bank.crash(*bank.replicas("g0"))
+    <Spanner of 3 nodes at 1 s, seed 1, 1 groups>
     >>> with bank.client("ann").begin() as txn:
     ...     txn.put("x", 1)
     Traceback (most recent call last):
