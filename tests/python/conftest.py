@@ -4,6 +4,7 @@ import gc
 import os
 import signal
 
+import hypothesis
 import pytest
 
 from support.tiers import FULL, QUICK, TIER, sample
@@ -19,6 +20,11 @@ if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
 
 # Each process that imports numpy would start a BLAS thread for each core, and these spin while they wait.
 os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
+
+
+# No test depends on wall time. In a new environment, the first draw of text alone can take a second.
+hypothesis.settings.register_profile("untimed", deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow])
+hypothesis.settings.load_profile("untimed")
 
 
 def pytest_configure():
