@@ -72,7 +72,7 @@ _ADVICE = {
     **dict.fromkeys(("log", "logs"), "workload() and compare_policies() take a log of requests as trace="),
     "speed": "to replay requests faster, pass trace=dl.RequestTrace.read(path, speed=2)",
 }
-"""What to write instead of the options that users often guess."""
+"""The hint in the error for an unknown option, by the name of that option."""
 
 
 def rejects_unknown_options(constructor: Callable[_P, None]) -> Callable[_P, None]:
