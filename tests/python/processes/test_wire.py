@@ -262,6 +262,19 @@ def test_a_script_with_a_missing_interpreter_cannot_be_started(clock, tmp_path):
         dl.Processes(path, 1, clock=clock)
 
 
+def test_a_failure_before_the_first_wait_is_raised(clock, monkeypatch):
+    wait_for = dl.Processes._wait_for
+
+    def wait_late(cluster, condition):
+        with pytest.raises(dl.LiveError):
+            cluster.run_for("30s")
+        wait_for(cluster, condition)
+
+    monkeypatch.setattr(dl.Processes, "_wait_for", wait_late)
+    with pytest.raises(dl.LiveError, match="n0 exited with status 3"):
+        dl.Processes(["sh", "-c", "sleep 0.01; exit 3"], 1, clock=clock)
+
+
 JAVASCRIPT = """
 require("readline").createInterface({input: process.stdin}).on("line", line => {
   const {src, dest, body} = JSON.parse(line);

@@ -61,6 +61,13 @@ fn real_launcher(_: &Settings, _: &Waiter) -> PyResult<Box<dyn Launcher>> {
 pub struct PyRouter(Py<PyWorld>);
 
 impl PyRouter {
+    /// Evaluates a condition. Raises the failure of a program, after which conditions hold vacuously.
+    fn holds(&self, py: Python<'_>, condition: fn(&Router) -> bool) -> PyResult<bool> {
+        let inner = self.engine().open()?;
+        inner.ensure_running(py)?;
+        Ok(condition(inner.driver()))
+    }
+
     fn engine(&self) -> &Engine {
         &self.0.get().0
     }
@@ -96,12 +103,12 @@ impl PyRouter {
         Ok(Self(world.clone().unbind()))
     }
 
-    fn is_ready(&self) -> PyResult<bool> {
-        Ok(self.engine().open()?.driver::<Router>().is_ready())
+    fn is_ready(&self, py: Python<'_>) -> PyResult<bool> {
+        self.holds(py, Router::is_ready)
     }
 
-    fn is_idle(&self) -> PyResult<bool> {
-        Ok(self.engine().open()?.driver::<Router>().is_idle())
+    fn is_idle(&self, py: Python<'_>) -> PyResult<bool> {
+        self.holds(py, Router::is_idle)
     }
 
     fn pid(&self, node: &Object<'_>) -> PyResult<Option<u32>> {
