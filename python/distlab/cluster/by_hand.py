@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Self, cast
 from .. import units
 from .._aliases import aliases
 from ..errors import ParameterError
+from ..errors.no_effect import warn_no_effect
 from ..units import Duration
 from .journal import Journal, journaled
 
@@ -27,6 +28,9 @@ class ByHand(Journal):
     _world: World
 
     def _known(self, name: str) -> str:
+        raise TypeError("only a Cluster has nodes")  # pragma: no cover
+
+    def _check_service(self, takes: Any, node: str | None, kind: str | None) -> None:
         raise TypeError("only a Cluster has nodes")  # pragma: no cover
 
     def _annotating_violations(self) -> AbstractContextManager[None]:
@@ -114,10 +118,21 @@ class ByHand(Journal):
             if id is not None
             else [it["id"] for it in self.pending(**{"kind": "message", **filters})]
         )
+        if not chosen and filters.get("kind", "message") == "message":
+            self._warn_of_unknown_labels(filters.get("label"))
         with self._annotating_violations():
             for one in chosen:
                 act(one)
         return len(chosen)
+
+    def _warn_of_unknown_labels(self, labels: Any) -> None:
+        """Warn of a label that no message can have. Nodes written in Python may send any label."""
+        for label in _members(labels):
+            try:
+                self._check_service(0, None, label)
+            except ParameterError:
+                in_flight = ", ".join(sorted({row["label"] for row in self.messages})) or "none"
+                warn_no_effect(f"label={label!r} has no effect: no node sends such messages. In flight: {in_flight}")
 
     @journaled
     def fire(self, node: str, timer: Any) -> Self:

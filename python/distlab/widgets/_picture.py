@@ -90,6 +90,8 @@ class Picture:
         >>> text.startswith("<!DOCTYPE html>")
         True
         """
+        if path is not None and (notice := self.payload.get("notice")):
+            warn_vacuous(notice)
         text = page(source(self._module), self.payload | self._values(), self.payload["title"] or self._kind)
         return written(text, path)
 

@@ -127,3 +127,15 @@ def test_a_log_normal_has_its_median_and_p99():
 def test_a_log_normal_needs_one_valid_spread(options):
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match="p99"):
         dl.LogNormal("10ms", **options)
+
+
+def test_a_misspelled_label_warns_and_one_that_is_not_in_flight_does_not():
+    raft = dl.Raft(3, manual=True).campaign("n0")
+    assert raft.deliver(label="append_entries") == 0
+    with pytest.warns(dl.NoEffectWarning, match=r"'vote_request'.*In flight: .*vote"):
+        assert raft.deliver(label="vote_request") == 0
+
+
+def test_writing_a_diagram_without_recorded_messages_warns(tmp_path):
+    with pytest.warns(dl.VacuousWarning, match="Messages were not recorded"):
+        dl.spacetime(dl.Raft(3).run_for("1s")).to_html(tmp_path / "run.html")
