@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 
 use distlab_data::{Deserialize, Serialize};
 
+use super::backlog::{Backlog, Job, NewTimes, Slowdown};
 use super::distribution::Distribution;
 use super::error::Error;
 use super::protocol::{NodeId, OpId, Protocol, Storage, Time};
@@ -99,6 +100,11 @@ pub(super) struct Disk<P: Protocol> {
     /// The time at which the disk finishes its queued work.
     #[serde(default)]
     free_at: Time,
+    #[serde(default)]
+    backlog: Backlog,
+    /// The sync in progress on a disk without a speed, which does not wait for the backlog.
+    #[serde(default)]
+    unqueued_sync: Backlog,
     /// The durations of the next syncs, if they were sampled in advance. Only nodes that cannot be saved do
     /// that.
     #[serde(skip)]
@@ -121,6 +127,8 @@ impl<P: Protocol> Disk<P> {
             extra: 0,
             full: false,
             free_at: 0,
+            backlog: Backlog::default(),
+            unqueued_sync: Backlog::default(),
             planned: VecDeque::new(),
         }
     }
@@ -164,38 +172,44 @@ impl<P: Protocol> Disk<P> {
         self.outbox.push_back((self.written, held));
     }
 
-    /// Queues a read or write of `bytes` bytes, and returns the time at which it completes.
-    pub(super) fn work(&mut self, bytes: u64, model: &DiskModel, now: Time) -> Time {
-        let duration = model.speed.map_or(0, |speed| transfer_time(bytes, speed));
-        let duration = if self.factor == 1.0 { duration } else { (duration as f64 * self.factor) as Time };
-        self.free_at = self.free_at.max(now).saturating_add(duration).saturating_add(self.extra);
+    /// Queues a read or write of `bytes` bytes, and returns the time at which event `number` completes it.
+    pub(super) fn work(&mut self, bytes: u64, model: &DiskModel, now: Time, number: u64) -> Time {
+        self.enqueue(model.speed.map_or(0, |speed| transfer_time(bytes, speed)), now, number)
+    }
+
+    fn enqueue(&mut self, work: Time, now: Time, number: u64) -> Time {
+        self.free_at = self.free_at.max(now).saturating_add(self.slowdown().duration(work));
+        self.backlog.push(now, Job { number, work, end: self.free_at });
         self.free_at
     }
 
-    /// Starts a sync if one is needed and none is in progress. Returns the delay until it completes.
-    pub(super) fn begin_sync(&mut self, model: &DiskModel, now: Time) -> Option<Time> {
+    /// Starts a sync if one is needed and none is in progress. Returns the delay until event `number` completes it.
+    pub(super) fn begin_sync(&mut self, model: &DiskModel, now: Time, number: u64) -> Option<Time> {
         if self.syncing.is_some() || self.full || self.written == self.synced {
             return None;
         }
         self.syncing = Some(self.written);
         let duration = self.planned.pop_front().unwrap_or_else(|| model.sync.sample(&mut self.rng));
-        let duration = self.slowed(duration);
         if model.speed.is_none() {
-            return Some(duration);
+            let job =
+                Job { number, work: duration, end: now.saturating_add(self.slowdown().duration(duration)) };
+            let delay = job.end - now;
+            self.unqueued_sync.clear();
+            self.unqueued_sync.push(now, job);
+            return Some(delay);
         }
-        self.free_at = self.free_at.max(now).saturating_add(duration);
-        Some(self.free_at - now)
+        Some(self.enqueue(duration, now, number) - now)
     }
 
     /// Samples the duration of the next sync that has none yet, and returns it.
     pub(super) fn plan_sync(&mut self, model: &DiskModel) -> Time {
         let duration = model.sync.sample(&mut self.rng);
         self.planned.push_back(duration);
-        self.slowed(duration)
+        self.slowdown().duration(duration)
     }
 
-    fn slowed(&self, duration: Time) -> Time {
-        ((duration as f64 * self.factor) as Time).saturating_add(self.extra)
+    fn slowdown(&self) -> Slowdown {
+        Slowdown { factor: self.factor, extra: self.extra }
     }
 
     pub(super) fn status(&self, model: &DiskModel) -> SyncStatus {
@@ -293,6 +307,7 @@ impl<P: Protocol> Disk<P> {
 
     fn interrupt(&mut self) {
         (self.syncing, self.free_at) = (None, 0);
+        self.backlog.clear();
         self.planned.clear();
         self.boot += 1;
     }
@@ -339,8 +354,14 @@ impl<P: Protocol> Disk<P> {
         self.lies = lies;
     }
 
-    pub(super) fn set_slow(&mut self, factor: f64, extra: Time) {
-        (self.factor, self.extra) = (factor, extra);
+    /// Changes the speed of the disk, and returns the new ends of its unfinished work.
+    pub(super) fn set_slow(&mut self, now: Time, new: Slowdown) -> NewTimes {
+        let old = self.slowdown();
+        (self.factor, self.extra) = (new.factor, new.extra);
+        let mut ends = self.backlog.change_speed(now, old, new);
+        self.free_at = ends.values().next_back().copied().unwrap_or(self.free_at);
+        ends.extend(self.unqueued_sync.change_speed(now, old, new));
+        ends
     }
 
     pub(super) fn set_full(&mut self, full: bool) {

@@ -1,5 +1,6 @@
 //! The protocol interface ([`Protocol`], [`Cx`]) and the deterministic discrete-event simulator that runs
 //! protocols ([`World`]).
+mod backlog;
 mod bytes;
 mod chunked;
 mod clock;

@@ -3,6 +3,7 @@ use std::collections::VecDeque;
 
 use distlab_data::{Deserialize, Serialize};
 
+use super::backlog::Backlog;
 use super::clock::{Clock, Wander};
 use super::disk::Disk;
 use super::fingerprint::Fingerprint;
@@ -97,6 +98,8 @@ pub(super) struct Processor {
     /// its first byte to its last.
     #[serde(default)]
     pub(super) lasted: VecDeque<(u64, Time)>,
+    #[serde(default)]
+    pub(super) backlog: Backlog,
 }
 
 /// An active omission fault: the node drops some messages that it sends or receives.
@@ -124,7 +127,8 @@ impl<P: Protocol> Node<P> {
     pub(super) fn new(name: String, node: P, id: NodeId, seed: u64) -> Self {
         let stream = |purpose| Rng::stream(seed, purpose, id.0, 0);
         let (rng, lasted) = (stream(Purpose::Service), VecDeque::new());
-        let processor = Processor { rng, free_at: 0, factor: 1.0, extra: 0, lasted };
+        let processor =
+            Processor { rng, free_at: 0, factor: 1.0, extra: 0, lasted, backlog: Backlog::default() };
         let machine = Machine {
             disk: Disk::new(stream(Purpose::Disk)),
             clock: Clock::default(),
@@ -181,6 +185,7 @@ impl<P: Protocol> Node<P> {
         machine.paused = false;
         machine.processor.free_at = now;
         machine.processor.lasted.clear();
+        machine.processor.backlog.clear();
         true
     }
 

@@ -2,6 +2,7 @@
 //! an event and each comparison is a single integer comparison.
 use distlab_data::{Deserialize, Serialize};
 
+use super::backlog::NewTimes;
 use super::protocol::Time;
 
 /// The number of key bits that hold the event's slab index.
@@ -162,7 +163,7 @@ impl<T> Queue<T> {
         } else {
             self.front.add(key);
             if self.front.keys().len() > MAX_FRONT {
-                self.redistribute();
+                self.redistribute(self.keys().collect());
             }
         }
     }
@@ -214,6 +215,23 @@ impl<T> Queue<T> {
             self.filled &= !(1 << bucket_index);
         }
         Some((time_of(key), self.take(key)))
+    }
+
+    /// Moves each event that has a new time and for which `applies` is true. Takes O(n) time.
+    pub(crate) fn reschedule(&mut self, times: &NewTimes, applies: fn(&T) -> bool) {
+        if times.is_empty() || self.len == 0 {
+            return;
+        }
+        let moved = |old: Key| match times.get(&number_of(old)) {
+            Some(&at) if applies(self.event(old)) => key(at, number_of(old), slot_of(old) as u32),
+            _ => old,
+        };
+        self.redistribute(self.keys().map(moved).collect());
+    }
+
+    /// Returns the next sequence number, without allocating it.
+    pub(crate) fn next_number(&self) -> u64 {
+        self.numbers
     }
 
     /// Returns the event with the given sequence number, and its time. Takes O(n) time.
@@ -295,10 +313,9 @@ impl<T> Queue<T> {
         }
     }
 
-    /// Redistributes all keys over the buckets, after the front has exceeded its maximum size.
+    /// Redistributes all `keys` over the buckets, after the front has grown too large or times have changed.
     #[cold]
-    fn redistribute(&mut self) {
-        let mut keys: Vec<Key> = self.keys().collect();
+    fn redistribute(&mut self, mut keys: Vec<Key>) {
         self.front.clear();
         self.buckets.iter_mut().for_each(Vec::clear);
         self.filled = 0;

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use distlab_data::{Deserialize, Serialize};
 use serde::Serializer;
 
+use super::backlog::NewTimes;
 use super::protocol::Time;
 
 /// The state of one timer: its deadline and its entry in the event queue.
@@ -242,6 +243,20 @@ impl<T: Ord + Clone> Timers<T> {
         }
         needed.sort_by(|a, b| a.0.cmp(&b.0));
         needed
+    }
+
+    /// Moves the timers of tasks to their new ends. Returns the entries of the event queue that must come earlier.
+    pub(crate) fn reschedule_work(&mut self, ends: &NewTimes) -> NewTimes {
+        let mut moved = NewTimes::new();
+        for slot in self.slots.list.iter_mut().chain(self.slots.overflow.values_mut()) {
+            let Some(&end) = ends.get(&slot.number) else { continue };
+            slot.at = end;
+            if let Some((at, entry)) = slot.queued.as_mut().filter(|(at, _)| *at > end) {
+                *at = end;
+                moved.insert(*entry, end);
+            }
+        }
+        moved
     }
 
     /// Drops idle slots periodically, so that names that are used only once do not accumulate. A slot is kept

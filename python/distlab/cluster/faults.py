@@ -297,8 +297,8 @@ class FaultVerbs(RenamedMethods):
     ) -> Self:
         """Multiply the service time of nodes by ``factor`` and add ``extra``. The defaults end the fault.
 
-        The service time is 0 unless the cluster has ``service=``, so ``factor`` alone needs that option. An input
-        gets its service time when it arrives, so a backlog that builds up during the fault stays slow after the repair.
+        The service time is 0 unless the cluster has ``service=``, so ``factor`` alone needs that option. The fault
+        and its repair also change the speed of the inputs that are queued or in service.
         """
         return self._on_each((node, *others), "slow", _slowdown(factor, extra), duration)
 

@@ -1,5 +1,6 @@
 //! Fault injection: validates faults and applies them to the world.
 use super::{Event, Handoff, World};
+use crate::backlog::Slowdown;
 use crate::clock::Wander;
 use crate::error::Error;
 use crate::fault::{Crash, Fault};
@@ -119,10 +120,7 @@ impl<P: Protocol> World<P> {
             Fault::Recover { .. } => return self.recover(node),
             Fault::Pause { .. } => self.nodes[node.index()].machine.paused = true,
             Fault::Resume { .. } => return self.resume(node),
-            Fault::Slow { factor, extra, .. } => {
-                let processor = &mut self.nodes[node.index()].machine.processor;
-                (processor.factor, processor.extra) = (*factor, *extra);
-            }
+            &Fault::Slow { factor, extra, .. } => self.slow_processor(node, Slowdown { factor, extra }),
             Fault::Cut { from, to, oneway } => self.set_cut(*from, *to, *oneway, true),
             Fault::Mend { from, to, oneway } => self.set_cut(*from, *to, *oneway, false),
             Fault::Partition { groups } => self.partition(groups),
@@ -162,9 +160,7 @@ impl<P: Protocol> World<P> {
             Fault::DiskLie { probability, .. } => {
                 self.nodes[node.index()].machine.disk.set_lies(*probability)
             }
-            Fault::DiskSlow { factor, extra, .. } => {
-                self.nodes[node.index()].machine.disk.set_slow(*factor, *extra)
-            }
+            &Fault::DiskSlow { factor, extra, .. } => self.slow_disk(node, Slowdown { factor, extra }),
             Fault::DiskFull { full, .. } => {
                 self.nodes[node.index()].machine.disk.set_full(*full);
                 self.settle_disk(node);
@@ -327,6 +323,15 @@ impl<P: Protocol> World<P> {
         for (timer, at, number) in machine.timers.reclock(self.core.now, |due| clock.time_of(due)) {
             self.core.queue.push_numbered(at, number, Event::Timer { node: id, timer });
         }
+    }
+
+    /// Changes the speed of a node's disk, also for the reads, writes and syncs in its queue.
+    fn slow_disk(&mut self, node: NodeId, slowdown: Slowdown) {
+        let machine = &mut self.nodes[node.index()].machine;
+        let ends = machine.disk.set_slow(self.core.now, slowdown);
+        self.core.queue.reschedule(&ends, |event| matches!(event, Event::Sync { .. }));
+        let moved = machine.timers.reschedule_work(&ends);
+        self.core.queue.reschedule(&moved, |_| true);
     }
 }
 

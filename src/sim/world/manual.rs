@@ -291,6 +291,7 @@ impl<P: Protocol> World<P> {
             let processor = &mut node.machine.processor;
             (processor.free_at, processor.factor, processor.extra) = (0, 1.0, 0);
             processor.lasted.clear();
+            processor.backlog.clear();
             node.machine.resumed = (0, 0);
         }
         for index in 0..self.nodes.len() {

@@ -202,8 +202,8 @@ impl<P: Protocol> Port<'_, P> {
 
     fn work(&mut self, timer: P::Timer, Work::Disk(bytes): Work) {
         self.core.withdraw_expired(self.id, &timer);
-        let at = self.machine.disk.work(bytes, &self.core.disk_model, self.core.now);
         let number = self.core.queue.number();
+        let at = self.machine.disk.work(bytes, &self.core.disk_model, self.core.now, number);
         if self.machine.timers.arm_for_work(timer.clone(), at, number) {
             self.core.queue.push_numbered(at, number, Event::Timer { node: self.id, timer });
         }
@@ -228,7 +228,8 @@ impl<P: Protocol> Port<'_, P> {
                 HeldOutput::Reply(op, reply) => self.core.answer(self.id, op, reply),
             }
         }
-        if let Some(duration) = self.machine.disk.begin_sync(&self.core.disk_model, self.core.now) {
+        let number = self.core.queue.next_number();
+        if let Some(duration) = self.machine.disk.begin_sync(&self.core.disk_model, self.core.now, number) {
             let (node, boot) = (self.id, self.machine.disk.boot());
             self.core.queue.push(self.core.now.saturating_add(duration), Event::Sync { node, boot });
         }

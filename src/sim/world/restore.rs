@@ -118,6 +118,7 @@ impl<P: Protocol> World<P> {
             (machine.paused, machine.starts_on_resume) = (false, false);
             machine.waiting.clear();
             machine.processor.free_at = self.core.now;
+            machine.processor.backlog.clear();
             let id = NodeId(index as u32);
             *self.core.node_load.levels(id, self.core.now) = Levels::default();
             let mut port = Port { id, core: &mut self.core, machine, count, effects: 0 };

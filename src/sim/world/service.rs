@@ -3,6 +3,7 @@
 use distlab_data::{Deserialize, Serialize};
 
 use super::{Event, World};
+use crate::backlog::{Job, Slowdown};
 use crate::distribution::Distribution;
 use crate::error::Error;
 use crate::label::label;
@@ -64,11 +65,11 @@ impl<P: Protocol> World<P> {
         let machine = &mut self.nodes[id.index()].machine;
         let processor = &mut machine.processor;
         let best_match = if self.services.is_empty() { None } else { best_match(&self.services, id, &input) };
-        let service = match best_match.or(self.service.as_ref()) {
-            None => processor.extra,
+        let (work, service) = match best_match.or(self.service.as_ref()) {
+            None => (0, processor.extra),
             Some(service) => {
-                let takes = service.sample(&mut processor.rng) as f64 * processor.factor;
-                (takes as Time).saturating_add(processor.extra)
+                let work = service.sample(&mut processor.rng);
+                (work, Slowdown { factor: processor.factor, extra: processor.extra }.duration(work))
             }
         };
         if service == 0 && processor.free_at <= now || machine.remote {
@@ -84,10 +85,21 @@ impl<P: Protocol> World<P> {
             in_processor: true,
         };
         let number = self.core.queue.push(processor.free_at, event);
+        processor.backlog.push(now, Job { number, work, end: processor.free_at });
         if lasted > 0 {
             processor.lasted.push_back((number, lasted));
         }
         Ok(())
+    }
+
+    /// Changes the speed of a node's processor, also for the inputs in its queue.
+    pub(super) fn slow_processor(&mut self, node: NodeId, new: Slowdown) {
+        let processor = &mut self.nodes[node.index()].machine.processor;
+        let old = Slowdown { factor: processor.factor, extra: processor.extra };
+        (processor.factor, processor.extra) = (new.factor, new.extra);
+        let ends = processor.backlog.change_speed(self.core.now, old, new);
+        processor.free_at = ends.values().next_back().copied().unwrap_or(processor.free_at);
+        self.core.queue.reschedule(&ends, |_| true);
     }
 
     /// Restores the transfer time of the message whose service ends with event `number`, for cut-through

@@ -297,10 +297,10 @@ fn a_sync_queues_behind_disk_work() {
     let sync = Distribution::Constant(5 * MS);
     let disk = DiskModel { speed: Some(100_000_000), sync, ..DiskModel::default() };
     let mut own = crate::disk::Disk::<Carrier>::new(crate::Rng::from(1));
-    assert_eq!(own.work(1_000_000, &disk, 0), 10 * MS);
+    assert_eq!(own.work(1_000_000, &disk, 0, 1), 10 * MS);
     own.wrote(0, &disk);
-    assert_eq!(own.begin_sync(&disk, MS), Some(14 * MS));
-    assert_eq!(own.work(1_000_000, &disk, MS), 25 * MS);
+    assert_eq!(own.begin_sync(&disk, MS, 2), Some(14 * MS));
+    assert_eq!(own.work(1_000_000, &disk, MS, 3), 25 * MS);
 }
 
 #[test]
