@@ -774,6 +774,19 @@ class Content:
     def __hash__(self) -> int: ...
 
 @final
+class Addresses:
+    """The IPv4 addresses of a cluster's hosts, as numbers."""
+
+    @staticmethod
+    def chosen(ips: list[tuple[int, int]]) -> Addresses:
+        """Give the hosts with these indices these addresses. The others get addresses in 127.77.0.0/16."""
+    @staticmethod
+    def shared(ip: int) -> Addresses:
+        """Make all hosts share one address, the loopback addresses, and their ports."""
+    def of(self, index: int) -> int:
+        """Return the address of the host with this index."""
+
+@final
 class Kernel:
     """The network stack of one incarnation of a host. No call blocks; errors are raised as ``OSError``.
 
@@ -781,9 +794,6 @@ class Kernel:
     """
 
     MAX_HOSTS: int
-    @staticmethod
-    def address_of(index: int) -> int:
-        """Return the IPv4 address of the node with this index."""
     @staticmethod
     def detached() -> Kernel:
         """Return a kernel that belongs to no node, so that its packets and syncs have no effect."""
@@ -795,6 +805,8 @@ class Kernel:
         """
     def sync_progress(self) -> tuple[int, int, int]:
         """Return the last sync that was acknowledged, the last that is durable, and the time that no crash undoes."""
+    def is_isolated(self) -> bool:
+        """Return whether the fault ``isolate`` cuts the host off, as of the current turn."""
     def set_has_status(self, has_status: bool) -> None:
         """Say whether the trace should read the host's role after each event."""
     def set_program_time(self, time_ns: int) -> None:

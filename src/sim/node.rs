@@ -84,6 +84,9 @@ pub(super) struct Machine<P: Protocol> {
     /// Whether the node is external, and also executes its own pauses and slowdowns and traces its own inputs.
     #[serde(skip)]
     pub(super) remote: bool,
+    /// Whether the node was isolated, and none of its links has been restored since.
+    #[serde(skip)]
+    pub(super) isolated: bool,
 }
 
 /// A single-server FIFO queue of inputs.
@@ -146,6 +149,7 @@ impl<P: Protocol> Node<P> {
             external: false,
             always_reachable: false,
             remote: false,
+            isolated: false,
             paused: false,
             waiting: VecDeque::new(),
             resumed: (0, 0),

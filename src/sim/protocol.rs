@@ -410,6 +410,10 @@ pub trait Backend<P: Protocol> {
     fn sync_status(&self) -> SyncStatus {
         SyncStatus::default()
     }
+    /// Returns `true` if the node is isolated (see [`Cx::is_isolated`]).
+    fn is_isolated(&self) -> bool {
+        false
+    }
     /// Samples the duration of a future sync (see [`Cx::plan_sync`]).
     fn plan_sync(&mut self) -> Time {
         0
@@ -622,6 +626,11 @@ impl<'a, P: Protocol> Cx<'a, P> {
     pub fn sync_status(&self) -> SyncStatus {
         self.backend.sync_status()
     }
+    /// Returns `true` while [`Fault::Isolate`](crate::Fault::Isolate) cuts this node off. This serves nodes that
+    /// emulate a name server. A protocol must not use it, because it is neither saved nor model-checked.
+    pub fn is_isolated(&self) -> bool {
+        self.backend.is_isolated()
+    }
     /// Samples the duration of the next sync that has none yet, and returns it as this node's clock measures
     /// it. This serves a handler that must know it in advance. Later faults can still change the duration.
     pub fn plan_sync(&mut self) -> Time {
@@ -771,6 +780,9 @@ impl<P: Protocol, Q: Protocol, W: FnMut(Effect<Q>) -> Option<Effect<P>>> Backend
     }
     fn sync_status(&self) -> SyncStatus {
         self.outer.sync_status()
+    }
+    fn is_isolated(&self) -> bool {
+        self.outer.is_isolated()
     }
     fn plan_sync(&mut self) -> Time {
         self.outer.plan_sync()

@@ -10,7 +10,7 @@ from contextlib import nullcontext
 from functools import partial
 from typing import Any
 
-from .._core import Context, Kernel
+from .._core import Addresses, Context, Kernel
 from ..errors import ParameterTypeError
 from .current import outside_hosts, running
 from .disk import Crash, HostDisk
@@ -31,6 +31,7 @@ class Site:
     def __init__(self, client: Any, timeout: float, private: tuple[str, ...], time_limit: float | None) -> None:
         self.client, self.timeout, self.private = client, timeout, private
         self.time_limit = time_limit  # real seconds for one turn of a host
+        self.addresses = Addresses.chosen([])
         self.hosts: dict[str, Host] = {}
         self.errors: list[tuple[str, BaseException]] = []
         self.jobs: dict[int, Callable[[Incarnation], object]] = {}  # functions of execute that have not started yet
@@ -46,7 +47,7 @@ class Site:
 
     def add(self, name: str, program: Callable[[], Any] | None) -> Host:
         """Create a host. Hosts must join the cluster in this order, which determines their addresses."""
-        host = self.hosts[name] = Host(self, name, Kernel.address_of(len(self.hosts)), program)
+        host = self.hosts[name] = Host(self, name, self.addresses.of(len(self.hosts)), program)
         return host
 
     def unhandled(self) -> list[tuple[str, BaseException]]:
@@ -93,6 +94,7 @@ class Host:
 
     def __init__(self, site: Site, name: str, ip: int, program: Callable[[], Any] | None) -> None:
         self.site, self.name, self.ip, self.program = site, name, ip, program
+        self.addresses = site.addresses  # for the native module
         self.disk = HostDisk()
         self.incarnations: list[Incarnation] = []  # crashed ones are kept, so that none of their code runs
 

@@ -1,7 +1,8 @@
 //! The system calls of sockets. None of them blocks.
 use std::collections::VecDeque;
 
-use super::packet::{ANY, Address, LOCALHOST, Packet, Route, is_loopback, node_at};
+use super::addresses::{PortUse, overlaps};
+use super::packet::{ANY, Address, LOCALHOST, Packet, Route, is_loopback};
 use super::socket::{Datagrams, Errno, Handle, Settings, Socket, State, Transport};
 use super::stack::{DATAGRAM_OVERHEAD, Stack};
 use super::stream::Stream;
@@ -24,14 +25,16 @@ impl Stack {
         if socket.bound.is_some() || matches!(socket.state, State::Stream(_)) {
             return Err(Errno::InvalidArgument);
         }
-        if address.ip != ANY && !self.is_local(address.ip) {
+        if address.ip != ANY && !self.has_address(address.ip) {
             return Err(Errno::AddressNotAvailable);
         }
+        let usage = if address.port == 0 { PortUse::Ephemeral } else { PortUse::Named };
         if address.port == 0 {
             address.port = self.ephemeral_port(transport, |_, _| true).ok_or(Errno::AddressInUse)?;
         } else if self.is_taken(handle, address) {
             return Err(Errno::AddressInUse);
         }
+        self.claim(transport, address, usage);
         self.ports.insert((transport, address.port, address.ip, handle));
         let socket = self.socket(handle)?;
         (socket.local, socket.bound) = (address, Some(address));
@@ -99,13 +102,17 @@ impl Stack {
             let source = Address { port, ..route.source };
             source != route.destination && !stack.connections.contains_key(&Route { source, ..route })
         };
+        let is_bound = route.source.port != 0;
         route.source.port = match route.source.port {
             0 => self.ephemeral_port(Transport::Tcp, is_free),
             port => Some(port).filter(|it| is_free(self, *it)),
         }
         .ok_or(Errno::AddressNotAvailable)?;
+        if !is_bound {
+            self.claim(Transport::Tcp, route.source, PortUse::Connection);
+        }
         let (time, isn) = (self.program_time(), self.next_isn());
-        let is_local = self.is_local(route.destination.ip);
+        let is_local = self.is_local(Transport::Tcp, route.destination);
         self.connections.insert(route, handle);
         let socket = self.socket(handle)?;
         socket.state = State::Stream(Box::new(Stream::open(time, isn, socket.settings, is_local, None)));
@@ -215,6 +222,16 @@ impl Stack {
         socket.closed = true;
         if let (transport, Some(Address { ip, port })) = (socket.transport(), socket.bound) {
             self.ports.remove(&(transport, port, ip, handle));
+            if let Some(mut ports) = self.addresses.shared_ports()
+                && self.bound_on(transport, port).all(|(other, _)| other != ip)
+            {
+                ports.close(
+                    self.node,
+                    transport,
+                    Address { ip, port },
+                    &[PortUse::Named, PortUse::Ephemeral],
+                );
+            }
         }
         if self.with_stream(handle, self.program_time(), |stream| stream.close(abort)).is_none()
             && let Some(Socket { state: State::Listening { queue, .. }, .. }) = self.sockets.remove(&handle)
@@ -267,18 +284,25 @@ impl Stack {
 
     /// Returns the route of a packet from a socket to `destination`.
     fn route(&mut self, handle: Handle, mut destination: Address) -> Result<Route, Errno> {
-        let mut source = self.socket(handle)?.local;
+        let socket = self.socket(handle)?;
+        let (mut source, transport) = (socket.local, socket.transport());
         if destination.ip == ANY {
             destination.ip = LOCALHOST;
         }
         if source.ip == ANY {
             source.ip = if is_loopback(destination.ip) { LOCALHOST } else { self.ip };
         }
-        match node_at(destination.ip) {
-            _ if self.is_local(destination.ip) => Ok(Route { source, destination }),
+        match self.addresses.receiver(self.node, transport, destination) {
+            _ if self.has_address(destination.ip) => Ok(Route { source, destination }),
             Some(_) if is_loopback(source.ip) => Err(Errno::InvalidArgument),
             Some(node) if node.0 < self.hosts => Ok(Route { source, destination }),
             _ => Err(Errno::NetworkUnreachable),
+        }
+    }
+
+    fn claim(&self, transport: Transport, address: Address, usage: PortUse) {
+        if let Some(mut ports) = self.addresses.shared_ports() {
+            ports.claim(self.node, transport, address, usage);
         }
     }
 
@@ -287,12 +311,15 @@ impl Stack {
     }
 
     /// Returns `true` if another socket keeps this one from using `address`.
-    fn is_taken(&self, handle: Handle, Address { ip, port }: Address) -> bool {
+    fn is_taken(&self, handle: Handle, address: Address) -> bool {
         let socket = &self.sockets[&handle];
-        self.bound_on(socket.transport(), port).any(|(other_ip, other)| {
-            let overlaps = ip == ANY || [ip, ANY].contains(&other_ip);
-            other != handle && overlaps && !socket.may_share_address(&self.sockets[&other])
-        })
+        let transport = socket.transport();
+        self.addresses.shared_ports().is_some_and(|ports| ports.is_taken(self.node, transport, address))
+            || self.bound_on(transport, address.port).any(|(ip, other)| {
+                other != handle
+                    && overlaps(ip, address.ip)
+                    && !socket.may_share_address(&self.sockets[&other])
+            })
     }
 
     /// Returns the next ephemeral port that is not bound and that `accepts`.
@@ -301,7 +328,9 @@ impl Stack {
         (0..count).find_map(|_| {
             self.port_counter = (self.port_counter % count + 1) % count;
             let port = first + self.port_counter as u16;
-            (self.bound_on(transport, port).next().is_none() && accepts(self, port)).then_some(port)
+            let is_spare = self.addresses.shared_ports().is_none_or(|ports| ports.is_spare(transport, port));
+            (is_spare && self.bound_on(transport, port).next().is_none() && accepts(self, port))
+                .then_some(port)
         })
     }
 }

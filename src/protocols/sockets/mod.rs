@@ -13,6 +13,7 @@
 //! - There is no send buffer: a write is limited by the peer's receive window.
 //! - A port can be bound again at once, even if connections that used it still exist.
 //! - A listening socket tests its backlog only when a SYN arrives.
+mod addresses;
 mod calls;
 mod packet;
 mod socket;
@@ -21,6 +22,7 @@ mod stream;
 #[cfg(test)]
 mod tests;
 
+pub use addresses::Addresses;
 pub use packet::{Address, MAX_HOSTS, Packet, Route, address_of};
 pub use socket::{Errno, Handle, Settings, Transport, events};
 pub use stack::Stack;

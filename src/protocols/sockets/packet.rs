@@ -4,6 +4,7 @@ use std::hash::{Hash, Hasher};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Bytes, NodeId};
 
+use super::socket::Transport;
 use crate::tcp::{Kind, Segment};
 
 /// The wildcard address 0.0.0.0.
@@ -89,6 +90,10 @@ impl Packet {
                 *route
             }
         }
+    }
+
+    pub(super) const fn transport(&self) -> Transport {
+        if matches!(self, Self::Tcp(_)) { Transport::Tcp } else { Transport::Udp }
     }
 
     /// Returns the size on the wire in bytes, including the headers.

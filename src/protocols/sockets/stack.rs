@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
 
 use distlab_sim::{Bytes, NodeId, Time};
 
-use super::packet::{ANY, Packet, Route, address_of, is_loopback, node_at};
+use super::addresses::{Addresses, PortUse};
+use super::packet::{ANY, Address, Packet, Route, is_loopback};
 use super::socket::{Datagrams, Errno, Handle, Socket, State, Transport};
 use super::stream::{RECEIVE_BUFFER, Stream};
 use crate::tcp::{Kind, Segment};
@@ -17,7 +18,9 @@ pub(super) const DATAGRAM_OVERHEAD: usize = 64;
 
 /// The sockets of one incarnation of a host. Times are nanoseconds on its monotonic clock.
 pub struct Stack {
+    pub(super) node: NodeId,
     pub(super) ip: u32,
+    pub(super) addresses: Addresses,
     /// The number of hosts in the cluster.
     pub(super) hosts: u32,
     now: Time,
@@ -46,8 +49,15 @@ pub struct Stack {
 impl Stack {
     /// Creates a stack without sockets. `seed` selects the first ephemeral port and sequence number.
     pub fn new(node: NodeId, seed: u32) -> Self {
+        Self::with_addresses(node, seed, Addresses::default())
+    }
+
+    /// Creates a stack without sockets, in a cluster with these addresses.
+    pub fn with_addresses(node: NodeId, seed: u32, addresses: Addresses) -> Self {
         Self {
-            ip: address_of(node),
+            node,
+            ip: addresses.of(node),
+            addresses,
             hosts: 0,
             now: 0,
             program_time: 0,
@@ -102,7 +112,12 @@ impl Stack {
     /// Removes and returns the packets that are due to leave, each with its destination.
     pub fn take_packets(&mut self) -> impl Iterator<Item = (NodeId, Packet)> {
         let due = self.outbox.partition_point(|(time, _)| *time <= self.now.min(self.horizon));
-        self.outbox.drain(..due).filter_map(|(_, it)| Some((node_at(it.route().destination.ip)?, it)))
+        self.outbox.drain(..due).filter_map(|(_, packet)| {
+            Some((
+                self.addresses.receiver(self.node, packet.transport(), packet.route().destination)?,
+                packet,
+            ))
+        })
     }
 
     /// Returns `true` if [`take_changed`](Self::take_changed) would return a socket.
@@ -130,6 +145,13 @@ impl Stack {
         self.outbox.iter_mut().for_each(|(time, _)| *time = self.now);
     }
 
+    /// Lets the other hosts of a shared address use the ports of this stack, whose host has crashed.
+    pub fn release_ports(&self) {
+        if let Some(mut ports) = self.addresses.shared_ports() {
+            ports.close_all(self.node);
+        }
+    }
+
     pub(super) fn insert(&mut self, socket: Socket) -> Handle {
         self.next_handle += 1;
         self.sockets.insert(self.next_handle, socket);
@@ -141,12 +163,17 @@ impl Stack {
         self.next_isn
     }
 
-    pub(super) fn is_local(&self, ip: u32) -> bool {
+    pub(super) fn has_address(&self, ip: u32) -> bool {
         ip == self.ip || is_loopback(ip)
     }
 
+    /// Returns `true` if packets for `address` stay within this host.
+    pub(super) fn is_local(&self, transport: Transport, address: Address) -> bool {
+        self.addresses.receiver(self.node, transport, address) == Some(self.node)
+    }
+
     pub(super) fn transmit(&mut self, time: Time, packet: Packet) {
-        let is_local = self.is_local(packet.route().destination.ip);
+        let is_local = self.is_local(packet.transport(), packet.route().destination);
         enqueue(if is_local { &mut self.loopback } else { &mut self.outbox }, time, packet);
     }
 
@@ -193,6 +220,9 @@ impl Stack {
             }
             if self.connections.get(&route) == Some(&handle) {
                 self.connections.remove(&route);
+                if let Some(mut ports) = self.addresses.shared_ports() {
+                    ports.close(self.node, Transport::Tcp, route.source, &[PortUse::Connection]);
+                }
             }
         } else if let Some(listener) = listener {
             self.on_established(listener, handle);
@@ -276,7 +306,7 @@ impl Stack {
         if kind != Kind::Syn || queue.len() > *backlog {
             return kind == Kind::Syn; // a full queue drops the SYN, and the peer retransmits it
         }
-        let (settings, is_local) = (*settings, self.is_local(route.source.ip));
+        let (settings, is_local) = (*settings, self.is_local(Transport::Tcp, route.source));
         let stream = Stream::open(time, self.next_isn(), settings, is_local, Some(segment));
         let handle = self.insert(Socket {
             state: State::Stream(Box::new(stream)),

@@ -122,12 +122,10 @@ impl<P: Protocol> World<P> {
             Fault::Resume { .. } => return self.resume(node),
             &Fault::Slow { factor, extra, .. } => self.slow_processor(node, Slowdown { factor, extra }),
             Fault::Cut { from, to, oneway } => self.set_cut(*from, *to, *oneway, true),
-            Fault::Mend { from, to, oneway } => self.set_cut(*from, *to, *oneway, false),
+            Fault::Mend { from, to, oneway } => self.restore_link(*from, *to, *oneway),
             Fault::Partition { groups } => self.partition(groups),
-            Fault::Isolate { .. } => {
-                self.for_each_node(|world, other| world.set_cut(node, other, false, true))
-            }
-            Fault::Heal => self.core.links.heal(),
+            Fault::Isolate { .. } => self.isolate(node),
+            Fault::Heal => self.heal(),
             Fault::Weather { from, to, weather } => self.core.links.set_weather(*from, *to, weather.clone()),
             Fault::Omit { send, receive, peer, kind, .. } => {
                 let omissions = &mut self.nodes[node.index()].machine.omissions;
@@ -284,6 +282,21 @@ impl<P: Protocol> World<P> {
                 others.iter().for_each(|&b| self.set_cut(a, b, false, true));
             }
         }
+    }
+
+    fn isolate(&mut self, node: NodeId) {
+        self.nodes[node.index()].machine.isolated = true;
+        self.for_each_node(|world, other| world.set_cut(node, other, false, true));
+    }
+
+    fn restore_link(&mut self, from: NodeId, to: NodeId, oneway: bool) {
+        self.set_cut(from, to, oneway, false);
+        [from, to].iter().for_each(|end| self.nodes[end.index()].machine.isolated = false);
+    }
+
+    fn heal(&mut self) {
+        self.core.links.heal();
+        self.nodes.iter_mut().for_each(|node| node.machine.isolated = false);
     }
 
     fn for_each_node(&mut self, mut body: impl FnMut(&mut Self, NodeId)) {

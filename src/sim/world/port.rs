@@ -106,6 +106,10 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
         self.machine.disk.durable()
     }
 
+    fn is_isolated(&self) -> bool {
+        self.machine.isolated
+    }
+
     fn sync_status(&self) -> SyncStatus {
         self.machine.disk.status(&self.core.disk_model)
     }

@@ -1,7 +1,7 @@
 //! The system calls of a host's sockets, for Python. Their documentation is in `_core.pyi`.
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use distlab_protocols::sockets::{Address, Errno, Handle, MAX_HOSTS, Stack, Transport, address_of};
+use distlab_protocols::sockets::{Address, Errno, Handle, MAX_HOSTS, Stack, Transport};
 use distlab_protocols::tcp::KeepAlive;
 use distlab_sim::{NodeId, Span, Time};
 use parking_lot::{Mutex, MutexGuard};
@@ -22,12 +22,18 @@ pub struct Kernel {
     /// No Python code runs while this lock is held, because a finalizer may close a socket.
     stack: Mutex<Stack>,
     has_status: AtomicBool,
+    is_isolated: AtomicBool,
     syncs: Mutex<Syncs>,
 }
 
 impl Kernel {
     pub(super) fn new(stack: Stack) -> Self {
-        Self { stack: Mutex::new(stack), has_status: AtomicBool::new(false), syncs: Mutex::default() }
+        Self {
+            stack: Mutex::new(stack),
+            has_status: AtomicBool::new(false),
+            is_isolated: AtomicBool::new(false),
+            syncs: Mutex::default(),
+        }
     }
 
     pub(super) fn stack(&self) -> MutexGuard<'_, Stack> {
@@ -42,6 +48,10 @@ impl Kernel {
         self.has_status.load(Ordering::Relaxed)
     }
 
+    pub(super) fn set_isolated(&self, is_isolated: bool) {
+        self.is_isolated.store(is_isolated, Ordering::Relaxed);
+    }
+
     /// Makes a system call, and converts its error to an `OSError`.
     fn call<R>(&self, call: impl FnOnce(&mut Stack) -> Result<R, Errno>) -> PyResult<R> {
         let result = call(&mut self.stack());
@@ -53,11 +63,6 @@ impl Kernel {
 impl Kernel {
     #[classattr]
     const MAX_HOSTS: u32 = MAX_HOSTS;
-
-    #[staticmethod]
-    fn address_of(index: u32) -> u32 {
-        address_of(NodeId(index))
-    }
 
     #[staticmethod]
     fn detached() -> Self {
@@ -75,6 +80,10 @@ impl Kernel {
     fn sync_progress(&self) -> (i64, i64, Time) {
         let syncs = self.syncs();
         (syncs.acknowledged, syncs.durable, syncs.reached)
+    }
+
+    fn is_isolated(&self) -> bool {
+        self.is_isolated.load(Ordering::Relaxed)
     }
 
     fn set_has_status(&self, has_status: bool) {

@@ -3,6 +3,7 @@
 //! The node handles packets and TCP's timers by itself. It calls into Python (`distlab.hosts.incarnation`) only
 //! when a socket has become ready, a timer of the program is due, or a request arrives. A running program is
 //! not data: it cannot be copied or saved, and it is compared and hashed by its host alone.
+mod addresses;
 mod kernel;
 mod syncs;
 
@@ -10,6 +11,7 @@ use std::cmp::Ordering;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 
+pub use addresses::PyAddresses;
 use distlab_protocols::sockets::{Packet, Stack};
 use distlab_py_convert::errors::class::{HandlerError, NotSimulated};
 use distlab_py_convert::fault;
@@ -74,10 +76,12 @@ impl HostNode {
         if fault::is_pending() {
             return;
         }
-        let kernel = Kernel::new(Stack::new(cx.id, cx.choose(u32::MAX)));
+        let seed = cx.choose(u32::MAX);
         let booted = Python::attach(|py| -> PyResult<_> {
-            let (kernel, incarnation) = (Py::new(py, kernel)?, cx.boots());
             let host = self.node.object(py);
+            let addresses: Py<PyAddresses> = host.getattr(intern!(py, "addresses"))?.extract()?;
+            let kernel = Kernel::new(Stack::with_addresses(cx.id, seed, addresses.get().0.clone()));
+            let (kernel, incarnation) = (Py::new(py, kernel)?, cx.boots());
             let object = in_context(py, cx, |context| {
                 host.call_method1(intern!(py, "boot"), (context, &kernel, incarnation))
             })?;
@@ -128,6 +132,9 @@ impl HostNode {
             Crash::Wipe => ("wipe", false, false),
         };
         let reached = self.life.as_ref().map(|it| it.kernel.get().syncs().reached_at_crash(it.now(cx)));
+        if let Some(life) = &self.life {
+            life.kernel.get().stack().release_ports();
+        }
         let told = Python::attach(|py| {
             let host = self.node.object(py);
             in_context(py, cx, |context| {
@@ -179,6 +186,7 @@ impl Life {
         let has_work = input.is_some() || stack.has_changed() || self.due.is_some_and(|it| it <= reached);
         if has_work && !fault::is_pending() {
             drop(stack);
+            kernel.set_isolated(cx.is_isolated());
             match Python::attach(|py| self.run_program(py, cx, reached, input)) {
                 Ok(due) => self.due = due,
                 Err(error) => fault::store(Some(cx.id), error),
