@@ -102,9 +102,6 @@ pub(super) struct Disk<P: Protocol> {
     free_at: Time,
     #[serde(default)]
     backlog: Backlog,
-    /// The sync in progress on a disk without a speed, which does not wait for the backlog.
-    #[serde(default)]
-    unqueued_sync: Backlog,
     /// The durations of the next syncs, if they were sampled in advance. Only nodes that cannot be saved do
     /// that.
     #[serde(skip)]
@@ -128,7 +125,6 @@ impl<P: Protocol> Disk<P> {
             full: false,
             free_at: 0,
             backlog: Backlog::default(),
-            unqueued_sync: Backlog::default(),
             planned: VecDeque::new(),
         }
     }
@@ -191,12 +187,7 @@ impl<P: Protocol> Disk<P> {
         self.syncing = Some(self.written);
         let duration = self.planned.pop_front().unwrap_or_else(|| model.sync.sample(&mut self.rng));
         if model.speed.is_none() {
-            let job =
-                Job { number, work: duration, end: now.saturating_add(self.slowdown().duration(duration)) };
-            let delay = job.end - now;
-            self.unqueued_sync.clear();
-            self.unqueued_sync.push(now, job);
-            return Some(delay);
+            return Some(self.slowdown().duration(duration));
         }
         Some(self.enqueue(duration, now, number) - now)
     }
@@ -354,13 +345,12 @@ impl<P: Protocol> Disk<P> {
         self.lies = lies;
     }
 
-    /// Changes the speed of the disk, and returns the new ends of its unfinished work.
+    /// Changes the speed of the disk, and returns the new ends of the work in its queue.
     pub(super) fn set_slow(&mut self, now: Time, new: Slowdown) -> NewTimes {
         let old = self.slowdown();
         (self.factor, self.extra) = (new.factor, new.extra);
-        let mut ends = self.backlog.change_speed(now, old, new);
+        let ends = self.backlog.change_speed(now, old, new);
         self.free_at = ends.values().next_back().copied().unwrap_or(self.free_at);
-        ends.extend(self.unqueued_sync.change_speed(now, old, new));
         ends
     }
 

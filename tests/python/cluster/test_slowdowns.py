@@ -57,16 +57,18 @@ def test_an_input_at_the_instant_of_the_repair_does_not_overtake_the_backlog():
     assert ends(cluster) == pytest.approx([1] * 4)
 
 
-@pytest.mark.parametrize("speed", [None, 1000])
-def test_a_sync_in_progress_speeds_up_after_the_repair(speed):
-    class Writer(dl.Node):
+@pytest.mark.parametrize("jobs", [0, 2])
+def test_a_sync_in_the_queue_of_a_disk_speeds_up_after_the_repair(jobs):
+    class Writer(Worker):
         def on_call(self, cx, op, request):
+            for number in range(jobs):
+                cx.work(number, disk=100)
             cx.write(request)
             cx.reply(op, "done")
 
-    cluster = dl.Cluster.of({"a": Writer()}, disk=dl.Disk(sync="100ms", speed=speed))
+    cluster = dl.Cluster.of({"a": Writer()}, disk=dl.Disk(sync="100ms", speed=1000))
     cluster.run_until(cluster.disk_slow("a", factor=100, duration="5s").call("a", 1))
-    assert cluster.now == pytest.approx(5.05)
+    assert cluster.now == pytest.approx(5.05 + jobs / 10)
 
 
 @pytest.mark.parametrize("verb", ["slow", "disk_slow"])
