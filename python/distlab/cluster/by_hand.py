@@ -30,8 +30,9 @@ class ByHand(Journal):
     def _known(self, name: str) -> str:
         raise TypeError("only a Cluster has nodes")  # pragma: no cover
 
-    def _check_service(self, takes: Any, node: str | None, kind: str | None) -> None:
-        raise TypeError("only a Cluster has nodes")  # pragma: no cover
+    if TYPE_CHECKING:
+
+        def _check_service(self, takes: Any, node: str | None, kind: str | None) -> None: ...
 
     def _annotating_violations(self) -> AbstractContextManager[None]:
         raise TypeError("only a Cluster can run")  # pragma: no cover
