@@ -807,6 +807,8 @@ class Kernel:
         """Return the last sync that was acknowledged, the last that is durable, and the time that no crash undoes."""
     def is_isolated(self) -> bool:
         """Return whether the fault ``isolate`` cuts the host off, as of the current turn."""
+    def true_time(self, time_ns: int) -> int:
+        """Convert a time of the incarnation to the cluster's time, as of the current turn."""
     def set_has_status(self, has_status: bool) -> None:
         """Say whether the trace should read the host's role after each event."""
     def set_program_time(self, time_ns: int) -> None:

@@ -95,6 +95,7 @@ class Host:
     def __init__(self, site: Site, name: str, ip: int, program: Callable[[], Any] | None) -> None:
         self.site, self.name, self.ip, self.program = site, name, ip, program
         self.addresses = site.addresses  # for the native module
+        self.serial = Addresses.chosen([]).of(len(site.hosts)) & 0xFFFF  # differs also where hosts share an address
         self.disk = HostDisk()
         self.incarnations: list[Incarnation] = []  # crashed ones are kept, so that none of their code runs
 

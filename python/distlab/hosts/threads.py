@@ -61,7 +61,7 @@ class ThreadTable:
 
     def __init__(self, incarnation: Incarnation) -> None:
         # Identifiers differ between hosts and incarnations, because shared modules use them as keys.
-        self.idents = itertools.count((incarnation.host.ip & 0xFFFF) << 40 | (incarnation.number & 0xFFFF) << 24 | 1)
+        self.idents = itertools.count(incarnation.host.serial << 40 | (incarnation.number & 0xFFFF) << 24 | 1)
         self.loop_ident = next(self.idents)  # of the host's own loop, which has no thread to itself
         self.identity = object()  # marks the objects that this incarnation has created, without keeping it alive
         self.loop_thread: Thread | None = None
@@ -147,6 +147,12 @@ class HostThread:
         if not self._is_queued and not self.finished:
             self._is_queued = True
             self.incarnation.runnable.append(self)
+
+    def freeze(self) -> None:
+        """Keep the thread from ever running again, as when its process exits. Closing the cluster still unwinds it."""
+        if self in self.incarnation.runnable:
+            self.incarnation.runnable.remove(self)
+        self._is_queued = True
 
     def resume(self) -> None:
         """Run the thread until it waits or ends. Only the scheduler calls this."""

@@ -38,7 +38,7 @@ def install() -> None:
             os.getrandom, lambda incarnation, size, flags=0: _urandom(incarnation, len(real(size, flags)))
         )
     redirect_builtin(
-        os.getpid, lambda incarnation: _FIRST_PID + (incarnation.host.ip & 0xFFFF) * _PIDS_PER_HOST + incarnation.number
+        os.getpid, lambda incarnation: _FIRST_PID + incarnation.host.serial * _PIDS_PER_HOST + incarnation.number
     )
     _redirect_temporary_names()
 

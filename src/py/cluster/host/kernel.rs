@@ -1,9 +1,9 @@
 //! The system calls of a host's sockets, for Python. Their documentation is in `_core.pyi`.
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use distlab_protocols::sockets::{Address, Errno, Handle, MAX_HOSTS, Stack, Transport};
 use distlab_protocols::tcp::KeepAlive;
-use distlab_sim::{NodeId, Span, Time};
+use distlab_sim::{Cx, NodeId, Span, Time};
 use parking_lot::{Mutex, MutexGuard};
 use pyo3::exceptions::PyOSError;
 use pyo3::prelude::*;
@@ -11,6 +11,7 @@ use pyo3::sync::PyOnceLock;
 use pyo3::types::{PyBytes, PyList};
 
 use super::syncs::Syncs;
+use crate::actor::Actor;
 use crate::context::with_cx;
 
 /// An IPv4 address as a number, and a port.
@@ -23,6 +24,8 @@ pub struct Kernel {
     stack: Mutex<Stack>,
     has_status: AtomicBool,
     is_isolated: AtomicBool,
+    /// The true time minus the incarnation's time, modulo 2^64. Only logs use it.
+    clock_offset: AtomicU64,
     syncs: Mutex<Syncs>,
 }
 
@@ -32,6 +35,7 @@ impl Kernel {
             stack: Mutex::new(stack),
             has_status: AtomicBool::new(false),
             is_isolated: AtomicBool::new(false),
+            clock_offset: AtomicU64::new(0),
             syncs: Mutex::default(),
         }
     }
@@ -48,8 +52,10 @@ impl Kernel {
         self.has_status.load(Ordering::Relaxed)
     }
 
-    pub(super) fn set_isolated(&self, is_isolated: bool) {
-        self.is_isolated.store(is_isolated, Ordering::Relaxed);
+    /// Copies the facts that the program's threads may read during a turn at the incarnation's time `now`.
+    pub(super) fn begin_turn(&self, cx: &Cx<'_, Actor>, now: Time) {
+        self.is_isolated.store(cx.is_isolated(), Ordering::Relaxed);
+        self.clock_offset.store(cx.instant().time().0.wrapping_sub(now), Ordering::Relaxed);
     }
 
     /// Makes a system call, and converts its error to an `OSError`.
@@ -84,6 +90,10 @@ impl Kernel {
 
     fn is_isolated(&self) -> bool {
         self.is_isolated.load(Ordering::Relaxed)
+    }
+
+    fn true_time(&self, time_ns: Time) -> Time {
+        time_ns.wrapping_add(self.clock_offset.load(Ordering::Relaxed))
     }
 
     fn set_has_status(&self, has_status: bool) {

@@ -186,7 +186,7 @@ impl Life {
         let has_work = input.is_some() || stack.has_changed() || self.due.is_some_and(|it| it <= reached);
         if has_work && !fault::is_pending() {
             drop(stack);
-            kernel.set_isolated(cx.is_isolated());
+            kernel.begin_turn(cx, now);
             match Python::attach(|py| self.run_program(py, cx, reached, input)) {
                 Ok(due) => self.due = due,
                 Err(error) => fault::store(Some(cx.id), error),
