@@ -3,16 +3,21 @@
 from __future__ import annotations
 
 import inspect
+import os
 import sys
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from importlib import invalidate_caches
 from importlib.util import find_spec
-from typing import Any
+from ipaddress import IPv4Address
+from typing import Any, cast
 
 from .. import units
 from .._core import Kernel
-from ..errors import ParameterError, ParameterTypeError
-from .launching import describe
+from ..errors import ParameterError, ParameterTypeError, UnknownNode
+from .command_line import parse_command_line
+from .initial_files import InitialFiles
+from .launching import Program, describe
+from .resolver import LOCALHOST
 from .serving import class_of, lacks_method
 
 __all__ = [
@@ -21,29 +26,74 @@ __all__ = [
     "check_function",
     "check_methods",
     "check_name",
+    "checked_addresses",
+    "checked_names",
     "checked_packages",
-    "checked_programs",
+    "checked_program",
 ]
 
 
-def checked_programs(programs: Any) -> dict[str, Callable[[], Any] | None]:
-    """Return the programs by the names of their hosts."""
+def checked_names(programs: Any) -> list[str]:
+    """Return the names of the hosts."""
     if not isinstance(programs, Mapping):
-        raise ParameterTypeError("programs", programs, "a mapping of the names of hosts to functions or None")
+        raise ParameterTypeError(
+            "programs", programs, "a mapping of the names of hosts to functions, command lines or None"
+        )
     if not programs:
         raise ParameterError("programs", programs, "at least one host")
     check_count(len(programs), "programs")
-    for name, program in programs.items():
+    for name in programs:
         check_name(name, "programs")
-        if program is not None:
-            check_function(program, (), f"programs[{name!r}]", "a function without arguments, or None")
     check_distinct(programs, "programs")
-    return dict(programs)
+    return list(programs)
+
+
+def checked_program(program: Any, name: str, files: InitialFiles, folder: str) -> Program | None:
+    """Return the program of a host. A script that is not among its ``files`` is looked up in ``folder``."""
+    parameter = f"programs[{name!r}]"
+    if isinstance(program, str | os.PathLike):
+        return parse_command_line(program, parameter, files, folder)
+    if program is not None:
+        allowed = "a function without arguments, a Python command line in one string such as 'server.py 0', or None"
+        check_function(program, (), parameter, allowed)
+    return cast(Program | None, program)
+
+
+def checked_addresses(addresses: Any, hosts: Sequence[str]) -> int | list[tuple[int, int]]:
+    """Return the address that all hosts share, or the chosen addresses with the indices of their hosts."""
+    allowed = "a mapping of hosts to IPv4 addresses, or one address that all hosts share, such as 'localhost'"
+    if isinstance(addresses, str):
+        return _checked_address(addresses, "addresses", allowed)
+    if not isinstance(addresses, Mapping | None):
+        raise ParameterTypeError("addresses", addresses, allowed)
+    indices, chosen = {name: index for index, name in enumerate(hosts)}, {}
+    for name, text in (addresses or {}).items():
+        if name not in indices:
+            raise UnknownNode(name, tuple(hosts))
+        ip = _checked_address(text, f"addresses[{name!r}]", "an IPv4 address without a port, such as '10.0.0.1'")
+        if ip >> 24 == 127 or ip in chosen:
+            shared = "localhost" if ip >> 24 == 127 else text
+            allowed = f"an address of its own, outside of 127.0.0.0/8 (with addresses={shared!r}, all hosts share it)"
+            raise ParameterError(f"addresses[{name!r}]", text, allowed)
+        chosen[ip] = indices[name]
+    return [(index, ip) for ip, index in chosen.items()]
+
+
+def _checked_address(text: Any, parameter: str, allowed: str) -> int:
+    if not isinstance(text, str):
+        raise ParameterTypeError(parameter, text, allowed)
+    try:
+        ip = LOCALHOST if text == "localhost" else int(IPv4Address(text))
+    except ValueError:
+        raise ParameterError(parameter, text, allowed) from None
+    if not 0 < ip >> 24 < 224:
+        raise ParameterError(parameter, text, "a unicast address, from 1.0.0.0 to 223.255.255.255")
+    return ip
 
 
 def check_name(name: Any, parameter: str) -> None:
     """Reject the name of a host if a lookup of it would give another address."""
-    allowed = "names of hosts, other than 'localhost' and IP addresses"
+    allowed = "names of hosts, other than 'localhost' and IP addresses (addresses= sets those)"
     text = units.name(name, parameter, "the name of a host")
     if text.lower().rstrip(".") == "localhost" or not text.strip("0123456789.") or "\0" in text:
         raise ParameterError(parameter, name, allowed)

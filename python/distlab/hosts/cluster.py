@@ -32,13 +32,17 @@ from ..errors import (
 )
 from ..units import Duration
 from . import arguments as checks
+from .command_line import CommandLine, parse_command_line
 from .differences import complete_trace, explain
-from .host import Site
+from .host import Host, Site
+from .initial_files import Files, checked_files
 from .launching import Job, describe
 from .ownership import Owner
 from .patches import install
+from .process import between_turns
 from .replaying import LoggedWorld, WorldLog, refuse_lies
 from .resolver import dotted
+from .script_process import ScriptProcess
 from .serving import split_request
 
 __all__ = ["Hosts"]
@@ -57,8 +61,18 @@ class Hosts(Cluster):
 
     Parameters
     ----------
-    programs : mapping of str to callable or None
-        The program of each host: a function without arguments, or None for no program.
+    programs : mapping of str to callable, str or None
+        The program of each host: a function without arguments, a Python command line, or None for no program. A command
+        line such as ``"server.py 0 peers.txt"`` or ``"PORT=80 python -m shop < input.txt"`` runs as ``__main__`` in
+        this interpreter, with its own copies of its project's modules, and with the host's disk as its working
+        directory. The script is looked up in ``files``, and then in your working directory.
+    files : path or mapping, optional
+        The files with which each host's disk starts, also after ``wipe``: a folder to copy, or a mapping of relative
+        paths to text, bytes or a ``pathlib.Path`` to copy. A value that is a mapping has further files for the host of
+        that name. With this option, even ``{}``, functions also have the disk as their working directory.
+    addresses : mapping of str to str, or str, optional
+        The IPv4 addresses of some hosts. With one address, such as ``"localhost"``, all hosts share it and their ports,
+        as the processes of one machine do. Latency and faults still apply between them.
     client : callable, optional
         Creates the object that serves requests, once for each incarnation of a host that gets one: see
         :meth:`workload`.
@@ -97,27 +111,36 @@ class Hosts(Cluster):
 
     def __init__(
         self,
-        programs: Mapping[str, Callable[[], Any] | None],
+        programs: Mapping[str, Callable[[], Any] | str | os.PathLike[str] | None],
         *,
+        files: Files | None = None,
+        addresses: Mapping[str, str] | str | None = None,
         client: Callable[[], Any] | None = None,
         timeout: Duration = "5s",
         private: Sequence[str] = (),
         handler_time_limit: Duration | None = "5s",
         **options: Unpack[ClusterOptions],
     ) -> None:
-        programs, packages = checks.checked_programs(programs), checks.checked_packages(private)
+        self._servers = checks.checked_names(programs)
+        with between_turns():
+            self._folder, packages = os.getcwd(), checks.checked_packages(private)
+            disks = checked_files(files, programs, self._folder)
+            parsed = {
+                name: checks.checked_program(program, name, disks.get(name, disks[None]), self._folder)
+                for name, program in programs.items()
+            }
+        ips = checks.checked_addresses(addresses, self._servers)
         if client is not None:
             checks.check_function(client, (), "client", "a class or function without arguments, or None")
         limit = None if handler_time_limit is None else _seconds(handler_time_limit, "handler_time_limit")
-        self._new_site = partial(Site, client, _seconds(timeout, "timeout"), packages, limit)
-        self._servers = list(programs)
+        self._new_site = partial(Site, client, _seconds(timeout, "timeout"), packages, limit, disks, ips)
         if self._made is not None:  # the caller may change its mapping later
             given = {name: it for name, it in self._made[1].items() if name != "programs"}
-            self._made = (programs,), given | ({"private": packages} if packages else {})
+            self._made = (dict(programs),), given | ({"private": packages} if packages else {})
         install()
         _hash_seed.record_use()
         try:
-            super().__init__(programs, **options)
+            super().__init__(parsed, **options)
         except BaseException:
             if hasattr(self, "_close"):
                 self._close()
@@ -168,9 +191,27 @@ class Hosts(Cluster):
         >>> dl.Hosts({"a": None, "b": None}).address("b")
         '127.77.0.2'
         """
-        if not isinstance(host, str) or host not in self._site.hosts:
-            raise UnknownNode(host, tuple(self._site.hosts))
-        return dotted(self._site.hosts[host].ip)
+        return dotted(self._host(host).ip)
+
+    def log(self, host: str, *, times: bool = True) -> str:
+        """Return the standard output and error of all incarnations of a host, with their unhandled exceptions.
+
+        A host keeps its last 100,000 lines. With ``times``, each starts with its simulated time in seconds.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> hosts = dl.Hosts({"a": "greet.py Ann"}, files={"greet.py": "import sys; print('hello', sys.argv[1])"})
+        >>> print(hosts.run_for("2s").crash("a").recover("a").log("a"))
+        [0.000000] hello Ann
+        [2.000000] hello Ann
+        """
+        return self._host(host).output.text(self._world.now, units.flag(times, "times"))
+
+    def _host(self, name: str) -> Host:
+        if not isinstance(name, str) or name not in self._site.hosts:
+            raise UnknownNode(name, tuple(self._site.hosts))
+        return self._site.hosts[name]
 
     def status(self, node: str) -> dict[str, Any]:
         """Return the result of the function that a host's program has set as ``dl.here().status``.
@@ -197,7 +238,7 @@ class Hosts(Cluster):
 
     # -- running code and requests --------------------------------------------------------------------
 
-    def execute(self, host: str, function: Callable[..., Any], *arguments: Any, timeout: Duration = "60s") -> Any:
+    def execute(self, host: str, function: Callable[..., Any] | str, *arguments: Any, timeout: Duration = "60s") -> Any:
         """Run the cluster until a function has ended on a host, and return its result or raise its exception.
 
         The call is not part of the history. Forks and replays repeat it, with the same objects as arguments.
@@ -206,8 +247,9 @@ class Hosts(Cluster):
         ----------
         host : str
             The host on which to run the function. If it is paused, the function starts when it resumes.
-        function : callable
-            An ``async def``, which runs on the host's loop, or a plain function, which runs in a thread.
+        function : callable or str
+            An ``async def``, which runs on the host's loop, or a plain function, which runs in a thread. On a host that
+            runs nothing else, it may be a command line, whose result is a :class:`subprocess.CompletedProcess`.
         *arguments
             The arguments of the function.
         timeout : duration
@@ -233,7 +275,11 @@ class Hosts(Cluster):
         """
         with units.called("host", "node"):
             is_up = self.up(host)
-        checks.check_function(function, arguments, "function", "a function that takes the arguments")
+        program: Any = function
+        if isinstance(function, str):
+            program = self._checked_command(host, function, arguments)
+        else:
+            checks.check_function(function, arguments, "function", "a function that takes the arguments")
         deadline_ns = self._world.now + units.positive(timeout, "timeout")
         if not is_up:
             raise ParameterError("host", host, "a host that is up")
@@ -241,7 +287,7 @@ class Hosts(Cluster):
             raise ManualModeError("execute runs the cluster, which is in manual mode: set manual = False first")
 
         def start(cluster: Hosts) -> Job:
-            return cluster._logged.start_job(host, function, arguments)
+            return cluster._logged.start_job(host, program, arguments)
 
         options = {} if timeout == "60s" else {"timeout": timeout}
         with self._written_run("execute", (host, function, *arguments), options, start):
@@ -258,6 +304,18 @@ class Hosts(Cluster):
                 finally:
                     job.error = None  # the traceback refers to the job, and a cycle would keep the cluster alive
         return job.result
+
+    def _checked_command(self, name: str, text: str, arguments: tuple[Any, ...]) -> CommandLine:
+        """Parse a command line for ``execute``. A host is one process, so it must be free."""
+        host = self._host(name)
+        with between_turns():
+            command = parse_command_line(text, "function", host.disk.initial_files, self._folder)
+        if arguments:
+            raise ParameterError("arguments", arguments, "none, since a command line contains its arguments")
+        latest = host.incarnations[-1:]
+        if host.program is not None or any(it.client or isinstance(it.process, ScriptProcess) for it in latest):
+            raise ParameterError("host", name, "a host without a program, a client or an unfinished command line")
+        return command
 
     def _obstacle(self, host: str, job: Job) -> str:
         """Return the end of the message for a job that has timed out."""

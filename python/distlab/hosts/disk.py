@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from .current import outside_hosts, running
 from .file_handles import FileHandles, Inode, inode_of, stat_or_none
 from .file_versions import HEAD_BYTES, PAST, FileVersions
+from .initial_files import InitialFiles
 from .threads import Waiters, sleep, wait_until, wake_all
 
 if TYPE_CHECKING:
@@ -64,7 +65,8 @@ def _is_within(path: str, folder: str) -> bool:
 class HostDisk:
     """A real temporary folder, which is created on first use. Only :meth:`sync` may be called inside a host."""
 
-    def __init__(self) -> None:
+    def __init__(self, initial_files: InitialFiles) -> None:
+        self.initial_files = initial_files
         self.files: dict[Inode, FileVersions] = {}
         self.handles = FileHandles()
         self._root: str | None = None  # holds the folder, and spare links beside it
@@ -81,6 +83,7 @@ class HostDisk:
             with outside_hosts():
                 self._root, self._process = os.path.realpath(tempfile.mkdtemp(prefix="distlab-host-")), os.getpid()
                 os.mkdir(self.path)
+                self.initial_files.write_to(self.path)
                 _disks[self.path] = self
                 if self._is_closed:
                     self.close()
@@ -249,6 +252,7 @@ class HostDisk:
             _make_writable(self.path)
             for path in [os.path.join(self.path, it) for it in os.listdir(self.path)]:
                 (shutil.rmtree if stat.S_ISDIR(os.lstat(path).st_mode) else os.unlink)(path)
+            self.initial_files.write_to(self.path)
             return
         tearing = random.Random(draw()) if crash.torn else None
         old_files, self.files = self.files, {}

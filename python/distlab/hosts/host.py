@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 import random
 from asyncio.events import _get_running_loop, _set_running_loop
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import nullcontext
 from functools import partial
 from typing import Any
@@ -16,8 +16,11 @@ from .current import outside_hosts, running
 from .disk import Crash, HostDisk
 from .finalizers import finalizers
 from .incarnation import Incarnation
-from .launching import start_program
-from .patches import separate_modules_for
+from .initial_files import InitialFiles
+from .launching import Program, start_program
+from .output import Output
+from .patches import separate_loggers, separate_modules_for
+from .process import between_turns
 from .serving import Server
 from .silence import muted
 from .unwinding import release_locals, unwind
@@ -28,10 +31,20 @@ __all__ = ["Host", "Site"]
 class Site:
     """The hosts of one cluster and their settings. It does not refer to the cluster, so that one can be dropped."""
 
-    def __init__(self, client: Any, timeout: float, private: tuple[str, ...], time_limit: float | None) -> None:
+    def __init__(
+        self,
+        client: Any,
+        timeout: float,
+        private: tuple[str, ...],
+        time_limit: float | None,
+        files: Mapping[str | None, InitialFiles] | None = None,
+        addresses: int | Sequence[tuple[int, int]] = (),
+    ) -> None:
         self.client, self.timeout, self.private = client, timeout, private
         self.time_limit = time_limit  # real seconds for one turn of a host
-        self.addresses = Addresses.chosen([])
+        self.files = files or {None: InitialFiles()}  # by host; under None for the other hosts
+        self.addresses = Addresses.shared(addresses) if isinstance(addresses, int) else Addresses.chosen([*addresses])
+        self.has_warned_of_files = self._has_scripts = False
         self.hosts: dict[str, Host] = {}
         self.errors: list[tuple[str, BaseException]] = []
         self.jobs: dict[int, Callable[[Incarnation], object]] = {}  # functions of execute that have not started yet
@@ -45,10 +58,21 @@ class Site:
         self.may_have_garbage = False  # whether a program has run since the last full collection
         finalizers.open_sites.add(self)
 
-    def add(self, name: str, program: Callable[[], Any] | None) -> Host:
+    def add(self, name: str, program: Program | None) -> Host:
         """Create a host. Hosts must join the cluster in this order, which determines their addresses."""
         host = self.hosts[name] = Host(self, name, self.addresses.of(len(self.hosts)), program)
         return host
+
+    def files_of(self, host: str) -> InitialFiles:
+        """Return the files with which the disk of a host starts."""
+        return self.files.get(host, self.files[None])
+
+    def prepare_for_scripts(self) -> None:
+        """Install the patches that only scripts need."""
+        if not self._has_scripts:
+            self._has_scripts = True
+            separate_modules_for(self)
+            separate_loggers()
 
     def unhandled(self) -> list[tuple[str, BaseException]]:
         """Return the reported exceptions, and then those of tasks that no code has asked for, with their hosts."""
@@ -62,21 +86,22 @@ class Site:
 
     def close(self, *, collects: bool = True) -> None:
         """End all incarnations, and free their tasks, threads and files. ``collects`` also frees their cycles."""
-        with outside_hosts():
+        with between_turns(restores=True), outside_hosts():
             self.errors, hosts = self.unhandled(), list(self.hosts.values())
             try:
                 for host in hosts:
                     host.end_incarnation()
                     host.disk.cut_off()
-                directories = [
-                    it.working_directory for host in hosts for it in host.incarnations if it.working_directory.path
-                ]
+                processes = [incarnation.process for host in hosts for incarnation in host.incarnations]
+                directories = [process.working_directory for process in processes if process.working_directory.path]
                 with muted():
                     for host in hosts:
                         while host.incarnations:
                             unwind(host.incarnations.pop())
                 with finalizers.in_stand_in(), next(iter(directories), nullcontext()):
                     self.jobs.clear()
+                    while processes:
+                        processes.pop().release()
                     for _, error in self.errors:
                         release_locals(error)
                     if collects:
@@ -92,11 +117,12 @@ class Host:
 
     runs_programs = True  # tells the native module that this is a host
 
-    def __init__(self, site: Site, name: str, ip: int, program: Callable[[], Any] | None) -> None:
+    def __init__(self, site: Site, name: str, ip: int, program: Program | None) -> None:
         self.site, self.name, self.ip, self.program = site, name, ip, program
         self.addresses = site.addresses  # for the native module
         self.serial = Addresses.chosen([]).of(len(site.hosts)) & 0xFFFF  # differs also where hosts share an address
-        self.disk = HostDisk()
+        self.disk = HostDisk(site.files_of(name))
+        self.output = Output()
         self.incarnations: list[Incarnation] = []  # crashed ones are kept, so that none of their code runs
 
     def boot(self, cx: Context, kernel: Kernel, number: int) -> Incarnation:
@@ -110,6 +136,8 @@ class Host:
     def crash(self, cx: Context, kind: str, torn: bool, corrupt: bool, reached_ns: int | None) -> None:
         """End the running incarnation, which had reached the time ``reached_ns``, or None if the host was down."""
         self.end_incarnation()
+        if reached_ns is not None:
+            self.output.undo_after(self.incarnations[-1].kernel.true_time(reached_ns))
         _, surviving = cx.disk or ("fsync", 0)
         with outside_hosts():
             self.disk.crash(Crash(kind, torn, corrupt, reached_ns), surviving, partial(cx.choose, 2**32 - 1))
@@ -143,14 +171,15 @@ class Host:
         outer, outer_loop, readings = running.incarnation, _get_running_loop(), incarnation.readings
         generators = incarnation.random, incarnation.entropy
         try:
+            incarnation.process.enter()
             running.incarnation, incarnation.readings = incarnation, -(2**62)
             incarnation.random = incarnation.entropy = self.site.spare_random
             _set_running_loop(incarnation.loop)
-            with incarnation.working_directory:
-                status = incarnation.status()
+            status = incarnation.status()
         finally:
             incarnation.threading.give_back()
             running.incarnation, incarnation.readings = outer, readings
+            incarnation.process.leave()
             incarnation.random, incarnation.entropy = generators
             _set_running_loop(outer_loop)
         if not isinstance(status, Mapping):

@@ -24,6 +24,7 @@ from .current import refuse, running
 from .generator_hooks import GENERATOR_HOOKS, with_generator_hooks
 from .loop import BUSY_NS, BUSY_TURNS, Loop, OwnLoop
 from .modules import PrivateModules
+from .process import Process
 from .tasks import swap_current_task
 from .threads import HostThread, ThreadTable, let_others_run
 from .working_directory import WorkingDirectory
@@ -73,12 +74,18 @@ class Incarnation:
         self.threading = ThreadTable(self)
         self.runnable: deque[HostThread] = deque()
         self.loops: list[Loop] = []
-        self.working_directory = WorkingDirectory()
+        self.process = Process(host.disk.path if host.disk.initial_files.contents else None)
+        self.exited: list[tuple[Process, PrivateModules]] = []  # the remains of scripts
         self._scheduler_context = contextvars.Context()  # keeps the variables of the outside from the program
         self._alarms: list[tuple[int, int, Alarm]] = []
         self._effects: deque[tuple[int, Callable[[Context], object]]] = deque()
         self._failure: BaseException | None = None
         self.loop = OwnLoop(self)
+
+    @property
+    def working_directory(self) -> WorkingDirectory:
+        """The working directory of the program."""
+        return self.process.working_directory
 
     # -- services for the program ---------------------------------------------------------------------
 
@@ -124,6 +131,7 @@ class Incarnation:
         """Record an exception that no code of the program has handled."""
         if not self.ended and not running.collecting:
             self.host.report(error)
+            self.host.output.write_exception(self, error)
 
     # -- inputs from the simulator --------------------------------------------------------------------
 
@@ -150,8 +158,7 @@ class Incarnation:
             try:
                 if outer_loop is not None:
                     outer_task = swap_current_task(outer_loop, None)
-                if self.working_directory.path is not None:
-                    self.working_directory.__enter__()
+                self.process.enter()
                 running.incarnation = self
                 _set_running_loop(self.loop)
                 if sys.get_asyncgen_hooks() == GENERATOR_HOOKS:
@@ -160,8 +167,7 @@ class Incarnation:
                     with_generator_hooks(self._scheduler_context.run, self._run_until_idle, now_ns)
             finally:
                 running.incarnation = None
-                if self.working_directory.path is not None:
-                    self.working_directory.__exit__()
+                self.process.leave()
                 if self.threading.borrowed:
                     self.threading.give_back()
                 _set_running_loop(outer_loop)

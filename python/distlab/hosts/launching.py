@@ -9,13 +9,20 @@ from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any
 
 from ..errors import HandlerError
+from .command_line import CommandLine
 from .current import Killed
+from .scripts import Script
 from .threads import HostThread
 
 if TYPE_CHECKING:
     from .incarnation import Incarnation
 
-__all__ = ["Done", "Job", "describe", "launch", "start_program"]
+__all__ = ["Done", "Job", "Program", "describe", "launch", "start_program"]
+
+LAST_LINES = 10
+"""The number of lines of output in the error for a program that has exited."""
+
+Program = Callable[..., Any] | CommandLine
 
 Done = Callable[[Any, BaseException | None], object]
 """Receives a function's result and None, or None and its exception."""
@@ -61,7 +68,7 @@ def launch(
     return lambda: [it.cancel() for it in tasks]
 
 
-def start_program(incarnation: Incarnation, program: Callable[[], Any]) -> None:
+def start_program(incarnation: Incarnation, program: Program) -> None:
     """Start a host's program. If it raises an exception, so does the call that runs the cluster."""
 
     def done(result: Any, error: BaseException | None) -> None:
@@ -72,10 +79,18 @@ def start_program(incarnation: Incarnation, program: Callable[[], Any]) -> None:
             error.__cause__ = exited
             if not exited.code:
                 return
+            if lines := [f"  {line.text}" for line in list(incarnation.host.output.lines)[-LAST_LINES:]]:
+                error.add_note("\n".join(["its last output:", *lines]))
+        elif error is not None:
+            incarnation.host.output.write_exception(incarnation, error)
         if error is not None:
             incarnation.fail(error)
 
-    launch(incarnation, program, (), done)
+    launch(incarnation, _as_function(incarnation, program, is_job=False), (), done)
+
+
+def _as_function(incarnation: Incarnation, program: Program, *, is_job: bool) -> Callable[..., Any]:
+    return Script(incarnation, program, is_job=is_job) if isinstance(program, CommandLine) else program
 
 
 class Job:
@@ -91,7 +106,7 @@ class Job:
         The incarnation in which the function was started.
     """
 
-    def __init__(self, number: int, function: Callable[..., Any], arguments: tuple[Any, ...]) -> None:
+    def __init__(self, number: int, function: Program, arguments: tuple[Any, ...]) -> None:
         self.number, self._function, self._arguments = number, function, arguments
         self.unfinished, self.is_awaited = [None], True
         self.incarnation: Incarnation | None = None
@@ -109,7 +124,8 @@ class Job:
                 incarnation.report(error)
 
         self.incarnation = incarnation
-        launch(incarnation, self._function, self._arguments, lambda *outcome: incarnation.emit(lambda _: end(*outcome)))
+        function = _as_function(incarnation, self._function, is_job=True)
+        launch(incarnation, function, self._arguments, lambda *outcome: incarnation.emit(lambda _: end(*outcome)))
 
 
 def describe(function: Any) -> str:

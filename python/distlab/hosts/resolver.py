@@ -75,6 +75,8 @@ def name_of(incarnation: Incarnation, ip: int) -> str | None:
     """Return the name of an IPv4 address, or None if it has none."""
     if ip == LOCALHOST:
         return "localhost"
+    if ip == incarnation.host.ip:  # other hosts may share it
+        return incarnation.host.name
     return next((it.name for it in incarnation.host.site.hosts.values() if it.ip == ip), None)
 
 

@@ -11,12 +11,12 @@ __all__ = ["WorkingDirectory"]
 
 
 class WorkingDirectory:
-    """The directory that an incarnation chose with ``os.chdir``. As a context manager, it applies during a block."""
+    """The working directory of an incarnation. As a context manager, it applies during a block."""
 
     __slots__ = ("_outer", "path")
 
-    def __init__(self) -> None:
-        self.path: str | None = None  # None until the incarnation first changes its directory
+    def __init__(self, path: str | None) -> None:
+        self.path = path  # None while it is the caller's
         self._outer: str | None = None  # the directory of the process, while the incarnation's has its place
 
     def change(self, path: str | int) -> None:

@@ -10,6 +10,7 @@ import errno
 import os
 import stat
 import sys
+import warnings
 import weakref
 from collections.abc import Callable
 from functools import partial, wraps
@@ -17,10 +18,12 @@ from io import FileIO
 from operator import index
 from typing import Any, TypeVar
 
-from ..current import outside_hosts, running
+from ...errors import NoEffectWarning
+from ..current import callers, outside_hosts, running
 from ..disk import in_any_folder, is_any_hosts_file
 from ..file_handles import inode_of, revoked, stat_or_none
 from ..incarnation import Incarnation
+from ..script_process import ScriptProcess
 from .builtin_classes import set_class_attribute
 from .file_names import resolve, wrap
 
@@ -32,6 +35,7 @@ __all__ = ["descriptor_of", "install"]
 _R = TypeVar("_R")
 
 _WRITING = os.O_WRONLY | os.O_RDWR
+_TEMPORARY_WRITERS = ("tempfile", "importlib._bootstrap_external")
 _SYNCHRONOUS = getattr(os, "O_SYNC", 0) | getattr(os, "O_DSYNC", 0)
 
 
@@ -78,6 +82,8 @@ def install() -> None:
         incarnation = state.incarnation
         if incarnation is None or not (incarnation.ended or incarnation.host.disk.exists):
             real(self, *arguments, **options)
+            if incarnation is not None and self.writable():
+                _warn_of_real_file(incarnation, self.name, self.fileno())
             return
         if len(arguments) < 4 and options.get("opener") is None:
             options["opener"] = _opener
@@ -117,15 +123,15 @@ def _open(
     dir_fd: int | None = None,
 ) -> int:
     disk, flags = incarnation.host.disk, index(flags)
-    if not (incarnation.ended or disk.exists):
-        return real(path, flags, mode, dir_fd=dir_fd)
     with outside_hosts():
-        name = resolve(path, dir_fd, follow=True)
+        name = resolve(path, dir_fd, follow=True) if incarnation.ended or disk.exists else ""
     if incarnation.ended and flags & (_WRITING | os.O_CREAT | os.O_TRUNC) and in_any_folder(name):
         path, flags, dir_fd = os.devnull, os.O_RDWR, None
     if incarnation.ended or not disk.contains(name):
         descriptor = real(path, flags, mode, dir_fd=dir_fd)
         revoked.discard(descriptor)
+        if flags & _WRITING and dir_fd is None:
+            _warn_of_real_file(incarnation, path, descriptor)
         return descriptor
     opened: list[int] = []
 
@@ -148,6 +154,27 @@ def _open(
         elif is_new or not status.st_nlink:
             disk.files.pop(inode_of(status), None)  # of a deleted file whose inode is used again
     return descriptor
+
+
+def _warn_of_real_file(incarnation: Incarnation, path: Any, descriptor: int) -> None:
+    """Warn once for a cluster if a program opens a file outside its disk for writing, probably without intent."""
+    host, is_script = incarnation.host, isinstance(incarnation.process, ScriptProcess)
+    if host.site.has_warned_of_files or incarnation.ended or isinstance(path, int):
+        return
+    if (os.path.isabs(path) and not is_script) or not stat.S_ISREG(os.fstat(descriptor).st_mode):
+        return
+    if any(frame.f_globals.get("__name__") in _TEMPORARY_WRITERS for frame in callers()):
+        return
+    host.site.has_warned_of_files = True
+    message = (
+        f"host {host.name!r} writes the real file {os.fsdecode(path)!r}, which all hosts and runs share, and on which "
+        "crashes have no effect. With dl.Hosts(..., files=), relative paths and the given files are on each host's disk"
+    )
+    try:
+        with outside_hosts(), incarnation.process.suspended():
+            warnings.warn(message, NoEffectWarning, stacklevel=1)
+    except NoEffectWarning as error:  # a filter has made it an error, which the program must not catch
+        incarnation.fail(error)
 
 
 def _close(real: Callable[[int], None], incarnation: Incarnation, /, fd: int) -> None:

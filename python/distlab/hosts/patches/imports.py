@@ -51,7 +51,7 @@ def _import_shared(incarnation: Incarnation, load: Callable[..., Any], *argument
     try:
         running.importer = incarnation
         _set_running_loop(None)
-        with outside_hosts():
+        with outside_hosts(), incarnation.process.suspended():
             return contextvars.Context().run(load, *arguments)
     finally:
         running.importer = importer

@@ -9,6 +9,7 @@ import threading
 from ...errors import NotSimulated
 from .. import stuck
 from ..current import refuse, running
+from ..process import between_turns
 from . import (
     asyncio_tasks,
     clocks,
@@ -28,6 +29,7 @@ from . import (
     name_lookup,
     native_packages,
     object_order,
+    process_state,
     processes,
     randomness,
     real_loops,
@@ -50,6 +52,7 @@ __all__ = ["install"]
 _PATCHES = [
     real_sockets,  # first, so that it sees only the calls that no simulation has taken
     processes,
+    process_state,
     exit_handlers,
     native_packages,
     real_loops,
@@ -96,6 +99,7 @@ def install() -> None:
             with undone_on_error():
                 _PATCHES[0].install()
             del _PATCHES[0]
+    with between_turns():
         standard_streams.install()
 
 

@@ -1,17 +1,23 @@
 """Replaces the creation of ``logging.LogRecord`` objects, so that ``relativeCreated`` counts from the host's start.
 
-The other timestamps of a record come from the module ``time``.
+The other timestamps of a record come from the module ``time``. A record that only the caller's handlers get, such as
+those of pytest, is also written to the host's log.
 """
 
 from __future__ import annotations
 
 import logging
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
+from ..current import outside_hosts
+from . import standard_streams
 from .redirect import redirect_attribute
 
 if TYPE_CHECKING:
     from ..incarnation import Incarnation
+
+_FORMATTER = logging.Formatter(logging.BASIC_FORMAT)
 
 
 def install() -> None:
@@ -26,4 +32,14 @@ def install() -> None:
             incarnation.readings = readings
         record.relativeCreated = incarnation.now_ns / 1e6
 
+    def call_handlers(incarnation: Incarnation, logger: logging.Logger, record: logging.LogRecord) -> None:
+        standard_streams.install()
+        output = incarnation.host.output
+        writes = output.writes
+        real_call_handlers(logger, record)
+        if incarnation.process.loggers is None and output.writes == writes:
+            with outside_hosts(), suppress(Exception):  # a handler reports a wrong format
+                output.write(incarnation, _FORMATTER.format(record) + "\n")
+
+    real_call_handlers = redirect_attribute(logging.Logger, "callHandlers", call_handlers)
     real = redirect_attribute(logging.LogRecord, "__init__", initialize)

@@ -1,7 +1,7 @@
 """Replaces ``write`` and ``flush`` of ``sys.stdout`` and ``sys.stderr`` where those are written in Python.
 
 A notebook's streams pass their text on with real threads, locks and sockets. They belong to the outside, so they run
-as outside code also when a program prints or logs.
+as outside code also when a program reaches them through a reference from outside, such as a logging handler.
 """
 
 from __future__ import annotations
@@ -10,19 +10,20 @@ import sys
 from collections.abc import Callable
 from contextlib import suppress
 from functools import wraps
-from types import MethodType
+from types import FunctionType, MethodType
 from typing import Any
 
 from ..current import outside_hosts, running
+from ..output import STDERR, STDOUT, EchoedStream
 
 
 def install() -> None:
-    """Patch the current streams. They can change, so this is called for each new cluster."""
-    if running.incarnation is not None:
-        return
-    for stream in (sys.stdout, sys.stderr):
+    """Patch the caller's streams. IPython changes them for each cell, so this is called again and again."""
+    for stream in (STDOUT.outer or sys.stdout, STDERR.outer or sys.stderr):
         for name in ("write", "flush"):
-            if isinstance(method := getattr(stream, name, None), MethodType):
+            method = getattr(stream, name, None)
+            is_own = isinstance(stream, EchoedStream) or getattr(method, "__globals__", None) is globals()
+            if isinstance(method, MethodType | FunctionType) and not is_own:
                 with suppress(AttributeError):  # a class with slots
                     setattr(stream, name, _as_outside_code(method))
 

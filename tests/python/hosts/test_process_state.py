@@ -1,0 +1,156 @@
+"""Each incarnation has its own arguments, environment, default timeout, working directory, files and output."""
+
+import asyncio
+import contextlib
+import io
+import logging
+import os
+import socket
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+import distlab as dl
+from distlab.hosts import initial_files, output
+
+
+def state():
+    with socket.socket() as probe:
+        return list(sys.argv), os.getenv("NODE"), "PATH" in os.environ, probe.gettimeout()
+
+
+def change_state():
+    sys.argv.append("a")
+    os.environ["NODE"] = "a"
+    del os.environb[b"PATH"]
+    socket.setdefaulttimeout(5)
+
+
+def test_changes_of_the_process_reach_no_other_host_or_incarnation_nor_the_caller():
+    before = state()
+    with dl.Hosts({"a": None, "b": None}) as hosts:
+        hosts.execute("a", change_state)
+        assert hosts.execute("a", state) == ([*before[0], "a"], "a", False, 5.0)
+        assert hosts.execute("b", state) == hosts.crash("a").recover("a").execute("a", state) == state() == before
+
+
+def test_a_redirection_of_output_stays_on_its_host(capsys):
+    def silent():
+        with contextlib.redirect_stdout(io.StringIO()):
+            time.sleep(100)
+
+    before = sys.stdout
+    with dl.Hosts({"a": silent, "b": None}).run_for("1s") as hosts:
+        hosts.execute("b", print, "shown")
+    assert (sys.stdout, capsys.readouterr().out, hosts.log("b")) == (before, "shown\n", "[1.000000] shown\n")
+
+
+def test_the_log_has_the_clusters_time_and_ends_at_a_crash(caplog):
+    async def program():
+        await asyncio.sleep(1)
+        logging.getLogger("node").warning("seen")
+        time.sleep(5)
+        print("ahead of the crash")
+
+    with dl.Hosts({"a": program}).skew("a", "1h").run_for("2s") as hosts:
+        assert hosts.log("a") == hosts.crash("a").run_for("9s").log("a") == "[1.000000] WARNING:node:seen\n"
+    assert caplog.messages == ["seen"]
+
+
+def test_a_long_log_says_how_many_lines_it_has_dropped(monkeypatch):
+    monkeypatch.setattr(output, "MAX_LINES", 2)
+    with dl.Hosts({"a": "-c 'for number in range(5): print(number)'"}) as hosts:
+        assert hosts.log("a", times=False) == "[3 earlier lines were dropped]\n3\n4\n"
+
+
+def count_boots():
+    with open("boots.log", "a+") as log:
+        log.write("x")
+        log.seek(0)
+        print(log.read())
+
+
+def test_relative_paths_are_on_a_disk_that_starts_with_the_given_files():
+    files = {"boots.log": "all", "b": {"boots.log": b"own"}}
+    with dl.Hosts({"a": count_boots, "b": count_boots}, files=files) as hosts:
+        for name in "ab":
+            hosts.run_for("1s").crash(name, lose_unsynced=False).recover(name).run_for("1s")
+        hosts.crash("a").recover("a").wipe("b").recover("b").run_for("1s")
+        assert hosts.log("a", times=False).split() == ["allx", "allxx", "allx"]
+        assert hosts.log("b", times=False).split() == ["ownx", "ownxx", "ownx"]
+
+
+def test_a_fork_starts_with_the_files_as_they_were(tmp_path):
+    (tmp_path / "boots.log").write_text("old")
+    with dl.Hosts({"a": count_boots}, files=tmp_path) as hosts:
+        (tmp_path / "boots.log").unlink()
+        with hosts.fork() as fork:
+            assert fork.log("a", times=False) == "oldx\n"
+
+
+def test_writing_a_real_file_warns_once_and_reading_one_does_not(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    script = f'-c \'open("{tmp_path}/boots.log", "a").close()\''
+    for program in (count_boots, script):
+        with pytest.warns(dl.NoEffectWarning, match=r"boots\.log.*files=") as caught:
+            dl.Hosts({"a": program, "b": program}).close()
+        assert len(caught) == 1
+    with dl.Hosts({"a": None}) as hosts:
+        assert hosts.execute("a", Path("boots.log").read_text) == "xx"
+
+
+def test_clusters_in_threads_keep_their_own_directories():
+    def program():
+        os.chdir(dl.here().directory)
+        while True:
+            time.sleep(0.01)
+            assert os.path.samefile(".", dl.here().directory)
+
+    def run(seed):
+        with dl.Hosts({"a": program, "b": program}, seed=seed) as hosts:
+            return hosts.run_for("1s").now
+
+    before = os.getcwd(), sys.stdout
+    with ThreadPoolExecutor(3) as pool:
+        assert list(pool.map(run, range(6))) == [1] * 6
+    assert (os.getcwd(), sys.stdout) == before
+
+
+@pytest.mark.parametrize(
+    ("files", "expected"),
+    [
+        ("absent", "is no folder"),
+        (["a.txt"], "a folder, or a mapping"),
+        ({"/etc/node.conf": ""}, "relative paths"),
+        ({"x/../../y": ""}, "relative paths"),
+        ({"x": 1}, "text, bytes"),
+        ({"x": Path("absent")}, "cannot be read"),
+        ({"x": "", "x/y": ""}, "both a file and a folder"),
+        ({"b": {}}, "name of a host"),
+        (dict.fromkeys("stuvwxyz", ""), "at most 5 files"),
+    ],
+)
+def test_wrong_files_are_explained(files, expected, monkeypatch):
+    monkeypatch.setattr(initial_files, "MAX_FILES", 5)
+    with pytest.raises(dl.DistlabError, match=rf"files.*{expected}"):
+        dl.Hosts({"a": None}, files=files)
+
+
+@pytest.mark.thorough
+def test_programs_print_and_log_in_cells_without_await():
+    import nbclient
+    import nbformat
+
+    cells = [
+        "import logging, distlab as dl; logging.basicConfig(); hosts = dl.Hosts({'a': lambda: print('first')})",
+        "hosts.execute('a', print, 'later')",
+        "hosts.execute('a', logging.error, 'logged')",
+        "print(dl.Hosts({'a': '-c \"input(1)\"'}).log('a', times=False), end='')",
+    ]
+    notebook = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(cell) for cell in cells])
+    nbclient.NotebookClient(notebook, timeout=120).execute()
+    texts = ["".join(part.text for part in cell.outputs) for cell in notebook.cells]
+    assert texts == ["first\n", "later\n", "ERROR:root:logged\n", "1\n"]
