@@ -15,10 +15,13 @@ from .current import outside_hosts, running
 if TYPE_CHECKING:
     from .incarnation import Incarnation
 
-__all__ = ["STDERR", "STDOUT", "CapturedStream", "EchoedStream", "Line", "Output"]
+__all__ = ["CALLER", "STDERR", "STDOUT", "CapturedStream", "EchoedStream", "Line", "Output"]
 
 MAX_LINES, MAX_LINE_LENGTH = 100_000, 2_000
 """The number of last lines that a host keeps, and the length at which a line is broken."""
+
+CALLER: list[tuple[Any, ...] | None] = [None]
+"""During a turn, a tuple that starts with the caller's standard output and error."""
 
 _OWN_FILES = (os.path.dirname(__file__) + os.sep, "<frozen runpy>", "<frozen importlib")
 
@@ -80,10 +83,10 @@ class EchoedStream:
 
     def __init__(self, name: str) -> None:
         self._name = name
-        self.outer: Any = None  # the caller's stream during a turn
 
-    def _target(self) -> Any:
-        stream = getattr(sys, self._name) if self.outer is None else self.outer
+    def outer(self) -> Any:
+        """Return the stream of the caller."""
+        stream = getattr(sys, self._name) if (outer := CALLER[0]) is None else outer[self._name == "stderr"]
         return getattr(sys, f"__{self._name}__") if stream is self else stream
 
     def write(self, text: str) -> int:
@@ -94,7 +97,7 @@ class EchoedStream:
             if incarnation.ended and not running.collecting:
                 return len(text)
             incarnation.host.output.write(incarnation, text)
-        if (target := self._target()) is not None:
+        if (target := self.outer()) is not None:
             with outside_hosts():  # a notebook's stream uses real threads, locks and sockets
                 target.write(text)
         return len(text)
@@ -106,12 +109,12 @@ class EchoedStream:
 
     def flush(self) -> None:
         """Flush the caller's stream."""
-        if (target := self._target()) is not None:
+        if (target := self.outer()) is not None:
             with outside_hosts():
                 target.flush()
 
     def __getattr__(self, name: str) -> Any:
-        return getattr(self._target(), name)
+        return getattr(self.outer(), name)
 
 
 STDOUT, STDERR = EchoedStream("stdout"), EchoedStream("stderr")

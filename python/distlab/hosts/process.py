@@ -14,13 +14,15 @@ from contextlib import contextmanager
 from typing import Any
 
 from .current import running
-from .output import STDERR, STDOUT
+from .output import CALLER, STDERR, STDOUT
 from .working_directory import WorkingDirectory
 
 __all__ = ["Process", "between_turns"]
 
 _LOCK_SECONDS = 30
 """The real time for which code outside of hosts waits for the end of a turn in another thread."""
+
+_SYS = vars(sys)  # faster than the module's attributes
 
 _lock = RLock()
 _acquire, _release = _lock.acquire, _lock.release  # bound outside of hosts, so they stay real
@@ -67,29 +69,30 @@ class Process:
         self.starts_on_disk = directory is not None
         self.environment: dict[Any, Any] | None = None  # the data of os.environ, once it differs from the caller's
         self.default_timeout: tuple[float | None] | None = None  # of sockets, once it differs from the caller's
-        self._own: tuple[list[str], Any, Any] | None = None  # argv, stdout and stderr, between turns
+        self._own: tuple[Any, Any, list[str]] | None = None  # stdout, stderr and argv, between turns
         self._outer: tuple[Any, ...] | None = None  # the caller's, during a turn
         self._is_locked = False
 
     def enter(self) -> None:
         """Put this state in place of the caller's."""
         self._is_locked = _acquire(False) or (not _is_in_turn() and _acquire())
-        self._outer = sys.argv, sys.stdout, sys.stderr, STDOUT.outer is None
-        if STDOUT.outer is None:
-            STDOUT.outer, STDERR.outer = sys.stdout, sys.stderr
-        sys.argv, sys.stdout, sys.stderr = self._own or (list(sys.argv), STDOUT, STDERR)
+        names = _SYS
+        self._outer = outer = names["stdout"], names["stderr"], names["argv"]
+        if CALLER[0] is None:
+            CALLER[0] = outer
+        names["stdout"], names["stderr"], names["argv"] = self._own or (STDOUT, STDERR, list(sys.argv))
         if self.working_directory.path is not None:
             self.working_directory.__enter__()
 
     def leave(self) -> None:
         """Restore the caller's state, as far as :meth:`enter` has replaced it."""
         try:
-            if self._outer is not None:
-                self._own = sys.argv, sys.stdout, sys.stderr
-                sys.argv, sys.stdout, sys.stderr, is_outermost = self._outer
-                self._outer = None
-                if is_outermost:
-                    STDOUT.outer = STDERR.outer = None
+            if (outer := self._outer) is not None:
+                names, self._outer = _SYS, None
+                self._own = names["stdout"], names["stderr"], names["argv"]
+                names["stdout"], names["stderr"], names["argv"] = outer
+                if CALLER[0] is outer:
+                    CALLER[0] = None
             if self.working_directory.path is not None:
                 self.working_directory.__exit__()
         finally:

@@ -36,9 +36,9 @@ class ScriptProcess(Process):
         variables = {"PWD": disk.path, **command.environment}
         self.environment = environ._data | {environ.encodekey(k): environ.encodevalue(v) for k, v in variables.items()}
         self._own = (
-            [command.target if command.kind == "script" else command.kind, *command.arguments],
             _as_text(CapturedStream(STDOUT, self.stdout if keeps_output else None)),
             _as_text(CapturedStream(STDERR, self.stderr if keeps_output else None)),
+            [command.target if command.kind == "script" else command.kind, *command.arguments],
         )
         finders = {path: finder for path, finder in sys.path_importer_cache.items() if modules.is_shared_folder(path)}
         self._globals: list[list[Any]] = [  # a namespace, a name, and the value that is not in place

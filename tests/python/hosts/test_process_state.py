@@ -55,7 +55,7 @@ def test_the_log_has_the_clusters_time_and_ends_at_a_crash(caplog):
         time.sleep(5)
         print("ahead of the crash")
 
-    with dl.Hosts({"a": program}).skew("a", "1h").run_for("2s") as hosts:
+    with dl.Hosts({"a": program}).skew("a", offset="1h").run_for("2s") as hosts:
         assert hosts.log("a") == hosts.crash("a").run_for("9s").log("a") == "[1.000000] WARNING:node:seen\n"
     assert caplog.messages == ["seen"]
 

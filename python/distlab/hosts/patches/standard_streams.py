@@ -19,7 +19,7 @@ from ..output import STDERR, STDOUT, EchoedStream
 
 def install() -> None:
     """Patch the caller's streams. IPython changes them for each cell, so this is called again and again."""
-    for stream in (STDOUT.outer or sys.stdout, STDERR.outer or sys.stderr):
+    for stream in (STDOUT.outer(), STDERR.outer()):
         for name in ("write", "flush"):
             method = getattr(stream, name, None)
             is_own = isinstance(stream, EchoedStream) or getattr(method, "__globals__", None) is globals()
