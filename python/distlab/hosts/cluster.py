@@ -70,6 +70,8 @@ class Hosts(Cluster):
         The files with which each host's disk starts, also after ``wipe``: a folder to copy, or a mapping of relative
         paths to text, bytes or a ``pathlib.Path`` to copy. A value that is a mapping has further files for the host of
         that name. With this option, even ``{}``, functions also have the disk as their working directory.
+    volumes : sequence of path
+        Folders with absolute paths, such as ``"/data"``, that are on each host's disk too. This implies ``files={}``.
     addresses : mapping of str to str, or str, optional
         The IPv4 addresses of some hosts. With one address, such as ``"localhost"``, all hosts share it and their ports,
         as the processes of one machine do. Latency and faults still apply between them.
@@ -114,6 +116,7 @@ class Hosts(Cluster):
         programs: Mapping[str, Callable[[], Any] | str | os.PathLike[str] | None],
         *,
         files: Files | None = None,
+        volumes: Sequence[str | os.PathLike[str]] = (),
         addresses: Mapping[str, str] | str | None = None,
         client: Callable[[], Any] | None = None,
         timeout: Duration = "5s",
@@ -124,7 +127,7 @@ class Hosts(Cluster):
         self._servers = checks.checked_names(programs)
         with between_turns():
             self._folder, packages = os.getcwd(), checks.checked_packages(private)
-            disks = checked_files(files, programs, self._folder)
+            disks = checked_files(files, volumes, programs, self._folder)
             parsed = {
                 name: checks.checked_program(program, name, disks.get(name, disks[None]), self._folder)
                 for name, program in programs.items()

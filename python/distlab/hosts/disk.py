@@ -28,7 +28,7 @@ from .threads import Waiters, sleep, wait_until, wake_all
 if TYPE_CHECKING:
     from .incarnation import Incarnation
 
-__all__ = ["Crash", "HostDisk", "in_any_folder", "is_any_hosts_file"]
+__all__ = ["Crash", "HostDisk", "in_any_folder", "is_any_hosts_file", "is_within"]
 
 _disks: dict[str, HostDisk] = {}  # all that have a folder, by its path
 
@@ -50,7 +50,7 @@ class _NameChange(NamedTuple):
 
 def in_any_folder(path: str) -> bool:
     """Return whether a resolved path is in the folder of any host."""
-    return any(_is_within(path, it) for it in tuple(_disks))
+    return any(is_within(path, it) for it in tuple(_disks))
 
 
 def is_any_hosts_file(inode: Inode) -> bool:
@@ -58,7 +58,8 @@ def is_any_hosts_file(inode: Inode) -> bool:
     return any(inode in it.files for it in tuple(_disks.values()))
 
 
-def _is_within(path: str, folder: str) -> bool:
+def is_within(path: str, folder: str) -> bool:
+    """Return whether a normalized path is a folder, or is below it."""
     return path == folder or path.startswith(folder + os.sep)
 
 
@@ -96,7 +97,7 @@ class HostDisk:
 
     def contains(self, path: str) -> bool:
         """Return whether a resolved path is in the folder."""
-        return self.exists and _is_within(path, self.path)
+        return self.exists and is_within(path, self.path)
 
     # -- changes of contents --------------------------------------------------------------------------
 

@@ -19,7 +19,7 @@ from .incarnation import Incarnation
 from .initial_files import InitialFiles
 from .launching import Program, start_program
 from .output import Output
-from .patches import separate_loggers, separate_modules_for
+from .patches import map_volumes, separate_loggers, separate_modules_for
 from .process import between_turns
 from .serving import Server
 from .silence import muted
@@ -43,6 +43,10 @@ class Site:
         self.client, self.timeout, self.private = client, timeout, private
         self.time_limit = time_limit  # real seconds for one turn of a host
         self.files = files or {None: InitialFiles()}  # by host; under None for the other hosts
+        self.volumes = self.files[None].volumes
+        if self.volumes:
+            with between_turns():
+                map_volumes()
         self.addresses = Addresses.shared(addresses) if isinstance(addresses, int) else Addresses.chosen([*addresses])
         self.has_warned_of_files = self._has_scripts = False
         self.hosts: dict[str, Host] = {}

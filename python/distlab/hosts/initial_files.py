@@ -6,16 +6,20 @@ import os
 from collections.abc import Collection, Mapping
 from typing import Any, TypeAlias
 
+from .. import units
 from ..errors import ParameterError, ParameterTypeError
 from .clock import EPOCH_NS
 
-__all__ = ["Files", "InitialFiles", "checked_files"]
+__all__ = ["VOLUMES", "Files", "InitialFiles", "checked_files"]
 
 _Contents: TypeAlias = Mapping[str, str | bytes | os.PathLike[str]]
 Files: TypeAlias = str | os.PathLike[str] | Mapping[str, str | bytes | os.PathLike[str] | _Contents]
 
 MAX_FILES, MAX_BYTES = 10_000, 256_000_000
 """The limits for the initial files and folders of one host."""
+
+VOLUMES = ".volumes"
+"""The folder of a disk that holds its volumes."""
 
 _SKIPPED = frozenset({".git", ".hg", ".mypy_cache", ".pytest_cache", ".ruff_cache", "__pycache__", "node_modules"})
 _ALLOWED = "a folder, or a mapping of relative paths to text, bytes or a pathlib.Path to copy"
@@ -24,10 +28,13 @@ _ALLOWED = "a folder, or a mapping of relative paths to text, bytes or a pathlib
 class InitialFiles:
     """The contents of a new disk, by normalized relative paths."""
 
-    def __init__(self) -> None:
+    def __init__(self, volumes: tuple[str, ...] = ()) -> None:
+        self.volumes = volumes  # the absolute paths of the folders that are on the disk
         self.contents: dict[str, bytes | None] = {}  # None for a folder, which comes before its files
         self.origins: dict[str, str] = {}  # the real paths of copied files
         self._bytes = 0
+        for volume in volumes:
+            self._add(VOLUMES + volume, None)
 
     def __contains__(self, path: str) -> bool:
         return os.path.normpath(path) in self.contents
@@ -49,11 +56,11 @@ class InitialFiles:
 
     def extended(self, files: Mapping[Any, Any], folder: str) -> InitialFiles:
         """Return a copy with more files. Real paths are relative to ``folder``."""
-        copy = InitialFiles()
+        copy = InitialFiles(self.volumes)
         copy.contents, copy.origins, copy._bytes = dict(self.contents), dict(self.origins), self._bytes
         copy._add(os.curdir, None)
         for key, value in files.items():
-            name = _checked_name(key)
+            name = _checked_name(key, self.volumes)
             if isinstance(value, os.PathLike):
                 copy.copy(name, os.path.normpath(os.path.join(folder, os.fsdecode(value))))
             elif isinstance(value, str | bytes):
@@ -93,14 +100,14 @@ class InitialFiles:
             raise ParameterError("files", name, allowed, f"expected {allowed}, which is exceeded at {name!r}")
 
 
-def checked_files(files: Any, hosts: Collection[str], folder: str) -> dict[str | None, InitialFiles]:
+def checked_files(files: Any, volumes: Any, hosts: Collection[str], folder: str) -> dict[str | None, InitialFiles]:
     """Return the files of the hosts that have their own, and under None those of all other hosts."""
+    common = InitialFiles(_checked_volumes(volumes))
     if files is None:
-        return {None: InitialFiles()}
+        return {None: common}
     if isinstance(files, str | os.PathLike):
         if not os.path.isdir(origin := os.path.normpath(os.path.join(folder, os.fsdecode(files)))):
             raise ParameterError("files", files, _ALLOWED, f"expected {_ALLOWED}, but {origin} is no folder")
-        common = InitialFiles()
         common.copy(os.curdir, origin)
         return {None: common}
     if not isinstance(files, Mapping):
@@ -109,16 +116,34 @@ def checked_files(files: Any, hosts: Collection[str], folder: str) -> dict[str |
     for name in own:
         if name not in hosts:
             raise ParameterError("files", name, "the name of a host, since its value is a mapping of files")
-    common = InitialFiles().extended({name: value for name, value in files.items() if name not in own}, folder)
+    common = common.extended({name: value for name, value in files.items() if name not in own}, folder)
     return {None: common, **{name: common.extended(value, folder) for name, value in own.items()}}
 
 
-def _checked_name(key: Any) -> str:
-    allowed = "relative paths of at most 255 bytes that stay within the host's folder"
+def _checked_volumes(volumes: Any) -> tuple[str, ...]:
+    allowed = "a list of absolute paths of folders below the root, of at most 255 bytes, such as ['/data']"
+    paths = []
+    for volume in units.members(volumes, "volumes", allowed):
+        if not isinstance(volume, str | os.PathLike):
+            raise ParameterTypeError("volumes", volume, allowed)
+        paths.append(path := os.path.normpath(os.fsdecode(volume)))
+        if not (os.path.isabs(path) and os.path.basename(path) and _is_portable(path)):
+            raise ParameterError("volumes", volume, allowed)
+    return tuple(paths)
+
+
+def _is_portable(path: str) -> bool:
+    return path.isprintable() and len(path.encode()) <= 255
+
+
+def _checked_name(key: Any, volumes: tuple[str, ...]) -> str:
+    allowed = "relative paths of at most 255 bytes that stay within the host's folder, or paths in volumes="
     if not isinstance(key, str | os.PathLike):
         raise ParameterTypeError("files", key, allowed)
     name = os.path.normpath(os.fsdecode(key))
+    if any(f"{name}{os.sep}".startswith(volume + os.sep) for volume in volumes):
+        name = VOLUMES + name
     is_outside = os.path.isabs(name) or name.split(os.sep)[0] == os.pardir
-    if is_outside or not name.isprintable() or len(name.encode()) > 255:
+    if is_outside or not _is_portable(name):
         raise ParameterError("files", key, allowed)
     return name

@@ -86,11 +86,10 @@ def start_program(incarnation: Incarnation, program: Program) -> None:
         if error is not None:
             incarnation.fail(error)
 
-    launch(incarnation, _as_function(incarnation, program, is_job=False), (), done)
-
-
-def _as_function(incarnation: Incarnation, program: Program, *, is_job: bool) -> Callable[..., Any]:
-    return Script(incarnation, program, is_job=is_job) if isinstance(program, CommandLine) else program
+    if isinstance(program, CommandLine):
+        Script(incarnation, program, done, is_job=False)
+    else:
+        launch(incarnation, program, (), done)
 
 
 class Job:
@@ -123,9 +122,14 @@ class Job:
             elif error is not None:
                 incarnation.report(error)
 
+        def done(result: Any, error: BaseException | None) -> None:
+            incarnation.emit(lambda _: end(result, error))
+
         self.incarnation = incarnation
-        function = _as_function(incarnation, self._function, is_job=True)
-        launch(incarnation, function, self._arguments, lambda *outcome: incarnation.emit(lambda _: end(*outcome)))
+        if isinstance(self._function, CommandLine):
+            Script(incarnation, self._function, done, is_job=True)
+        else:
+            launch(incarnation, self._function, self._arguments, done)
 
 
 def describe(function: Any) -> str:

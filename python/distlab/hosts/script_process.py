@@ -8,7 +8,7 @@ import logging
 import os
 import sys
 import warnings
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
 from weakref import WeakValueDictionary
@@ -27,10 +27,18 @@ _IGNORED = (DeprecationWarning, PendingDeprecationWarning, ImportWarning, Resour
 class ScriptProcess(Process):
     """The state of a new interpreter. Create it outside of hosts, and while the caller's state is in place."""
 
-    def __init__(self, command: CommandLine, disk: HostDisk, modules: ProjectModules, keeps_output: bool) -> None:
+    def __init__(
+        self,
+        command: CommandLine,
+        disk: HostDisk,
+        modules: ProjectModules,
+        keeps_output: bool,
+        exit_at_once: Callable[[int], None],
+    ) -> None:
         super().__init__(disk.path)
         self.stdout: list[str] = []
         self.stderr: list[str] = []
+        self.exit_at_once = exit_at_once  # takes the place of os._exit
         self.loggers, self.default_timeout = {}, (None,)
         environ: Any = os.environ
         variables = {"PWD": disk.path, **command.environment}

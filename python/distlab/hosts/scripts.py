@@ -21,6 +21,7 @@ from .threads import HostThread, wait_until
 
 if TYPE_CHECKING:
     from .incarnation import Incarnation
+    from .launching import Done
 
 __all__ = ["Script"]
 
@@ -28,8 +29,8 @@ __all__ = ["Script"]
 class Script:
     """One run of a command line. Until it exits, its process state is that of the whole incarnation."""
 
-    def __init__(self, incarnation: Incarnation, command: CommandLine, *, is_job: bool) -> None:
-        """Replace the incarnation's process state. Only the scheduler calls this, during a turn."""
+    def __init__(self, incarnation: Incarnation, command: CommandLine, done: Done, *, is_job: bool) -> None:
+        """Start the program. ``done`` gets its exception, which unless it is a job includes a failing exit."""
         self._incarnation, self._command, self._is_job = incarnation, command, is_job
         self._outer = incarnation.process, incarnation.modules
         self._outer_descriptors = set(incarnation.descriptors)
@@ -38,9 +39,10 @@ class Script:
         def create() -> None:
             host.site.prepare_for_scripts()
             incarnation.modules = modules = ProjectModules(host.site.private, command, host.disk)
-            incarnation.process = self._process = ScriptProcess(command, host.disk, modules, is_job)
+            incarnation.process = self._process = ScriptProcess(command, host.disk, modules, is_job, self._exit_at_once)
 
         self._replace_process(create)
+        self._done, self._main = done, HostThread(incarnation, self._run)
 
     def _replace_process(self, replace: Callable[[], None]) -> None:
         with outside_hosts(), between_turns():
@@ -48,28 +50,24 @@ class Script:
             replace()
             self._incarnation.process.enter()
 
-    def __call__(self) -> CompletedProcess[str]:
-        """Run the program in the calling thread. Raises its exception, and unless it is a job, a failing exit."""
+    def _run(self) -> None:
         status = 0
         try:
-            try:
-                self._run_main()
-            except SystemExit as error:
-                status = error.code if isinstance(error.code, int) else int(error.code is not None)
-                if not isinstance(error.code, int | None):
-                    print(error.code, file=sys.stderr)
-                if status and not self._is_job:
-                    raise SystemExit(status) from error.__context__
-            self._join_threads()
-        except FileNotFoundError as error:
-            if isinstance(error.filename, str) and not os.path.isabs(error.filename):
-                error.add_note("A relative path is on the host's disk, which starts with the files= of dl.Hosts.")
+            self._run_main()
+        except Killed:
             raise
-        finally:
-            if not isinstance(sys.exception(), Killed):
-                self._exit()
-        stdout, stderr = "".join(self._process.stdout), "".join(self._process.stderr)
-        return CompletedProcess(self._command.text, status, stdout, stderr)
+        except SystemExit as error:
+            status = error.code if isinstance(error.code, int) else int(error.code is not None)
+            if not isinstance(error.code, int | None):
+                print(error.code, file=sys.stderr)
+        except BaseException as error:
+            if isinstance(error, FileNotFoundError):
+                error.add_note("A host's disk starts with the files= and volumes= of dl.Hosts.")
+            self._exit(1, error)
+            return
+        if self._is_job or not status:
+            self._join_threads()
+        self._exit(status)
 
     def _run_main(self) -> None:
         command, disk = self._command, self._incarnation.host.disk
@@ -88,8 +86,8 @@ class Script:
             exec(main.__loader__.get_code("__main__"), vars(main))
 
     def _other_threads(self) -> list[HostThread]:
-        main = running.thread
-        return [thread for thread in self._incarnation.threads if thread.main is main and thread is not main]
+        own = (thread for thread in self._incarnation.threads if thread.main is self._main)
+        return [thread for thread in own if thread is not running.thread]
 
     def _join_threads(self) -> None:
         """Wait for the threads that are no daemons, as the interpreter does before it exits."""
@@ -98,9 +96,10 @@ class Script:
                 _shut_down_executor(thread.public)
             wait_until(lambda: threads[0].finished, [threads[0].joiners], None, "joining a thread")
 
-    def _exit(self) -> None:
-        """Stop the daemon threads, and close the sockets."""
-        incarnation = self._incarnation
+    def _exit(self, status: int, error: BaseException | None = None) -> None:
+        """Stop the other threads, close the sockets, and report the outcome."""
+        if (incarnation := self._incarnation).ended:
+            return
         for thread in self._other_threads():
             thread.freeze()
         for descriptor, socket in list(incarnation.descriptors.items()):
@@ -114,6 +113,14 @@ class Script:
                 incarnation.working_directory.path = incarnation.host.disk.path
 
         incarnation.at(incarnation.now_ns, lambda: self._replace_process(restore))
+        if error is None and status and not self._is_job:
+            error = SystemExit(status)
+        stdout, stderr = "".join(self._process.stdout), "".join(self._process.stderr)
+        self._done(CompletedProcess(self._command.text, status, stdout, stderr), error)
+
+    def _exit_at_once(self, status: int) -> None:
+        self._exit(status)
+        wait_until(bool, [], None, "os._exit")
 
 
 def _shut_down_executor(thread: Any) -> None:

@@ -6,6 +6,7 @@ import io
 import logging
 import os
 import socket
+import sqlite3
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -81,6 +82,23 @@ def test_relative_paths_are_on_a_disk_that_starts_with_the_given_files():
         hosts.crash("a").recover("a").wipe("b").recover("b").run_for("1s")
         assert hosts.log("a", times=False).split() == ["allx", "allxx", "allx"]
         assert hosts.log("b", times=False).split() == ["ownx", "ownxx", "ownx"]
+
+
+def test_a_volume_is_on_each_hosts_disk(tmp_path):
+    volume = tmp_path / "absent" / "data"
+
+    def program():
+        os.makedirs(volume, exist_ok=True)
+        print({path.name: path.read_text() for path in sorted(volume.iterdir())})
+        sqlite3.connect(volume / "db").close()
+        (volume / "new").write_text("not synced")
+        os.replace(volume / "new", dst=volume / dl.here().name)
+
+    with dl.Hosts({"a": program, "b": program}, volumes=[volume], files={volume / "given": "x"}) as hosts:
+        lines = hosts.run_for("1s").crash("b").recover("b").log("b", times=False).splitlines()
+    assert (lines, os.listdir(tmp_path)) == ([str({"given": "x"}), str({"b": "", "db": "", "given": "x"})], [])
+    with pytest.raises(dl.ParameterError, match=r"volumes.*absolute"):
+        dl.Hosts({"a": None}, volumes=["data"])
 
 
 def test_a_fork_starts_with_the_files_as_they_were(tmp_path):

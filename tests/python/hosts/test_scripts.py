@@ -53,6 +53,7 @@ COMMANDS = [
     "python -c 'import sys; print(input(\"? \"), sys.stdin.read())' < data/peers.txt",
     'python -c \'import sys; sys.stdout.buffer.write(b"x"); sys.exit("usage")\'',
     "python -c 'exit(3)'",
+    "python -c 'import os, threading, time; threading.Timer(0, os._exit, [4]).start(); time.sleep(20); print(1)'",
 ]
 
 

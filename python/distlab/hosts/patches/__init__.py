@@ -7,5 +7,6 @@ thread is running a host, and otherwise calls the original, so code outside of h
 from .installation import install
 from .loggers import separate_loggers
 from .module_table import separate_modules_for
+from .volumes import map_volumes
 
-__all__ = ["install", "separate_loggers", "separate_modules_for"]
+__all__ = ["install", "map_volumes", "separate_loggers", "separate_modules_for"]

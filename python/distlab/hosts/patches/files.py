@@ -168,7 +168,7 @@ def _warn_of_real_file(incarnation: Incarnation, path: Any, descriptor: int) -> 
     host.site.has_warned_of_files = True
     message = (
         f"host {host.name!r} writes the real file {os.fsdecode(path)!r}, which all hosts and runs share, and on which "
-        "crashes have no effect. With dl.Hosts(..., files=), relative paths and the given files are on each host's disk"
+        "crashes have no effect. files= of dl.Hosts puts relative paths on each host's disk, and volumes= absolute ones"
     )
     try:
         with outside_hosts(), incarnation.process.suspended():

@@ -1,16 +1,19 @@
 """Gives each incarnation its own ``os.environ`` and default timeout of sockets. Both start as the caller's.
 
-The real environment, which C code reads, does not change.
+The real environment, which C code reads, does not change. In a script, ``os._exit`` ends only that script.
 """
 
 from __future__ import annotations
 
 import _socket
 import math
+import operator
 import os
-from typing import TYPE_CHECKING, Any
+import sys
+from typing import TYPE_CHECKING, Any, cast
 
 from ..current import running
+from ..script_process import ScriptProcess
 from .redirect import redirect_builtin
 
 if TYPE_CHECKING:
@@ -25,6 +28,11 @@ def install() -> None:
         own = incarnation.process.default_timeout
         return real() if own is None else own[0]
 
+    def exit_at_once(incarnation: Incarnation, /, status: int) -> None:
+        is_script = isinstance(process := incarnation.process, ScriptProcess) and running.thread is not None
+        (cast(ScriptProcess, process).exit_at_once if is_script else refuse_exit)(operator.index(status))
+
+    refuse_exit = redirect_builtin(sys.modules[os.name]._exit, exit_at_once)
     real = redirect_builtin(_socket.getdefaulttimeout, default_timeout)
     redirect_builtin(_socket.setdefaulttimeout, _set_default_timeout)
 

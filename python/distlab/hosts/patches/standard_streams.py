@@ -6,7 +6,6 @@ as outside code also when a program reaches them through a reference from outsid
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable
 from contextlib import suppress
 from functools import wraps
