@@ -42,7 +42,7 @@ from .patches import install
 from .process import between_turns
 from .replaying import LoggedWorld, WorldLog, refuse_lies
 from .resolver import dotted
-from .script_process import ScriptProcess
+from .script_process import ScriptProcess, write_input
 from .serving import split_request
 
 __all__ = ["Hosts"]
@@ -307,6 +307,22 @@ class Hosts(Cluster):
                 finally:
                     job.error = None  # the traceback refers to the job, and a cycle would keep the cluster alive
         return job.result
+
+    def send_input(self, host: str, line: str) -> Self:
+        """Type a line into the standard input of the command line that a host runs.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> hosts = dl.Hosts({"a": "python -c 'print(input().upper())'"})
+        >>> print(hosts.run_for("1s").send_input("a", "put x 1").log("a"))
+        [1.000000] PUT X 1
+        """
+        processes = [incarnation.process for incarnation in self._host(host).incarnations[-1:]]
+        if not any(isinstance(process, ScriptProcess) and not process.reads_file for process in processes):
+            raise ParameterError("host", host, "a host that is running a command line without '<'")
+        self.execute(host, write_input, units.text(line, "line").removesuffix("\n"))
+        return self
 
     def _checked_command(self, name: str, text: str, arguments: tuple[Any, ...]) -> CommandLine:
         """Parse a command line for ``execute``. A host is one process, so it must be free."""

@@ -48,6 +48,7 @@ class Site:
             with between_turns():
                 map_volumes()
         self.addresses = Addresses.shared(addresses) if isinstance(addresses, int) else Addresses.chosen([*addresses])
+        self.shares_address = isinstance(addresses, int)
         self.has_warned_of_files = self._has_scripts = False
         self.hosts: dict[str, Host] = {}
         self.errors: list[tuple[str, BaseException]] = []

@@ -5,6 +5,7 @@ The project consists of the folders that the command line or the program itself 
 
 from __future__ import annotations
 
+import ast
 import linecache
 import os
 import sys
@@ -16,6 +17,7 @@ from importlib.machinery import FileFinder, FrozenImporter, PathFinder, SourceFi
 from types import CodeType
 from typing import Any
 
+from .busy_waits import instrument
 from .command_line import CommandLine
 from .current import outside_hosts
 from .disk import HostDisk
@@ -104,4 +106,4 @@ def _register(name: str, source: bytes) -> str:
 
 @lru_cache(maxsize=2_000)
 def _compiled(source: bytes, path: str) -> CodeType:
-    return compile(source, path, "exec", dont_inherit=True)
+    return compile(instrument(ast.parse(source, path)), path, "exec", dont_inherit=True)

@@ -10,16 +10,17 @@ import sys
 import warnings
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import Any
+from typing import Any, cast
 from weakref import WeakValueDictionary
 
 from .command_line import CommandLine
+from .current import current_incarnation
 from .disk import HostDisk
 from .output import STDERR, STDOUT, CapturedStream
 from .process import Process
 from .project_modules import ProjectModules
 
-__all__ = ["ScriptProcess"]
+__all__ = ["ScriptProcess", "write_input"]
 
 _IGNORED = (DeprecationWarning, PendingDeprecationWarning, ImportWarning, ResourceWarning)
 
@@ -36,6 +37,7 @@ class ScriptProcess(Process):
         exit_at_once: Callable[[int], None],
     ) -> None:
         super().__init__(disk.path)
+        self.keyboard, self.reads_file = _Keyboard(), command.stdin is not None
         self.stdout: list[str] = []
         self.stderr: list[str] = []
         self.exit_at_once = exit_at_once  # takes the place of os._exit
@@ -53,7 +55,7 @@ class ScriptProcess(Process):
             [vars(sys), "path", list(modules.initial_path)],
             [vars(sys), "path_hooks", [modules.finder_for, *sys.path_hooks]],
             [vars(sys), "path_importer_cache", finders],
-            [vars(sys), "stdin", _as_text(_IdleInput())],  # a buffer would hold a real lock while a thread waits
+            [vars(sys), "stdin", _as_text(self.keyboard)],  # a buffer would hold a real lock while a thread waits
             [vars(sys), "excepthook", sys.__excepthook__],
             [vars(builtins), "input", _input],  # notebooks and pytest have their own versions of these
             [vars(builtins), "exit", sys.exit],
@@ -115,22 +117,33 @@ def _as_text(stream: Any) -> io.TextIOWrapper:
     return io.TextIOWrapper(stream, encoding="utf-8", errors="backslashreplace", write_through=True)
 
 
-class _IdleInput(io.RawIOBase):
-    """A standard input on which nothing is ever typed: a simulated pipe without data."""
+class _Keyboard(io.RawIOBase):
+    """A standard input that never ends: a simulated pipe."""
 
     name = "<stdin>"
-    _descriptor: int | None = None
+    _pipe: tuple[int, int] | None = None
+
+    def pipe(self) -> tuple[int, int]:
+        self._pipe = self._pipe or os.pipe()
+        return self._pipe
 
     def readable(self) -> bool:
         return True
 
     def fileno(self) -> int:
-        if self._descriptor is None:
-            self._descriptor = os.pipe()[0]
-        return self._descriptor
+        return self.pipe()[0]
 
     def readinto(self, buffer: Any) -> int:
-        return len(os.read(self.fileno(), 1))
+        data = os.read(self.fileno(), 1)  # as on a terminal, the next line stays in the pipe, where select sees it
+        buffer[: len(data)] = data
+        return len(data)
+
+
+def write_input(line: str) -> None:
+    """Write a line to the standard input of the running host's script."""
+    keyboard, data = cast(ScriptProcess, current_incarnation().process).keyboard, f"{line}\n".encode(errors="replace")
+    while data:
+        data = data[os.write(keyboard.pipe()[1], data) :]
 
 
 def _input(prompt: object = "", /) -> str:

@@ -63,6 +63,8 @@ class Script:
         except BaseException as error:
             if isinstance(error, FileNotFoundError):
                 error.add_note("A host's disk starts with the files= and volumes= of dl.Hosts.")
+            if isinstance(error, ConnectionRefusedError) and not self._incarnation.host.site.shares_address:
+                error.add_note('Each host has its own localhost, unless dl.Hosts has addresses="localhost".')
             self._exit(1, error)
             return
         if self._is_job or not status:

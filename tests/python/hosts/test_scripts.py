@@ -119,10 +119,28 @@ def test_a_prompt_waits_while_other_threads_go_on():
         import select, sys, threading
         print(select.select([sys.stdin], [], [], 1)[0])
         threading.Timer(1, print, ["tick"]).start()
-        print(input("> "), "never")
+        print(input("> "), "typed")
     """
     with running(source).run_for("1h") as hosts:
         assert hosts.log("a", times=False) == "[]\n> tick\n"
+        with hosts.send_input("a", "é").again() as again:
+            assert again.log("a").endswith("[3600.000000] é typed\n")
+        with pytest.raises(dl.ParameterError, match="running a command line"):
+            hosts.send_input("a", "after the exit")
+
+
+@pytest.mark.parametrize("loop", ["not items: pass", "True:\n if items: break", "not items: count = len(items)"])
+def test_a_busy_wait_lets_time_pass_and_is_reported(loop):
+    start = "import threading\nitems = []\nthreading.Timer(0.018, items.append, [1]).start()"
+    with running(f"{start}\nwhile {loop}\nprint(items)").run_for("1s") as hosts:
+        notice, end = hosts.log("a").splitlines()
+    assert ("without a wait" in notice, end) == (True, "[0.020000] [1]")
+
+
+def test_loops_between_waits_take_no_time():
+    source = "import time\nfor count in [9000] * 5:\n while count: count -= 1\n time.sleep(1)\nprint(count)"
+    with running(source).run_for("9s") as hosts:
+        assert hosts.log("a") == "[5.000000] 0\n"
 
 
 def test_an_exit_closes_the_sockets():

@@ -11,6 +11,8 @@ from functools import cache
 from typing import Any
 
 from ..current import running
+from .after_import import after_import
+from .python_functions import redirect_function
 
 __all__ = ["separate_loggers"]
 
@@ -24,6 +26,22 @@ def separate_loggers() -> None:
     for name in (*_NEW_ROOT, "_cache"):
         setattr(logging.Logger, name, _attribute(name))
     logging.Manager._disable = _attribute("_disable")  # type: ignore[attr-defined]
+    after_import("werkzeug._internal", _repeat_setup_of_werkzeug)
+
+
+def _repeat_setup_of_werkzeug(module: Any) -> None:
+    """Let Flask's server set up its logger on each host. It would do so only on the first."""
+
+    def log(_: object, /, *arguments: Any, **options: Any) -> None:
+        module._logger = None
+        try:
+            module._log.__wrapped__(*arguments, **options)
+        finally:
+            module._logger = outer
+
+    if hasattr(module, "_log") and hasattr(module, "_logger"):
+        outer = module._logger
+        redirect_function(module._log, log)
 
 
 def _attribute(name: str) -> property:

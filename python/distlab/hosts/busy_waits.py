@@ -1,0 +1,72 @@
+"""Lets time pass in the ``while`` loops of a script's project, so that a thread which polls does not stop its host."""
+
+from __future__ import annotations
+
+import ast
+import builtins
+import sys
+from weakref import WeakKeyDictionary
+
+from .current import running
+from .threads import HostThread, sleep
+
+__all__ = ["instrument"]
+
+FREE_ITERATIONS = 10_000
+"""The number of iterations that a thread may make at one instant."""
+
+ITERATION_NS, IDLE_ITERATION_NS = 1_000, 100_000
+"""The time of each further iteration, and of one that only tests conditions."""
+
+SWITCH_NS = 5_000_000
+"""The time after which other threads run: CPython's switch interval."""
+
+_HOOK = "__distlab_iteration__"
+
+
+class _Spin:
+    instant_ns = -1  # the time of the thread's last iteration
+    iterations = 0  # since it last waited
+    owed_ns = 0
+    is_reported = False
+
+
+_spins: WeakKeyDictionary[HostThread, _Spin] = WeakKeyDictionary()
+
+
+def instrument(tree: ast.Module) -> ast.Module:
+    """Make each ``while`` loop count its iterations. The added calls are on lines that run anyway."""
+    setattr(builtins, _HOOK, _count)
+    for loop in [node for node in ast.walk(tree) if isinstance(node, ast.While)]:
+        match loop.body:
+            case [ast.Pass() | ast.Continue()]:
+                loop.body.insert(0, _call(IDLE_ITERATION_NS, loop.body[0]))
+            case [ast.If(orelse=[], body=[ast.Continue()]) as test, *_]:
+                test.body.insert(0, _call(IDLE_ITERATION_NS, test.body[0]))
+            case [ast.If(orelse=[]) as test]:
+                test.orelse = [_call(IDLE_ITERATION_NS, test)]
+        loop.body.insert(0, _call(ITERATION_NS, loop.body[0]))
+    return ast.fix_missing_locations(tree)
+
+
+def _call(cost_ns: int, place: ast.stmt) -> ast.stmt:
+    return ast.copy_location(ast.Expr(ast.Call(ast.Name(_HOOK, ast.Load()), [ast.Constant(cost_ns)], [])), place)
+
+
+def _count(cost_ns: int) -> None:
+    if (thread := running.thread) is None or running.collecting:
+        return
+    incarnation, spin = thread.incarnation, _spins.get(thread) or _spins.setdefault(thread, _Spin())
+    if spin.instant_ns != incarnation.now_ns:
+        spin.instant_ns, spin.iterations, spin.owed_ns = incarnation.now_ns, 0, 0
+    spin.iterations += 1
+    if spin.iterations <= FREE_ITERATIONS:
+        return
+    spin.owed_ns += cost_ns
+    if spin.owed_ns >= SWITCH_NS:
+        if not spin.is_reported:
+            spin.is_reported, frame = True, sys._getframe(1)
+            place = f"{frame.f_code.co_filename}:{frame.f_lineno}"
+            incarnation.host.output.write(incarnation, f"distlab: the loop at {place} runs long without a wait\n")
+        sleep(SWITCH_NS / 1e9)
+        spin.instant_ns, spin.owed_ns = incarnation.now_ns, 0
