@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
@@ -115,7 +116,7 @@ class EventSchedule(Savable):
         return {name: it for name, it in vars(self).items() if name not in defaults or it != defaults[name]}
 
     def _as_code(self, arguments: Callable[..., str]) -> str:
-        lines = "".join(f"    ({arguments(step, {})}),\n" for step in self.steps)
+        lines = "".join(f"    ({_with_floats(arguments(step, {}))}),\n" for step in self.steps)
         steps = f"[\n{lines}]" if lines else "[]"
         return f"dl.EventSchedule({steps}, {arguments((), self._options())})"
 
@@ -130,6 +131,12 @@ class EventSchedule(Savable):
             return schedule._with(steps=tuple((at, _with_call(it, ast.literal_eval)) for at, it in schedule.steps))
         except (SyntaxError, MemoryError) as error:
             raise ValueError(f"a request is not a Python literal: {error}") from None
+
+
+def _with_floats(code: str) -> str:
+    """Replace ``inf`` and ``nan``, which ``repr`` writes but Python does not define, except inside of strings."""
+    pattern = r"""'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"|(?<![\w.])(inf|nan)(?![\w=(.])"""
+    return re.sub(pattern, lambda found: f"float('{found[1]}')" if found[1] else found[0], code)
 
 
 def nodes_of(step: Step) -> list[str]:
