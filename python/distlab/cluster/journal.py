@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import chdir, contextmanager
 from functools import wraps
 from itertools import takewhile
 from typing import TYPE_CHECKING, Any, Concatenate, NamedTuple, ParamSpec, Self, TypeVar, cast
@@ -280,6 +281,20 @@ class RunRecord(NamedTuple):
         filled = [plan for plan in plans if plan]  # the entries of a single plan need no validation
         return Plan(filled[0] if len(filled) == 1 else (fault for plan in plans for fault in plan))._with(schedule)
 
+    def creation(self, source: Source, call: str) -> str:
+        """Return the statement that creates the cluster by a call. Hosts may need the folders of their project."""
+        if self.made is None or not self.kind._forks_by_replay:
+            return f"cluster = {call}"
+        arguments, options = self.made
+        programs = arguments[0].values() if arguments and isinstance(arguments[0], Mapping) else ()
+        jobs = [call.arguments[1] for call in self.deeds if call.name == "execute"]
+        has_commands = any(isinstance(program, str | os.PathLike) for program in (*programs, *jobs))
+        if has_commands or options.get("private"):
+            source.include_search_path()
+        if has_commands or options.get("files"):
+            return f"with {source.use(chdir)}({os.getcwd()!r}):\n    cluster = {call}"
+        return f"cluster = {call}"
+
     def code(self, source: Source | None = None) -> str:
         """Return Python code that creates the cluster again, as ``cluster``, and repeats the calls.
 
@@ -289,7 +304,7 @@ class RunRecord(NamedTuple):
         if self.made is None:
             source.require("cluster", "it was loaded from a file: cluster = dl.load(path)")
         else:
-            lines.append(f"cluster = {source.code(self.kind)}({source.arguments(*self.made)})")
+            lines.append(self.creation(source, f"{source.code(self.kind)}({source.arguments(*self.made)})"))
         if self.is_live:
             lines.append("cluster = cluster.live()  # the calls are the same, but a live run does not repeat exactly")
         if self.tolerance is not None:

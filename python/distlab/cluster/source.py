@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import builtins
 import dis
 import inspect
@@ -13,16 +14,19 @@ from contextlib import suppress
 from dataclasses import MISSING, fields, is_dataclass
 from datetime import timedelta
 from enum import Enum
+from itertools import count
 from pathlib import Path
 from typing import Any
 
 from .._aliases import with_new_names
-from .._usercode.modules import is_users
+from .._usercode.closures import closure_of
+from .._usercode.modules import is_installed, is_users
+from .._usercode.syntax import parse
 from ..exploring._definitions import Definitions
 from .inspection import attributes_of
 from .patches import patches_of_class, patches_of_module
 
-__all__ = ["Source", "refusal"]
+__all__ = ["Source", "is_complete", "refusal"]
 
 _REBUILD = """
 def with_attributes(cls, attributes):
@@ -49,19 +53,31 @@ def refusal(problem: str) -> str:
     return f"raise RuntimeError({f'this replay is incomplete: {problem}'!r})"
 
 
-class Source(Definitions):
-    """Generates the code that replays calls on a cluster. There, ``dl`` is distlab and ``cluster`` the cluster."""
+def is_complete(code: str) -> bool:
+    """Return whether a replay has no :func:`refusal`."""
+    return re.search(r"^ *raise RuntimeError\(.this replay is incomplete: ", code, re.MULTILINE) is None
 
-    def __init__(self) -> None:
+
+class Source(Definitions):
+    """Generates the code that replays calls on a cluster. There, ``dl`` is distlab and ``cluster`` the cluster.
+
+    With ``script``, the path of the main script, its classes and functions are imported instead of written out.
+    """
+
+    def __init__(self, script: Path | None = None) -> None:
         super().__init__()
+        self._script = script
+        self._folders = [] if script is None else [str(script.parent)]  # for sys.path, besides those of imports
+        self._indirect: list[Any] = []  # values that the code uses without naming them
         self._known["dl"] = sys.modules["distlab"]
         self._open: set[int] = set()  # ids of the objects that are being written, to detect cycles
 
     def program(self, statements: Iterable[str]) -> str:
         """Return a program of these statements. If a value could not be written, it raises an error that names it."""
         self._repeat_patches()
+        self._import_submodules()
         head = ["import distlab as dl"]
-        if folders := _import_folders(self.lines):
+        if folders := dict.fromkeys([*self._folders, *_import_folders(self.lines)]):
             head = ["import sys", *head, "", *(f"sys.path.insert(0, {it!r})" for it in folders)]
         if self.missing:
             needs = "; ".join(dict.fromkeys(self.missing))
@@ -69,9 +85,40 @@ class Source(Definitions):
         parts = ("\n".join(it).strip() for it in (head, self.lines, statements))
         return "\n\n".join(filter(None, parts)) + "\n"
 
+    def include_search_path(self) -> None:
+        """Put the user's folders on the program's ``sys.path``, for the modules that are imported while it runs."""
+        folders = (Path(entry).resolve() for entry in reversed(sys.path))
+        others = Path(__file__).resolve().parents[2], Path(sys.executable).parent.resolve()
+        self._folders += [
+            str(path) for path in folders if path.is_dir() and path not in others and not is_installed(str(path))
+        ]
+
+    def include_patches_of(self, value: Any) -> None:
+        """Repeat the run-time changes to the importable code that a value refers to, without writing the value."""
+        other = Source()
+        with suppress(RecursionError):
+            other.code(value)
+        self._indirect += [thing for name, thing in other._known.items() if name not in other.written]
+
+    def _import_submodules(self) -> None:
+        """Import the submodules that the definitions reach through their package, such as ``http.client``."""
+        for dotted in sorted(
+            set(re.findall(r"(?<![\w.])\w+(?:\.\w+)+", "\n".join(self.lines))) if self.written else ()
+        ):
+            package, *parts = dotted.split(".")
+            if f"import {package}" not in self.lines:
+                continue
+            module = package
+            while parts and hasattr(sys.modules.get(module), "__path__") and f"{module}.{parts[0]}" in sys.modules:
+                module += f".{parts.pop(0)}"
+            if f"import {module}" not in self.lines:
+                self.lines.insert(self.lines.index(f"import {package}") + 1, f"import {module}")
+
     def _repeat_patches(self) -> None:
         """Repeat the run-time changes to the user's classes and modules, such as those made by ``monkeypatch``."""
-        things = [it for it in self._known.values() if isinstance(it, type) or inspect.isfunction(it)]
+        things = [
+            it for it in (*self._known.values(), *self._indirect) if isinstance(it, type) or inspect.isfunction(it)
+        ]
         owners = [base for it in things for base in getattr(it, "__mro__", (it,)) if is_users(base.__module__)]
         for kind in dict.fromkeys(it for it in owners if isinstance(it, type)):
             for name, value in patches_of_class(kind, constants=kind not in self.written.values()):
@@ -100,9 +147,61 @@ class Source(Definitions):
             return f"dl.{own_name}"
         return super().use(thing, name)
 
+    def named(self, function: Any, name: str) -> str:
+        """Return a callable as code. A lambda is defined under a name that none of the code in it can refer to."""
+        if getattr(function, "__name__", "") != "<lambda>":
+            return self.code(function)
+        is_taken = name in function.__globals__ or name in closure_of(function)
+        return self.use(function, self._free_name(f"{name}_cluster" if is_taken else name, function))
+
+    def _free_name(self, name: str, value: Any) -> str:
+        """Return a name, with a number if it already stands for another value."""
+        names = (name if number == 1 else f"{name}_{number}" for number in count(1))
+        return next(free for free in names if self._known.get(free, value) is value)
+
+    def _callable(self, value: Any) -> str:
+        if inspect.isfunction(value) and self._has_sibling(value) and value.__name__.isidentifier():
+            return self.use(value, self._free_name(value.__name__, value))
+        return super()._callable(value)
+
+    def _has_sibling(self, function: Any) -> bool:
+        """Return whether another function from the same ``def`` or ``lambda`` has been written out."""
+        others = (other for other in self.written.values() if other is not function)
+        return not hasattr(function, "__wrapped__") and any(
+            getattr(other, "__code__", None) is function.__code__ for other in others
+        )
+
+    def _write_out(self, name: str, value: Any) -> None:
+        is_global = value.__module__ == "__main__" and vars(sys.modules["__main__"]).get(value.__name__) is value
+        if self._script is not None and is_global:
+            alias = "" if name == value.__name__ else f" as {name}"
+            self.lines.append(f"from {self._script.stem} import {value.__name__}{alias}")
+        elif inspect.isfunction(value) and self._has_sibling(value):
+            self._write_sibling(name, value)
+        else:
+            super()._write_out(name, value)
+
+    def _write_sibling(self, name: str, function: Any) -> None:
+        """Define a further closure of one factory in a scope of its own. The first one has defined their globals."""
+        self.written[name] = function
+        variables = {key: value for key, value in closure_of(function).items() if value is not function}
+        factory = parse(f"def define_{name}({', '.join(variables)}): return {name}").body[0]
+        try:
+            factory.body[:0] = parse(self._text(name, function)).body
+        except (OSError, TypeError, SyntaxError):
+            self.lines.append(self._short_form(name, function))
+            return
+        arguments = []
+        for key, value in variables.items():
+            arguments.append(self._free_name(key, value))
+            self._define(arguments[-1], value)
+        self.lines += ["", *ast.unparse(factory).splitlines(), "", f"{name} = define_{name}({', '.join(arguments)})"]
+
     def code(self, value: Any) -> str:
         if (own := getattr(type(value), "_as_code", None)) is not None:
             return str(own(value, self.arguments))
+        if isinstance(value, Path):
+            return f"{self.use(Path)}({str(value)!r})"
         if isinstance(value, timedelta):
             return f"{self.use(timedelta)}({value.days}, {value.seconds}, {value.microseconds})"
         if is_dataclass(value) and not isinstance(value, type) and type(value).__module__.startswith("distlab"):
