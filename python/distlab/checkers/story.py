@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import os
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any
 
 from .. import _deferred
 from .._expect import PATH, expect
@@ -26,8 +27,8 @@ class StoryStep(Savable):
         The simulated time, in seconds.
     node : str
         The node that took the step or was hit. Empty for a fault of the whole network.
-    kind : {"message", "timer", "request", "notice", "start", "fault"}
-        The kind of input.
+    kind : {"message", "timer", "request", "notice", "start", "fault", "exception", "response"}
+        The kind of input. Only hosts have the last two: an unhandled exception, and a response without a known input.
     label : str
         The kind of message, timer, request or fault, such as ``"vote"``.
     content : str
@@ -41,6 +42,8 @@ class StoryStep(Savable):
         The name, the old value and the new value of each part of the node's state that has changed.
     replies : tuple of str
         The responses that clients got from this step.
+    skipped : int
+        The number of steps since the previous one that were left out to keep the story of hosts short.
     """
 
     number: int
@@ -53,6 +56,10 @@ class StoryStep(Savable):
     sent_in: int | None = None
     changes: tuple[tuple[str, str, str], ...] = ()
     replies: tuple[str, ...] = ()
+    skipped: int = field(default=0, repr=False)
+
+    def _parts(self) -> dict[str, Any]:
+        return {name: part for name, part in super()._parts().items() if part or name != "skipped"}
 
     @property
     def action(self) -> str:
@@ -60,7 +67,10 @@ class StoryStep(Savable):
         if self.kind == "message":
             sent = "" if self.sent_in is None else f", sent in step {self.sent_in}"
             return f"{self.node} receives {self.content} from {self.sender}{sent}"
+        if self.kind == "timer" and not self.content:
+            return f"{self.node} wakes up"
         verb = {"timer": "times out: ", "request": "gets the request ", "notice": "learns that ", "start": "starts"}
+        verb |= {"exception": "raises ", "response": "ends a request"}
         return self.content if self.kind == "fault" else f"{self.node} {verb[self.kind]}{self.content}"
 
 
@@ -84,6 +94,9 @@ class Story(Savable):
         The verdict, if the history violates a consistency model.
     remark : str
         A sentence on how to read the steps, or on why there are none.
+    diagnostics : tuple of (str, str)
+        For :class:`Hosts`, a heading and a text for each group of unhandled exceptions, for the last output of each
+        host up to the violation, and for the variations of the run.
 
     Examples
     --------
@@ -102,6 +115,10 @@ class Story(Savable):
     earlier: int = 0
     verdict: Verdict | None = None
     remark: str = ""
+    diagnostics: tuple[tuple[str, str], ...] = ()
+
+    def _parts(self) -> dict[str, Any]:
+        return {name: part for name, part in super()._parts().items() if part or name != "diagnostics"}
 
     def __len__(self) -> int:
         return len(self.steps)
@@ -109,9 +126,15 @@ class Story(Savable):
     def _lines(self) -> list[str]:
         """Return the text below the title."""
         lines = [self.remark] if self.remark else []
+        for heading, text in self.diagnostics:
+            lines += ["", f"{heading}:", *(f"  {line}" for line in text.split("\n"))]
+        if self.diagnostics and self.steps:
+            lines += ["", "Steps:"]
         if self.earlier:
             lines.append(f"  ... {self.earlier:,} earlier steps")
         for step in self.steps:
+            if step.skipped:
+                lines.append(f"  ... {step.skipped:,} step{'' if step.skipped == 1 else 's'}")
             mark = "   <-- the violation" if step.number == self.culprit else ""
             lines.append(f"{step.number:4}. {step.time:9.4f} s  {step.action}{mark}")
             details = [f"{name}: {before} -> {after}" for name, before, after in step.changes]

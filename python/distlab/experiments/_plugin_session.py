@@ -16,6 +16,7 @@ from ._plugin_items import Copies, Spares
 from ._plugin_runs import Run, Runner, Wrapper, can_interrupt, tear_down
 from ._plugin_seeds import command, is_seeded, marker_error, name_from, run_count, seeds, seeds_in_order
 from .artifacts import save_artifacts
+from .host_reports import report_lines
 
 if TYPE_CHECKING:
     from ..cluster.plan import Plan
@@ -134,7 +135,7 @@ class SeededTests:
         return _Result(shown.item, [*reruns, *shown.reports])
 
     def _explain(self, item: pytest.Item, run: Run, copies: Copies, *, is_remembered: bool) -> None:
-        """Add to a failure's report the command that reproduces it, the shrunk plans, and the folder of artifacts."""
+        """Add to a failure's report its command, the shrunk plans, the story of hosts, and the folder of artifacts."""
         config, lines, best = item.config, [command(item, run.seed)], run
         if is_remembered:
             lines.append(REMEMBERED)
@@ -153,6 +154,7 @@ class SeededTests:
                 size = f"{len(plan.episodes)} faults{f' and {steps:,} steps' if steps else ''}"
                 code = plan.to_code() if len(plan) + steps <= 2 * MAX_SHOWN else f"{size}, in plan.json"
                 lines.append(f"{title}:\n{code}")
+        lines += report_lines(best.watcher.clusters, best.watcher.error, may_repeat=_why_not_shrunk(run) is None)
         lines += save_artifacts(config, name_from(config.rootpath, item), best.watcher, lines)
         first, *others = run.failed
         _attach(first, lines)

@@ -7,9 +7,7 @@ import os
 import time
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
-
-import numpy as np
+from typing import TYPE_CHECKING, Any, cast
 
 from .. import _deferred, units
 from .._expect import FLAG, expect
@@ -17,18 +15,23 @@ from .._saved import Savable
 from .._usercode.watchdog import was_stopped
 from ..checkers.story import Story
 from ..cluster import Cluster
-from ..cluster.plan import Plan, brief
+from ..cluster.plan import Plan, _ns, brief
 from ..errors import ConsistencyViolation, InvariantViolation
 from ..errors.runs import property_title
 from ..units import Duration
 from ._progress import progress_bar
 from .fault_run import violated
+from .host_diagnostics import Section, diagnostics, host_of
+from .host_reports import FOUND_BY
+from .replay_code import replay_of
 from .run import Make, Outcome, Run, _not_pickled
 from .shrinking import Shrinker
-from .storytelling import story_of
+from .storytelling import story_of, story_of_hosts
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
+
+    from ..hosts.cluster import Hosts
 
 __all__ = ["Failure", "Make", "Outcome", "Run", "failure_of"]
 
@@ -64,7 +67,8 @@ class Failure(Savable):
         The faults of the run and, in its ``schedule``, the requests, deliveries and timeouts that the search chose.
     replay : str
         Code that repeats the run in any process, and ends with the same exception. It imports or contains your classes
-        and functions. If it cannot, it raises an error that names what you must define first.
+        and functions. If it cannot, it raises an error that names what you must define first. For :class:`Hosts`,
+        it calls your ``make(seed)``.
     strategy : str
         The strategy that found the failure: see :func:`swarm`.
     is_shrunk : bool
@@ -81,6 +85,10 @@ class Failure(Savable):
     _stopped: Exception | None = field(default=None, repr=False, compare=False)  # set if it hung or ended its worker
     strategy: str = "random"
     is_shrunk: bool = field(default=False, compare=False)
+    _diagnostics: tuple[Section, ...] | None = field(default=None, repr=False, compare=False)  # set only for hosts
+
+    def _parts(self) -> dict[str, Any]:
+        return {name: part for name, part in super()._parts().items() if part is not None or name != "_diagnostics"}
 
     def __reduce_ex__(self, protocol: Any) -> tuple[Any, ...]:
         return Savable.__reduce_ex__(replace(self, run=self.run.picklable()), protocol)
@@ -131,10 +139,14 @@ class Failure(Savable):
     def story(self, max_steps: int | None = None) -> Story:
         """Repeat the run, and return the steps that lead to the violation. After :meth:`shrink`, they are few.
 
+        The story of :class:`Hosts` has the faults, exceptions and offending requests of the whole run, the packets
+        around them, and the last steps. Its ``diagnostics`` have the tracebacks and the hosts' last output.
+
         Parameters
         ----------
         max_steps : int, optional
-            The number of last steps to keep; by default 80 of a shrunk failure, and 15 of another.
+            The number of last steps to keep; by default 80 of a shrunk failure, and 15 of another. For hosts, it
+            is the number of all steps, by default at most 30.
 
         Examples
         --------
@@ -146,10 +158,16 @@ class Failure(Savable):
         """
         count = MAX_STEPS[self.is_shrunk] if max_steps is None else units.count(max_steps, "max_steps")
         if self._stopped is not None or self.run.make is _not_pickled:
-            return Story(
-                self._headline, (), (), remark="The steps are not shown, since the run cannot be repeated here."
+            remark = "The steps are not shown, since the run cannot be repeated here."
+            return Story(self._headline, (), (), remark=remark, diagnostics=self._diagnostics or ())
+        schedule, remarks = self.plan.schedule, [f"{FOUND_BY} {self.strategy!r}."]
+        if self._diagnostics is not None:
+            remark = remarks[0] + ("" if self.is_shrunk else " shrink() finds the faults and variations that matter.")
+            limit = None if max_steps is None else count
+            story = story_of_hosts(
+                self.run, self.seed, self.plan, self._headline, self.broken, _ns(self.time), limit, remark
             )
-        schedule, remarks = self.plan.schedule, [f"Found by the strategy {self.strategy!r}."]
+            return replace(story, diagnostics=story.diagnostics or self._diagnostics or ())
         if schedule is not None and "messages" in schedule.controls and self.is_shrunk:
             remarks.append(f"Other messages are {'lost' if schedule.lossy else 'delayed'}, or change nothing.")
         remarks += [] if self.is_shrunk else ["These are the last steps; shrink() finds the few that matter."]
@@ -171,12 +189,14 @@ class Failure(Savable):
             found = shrunk.run(self.seed, self.run.make(self.seed), shrunk.plan)
             found.cluster._release()
             error = found.error
+        has_story = repeats and error is not None
         if error is None:
             error = InvariantViolation(self.broken, self.detail, self.seed, time=self.time, plan=self.plan)
             if repeats:
                 error.add_note("it did not fail again with the same seed: the code under test is not deterministic")
-        elif repeats:
-            error.add_note("\n".join(shrunk.story()._lines()))
+        story = shrunk.story() if has_story else Story("", (), (), diagnostics=self._diagnostics or ())
+        if (note := "\n".join(story._lines())) and note not in getattr(error, "__notes__", ()):
+            error.add_note(note)
         if isinstance(error, InvariantViolation | ConsistencyViolation):
             error.replay = shrunk.replay
         else:
@@ -203,7 +223,8 @@ class Failure(Savable):
         return f"replay:\n{self.replay}"
 
     def __str__(self) -> str:
-        return f"{self.story()}\n{self._replay_text}"
+        story = self.story()
+        return ("\n\n" if story.diagnostics else "\n").join([str(story), self._replay_text])
 
     def __repr__(self) -> str:
         episodes = self.plan.episodes
@@ -230,15 +251,15 @@ def failure_of(outcome: Outcome, strategy: str) -> Failure:
     assert error is not None
     detail = getattr(error, "detail", None)
     message = detail if isinstance(detail, str) and detail else str(error).split("\n")[0]
-    message = "; ".join([message, *getattr(error, "__notes__", ())])
-    if outcome.unchecked is None:
-        replay = outcome.cluster._run_record().replay
-    else:
-        is_flag = isinstance(outcome.result, bool | np.bool_)
-        line = (
-            "assert {}(cluster)" if is_flag else "{}(cluster)" + ("" if outcome.result is None else ".raise_if_bad()")
-        )
-        replay = outcome.unchecked.replay_then(line, outcome.run.check)
+    notes = getattr(error, "__notes__", ())
+    replay, sections = replay_of(outcome), None
+    if outcome.cluster._forks_by_replay:
+        site = cast("Hosts", outcome.cluster)._site
+        sections = diagnostics(site, outcome.plan, error, _ns(outcome.time))
+        if (host := host_of(site, error)) is not None:  # the headline has the time, and the sections have the output
+            notes = [note for note in notes if not note.startswith(("in a handler", "its last output"))]
+            notes.append(f"on host {host!r}")
+    message = "; ".join([message, *notes])
     stopped = error if was_stopped(error) else None
     fields = (outcome.seed, violated(error), message, outcome.time, outcome.plan, replay, outcome.run, stopped)
-    return Failure(*fields, strategy=strategy)
+    return Failure(*fields, strategy=strategy, _diagnostics=sections)

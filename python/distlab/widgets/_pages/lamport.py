@@ -23,13 +23,15 @@ _WIDTH, _MIN_LANE, _MAX_LANE, _LEFT = 1_100, 176, 360, 36
 _ROW, _HEADER, _RADIUS = 62, 26, 11
 _ROWS_PER_HEADER, _MAX_LEGEND = 12, 16
 _PREFIXES = {"timer": "timer ", "request": "request ", "notice": "learns ", "start": "starts "}
+_PREFIXES |= {"exception": "raises ", "response": "ends a request"}
+_STYLES = {"fault": "fail", "exception": "invalid"}
 
 
 def lamport_rows(steps: Sequence[StoryStep], culprit: int | None = None) -> dict[int, int]:
     """Return the row of each step by its number: below the node's previous step, and below the sender's step.
 
     A request is also below all earlier replies, since clients carry causality too. A fault of the network has a row of
-    its own, and the culprit is below all earlier steps.
+    its own, and the culprit and the steps after a gap are below all earlier steps.
     """
     rows: dict[int, int] = {}
     clocks: dict[str, int] = {}
@@ -38,11 +40,11 @@ def lamport_rows(steps: Sequence[StoryStep], culprit: int | None = None) -> dict
         causes = [barrier, clocks.get(step.node, -1), -1 if step.sent_in is None else rows.get(step.sent_in, -1)]
         if step.kind == "request":
             causes.append(replied)
-        if not step.node or step.number == culprit:
+        if not step.node or step.number == culprit or step.skipped:
             causes.append(last)
         rows[step.number] = clocks[step.node] = row = max(causes) + 1
         last = max(last, row)
-        barrier = barrier if step.node else row
+        barrier = row if not step.node else row - 1 if step.skipped else barrier
         replied = max(replied, row) if step.replies else replied
     return rows
 
@@ -134,7 +136,7 @@ def _step(step: StoryStep, place: Point, room: float, colours: Mapping[str, str]
     if is_culprit:
         parts.append(tag("text", "▲ violation", x=x - 4, y=y + 28, class_="tinted bold invalid"))
     is_message = step.kind == "message"
-    style, colour = ("hue", colours[step.label]) if is_message else ("fail" if step.kind == "fault" else "ink", None)
+    style, colour = ("hue", colours[step.label]) if is_message else (_STYLES.get(step.kind, "ink"), None)
     return tag("g", tag("title", shorten(tooltip, MAX_TOOLTIP)), *parts, class_=style, style=colour)
 
 

@@ -8,7 +8,23 @@ from ...checkers.story import Story, StoryStep
 from .counterexample import explanation
 from .lamport import effects, lamport_diagram
 from .operations import MAX_CELL
-from .page import MAX_ITEM_LENGTH, Html, banner, document, fragment, join, note, row, shorten, table, tag
+from .page import (
+    MAX_ITEM_LENGTH,
+    MAX_ITEMS,
+    MAX_REASON,
+    Html,
+    banner,
+    document,
+    folded,
+    fragment,
+    join,
+    note,
+    row,
+    shorten,
+    table,
+    tag,
+    wide_row,
+)
 
 MAX_STEPS = 300
 """The maximum number of steps that are shown. They are the last ones, or those up to the culprit."""
@@ -42,7 +58,7 @@ def _shown(story: Story) -> Sequence[StoryStep]:
 
 
 def _summary(story: Story, *, has_links: bool) -> Html:
-    """Return the violation and the diagram."""
+    """Return the violation, the diagnostics and the diagram."""
     steps = _shown(story)
     headline, _, reason = story.title.partition("\n")
     if len(headline) > 120:
@@ -52,9 +68,13 @@ def _summary(story: Story, *, has_links: bool) -> Html:
         name = f"step {culprit.number}"
         link = tag("a", name, href=f"#step-{culprit.number}") if has_links else name
         parts.append(tag("p", "The violation appears in ", link, f": {shorten(culprit.action, MAX_CELL)}"))
+    for heading, text in story.diagnostics[:MAX_ITEMS]:
+        parts.append(folded(shorten(heading, MAX_ITEM_LENGTH), tag("pre", shorten(text, MAX_REASON)), is_open=True))
     remarks = [shorten(story.remark, MAX_ITEM_LENGTH)] if story.remark else []
     if story.earlier:
         remarks.append(f"{story.earlier:,} earlier steps are left out.")
+    if any(step.skipped for step in steps):
+        remarks.append("The table marks the gaps between the steps that are shown.")
     if len(steps) < len(story.steps):
         remarks.append(f"Only steps {steps[0].number:,} to {steps[-1].number:,} of {len(story.steps):,} are shown.")
     if remarks:
@@ -69,6 +89,8 @@ def _summary(story: Story, *, has_links: bool) -> Html:
 def _step_table(story: Story, *, has_anchors: bool) -> Html:
     rows = []
     for step in _shown(story):
+        if step.skipped:
+            rows.append(wide_row(4, tag("span", f"… {step.skipped:,} left out", class_="note")))
         is_culprit = step.number == story.culprit
         action = tag("code", shorten(step.action, MAX_ITEM_LENGTH))
         details = tag("code", shorten("\n".join(effects(step, MAX_CELL)), 2 * MAX_ITEM_LENGTH))
