@@ -8,6 +8,7 @@ import sys
 from weakref import WeakKeyDictionary
 
 from .current import running
+from .output import STDERR
 from .threads import HostThread, sleep
 
 __all__ = ["instrument"]
@@ -16,7 +17,7 @@ FREE_ITERATIONS = 10_000
 """The number of iterations that a thread may make at one instant."""
 
 ITERATION_NS, IDLE_ITERATION_NS = 1_000, 100_000
-"""The time of each further iteration, and of one that only tests conditions."""
+"""The time of each further iteration, and of one that finds nothing to do."""
 
 SWITCH_NS = 5_000_000
 """The time after which other threads run: CPython's switch interval."""
@@ -31,6 +32,7 @@ class _Spin:
     is_reported = False
 
 
+_shown: set[str] = set()  # the loops that were reported to the caller, and not only in a log
 _spins: WeakKeyDictionary[HostThread, _Spin] = WeakKeyDictionary()
 
 
@@ -45,6 +47,9 @@ def instrument(tree: ast.Module) -> ast.Module:
                 test.body.insert(0, _call(IDLE_ITERATION_NS, test.body[0]))
             case [ast.If(orelse=[]) as test]:
                 test.orelse = [_call(IDLE_ITERATION_NS, test)]
+        for handler in (handler for node in loop.body if isinstance(node, ast.Try) for handler in node.handlers):
+            if handler.type is not None and ast.unparse(handler.type).endswith(("Empty", "BlockingIOError")):
+                handler.body.insert(0, _call(IDLE_ITERATION_NS, handler.body[0]))
         loop.body.insert(0, _call(ITERATION_NS, loop.body[0]))
     return ast.fix_missing_locations(tree)
 
@@ -67,6 +72,11 @@ def _count(cost_ns: int) -> None:
         if not spin.is_reported:
             spin.is_reported, frame = True, sys._getframe(1)
             place = f"{frame.f_code.co_filename}:{frame.f_lineno}"
-            incarnation.host.output.write(incarnation, f"distlab: the loop at {place} runs long without a wait\n")
+            notice = f"distlab: the loop at {place} runs long without a wait, which slows down the simulation\n"
+            if place in _shown:
+                incarnation.host.output.write(incarnation, notice)
+            else:
+                _shown.add(place)
+                STDERR.write(notice)
         sleep(SWITCH_NS / 1e9)
         spin.instant_ns, spin.owed_ns = incarnation.now_ns, 0

@@ -98,6 +98,11 @@ class Incarnation:
             self.run_ahead(self.now_ns + READING_NS)
             if self.readings % BUSY_TURNS == 0:
                 let_others_run(self)  # it may be waiting for another thread, or for a packet
+        if self.process.tick_ns and self.readings > 0:
+            self.process.last_reading_ns = reading_ns = max(
+                self.now_ns, self.process.last_reading_ns + self.process.tick_ns
+            )
+            return reading_ns
         return self.now_ns
 
     def run_ahead(self, time_ns: int) -> None:

@@ -64,8 +64,12 @@ class Process:
     loggers: dict[tuple[object, str], Any] | None = None
     """The attributes of loggers that the program has to itself, or None if it shares them with the caller."""
 
+    tick_ns = 0
+    """The least difference between two readings of a clock."""
+
     def __init__(self, directory: str | None) -> None:
         self.working_directory = WorkingDirectory(directory)
+        self.last_reading_ns = -self.tick_ns
         self.starts_on_disk = directory is not None
         self.environment: dict[Any, Any] | None = None  # the data of os.environ, once it differs from the caller's
         self.default_timeout: tuple[float | None] | None = None  # of sockets, once it differs from the caller's

@@ -28,6 +28,8 @@ _IGNORED = (DeprecationWarning, PendingDeprecationWarning, ImportWarning, Resour
 class ScriptProcess(Process):
     """The state of a new interpreter. Create it outside of hosts, and while the caller's state is in place."""
 
+    tick_ns = 250  # the precision of time.time(); programs divide by differences, and wait for `time() > deadline`
+
     def __init__(
         self,
         command: CommandLine,

@@ -137,6 +137,19 @@ def test_a_busy_wait_lets_time_pass_and_is_reported(loop):
     assert ("without a wait" in notice, end) == (True, "[0.020000] [1]")
 
 
+def test_a_wait_until_after_a_deadline_ends_at_once():
+    source = """
+        import time
+        deadline, rounds = time.time() + 1, 0
+        while not time.time() > deadline:
+            time.sleep(max(0, deadline - time.time()))
+            rounds += 1
+        print(rounds)
+    """
+    with running(source).run_for("2s") as hosts:
+        assert int(hosts.log("a", times=False)) <= 3
+
+
 def test_loops_between_waits_take_no_time():
     source = "import time\nfor count in [9000] * 5:\n while count: count -= 1\n time.sleep(1)\nprint(count)"
     with running(source).run_for("9s") as hosts:
