@@ -16,13 +16,14 @@ from .._core import nanoseconds, paired_faults, shrink_plan
 from .._expect import CALLABLE, FLAG, PATH, expect
 from .._saved import Savable, write_whole
 from ..checkers.records import table
-from ..errors import DistlabError, ParameterError, ParameterTypeError, SaveFileError, UnknownNode
+from ..errors import DistlabError, NoEffectWarning, ParameterError, ParameterTypeError, SaveFileError, UnknownNode
 from ..errors.vacuous import warn_at_caller
 from ..units import Duration
 from ._durations import in_nanoseconds
 from .delta_debugging import minimize
 from .event_schedule import EventSchedule, Step
 from .faults import FaultVerbs
+from .variations import checked_variations, fewest_variations, reseeded
 from .watching import planned
 
 if TYPE_CHECKING:
@@ -39,6 +40,9 @@ FORMAT = "distlab plan 1"
 
 SCHEDULED_FORMAT = "distlab plan 2"
 """The format of a plan with a schedule."""
+
+VARIED_FORMAT = "distlab plan 3"
+"""The format of a plan with variations, which may also have a schedule."""
 
 DEFAULT_FIELDS: Mapping[str, Any] = {
     "lose_unsynced": True,
@@ -101,6 +105,8 @@ class Plan(Savable, list[tuple[float, Any]]):
         ``extra``, is text with a unit (``"10ms"``) or a whole number of nanoseconds.
     schedule : EventSchedule, optional
         The requests, deliveries and timeouts that belong to the faults; by default the schedule of ``faults``.
+    variations : bool, sequence of str, or mapping of str to int, optional
+        The :attr:`variations`: True for all, their names, or the seed of each; by default those of ``faults``.
 
     Examples
     --------
@@ -114,11 +120,62 @@ class Plan(Savable, list[tuple[float, Any]]):
     True
     """
 
-    def __init__(self, faults: Iterable[tuple[Duration, Fault]] = (), schedule: EventSchedule | None = None) -> None:
+    def __init__(
+        self,
+        faults: Iterable[tuple[Duration, Fault]] = (),
+        schedule: EventSchedule | None = None,
+        variations: bool | Sequence[str] | Mapping[str, int] | None = None,
+    ) -> None:
         super().__init__()
         self._add(faults)
         if schedule is not None:
             self._schedule = units.instance(schedule, "schedule", EventSchedule)
+        if variations is not None:
+            self._varied(checked_variations(variations))
+
+    _variations: Mapping[str, int] = {}
+
+    @property
+    def variations(self) -> dict[str, int]:
+        """The behaviour of real machines that :class:`Hosts` show under this plan, by name: see :class:`Tolerance`.
+
+        Each has a seed, which selects its random stream together with the cluster's seed. Variations begin when the
+        plan is applied, and are never repaired.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> list(dl.Plan(variations=["loop_lag"]).variations)
+        ['loop_lag']
+        """
+        return dict(self._variations)
+
+    def _varied(self, variations: Mapping[str, int]) -> Self:
+        """Give this plan variations in place of its own, and return it."""
+        if variations:
+            self._variations = variations
+        else:
+            vars(self).pop("_variations", None)  # so that it is saved as earlier versions save it
+        return self
+
+    def _like(self, other: Plan) -> Self:
+        """Give this plan the schedule and the variations of another, and return it."""
+        return self._with(other._schedule)._varied(other._variations)
+
+    def _begin_variations(self, cluster: Cluster) -> None:
+        if self._variations and hasattr(cluster._world, "vary"):
+            cluster._world.vary(self._variations)
+
+    def _warn_of_unused_variations(self, cluster: Cluster) -> None:
+        if self._variations and not hasattr(cluster._world, "vary"):
+            names = ", ".join(self._variations)
+            warn_at_caller(
+                f"the plan's variations have no effect, since only Hosts have them: {names}", NoEffectWarning
+            )
+
+    @property
+    def _brief_variations(self) -> list[str] | dict[str, int]:
+        return self.variations if any(self._variations.values()) else list(self._variations)
 
     _schedule: EventSchedule | Callable[[], EventSchedule] | None = None
 
@@ -158,6 +215,8 @@ class Plan(Savable, list[tuple[float, Any]]):
             if self._schedule is not None:
                 raise ParameterError("plan", faults, "at most one plan with a schedule; list(plan) has only the faults")
             self._schedule = faults._schedule
+        if isinstance(faults, Plan) and faults._variations:
+            self._varied(checked_variations({**faults._variations, **self._variations}))
         is_normal = isinstance(faults, Plan) and faults._is_normal
         new = list(faults if is_normal else _entries(faults))
         if not self._is_normal:
@@ -198,7 +257,7 @@ class Plan(Savable, list[tuple[float, Any]]):
                 allowed = f"a shift of at most {begin:g} s backwards, the time of the first {what}"
                 raise ParameterError("by", by, allowed)
         schedule = None if self.schedule is None else self.schedule._later(offset)
-        return Plan(((units.seconds(_ns(at) + offset), fault) for at, fault in self), schedule)
+        return Plan(((units.seconds(_ns(at) + offset), fault) for at, fault in self), schedule, self._variations)
 
     def __add__(self, other: Any) -> Plan:  # type: ignore[override]
         """Return a plan with the faults of both, ordered by time."""
@@ -223,22 +282,23 @@ class Plan(Savable, list[tuple[float, Any]]):
         """Return the entry at an index, or a plan for a slice of indices or of times as text.
 
         ``plan[2:4]`` has the third and fourth entry. ``plan["5s":"10s"]`` has every fault that begins at 5 s or later
-        and before 10 s, each with its repair, even if that is after 10 s. A slice keeps the whole schedule.
+        and before 10 s, each with its repair, even if that is after 10 s. A slice keeps the whole schedule, and the
+        variations.
         """
         if not isinstance(place, slice):
             return super().__getitem__(place)
         if not any(isinstance(it, str) for it in (place.start, place.stop)):
-            return _as_is(super().__getitem__(place))._with(self._schedule)
+            return _as_is(super().__getitem__(place))._like(self)
         if place.step is not None:
             raise ParameterError("step", place.step, "no step in a slice of times")
         begin = 0 if place.start is None else nanoseconds(place.start, "start")
         end = None if place.stop is None else nanoseconds(place.stop, "stop")
         kept = [pair for pair in self._pairs() if begin <= _ns(self[pair[0]][0]) < (2**63 if end is None else end)]
         indices = sorted({it for pair in kept for it in pair if it is not None})
-        return _as_is(self[it] for it in indices)._with(self._schedule)
+        return _as_is(self[it] for it in indices)._like(self)
 
     def copy(self) -> Plan:
-        return Plan(self) if self._is_normal else _as_is(self)._with(self._schedule)
+        return Plan(self) if self._is_normal else _as_is(self)._like(self)
 
     # -- applying, saving and shrinking ---------------------------------------------------------------
 
@@ -280,10 +340,11 @@ class Plan(Savable, list[tuple[float, Any]]):
         plan = self
         if self.schedule is not None and (missing := sorted(self.schedule.nodes.difference(cluster._world.names))):
             warn_at_caller(f"only the faults are applied: the schedule needs {', '.join(missing)}", RuntimeWarning)
-            plan = _as_is(self)
+            plan = _as_is(self)._varied(self._variations)
         cluster._plan_faults(applied := planned(plan))
         if applied is plan:  # and not a candidate of shrinking
             cluster._check_plan(plan)
+            plan._warn_of_unused_variations(cluster)
         return cluster
 
     def _for(self, cluster: Cluster) -> list[tuple[int, Any]]:
@@ -305,6 +366,8 @@ class Plan(Savable, list[tuple[float, Any]]):
         if (schedule := self.schedule) is not None:
             steps = f'{json.dumps(schedule._options())[:-1]}, "steps": {_json_lines(schedule._json_steps())}}}'
             fields |= {"format": f'"{SCHEDULED_FORMAT}"', "schedule": steps}
+        if self._variations:
+            fields |= {"format": f'"{VARIED_FORMAT}"', "variations": json.dumps(self._brief_variations)}
         where, lines = Path(path), ",\n".join(f' "{name}": {text}' for name, text in fields.items())
         write_whole(where, f"{{\n{lines}\n}}\n".encode())
         return where
@@ -332,14 +395,18 @@ class Plan(Savable, list[tuple[float, Any]]):
             if not isinstance(saved, dict):
                 raise ValueError('expected an object with "format" and "faults"')
             found = saved.get("format")
-            if found not in (FORMAT, SCHEDULED_FORMAT):
+            if found not in (FORMAT, SCHEDULED_FORMAT, VARIED_FORMAT):
                 if isinstance(found, str) and found.startswith(FORMAT[:-1]) and found[len(FORMAT) - 1 :].isdigit():
                     raise SaveFileError(f"{path}: written by a newer version")
-                raise ParameterError("format", found, f"{FORMAT!r}, or {SCHEDULED_FORMAT!r} with a schedule")
+                allowed = f"{FORMAT!r}, or {SCHEDULED_FORMAT!r} with a schedule, or {VARIED_FORMAT!r} with variations"
+                raise ParameterError("format", found, allowed)
+            if found != VARIED_FORMAT and "variations" in saved:
+                raise ParameterError("format", found, f"{VARIED_FORMAT!r}, since the plan has variations")
             if found == FORMAT and "schedule" in saved:
                 raise ParameterError("format", found, f"{SCHEDULED_FORMAT!r}, since the plan has a schedule")
-            schedule = EventSchedule._from_json(saved["schedule"]) if found == SCHEDULED_FORMAT else None
-            plan = cls(saved.get("faults"), schedule)  # type: ignore[arg-type]
+            has_schedule = found == SCHEDULED_FORMAT or "schedule" in saved
+            schedule = EventSchedule._from_json(saved["schedule"]) if has_schedule else None
+            plan = cls(saved.get("faults"), schedule, saved.get("variations"))  # type: ignore[arg-type]
             plan._pairs()  # parses every fault, so that invalid ones are reported here
         except SaveFileError:
             raise
@@ -352,7 +419,8 @@ class Plan(Savable, list[tuple[float, Any]]):
 
         Every plan that is tried stays within the fault model of this one. It has no more nodes down or Byzantine at
         once, no other kind of fault, and no entry before the first or after the last one. Faults keep their repairs.
-        The steps of a :attr:`schedule` are removed like faults.
+        The steps of a :attr:`schedule` are removed like faults. So are :attr:`variations`, and those that remain may
+        get other seeds.
 
         Parameters
         ----------
@@ -377,19 +445,41 @@ class Plan(Savable, list[tuple[float, Any]]):
         expect(CALLABLE, fails=fails)
         expect(FLAG, weaken=weaken)
         whole = Plan(self)  # ordered by time, even after append()
+        if not whole._variations:
+            return whole._shrink_faults(fails, weaken=weaken)
+        if not fails(whole):
+            raise ParameterError("fails", False, _MUST_FAIL)
+        return whole._shrink_variations(fails)._shrink_faults(fails, weaken=weaken)._shrink_variations(fails)
+
+    def _shrink_variations(self, fails: Callable[[Plan], object]) -> Plan:
+        """Return this failing plan with the fewest variations, and without any fault if they fail alone."""
+
+        def fewest(plan: Plan) -> Plan:
+            return plan.copy()._varied(
+                fewest_variations(plan.variations, lambda some: fails(plan.copy()._varied(some)))
+            )
+
+        least = fewest(self)
+        if least and least._variations:
+            for variations in reseeded(least._variations):
+                if fails(without_faults := least[:0]._varied(variations)):
+                    return fewest(without_faults)
+        return least
+
+    def _shrink_faults(self, fails: Callable[[Plan], object], *, weaken: bool) -> Plan:
+        """Return this plan with the fewest faults and steps, and all its variations."""
+        whole = Plan(self)
         if whole.schedule is not None:
             if not fails(whole):
                 raise ParameterError("fails", False, _MUST_FAIL)
-            parts = minimize(
-                whole._as_parts(), lambda some: some if fails(self._of_parts(some, whole.schedule)) else None
-            )
-            return self._of_parts(parts, whole.schedule)
+            return whole._only(minimize(whole._as_parts(), lambda some: some if fails(whole._only(some)) else None))
         known: dict[str, Any] = {}  # maps the simulator's form, which has all default fields, to the original entry
 
         def original(faults: Sequence[tuple[int, Any]]) -> Plan:
             if not known:
                 known.update((repr(it), entry) for it, entry in zip(faults, whole, strict=True))
-            return _as_is(known.get(repr(it)) or (units.seconds(it[0]), from_core(it[1])) for it in faults)
+            entries = (known.get(repr(it)) or (units.seconds(it[0]), from_core(it[1])) for it in faults)
+            return _as_is(entries)._like(whole)
 
         found = shrink_plan(whole._core(), self.nodes, lambda it: fails(original(it)), weaken)
         if found is None:
@@ -402,6 +492,10 @@ class Plan(Savable, list[tuple[float, Any]]):
         parts = [PlanPart(entries[0][1][0], -1, None, tuple(entries)) for entries in pairs]
         steps = () if self.schedule is None else self.schedule.steps
         return sorted([*parts, *(PlanPart(step[0], at, step, ()) for at, step in enumerate(steps))], key=_TIME)
+
+    def _only(self, parts: Sequence[PlanPart]) -> Plan:
+        """Return the plan of some of this plan's parts, with its variations."""
+        return self._of_parts(parts, self.schedule)._varied(self._variations)
 
     @staticmethod
     def _of_parts(parts: Sequence[PlanPart], schedule: EventSchedule | None) -> Plan:
@@ -448,6 +542,7 @@ class Plan(Savable, list[tuple[float, Any]]):
         lines = "".join(f"    ({at!r}, {brief(fault)!r}),\n" for at, fault in self)
         parts = [f"[\n{lines}]"] if self else []
         parts += [] if self.schedule is None else [f"schedule={self.schedule._as_code(arguments)}"]
+        parts += [f"variations={self._brief_variations!r}"] if self._variations else []
         return f"dl.Plan({', '.join(parts)})"
 
     def __eq__(self, other: object) -> bool:
@@ -455,7 +550,7 @@ class Plan(Savable, list[tuple[float, Any]]):
             return super().__eq__(other)
         # Compare without the fields that have default values, since saved plans omit them.
         is_same = [(at, brief(fault)) for at, fault in self] == [(at, brief(fault)) for at, fault in other]
-        return is_same and self.schedule == other.schedule
+        return is_same and self.schedule == other.schedule and self._variations == other._variations
 
     def __ne__(self, other: object) -> bool:
         return not self == other
@@ -463,12 +558,14 @@ class Plan(Savable, list[tuple[float, Any]]):
     __hash__ = None
 
     def __repr__(self) -> str:
-        return f"Plan({super().__repr__()}{'' if self.schedule is None else f', {self.schedule!r}'})"
+        variations = f", variations={self._brief_variations!r}" if self._variations else ""
+        return f"Plan({super().__repr__()}{'' if self.schedule is None else f', {self.schedule!r}'}{variations})"
 
     def _repr_html_(self) -> str:
         rows = [[f"{at:g}", _end(end), *_describe(fault)] for at, end, fault in self.episodes]
         steps = "" if self.schedule is None else f", and a schedule of {len(self.schedule):,} steps"
-        return table(["from (s)", "to (s)", "fault", "nodes"], rows, f"{len(rows)} faults{steps}")
+        variations = f", with {', '.join(self._variations)}" if self._variations else ""
+        return table(["from (s)", "to (s)", "fault", "nodes"], rows, f"{len(rows)} faults{steps}{variations}")
 
     def _core(self) -> list[tuple[int, Any]]:
         return [(_ns(at), fault) for at, fault in self]

@@ -10,6 +10,7 @@ from .._saved import Savable
 from ..distributions import distribution
 from ..units import Duration, flag, listed
 from .faults import Hazard
+from .variations import variation_names
 from .workload import frozen_arrivals
 
 __all__ = ["Amid", "Tolerance", "under_leases"]
@@ -92,6 +93,10 @@ class Tolerance(Savable):
         Further requests that are sent at random during the faults, as for :meth:`Cluster.call`, such as proposals or
         changes of membership. A list is for all nodes with ``on_call``, and a mapping names the nodes. Those of a kind
         that the workload does not have are left out of the consistency check.
+    variations : bool or sequence of str
+        For :class:`Hosts`, the behaviour of real machines from which each run of a swarm draws some:
+        ``"split_streams"``, ``"short_writes"``, ``"loop_lag"``, ``"thread_switches"`` and ``"failed_lookups"``. True
+        allows all, and False none.
 
     Examples
     --------
@@ -113,8 +118,17 @@ class Tolerance(Savable):
     lasts: InitVar[Any] = None
     always_responds: InitVar[bool] = True
     requests: InitVar[Sequence[Any] | Mapping[str, Sequence[Any]]] = ()
+    variations: InitVar[bool | Sequence[str]] = True
 
-    def __post_init__(self, lasts: Any, always_responds: bool = True, requests: Any = ()) -> None:  # noqa: RUF033
+    def __post_init__(
+        self,
+        lasts: Any,
+        always_responds: bool = True,  # noqa: RUF033
+        requests: Any = (),  # noqa: RUF033
+        variations: Any = True,  # noqa: RUF033
+    ) -> None:
+        if variations is not True:
+            object.__setattr__(self, "variations", variation_names(variations))
         if calls := _requests(requests):
             object.__setattr__(self, "requests", calls)
         if not flag(always_responds, "always_responds"):
@@ -128,7 +142,8 @@ class Tolerance(Savable):
     def _options(self) -> dict[str, Any]:
         """Return the arguments that create this fault model."""
         found = {it.name: getattr(self, it.name) for it in fields(self)}
-        return found | {name: it for name, it in vars(self).items() if name in ("lasts", "always_responds", "requests")}
+        optional = ("lasts", "always_responds", "requests", "variations")
+        return found | {name: it for name, it in vars(self).items() if name in optional}
 
     def _as_code(self, arguments: Callable[..., str]) -> str:
         defaults = Tolerance()._options()

@@ -59,7 +59,7 @@ def endure(
     cluster : Cluster
         The cluster to test. It runs until it has recovered, or a check fails.
     plan : Plan, optional
-        The faults; by default those of the run that a swarm makes with the cluster's seed.
+        The faults and variations; by default those of the run that a swarm makes with the cluster's seed.
     until : duration, optional
         The simulated time at which everything is repaired. By default the time of the last fault in ``plan``, or 10 s
         for random faults. It is never before the end of the plan's schedule.
@@ -119,6 +119,7 @@ def endure(
     _, faults, adversary = attempt(cluster, healed, within, beyond, chosen) if given is None else Attempt("", given)
     # An explicit plan is never vacuous for being empty: shrinking and replays can end with an empty plan.
     expects_faults = given is None and wants_faults(within, beyond) and not faults
+    faults._warn_of_unused_variations(cluster)
     applied = planned(faults)
     run_and_check(cluster, applied, healed, invariants, adversary=adversary if applied is faults else None)
     if gaps := Evidence.of(cluster).gaps(cluster, expects_faults=expects_faults, has_check=given is not None):
@@ -240,6 +241,7 @@ def _run(
     world, schedule = cluster._world, plan.schedule
     cluster._is_in_fault_run = True
     run = world.begin_fault_run(plan._for(cluster), criteria)
+    plan._begin_variations(cluster)
     if not vars(cluster.tolerance).get("always_responds", True):
         run.allow_unanswered()
     if schedule is not None:

@@ -11,9 +11,10 @@ from ..cluster import Cluster
 from ..cluster.faults import HAZARD_KINDS, Hazard
 from ..cluster.network import Exponential
 from ..cluster.plan import Plan
+from ..cluster.variations import variation_names
 from ..errors import ParameterError, ParameterTypeError
 
-__all__ = ["draw", "known_names", "random_plan", "tolerated"]
+__all__ = ["draw", "known_names", "random_plan", "random_variations", "tolerated"]
 
 MIN_NODES = {"ring": 4, "bridge": 3}
 """The minimum cluster size for the partition shapes that need more than two nodes."""
@@ -26,6 +27,9 @@ REDRAWS = 8
 
 LONG_FAULT = ("3s", "10s")
 """The range of the lengths of faults that must outlast the timeouts of real libraries."""
+
+VARIED_SHARE = 0.75
+"""The share of runs that have a given variation. One can hide a bug, as a failed lookup hides a connect that hangs."""
 
 MULTI_NODE = ("partition", "cut", "oneway_cut", "lossy", "duplicates", "corrupt", "delay", "ring", "bridge")
 """The hazards that affect several nodes, and therefore cannot target a role."""
@@ -87,6 +91,12 @@ def random_plan(cluster: Cluster, until_ns: int, within: Sequence[str] | None, b
         if plan := draw(cluster, hazards, until_ns, seed):
             break
     return plan
+
+
+def random_variations(cluster: Cluster) -> list[str]:
+    """Return some of the variations that the fault model allows. Switching one off does not change the others."""
+    allowed = variation_names(hasattr(cluster._world, "vary") and vars(cluster.tolerance).get("variations", True))
+    return [name for name in allowed if random.Random(f"{name} {cluster.seed}").random() < VARIED_SHARE]
 
 
 def draw(cluster: Cluster, hazards: list[Hazard], until_ns: int, seed: int) -> Plan:

@@ -1,4 +1,4 @@
-"""Shrinks a whole run: its faults, its length, its clients and requests, and then single messages and timeouts.
+"""Shrinks a whole run: its variations, faults, length, clients and requests, and then single messages and timeouts.
 
 Every candidate is run, and stays within the fault model: messages are removed only if it allows losses or delays, and
 timeouts only if it allows any behaviour of clocks.
@@ -96,6 +96,8 @@ class Shrinker:
         can_convert &= cluster._world.events < MAX_SCHEDULE and self._message not in ("", "the check returned False")
         fresh._release()
         can_schedule = can_convert and self._freedom.messages
+        self._shrink_variations()
+        faults = len(self.plan)
         if self.plan.schedule is None and (is_random or not can_schedule):
             self._shrink_faults(has_checkpoints=not fresh._forks_by_replay, may_stop=can_schedule)
             self._kept = self.plan._as_parts() if len(self.plan.episodes) <= MAX_KEPT_FAULTS else []
@@ -106,6 +108,8 @@ class Shrinker:
                 part for part in self.plan._as_parts() if part.step and (faults_only or "call" in part.step[1])
             ]
             minimize(self._removable(), self._try_parts)
+        if len(self.plan) < faults:
+            self._shrink_variations()
         if not faults_only:
             self._shorten_recovery()
 
@@ -166,6 +170,15 @@ class Shrinker:
 
     # -- faults ---------------------------------------------------------------------------------------
 
+    def _shrink_variations(self) -> None:
+        def fails(plan: Plan) -> bool:
+            if is_same := self._fails(plan, None) is not None:
+                self.plan = plan
+            return is_same
+
+        if self.plan.variations:
+            self.plan._shrink_variations(fails)
+
     def _shrink_faults(self, *, has_checkpoints: bool, may_stop: bool) -> None:
         """Find the fewest, shortest and weakest faults. Runs resume from checkpoints, unless those mislead."""
         whole, candidates = self.plan, count()
@@ -187,7 +200,7 @@ class Shrinker:
             return is_same
 
         try:
-            shrunk = whole.shrink(fails, weaken=True) if fails(whole) else None
+            shrunk = whole._shrink_faults(fails, weaken=True) if fails(whole) else None
         except _TooManyCandidatesError:
             shrunk = self.plan
         self.plan = whole
@@ -239,7 +252,7 @@ class Shrinker:
 
     def _try_parts(self, parts: list[PlanPart]) -> list[PlanPart] | None:
         kept = [part for part in self.plan._as_parts() if self._is_kept(part)] if self._kept else []
-        return self._removable() if self._try(Plan._of_parts([*kept, *parts], self.plan.schedule)) else None
+        return self._removable() if self._try(self.plan._only([*kept, *parts])) else None
 
     def _shrink_steps(self) -> None:
         size = None

@@ -14,7 +14,7 @@ from ..cluster.network import Exponential
 from ..cluster.plan import Plan
 from ..cluster.tolerance import CLOCKS, CRASHES, LOSSES
 from ..errors import ParameterError
-from .random_plans import MILD, draw, known_names, random_plan, tolerated
+from .random_plans import MILD, draw, known_names, random_plan, random_variations, tolerated
 
 __all__ = ["STRATEGIES", "Attempt", "Freedom", "attempt", "checked_strategies"]
 
@@ -110,7 +110,7 @@ def attempt(
         return Attempt(strategy, Plan(), _adversary(cluster, strategy, until_ns, names))
     plan = _dense_plan(cluster, until_ns, names, own) if strategy == "dense" else None
     plan = plan or random_plan(cluster, until_ns, within, beyond)
-    return Attempt(strategy, Plan(plan, schedule=_own_requests(cluster, until_ns)))
+    return Attempt(strategy, Plan(plan, _own_requests(cluster, until_ns), random_variations(cluster)))
 
 
 def _obstacles(cluster: Cluster, until_ns: int, names: Sequence[str], beyond: Sequence[str]) -> dict[str, str]:
