@@ -27,6 +27,12 @@ __all__ = ["METHODS", "poll_failed", "wait_for_change", "wait_for_notification"]
 OUTSIDE_SECONDS = 3.0
 """Real time for which a host waits for a lock that a thread outside of hosts holds."""
 
+FAIR_AFTER_NS = 1_000_000
+"""With thread switches, a lock is handed only to a thread that has waited this long, as in Python 3.13.
+
+Otherwise one preemption would make all threads take turns at every use of a busy lock.
+"""
+
 _Lock, _RLock = _thread.LockType, _thread.RLock
 _REAL = {cls: dict(vars(cls)) for cls in (_Lock, _RLock)}
 
@@ -38,7 +44,7 @@ class _Held:
 
     def __init__(self, owner: HostThread | None) -> None:
         self.owner, self.count = owner, 1
-        self.waiters: dict[HostThread | None, None] = {}
+        self.waiters: dict[HostThread | None, int] = {}  # each with the time since which it waits
 
 
 def _real(lock: Any) -> dict[str, Any]:
@@ -57,6 +63,8 @@ def _seconds(blocking: Any, timeout: Any) -> float | None:
 def _acquire(incarnation: Incarnation, lock: Any, blocking: Any = True, timeout: Any = -1) -> bool:
     table, thread = incarnation.threading, running.thread
     seconds = None if blocking is True and type(timeout) is int and timeout == -1 else _seconds(blocking, timeout)
+    if (switches := incarnation.variations.thread_switches) is not None and seconds != 0:
+        switches.at_lock_or_file()
     held = table.held.get(lock)
     if held is None:
         if not incarnation.ended and not _borrow(incarnation, lock, seconds):
@@ -74,10 +82,19 @@ def _acquire(incarnation: Incarnation, lock: Any, blocking: Any = True, timeout:
 
 def _wait_for(incarnation: Incarnation, lock: Any, held: _Held, seconds: float | None) -> bool:
     """Acquire a lock that is in use. A release hands it to the thread that has waited longest."""
-    thread = running.thread
-    held.waiters[thread] = None
+    thread, since_ns = running.thread, incarnation.now_ns
+    held.waiters[thread] = since_ns
+
+    def is_acquired() -> bool:
+        nonlocal held
+        if not held.count and thread in held.waiters:  # it was released to the thread that comes first
+            held = incarnation.threading.held.setdefault(lock, own := _Held(thread))
+            if held is not own:
+                held.waiters[thread] = since_ns
+        return thread not in held.waiters
+
     try:
-        if not wait_until(lambda: thread not in held.waiters, [], seconds, "a wait for a lock"):
+        if not wait_until(is_acquired, [], seconds, "a wait for a lock"):
             return False
     finally:
         held.waiters.pop(thread, None)
@@ -134,13 +151,19 @@ def _release(incarnation: Incarnation, lock: Any) -> None:
     if lock in table.borrowed:
         _give_back(lock)
         del table.borrowed[lock]
-    if held.waiters:
+    switches = incarnation.variations.thread_switches
+    if not held.waiters:
+        del table.held[lock]
+    elif switches is None or incarnation.now_ns - next(iter(held.waiters.values())) >= FAIR_AFTER_NS:
         held.owner, held.count = next(iter(held.waiters)), 1
         del held.waiters[held.owner]
         if held.owner is not None:
             held.owner.wake()
     else:
         del table.held[lock]
+        wake_all(dict.fromkeys(filter(None, held.waiters)))
+    if switches is not None:
+        switches.at_lock_or_file()
 
 
 def _exit(incarnation: Incarnation, lock: Any, *exception: object) -> None:

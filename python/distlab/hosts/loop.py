@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 from .clock import BOOT_SECONDS, NEVER, after, due_at, monotonic_seconds
 from .current import current_incarnation, in_finalizer, refuse, running
 from .descriptors import READ_EVENTS, WRITE_EVENTS, Watch, find_socket
+from .resolver import host_text
 from .tasks import GeneratorList, TaskList
 from .threads import Waiters, sleep, wait_until, wake_all
 from .transport import SocketTransport
@@ -56,7 +57,7 @@ class Loop(_Base):  # type: ignore[misc]
         self._attach(current_incarnation())
 
     def _attach(self, incarnation: Incarnation) -> None:
-        self.incarnation = incarnation
+        self.incarnation, self._variations = incarnation, incarnation.variations
         self.tasks = TaskList()
         self._timers: list[tuple[int, int, int, TimerHandle]] = []  # instant, serial number, time of firing, handle
         self._cancelled_timers = 0
@@ -114,6 +115,8 @@ class Loop(_Base):  # type: ignore[misc]
 
     def run_ready(self) -> bool:
         """Run one iteration without waiting. Returns False if nothing was ready."""
+        if self._variations.loop_lag is not None and self._variations.loop_lag.before_iteration():
+            return True
         ready, timers = self._ready, self._timers
         if watches := self._maybe_ready:
             for watch in tuple(watches):
@@ -363,6 +366,10 @@ class Loop(_Base):  # type: ignore[misc]
         proto: int = 0,
         flags: int = 0,
     ) -> Any:
+        lookups = self._variations.failed_lookups
+        if lookups is not None and host and not flags & socket.AI_NUMERICHOST and lookups.fails(host_text(host)):
+            await asyncio.sleep(lookups.failure_seconds())
+            raise lookups.error()
         return socket.getaddrinfo(host, port, family, type, proto, flags)
 
     async def getnameinfo(self, sockaddr: Any, flags: int = 0) -> Any:

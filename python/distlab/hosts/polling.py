@@ -5,10 +5,11 @@ from __future__ import annotations
 import errno
 import math
 import operator
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Self
 
+from .current import running
 from .descriptors import (
     ERROR,
     FIRST_DESCRIPTOR,
@@ -67,12 +68,19 @@ def _checked_timeout(timeout: Any) -> float:
 
 
 def _wait(
-    incarnation: Incarnation, condition: Callable[[], bool], queues: Iterable[Waiters], timeout: float | None, what: str
+    incarnation: Incarnation, condition: Callable[[], bool], queues: list[Waiters], timeout: float | None, what: str
 ) -> None:
     """Wait for descriptors. The call counts as a reading of the clock, so that a loop that only polls takes time."""
     incarnation.read_clock()
     incarnation.wake_waiters()
+    if (lag := incarnation.variations.loop_lag) is None or running.thread is None:
+        wait_until(condition, queues, timeout, what)
+        return
+    began_ns = incarnation.now_ns
     wait_until(condition, queues, timeout, what)
+    lag.before_iteration()
+    # Other descriptors may be ready by now, or none if another thread has read them.
+    wait_until(condition, queues, None if timeout is None else timeout - (incarnation.now_ns - began_ns) / 1e9, what)
 
 
 @dataclass(slots=True)

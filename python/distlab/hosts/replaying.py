@@ -288,6 +288,17 @@ class LoggedWorld:
 
     # -- faults ---------------------------------------------------------------------------------------
 
+    def vary(self, variations: Mapping[str, int]) -> None:
+        """Begin variations, each with its seed, on all present and future incarnations."""
+        self._change("vary", dict(variations))
+
+    def _do_vary(self, variations: Mapping[str, int]) -> None:
+        for name, seed in variations.items():
+            self.site.variations.setdefault(name, f"{self._world.seed} {seed}")
+        for host in self.site.hosts.values():
+            for incarnation in host.incarnations[-1:]:
+                incarnation.variations.begin(incarnation, self.site.variations)
+
     def apply(self, fault: Any) -> None:
         refuse_lies([fault])
         self._change("apply", *_copied([fault]))

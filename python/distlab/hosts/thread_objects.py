@@ -137,11 +137,13 @@ def start_function(incarnation: Incarnation, function: Any, arguments: Any, opti
         raise TypeError("2nd arg must be a tuple")
     if options is not None and not isinstance(options, dict):
         raise TypeError("optional 3rd arg must be a dictionary")
-    return _start(incarnation, lambda: function(*arguments, **options or {})).ident
+    ident = _start(incarnation, lambda: function(*arguments, **options or {})).ident
+    _switch_after_start(incarnation)
+    return ident
 
 
 def start(incarnation: Incarnation, public: Any) -> None:
-    """Do what ``Thread.start`` does. The new thread first runs when the caller waits."""
+    """Do what ``Thread.start`` does. The new thread first runs when the caller waits or is preempted."""
     if not public._initialized:
         raise RuntimeError("thread.__init__() not called")
     if public._started.is_set():
@@ -150,13 +152,15 @@ def start(incarnation: Incarnation, public: Any) -> None:
     if context is None:
         context = copy_context() if getattr(sys.flags, "thread_inherit_context", False) else Context()
     _attach(public, incarnation, _start(incarnation, lambda: _run(incarnation, public, context)))
+    _switch_after_start(incarnation)
+
+
+def _switch_after_start(incarnation: Incarnation) -> None:
+    if (switches := incarnation.variations.thread_switches) is not None:
+        switches.at_system_call("start")
 
 
 def _run(incarnation: Incarnation, public: Thread, context: Context) -> None:
-    if (trace := threading.gettrace()) is not None:
-        sys.settrace(trace)
-    if (profile := threading.getprofile()) is not None:
-        sys.setprofile(profile)
     try:
         context.run(public.run)
     except Killed:

@@ -7,6 +7,7 @@ import ctypes
 import itertools
 import os
 import sys
+import threading
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from contextvars import Context
@@ -73,6 +74,7 @@ class ThreadTable:
         self.getters: WeakKeyDictionary[Any, Waiters] = WeakKeyDictionary()  # the waiters of each SimpleQueue
         self.copies: dict[int, Any] = {}  # this incarnation's versions of shared objects, by the shared object's id
         self.borrowed: dict[Any, Callable[[], object]] = {}  # undo the running code's effects on shared objects
+        self.has_native_locks = False  # whether C code may hold locks between its calls, so that no thread is preempted
 
     def give_back(self) -> None:
         """Leave shared objects as the outside expects them. The running code calls this before any other runs."""
@@ -99,8 +101,12 @@ class HostThread:
         self.locals: dict[int, ref[Any]] = {}  # the threading.local objects that it has used, by id
         self.real_ident: int | None = None  # the real thread starts when it first runs
         self.real_native_id: int | None = None
+        self.switches = self.points_left = 0  # preemptions since its last wait, and chances of more in the user's code
+        self.stalled_ns = 0  # the total time for which variations have stopped it
+        self.returned_to = 0  # the id of the frame to which a function of the user has just returned
         self._body: Callable[[], object] | None = body
         self._is_queued, self._is_lost, self._kills, self._forks = False, False, 0, _forks[0]
+        self._is_frozen = False
         # Python raises an interrupt only at a call or loop, so this flag always agrees with the signal sent next to it.
         self._is_running = False
         self._resumed, self._parked = _Signal(), _Signal()
@@ -113,6 +119,8 @@ class HostThread:
             self.real_ident, self.real_native_id = _thread.get_ident(), _thread.get_native_id()
             running.incarnation, running.thread = incarnation, self
             if body is not None:
+                if (switches := incarnation.variations.thread_switches) is not None:
+                    switches.after_wait(self)
                 Context().run(body)
         except (Killed, SystemExit):
             pass
@@ -150,12 +158,12 @@ class HostThread:
 
     def freeze(self) -> None:
         """Keep the thread from ever running again, as when its process exits. Closing the cluster still unwinds it."""
-        if self in self.incarnation.runnable:
-            self.incarnation.runnable.remove(self)
-        self._is_queued = True
+        self._is_frozen = True  # it may be in the queue, of which the scheduler has counted the entries
 
     def resume(self) -> None:
         """Run the thread until it waits or ends. Only the scheduler calls this."""
+        if self._is_frozen and not self.incarnation.ended:
+            return
         self._is_queued = False
         if self.finished or self._is_lost:
             return
@@ -247,6 +255,8 @@ class HostThread:
             self._resumed.receive()
         if incarnation.ended:
             raise Killed
+        if self.points_left and (switches := incarnation.variations.thread_switches) is not None:
+            switches.watch()
 
     def pause(self) -> None:
         """Let the host's loop and its other threads run, and then continue."""
@@ -260,6 +270,10 @@ def _run_and_let_go(box: list[HostThread]) -> None:
     thread = box.pop()
     send = thread._parked.send
     try:
+        if (trace := threading.gettrace()) is not None:
+            sys.settrace(trace)
+        if (profile := threading.getprofile()) is not None:
+            sys.setprofile(profile)
         thread._run()
     finally:
         running.incarnation = running.thread = None
@@ -361,6 +375,8 @@ def sleep(seconds: float) -> None:
         _wait_in_thread(thread, bool, [], after(incarnation.now_ns, seconds))
     else:
         thread.pause()
+        if (switches := incarnation.variations.thread_switches) is not None:
+            switches.after_wait(thread)
 
 
 def let_others_run(incarnation: Incarnation) -> None:
@@ -384,6 +400,8 @@ def _wait_in_thread(thread: HostThread, condition: Callable[[], object], queues:
             for queue in queues:
                 queue[thread] = None
             thread.park()
+            if (switches := incarnation.variations.thread_switches) is not None:
+                switches.after_wait(thread)
             if condition():
                 return True
         return False
@@ -399,12 +417,13 @@ def _run_threads_until(incarnation: Incarnation, condition: Callable[[], object]
     if incarnation.readings < 0:
         raise HandlerError(f"the status function of host {incarnation.host.name!r} must not wait or sleep")
     is_sleep = condition is bool  # any other wait goes on while threads can run, even if they spin on the clock
+    delays = None if is_sleep else incarnation.variations.delays
     rounds = 0  # without rest
     while not condition():
         if incarnation.ended or running.collecting:
             raise Killed
         incarnation.wake_waiters()
-        if incarnation.run_threads():
+        if incarnation.run_threads() or (delays is not None and delays.end_all()):
             rounds += 1
         elif (alarm_ns := incarnation.next_alarm_ns()) > end_ns or alarm_ns == NEVER:
             return False

@@ -140,6 +140,8 @@ def send(
             return len(view)
         if flags & socket.MSG_OOB:
             raise os_error(errno.EOPNOTSUPP)
+        if not target.is_plain and (switches := target.incarnation.variations.thread_switches) is not None:
+            switches.at_system_call("socket")
         call, sent = Call(target, WRITE_EVENTS, timeout, flags), 0
 
         def attempt() -> int:
@@ -161,6 +163,8 @@ def receive(
 ) -> tuple[bytes, Address | None]:
     """Return up to ``size`` bytes, with the sender if they are a datagram."""
     require_alive(target.incarnation)
+    if (switches := target.incarnation.variations.thread_switches) is not None:
+        switches.at_system_call("socket")
     call, peek = Call(target, READ_EVENTS, timeout, flags), bool(flags & socket.MSG_PEEK)
     if target.kind == socket.SOCK_DGRAM:
         return call.repeat("recv", lambda: _receive_datagram(target, size, peek, call.blocks or bool(timeout)))

@@ -19,11 +19,7 @@ class SocketTransport(_Base):  # type: ignore[misc]
     """A transport on a plain simulated socket."""
 
     def __init__(self, loop: Any, sock: Any, *arguments: Any) -> None:
-        self._incarnation, self._kernel, self._handle = (
-            loop.incarnation,
-            loop.incarnation.kernel,
-            sock._open_socket.handle,
-        )
+        self._incarnation, self._handle = loop.incarnation, sock._open_socket.handle
         super().__init__(loop, sock, *arguments)
 
     def set_protocol(self, protocol: Any) -> None:
@@ -35,7 +31,7 @@ class SocketTransport(_Base):  # type: ignore[misc]
             super()._read_ready()
             return
         try:
-            data = self._kernel.receive(self._handle, self.max_size)
+            data = self._incarnation.kernel.receive(self._handle, self.max_size)
         except BlockingIOError:
             return
         except OSError as error:
@@ -62,7 +58,7 @@ class SocketTransport(_Base):  # type: ignore[misc]
             and not running.collecting
         ):
             try:
-                sent = self._kernel.send(self._handle, data)
+                sent = self._incarnation.kernel.send(self._handle, data)
             except BlockingIOError:
                 sent = 0
             except OSError as error:

@@ -139,3 +139,12 @@ def test_pings_notice_a_partition_and_a_broadcast_to_a_set_repeats():
             return order, hosts.fingerprint
 
     assert run(0) == run(3000) == run(20_000)
+
+
+def test_a_run_with_variations_repeats_although_the_sizes_of_its_handshakes_differ(tls):
+    pem, trusting = tls
+    for seed in range(10):
+        with dl.Hosts({"shop": partial(shop, pem), "ann": None}, seed=seed, variations=True) as hosts:
+            assert len(hosts.run_for("1s").execute("ann", buy, trusting, 5)) == 5
+            with hosts.again() as twin:
+                assert twin.fingerprint == hosts.fingerprint

@@ -14,8 +14,9 @@ from typing import Any
 from ..current import running
 from ..incarnation import Incarnation
 from ..locks import METHODS, wait_for_notification
+from .after_import import after_import
 from .host_methods import redirect_method
-from .redirect import redirect_attribute
+from .redirect import redirect_attribute, redirect_builtin
 
 _CREATOR = "_distlab_creator"
 
@@ -41,6 +42,17 @@ def install() -> None:
     redirect_attribute(threading.Condition, "wait", wait)
     for name in ("acquire", "release"):
         _keep_real(sys.modules["_frozen_importlib"]._ModuleLock, name)
+    after_import("_sqlite3", _notice_connections)
+
+
+def _notice_connections(sqlite: Any) -> None:
+    """Record that a host uses SQLite. A thread would wait in real time for the transaction of a preempted one."""
+
+    def connect(incarnation: Incarnation, /, *arguments: Any, **options: Any) -> Any:
+        incarnation.threading.has_native_locks = True
+        return real(*arguments, **options)
+
+    real = redirect_builtin(sqlite.connect, connect)
 
 
 def _keep_real(cls: type, name: str) -> None:

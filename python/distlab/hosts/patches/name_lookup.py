@@ -11,6 +11,7 @@ from typing import Any
 
 from ..incarnation import Incarnation
 from ..resolver import LOCALHOST, dotted, host_text, name_of, numeric_address, resolve, unknown_name
+from ..threads import sleep
 from .redirect import redirect_builtin
 
 _PROTOCOLS = (
@@ -129,6 +130,8 @@ def _getnameinfo(incarnation: Incarnation, address: Any, flags: int, /) -> tuple
         if flags & socket.NI_NUMERICHOST or family != socket.AF_INET
         else name_of(incarnation, resolve(incarnation, text))
     )
+    if name is not None and (lookups := incarnation.variations.failed_lookups) is not None:
+        lookups.check(name)
     if name is None and flags & socket.NI_NAMEREQD:
         raise unknown_name()
     services = () if flags & socket.NI_NUMERICSERV else (it for it, number in _SERVICES.items() if number == port)
@@ -146,4 +149,7 @@ def _gethostbyaddr(incarnation: Incarnation, address: Any, /) -> tuple[str, list
         or (name := name_of(incarnation, ip := resolve(incarnation, text))) is None
     ):
         raise socket.herror(1, "Unknown host")
+    if (lookups := incarnation.variations.failed_lookups) is not None and lookups.fails(name):
+        sleep(lookups.failure_seconds())
+        raise socket.herror(2, "Host name lookup failure")
     return name, [], [dotted(ip)]

@@ -30,11 +30,15 @@ def _put(incarnation: Incarnation, items: Any, /, item: Any, block: Any = True, 
         thread = next(iter(waiters))
         del waiters[thread]
         thread.wake()
+    if (switches := incarnation.variations.thread_switches) is not None:
+        switches.at_lock_or_file()
 
 
 def _get(incarnation: Incarnation, items: Any, /, block: Any = True, timeout: Any = None) -> Any:
     if block and timeout is not None and timeout < 0:
         raise ValueError("'timeout' must be a non-negative number")
+    if (switches := incarnation.variations.thread_switches) is not None:
+        switches.at_lock_or_file()
     if queue.SimpleQueue.empty(items):
         if not block or timeout == 0:
             poll_failed(incarnation)
