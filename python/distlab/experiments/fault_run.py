@@ -22,6 +22,7 @@ from ..errors import BudgetExceeded, ClusterHalted, InvariantViolation, Paramete
 from ..errors.vacuous import quietly, warn_vacuous
 from ..units import Duration
 from .evidence import Evidence
+from .host_reports import explaining
 from .random_plans import known_names
 from .recovery import require_reported, require_service
 from .strategies import Attempt, attempt, checked_strategies, has_independent_requests, own_requests
@@ -121,7 +122,8 @@ def endure(
     expects_faults = given is None and wants_faults(within, beyond) and not faults
     faults._warn_of_unused_variations(cluster)
     applied = planned(faults)
-    run_and_check(cluster, applied, healed, invariants, adversary=adversary if applied is faults else None)
+    with explaining(cluster):
+        run_and_check(cluster, applied, healed, invariants, adversary=adversary if applied is faults else None)
     if gaps := Evidence.of(cluster).gaps(cluster, expects_faults=expects_faults, has_check=given is not None):
         warn_vacuous(f"endure is vacuous: {gaps}")
     return cluster
