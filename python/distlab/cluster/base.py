@@ -325,6 +325,7 @@ class Cluster(
     def _plan_faults(self, plan: Plan) -> None:
         self._world.schedule_all(plan._for(self))
         self._note_faults(plan)
+        plan._begin_variations(self)
         if plan.schedule is not None:
             plan.schedule._begin(self._world)
 

@@ -279,7 +279,9 @@ class RunRecord(NamedTuple):
         plans = [call.faults for call in self.deeds]
         schedule = next((plan._schedule for plan in plans if plan._schedule is not None), None)
         filled = [plan for plan in plans if plan]  # the entries of a single plan need no validation
-        return Plan(filled[0] if len(filled) == 1 else (fault for plan in plans for fault in plan))._with(schedule)
+        faults = filled[0] if len(filled) == 1 else (fault for plan in plans for fault in plan)
+        variations = {name: seed for plan in reversed(plans) for name, seed in plan.variations.items()}
+        return Plan(faults, variations=variations)._with(schedule)
 
     def creation(self, source: Source, call: str) -> str:
         """Return the statement that creates the cluster by a call. Hosts may need the folders of their project."""

@@ -143,7 +143,7 @@ class SeededTests:
         for report in run.phases:
             # In this hook, pytest 9 fails a test that has failed subtests. Shrinking would add to their count.
             config.hook.pytest_report_teststatus(report=report, config=config)
-        if any(plan or plan.schedule for plan in run.watcher.plans):
+        if any(plan or plan.schedule or plan.variations for plan in run.watcher.plans):
             if reason := _why_not_shrunk(run):
                 title = f"fault plan, not shrunk because {reason}"
             else:

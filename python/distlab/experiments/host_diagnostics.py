@@ -58,7 +58,7 @@ def diagnostics(
     sections += [(f"Last output of {host}", last_lines(logs[host])) for host in hosts[:MAX_HOSTS]]
     if others := hosts[MAX_HOSTS:]:
         sections.append(("More output", f"hosts.log(name) has that of {_listed(others)}."))
-    if variations := getattr(plan, "variations", ()):
+    if variations := plan.variations:
         sections.append(("Variations in this run", ", ".join(variations)))
     return tuple(sections)
 

@@ -62,8 +62,8 @@ def _count(cost_ns: int) -> None:
     if (thread := running.thread) is None or running.collecting:
         return
     incarnation, spin = thread.incarnation, _spins.get(thread) or _spins.setdefault(thread, _Spin())
-    if spin.instant_ns != incarnation.now_ns:
-        spin.instant_ns, spin.iterations, spin.owed_ns = incarnation.now_ns, 0, 0
+    if spin.instant_ns != incarnation.now_ns - thread.stalled_ns:
+        spin.instant_ns, spin.iterations, spin.owed_ns = incarnation.now_ns - thread.stalled_ns, 0, 0
     spin.iterations += 1
     if spin.iterations <= FREE_ITERATIONS:
         return
@@ -79,4 +79,5 @@ def _count(cost_ns: int) -> None:
                 _shown.add(place)
                 STDERR.write(notice)
         sleep(SWITCH_NS / 1e9)
-        spin.instant_ns, spin.owed_ns = incarnation.now_ns, 0
+        spin.instant_ns, spin.owed_ns = incarnation.now_ns - thread.stalled_ns, 0
+        thread.points_left = 0  # that was no wait, after which a variation would trace the loop again

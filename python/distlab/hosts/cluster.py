@@ -18,6 +18,7 @@ from ..cluster.options import ClusterOptions, TraceLevel
 from ..cluster.own_nodes import COMMON_ROLES
 from ..cluster.plan import Plan
 from ..cluster.snapshot import SnapshotAlgorithm
+from ..cluster.variations import variation_names
 from ..cluster.workload import Load, Workload
 from ..cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
 from ..distributions import distribution
@@ -85,6 +86,9 @@ class Hosts(Cluster):
     handler_time_limit : duration or None
         The real CPU time for which a host may run without waiting. Then, or when it has been blocked by something that
         is not simulated for four times as long, it is stopped with a :class:`LivelockError`. None sets no limit.
+    variations : bool or sequence of str
+        The behaviour of real machines that this cluster shows from the start, also in a plain run: True for all, or
+        names as for :class:`Tolerance`. Swarms add their own, and shrinking removes only those.
     **options
         As for :class:`Cluster`.
 
@@ -122,9 +126,11 @@ class Hosts(Cluster):
         timeout: Duration = "5s",
         private: Sequence[str] = (),
         handler_time_limit: Duration | None = "5s",
+        variations: bool | Sequence[str] = False,
         **options: Unpack[ClusterOptions],
     ) -> None:
         self._servers = checks.checked_names(programs)
+        self._variations = variation_names(variations)
         with between_turns():
             self._folder, packages = os.getcwd(), checks.checked_packages(private)
             disks = checked_files(files, volumes, programs, self._folder)
@@ -139,6 +145,7 @@ class Hosts(Cluster):
         self._new_site = partial(Site, client, _seconds(timeout, "timeout"), packages, limit, disks, ips)
         if self._made is not None:  # the caller may change its mapping later
             given = {name: it for name, it in self._made[1].items() if name != "programs"}
+            given |= {"variations": self._variations} if self._variations else {}
             self._made = (dict(programs),), given | ({"private": packages} if packages else {})
         install()
         _hash_seed.record_use()
@@ -150,7 +157,10 @@ class Hosts(Cluster):
             raise
 
     def _new_world(self, settings: dict[str, Any]) -> World:
-        return self._own(LoggedWorld(settings, self._new_site))
+        world = LoggedWorld(settings, self._new_site)
+        if self._variations:
+            world.vary(dict.fromkeys(self._variations, 0))
+        return self._own(world)
 
     def _own(self, world: LoggedWorld) -> World:
         """Make a simulator this cluster's, which then frees its hosts when it is closed or dropped."""

@@ -24,6 +24,7 @@ from .process import between_turns
 from .serving import Server
 from .silence import muted
 from .unwinding import release_locals, unwind
+from .variations import stop_watching
 
 __all__ = ["Host", "Site"]
 
@@ -55,6 +56,7 @@ class Site:
         self.jobs: dict[int, Callable[[Incarnation], object]] = {}  # functions of execute that have not started yet
         self.job_numbers = itertools.count()
         self.descriptor_numbers = itertools.count()
+        self.variations: dict[str, str] = {}  # the seed of each variation that has begun
         self.has_roles = False  # whether the status of any host has had a role
         self.spare_random = random.Random(0)  # for status functions, whose calls must not affect the run
         if private:
@@ -115,6 +117,7 @@ class Site:
             finally:
                 for host in hosts:
                     host.disk.close()
+                stop_watching(self)
 
 
 class Host:
@@ -134,6 +137,7 @@ class Host:
         """Start a new incarnation, whose first turn starts the program."""
         incarnation = Incarnation(self, cx, kernel, number)
         self.incarnations.append(incarnation)
+        incarnation.variations.begin(incarnation, self.site.variations)
         if (program := self.program) is not None:
             incarnation.at(0, lambda: start_program(incarnation, program))
         return incarnation

@@ -27,6 +27,7 @@ from .modules import PrivateModules
 from .process import Process
 from .tasks import swap_current_task
 from .threads import HostThread, ThreadTable, let_others_run
+from .variations import ActiveVariations
 from .working_directory import WorkingDirectory
 
 if TYPE_CHECKING:
@@ -80,6 +81,7 @@ class Incarnation:
         self._alarms: list[tuple[int, int, Alarm]] = []
         self._effects: deque[tuple[int, Callable[[Context], object]]] = deque()
         self._failure: BaseException | None = None
+        self.variations = ActiveVariations()
         self.loop = OwnLoop(self)
 
     @property

@@ -58,6 +58,8 @@ def numeric_address(text: str) -> int | None:
 
 def resolve(incarnation: Incarnation, name: str) -> int:
     """Return the IPv4 address of a host's name, of ``localhost``, or of an address in text. Case is ignored."""
+    if (lookups := incarnation.variations.failed_lookups) is not None:
+        lookups.check(name)
     hosts, folded = incarnation.host.site.hosts, name.removesuffix(".").lower()
     if folded == "localhost":
         return LOCALHOST

@@ -28,6 +28,9 @@ __all__ = ["install"]
 IMPORT_FACTOR = 20
 """Importing modules may take this many times the limit."""
 
+TRACED_FACTOR = 4
+"""A thread may take this many times the limit under the variation ``thread_switches``, which slows its calls."""
+
 _SHOWN_FRAMES = 12
 _OWN_FOLDER = str(Path(__file__).parent)
 _outer_traces: dict[Incarnation, Any] = {}  # the trace functions that _KilledAgain has replaced
@@ -65,7 +68,8 @@ def watch(incarnation: Incarnation, cluster_thread: int, turn: _Turn) -> None:
         return
     is_importing = any("importlib._bootstrap" in frame.f_code.co_filename for frame in frames)
     weight = 1 / IMPORT_FACTOR if is_importing else 1
-    turn.cpu_seconds += used * weight
+    is_traced = active is not None and incarnation.variations.thread_switches is not None
+    turn.cpu_seconds += used * weight / (TRACED_FACTOR if is_traced else 1)
     turn.real_seconds += watchdog.POLL_SECONDS * weight
     if turn.cpu_seconds > limit or turn.real_seconds > watchdog.BLOCKING_FACTOR * max(limit, 0.25):
         name = "its event loop" if active is None else f"thread {getattr(active.public, 'name', 'MainThread')!r}"

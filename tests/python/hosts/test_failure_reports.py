@@ -230,3 +230,25 @@ def test_the_exceptions_of_scripts_are_grouped_across_hosts_and_show_their_code(
     script = "import threading\ndef tick():\n    return 1 / 0\nthreading.Timer(0.5, tick).start()"
     heading, text = story_of({"a": "node.py", "b": "node.py"}, files={"node.py": script}).diagnostics[0]
     assert "2 times" in heading and 'node.py", line 3, in tick\n  return 1 / 0' in text
+
+
+@pytest.mark.thorough
+def test_a_shrunk_failure_names_the_variation_that_it_needs():
+    def receiver():
+        connection = socket.create_server(("", 80)).accept()[0]
+        while data := connection.recv(5):
+            if data != b"hello":
+                raise ValueError(data)
+
+    def sender():
+        with socket.create_connection(("a", 80)) as connection:
+            connection.sendall(b"hello" * 20)
+
+    def make(seed):
+        return dl.Hosts({"a": receiver, "b": sender}, seed=seed)
+
+    failure = dl.swarm(make, until="1s", within=[], max_failures=1).failures[0].shrink()
+    (name,) = failure.plan.variations
+    assert f"Variations in this run:\n  {name}\n" in str(failure)
+    with pytest.raises(ValueError, match="b'h"):
+        exec(failure.replay, {})

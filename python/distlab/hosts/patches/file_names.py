@@ -43,7 +43,13 @@ def install() -> None:
 
 def wrap(function: Any, wrapper: Callable[..., Any]) -> None:
     """On a host, call ``wrapper`` in place of a built-in, with the original, the incarnation and the arguments."""
-    real = redirect_builtin(function, lambda *arguments, **options: wrapper(real, *arguments, **options))
+
+    def call(incarnation: Incarnation, /, *arguments: Any, **options: Any) -> Any:
+        if (switches := incarnation.variations.thread_switches) is not None:
+            switches.at_lock_or_file()
+        return wrapper(real, incarnation, *arguments, **options)
+
+    real = redirect_builtin(function, call)
 
 
 def resolve(path: Any, folder: Any = None, *, follow: bool = False) -> str:

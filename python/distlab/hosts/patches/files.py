@@ -80,6 +80,8 @@ def install() -> None:
     @wraps(real)
     def initialize(self: FileIO, /, *arguments: Any, **options: Any) -> None:
         incarnation = state.incarnation
+        if incarnation is not None and (switches := incarnation.variations.thread_switches) is not None:
+            switches.at_lock_or_file()
         if incarnation is None or not (incarnation.ended or incarnation.host.disk.exists):
             real(self, *arguments, **options)
             if incarnation is not None and self.writable():
