@@ -16,7 +16,7 @@ __all__ = ["instrument"]
 FREE_ITERATIONS = 10_000
 """The number of iterations that a thread may make at one instant."""
 
-ITERATION_NS, IDLE_ITERATION_NS = 1_000, 100_000
+ITERATION_NS, IDLE_ITERATION_NS = 1_000, 1_000_000
 """The time of each further iteration, and of one that finds nothing to do."""
 
 SWITCH_NS = 5_000_000

@@ -55,6 +55,7 @@ class Alarm:
 class Incarnation:
     """A host from one start to its crash. Times are nanoseconds on its monotonic clock, since the start."""
 
+    # With 30 or more attributes, CPython would look each one up in a dict, which slows down every turn.
     def __init__(self, host: Host, cx: Context, kernel: Kernel, number: int) -> None:
         self.host, self.kernel, self.number = host, kernel, number
         self.now_ns = 0
@@ -76,7 +77,6 @@ class Incarnation:
         self.runnable: deque[HostThread] = deque()
         self.loops: list[Loop] = []
         self.process = Process(host.disk.path if host.disk.initial_files.contents else None)
-        self.exited: list[tuple[Process, PrivateModules]] = []  # the remains of scripts
         self._scheduler_context = contextvars.Context()  # keeps the variables of the outside from the program
         self._alarms: list[tuple[int, int, Alarm]] = []
         self._effects: deque[tuple[int, Callable[[Context], object]]] = deque()

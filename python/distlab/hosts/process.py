@@ -73,6 +73,7 @@ class Process:
         self.starts_on_disk = directory is not None
         self.environment: dict[Any, Any] | None = None  # the data of os.environ, once it differs from the caller's
         self.default_timeout: tuple[float | None] | None = None  # of sockets, once it differs from the caller's
+        self.remains: list[object] = []  # the state of the scripts that have exited
         self._own: tuple[Any, Any, list[str]] | None = None  # stdout, stderr and argv, between turns
         self._outer: tuple[Any, ...] | None = None  # the caller's, during a turn
         self._is_locked = False
@@ -81,7 +82,7 @@ class Process:
         """Put this state in place of the caller's."""
         self._is_locked = _acquire(False) or (not _is_in_turn() and _acquire())
         names = _SYS
-        self._outer = outer = names["stdout"], names["stderr"], names["argv"]
+        self._outer = outer = sys.stdout, sys.stderr, sys.argv
         if CALLER[0] is None:
             CALLER[0] = outer
         names["stdout"], names["stderr"], names["argv"] = self._own or (STDOUT, STDERR, list(sys.argv))
@@ -93,7 +94,7 @@ class Process:
         try:
             if (outer := self._outer) is not None:
                 names, self._outer = _SYS, None
-                self._own = names["stdout"], names["stderr"], names["argv"]
+                self._own = sys.stdout, sys.stderr, sys.argv
                 names["stdout"], names["stderr"], names["argv"] = outer
                 if CALLER[0] is outer:
                     CALLER[0] = None
@@ -118,4 +119,4 @@ class Process:
 
     def release(self) -> None:
         """Drop the references to objects of the program, whose incarnation has ended."""
-        self._own = None
+        self._own, self.remains = None, []

@@ -107,7 +107,7 @@ class Script:
         for descriptor, socket in list(incarnation.descriptors.items()):
             if descriptor not in self._outer_descriptors and socket.handle in incarnation.sockets:
                 socket.close(descriptor)
-        incarnation.exited.append((incarnation.process, incarnation.modules))  # no finalizer runs after an exit
+        self._outer[0].remains.append((incarnation.process, incarnation.modules))  # no finalizer runs after an exit
 
         def restore() -> None:
             incarnation.process, incarnation.modules = self._outer
