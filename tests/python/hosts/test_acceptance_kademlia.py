@@ -11,7 +11,8 @@ import pytest
 import distlab as dl
 from support.tripwire import tripwire  # noqa: F401
 
-pytestmark = pytest.mark.slow
+# rpcudp calls a function that is deprecated since Python 3.14.
+pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore:.asyncio.iscoroutinefunction:DeprecationWarning")]
 
 
 @contextmanager

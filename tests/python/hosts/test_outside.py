@@ -20,7 +20,7 @@ def test_nothing_is_patched_before_the_first_cluster_of_hosts(tmp_path):
         import numpy
 
         def describe(value):
-            return id(value), type(value), id(getattr(value, "__code__", None))
+            return id(value), id(type(value)), id(getattr(value, "__code__", None))
 
         def snapshot():
             finders = [it for it in sys.meta_path if it.__module__ != "distlab._moved"]  # for distlab's own old names

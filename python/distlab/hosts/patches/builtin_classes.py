@@ -18,6 +18,16 @@ _add_reference = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("Py_IncRef", ctypes.
 _mark_modified = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("PyType_Modified", ctypes.pythonapi))
 
 
+class _EqualToBase(type):
+    """Makes a class equal to its base, for tables that are keyed by exact class, such as those of PyYAML and dill."""
+
+    def __eq__(cls, other: object) -> bool:
+        return other is cls.__base__ or (isinstance(other, _EqualToBase) and other.__base__ is cls.__base__)
+
+    def __hash__(cls) -> int:
+        return hash(cls.__base__)
+
+
 def set_class_attribute(cls: type, name: str, value: Any) -> None:
     """Set an attribute of a built-in class. Its slots and subclasses are updated as for a class written in Python."""
     if cls.__flags__ & _PER_INTERPRETER:  # setattr would write to a dict that is never read; these get no new slots
@@ -34,12 +44,12 @@ def set_class_attribute(cls: type, name: str, value: Any) -> None:
 
 
 def subclass_of_final(cls: type, members: dict[str, Any]) -> type:
-    """Return a subclass, with the same name, of a built-in class that may not allow subclasses."""
+    """Return a subclass of a built-in class that may not allow subclasses. It has the same name, and is equal."""
     flags = _flags_of(cls)
     added = _SUBCLASSABLE & ~flags.value
     flags.value |= added
     try:
-        return type(cls.__name__, (cls,), members)
+        return _EqualToBase(cls.__name__, (cls,), members)
     finally:
         flags.value &= ~added
 

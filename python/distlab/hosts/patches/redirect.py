@@ -7,7 +7,7 @@ simulated function. The object keeps its C function and its ``__self__``, and wi
 The interpreter's specialized calls test for the exact class, so they do not bypass the subclass.
 
 The selection has returned before the selected function starts. It therefore adds no frame to a traceback, and warnings
-name the same line as before.
+name the same line as before. The exception is Python 3.11 under a profiler, which needs a frame to see the call.
 """
 
 from __future__ import annotations
@@ -36,6 +36,7 @@ __all__ = [
 ]
 
 _CALLED_DIRECTLY = 0x4 | 0x8 | 0x80  # METH_NOARGS, METH_O, METH_FASTCALL: Cython calls these without asking the class
+_PROFILES_EXACT_CLASS = sys.version_info < (3, 12)  # profilers are not told of a built-in function with a subclass
 
 
 class _MethodDef(ctypes.Structure):
@@ -65,13 +66,13 @@ _new_builtin = ctypes.PYFUNCTYPE(ctypes.py_object, ctypes.c_void_p, ctypes.c_voi
 )
 _keep_forever = ctypes.PYFUNCTYPE(None, ctypes.py_object)(("Py_IncRef", ctypes.pythonapi))
 _undo_log: list[Callable[[], object]] = []
-_originals: dict[type, Callable[..., Any]] = {}  # by the class of a redirected function
+_originals: dict[int, Callable[..., Any]] = {}  # by the id of the class of a redirected function
 
 
 def redirect_attribute(
     owner: Any, name: str, simulated: Callable[..., Any], *, during_imports: bool = False
 ) -> Callable[..., Any]:
-    """Replace a function or method written in Python, and return the original.
+    """Replace a function or method in its module or class, and return the original.
 
     On a host, ``simulated`` is called with the incarnation, followed by the arguments of the call. ``during_imports``
     is as for :func:`redirect_builtin`.
@@ -84,8 +85,9 @@ def redirect_attribute(
         incarnation = (state.incarnation or state.importer) if during_imports else state.incarnation
         return real(*arguments, **options) if incarnation is None else simulated(incarnation, *arguments, **options)
 
-    setattr(owner, name, redirected)
-    _undo_log.append(partial(setattr, owner, name, real))
+    assign: Callable[..., None] = set_class_attribute if isinstance(owner, type) else setattr
+    assign(owner, name, redirected)
+    _undo_log.append(partial(assign, owner, name, real))
     return real
 
 
@@ -107,15 +109,12 @@ def redirect_builtin(
         function = _find_replaced(function)
     previous, signature = type(function), function.__text_signature__
     real = _copy_builtin(function) if previous is BuiltinFunctionType else _callable(vars(previous)["__call__"].fget)
-    original = _originals.get(previous, real)
+    original = _originals.get(id(previous), real)
     if check_outside is not None:
         original = _checked(original, check_outside)
-    if during_imports or original is not real:
-        select = _stacked_selector(original, real, simulated, during_imports)
-    else:
-        select = _selector(real, simulated)
+    select = _builtin_selector(original, real, simulated, during_imports)
     redirected = _builtin_class(function, signature, select)
-    _originals[redirected] = original
+    _originals[id(redirected)] = original
     set_class(function, redirected)
     _undo_log.append(partial(set_class, function, previous))
     return real
@@ -208,17 +207,18 @@ def _selector(real: Callable[..., Any], simulated: Callable[..., Any]) -> Callab
     return select
 
 
-def _stacked_selector(
+def _builtin_selector(
     original: Callable[..., Any], real: Callable[..., Any], simulated: Callable[..., Any], during_imports: bool
 ) -> Callable[[object], Any]:
     """Return a selector with which code outside of hosts skips the earlier redirections, which ``real`` includes."""
-    state, bind = running, MethodType
+    state, bind, needs_frame, profiler = running, MethodType, _PROFILES_EXACT_CLASS, sys.getprofile
+    profiled = _with_frame(original)
 
     def select(_: object) -> Any:
         incarnation = state.incarnation
         if incarnation is None:
             if (incarnation := state.importer) is None:
-                return original
+                return profiled if needs_frame and profiler() is not None else original
             if not during_imports:
                 return real
         return bind(simulated, incarnation)
@@ -226,10 +226,22 @@ def _stacked_selector(
     return select
 
 
+def _with_frame(function: Callable[..., Any]) -> Callable[..., Any]:
+    """Return a function that calls ``function`` from Python code, where a profiler sees the call."""
+
+    def call(*arguments: Any, **options: Any) -> Any:
+        return function(*arguments, **options)
+
+    call.__code__ = call.__code__.replace(co_name=getattr(function, "__name__", "call"))  # keeps the callers apart
+    return call
+
+
 def _checked(function: Callable[..., Any], check: Callable[[], object]) -> Callable[..., Any]:
+    profiled, needs_frame, profiler = _with_frame(function), _PROFILES_EXACT_CLASS, sys.getprofile
+
     def select(_: object) -> Any:
         check()
-        return function
+        return profiled if needs_frame and profiler() is not None else function
 
     return _callable(select)
 

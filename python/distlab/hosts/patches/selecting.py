@@ -12,6 +12,7 @@ from typing import Any
 
 from .. import polling
 from ..current import refuse, running
+from .builtin_classes import set_class_attribute
 from .redirect import redirect_attribute, redirect_builtin
 
 _TP_NEW = 65  # the number of the slot in typeslots.h
@@ -24,7 +25,8 @@ def install() -> None:
         redirect_attribute(type(select.poll()), "poll", _refuse_real_poller)
         redirect_builtin(select.poll, polling.Poll)
     if hasattr(select, "epoll"):
-        redirect_attribute(select.epoll, "poll", _refuse_real_poller)
+        for name in ("modify", "poll", "register"):
+            redirect_attribute(select.epoll, name, _refuse_real_poller)
         _redirect_epoll()
     for name in ("KqueueSelector", "DevpollSelector"):
         if hasattr(selectors, name):
@@ -43,7 +45,7 @@ def _redirect_epoll() -> None:
             return real(*map(ctypes.py_object, (cls, arguments, options)))
         return polling.Epoll(state.incarnation, *arguments, **options)
 
-    select.epoll.__new__ = staticmethod(new)  # type: ignore[assignment,method-assign]
+    set_class_attribute(select.epoll, "__new__", staticmethod(new))
 
 
 def _new_selector(cls: type) -> Any:
