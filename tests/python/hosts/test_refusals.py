@@ -8,7 +8,6 @@ import os
 import pickle
 import signal
 import socket
-import ssl
 import subprocess
 import sys
 from concurrent.futures import ProcessPoolExecutor
@@ -133,14 +132,6 @@ def test_a_wait_that_blocks_the_loop_is_refused():
             server.accept()
 
     assert "blocks the event loop" in refusal(accept).what
-
-
-def test_blocking_tls_is_refused():
-    def wrap():
-        with socket.socket() as sock:
-            ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).wrap_socket(sock, server_hostname="a")
-
-    assert "wrap_socket" in refusal(wrap, in_thread=True).what
 
 
 @pytest.mark.parametrize("in_thread", [False, True])

@@ -11,7 +11,6 @@ import os
 import select
 import selectors
 import socket
-import ssl
 import struct
 import sys
 import time
@@ -286,7 +285,6 @@ def test_event_loop_uses_sockets_directly():
     [
         (lambda: socket.socket(type=socket.SOCK_RAW), "raw socket"),
         (lambda: socket.socket(socket.AF_UNIX), "Unix socket"),
-        (lambda: ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).wrap_socket(socket.socket(), True), "wrap_socket"),
         (lambda: select.select([2], [], [], 0), "real socket or descriptor"),
         (lambda: select.poll().register(2), "real socket or descriptor"),
         (lambda: os.fdopen(os.pipe()[0]), "of a socket or pipe"),

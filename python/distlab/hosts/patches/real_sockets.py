@@ -78,7 +78,7 @@ def install() -> None:
         import ssl
 
         for name in _TLS_TRANSFERS:
-            setattr(ssl.SSLSocket, name, _guard_method(getattr(ssl.SSLSocket, name), releases=False))
+            setattr(ssl.SSLSocket, name, _guard_tls_method(getattr(ssl.SSLSocket, name)))
     for name, parameters in _DESCRIPTOR_FUNCTIONS.items():
         if hasattr(_SYSTEM, name):
             _guard_function(_SYSTEM, name, parameters)
@@ -142,6 +142,17 @@ def _guard_method(real: Callable[..., Any], *, releases: bool) -> Callable[..., 
         elif check_address is not None:
             check_address(real.__name__)
         return real(self, *arguments, **options)
+
+    return guard
+
+
+def _guard_tls_method(real: Callable[..., Any]) -> Callable[..., Any]:
+    """Wrap a method of ``ssl.SSLSocket``. On a simulated socket, the original reaches a simulated connection."""
+    guarded, simulated_class = _guard_method(real, releases=False), SimulatedSocket
+
+    @wraps(real)
+    def guard(self: Any, /, *arguments: Any, **options: Any) -> Any:
+        return (real if isinstance(self, simulated_class) else guarded)(self, *arguments, **options)
 
     return guard
 

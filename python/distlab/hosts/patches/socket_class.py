@@ -1,15 +1,15 @@
 """Replaces the creation of ``socket.socket`` objects, also those of subclasses, and ``socket.socketpair``.
 
-Refuses ``ssl.SSLContext.wrap_socket``, because OpenSSL would read the descriptor itself.
+Also replaces the TLS connection that ``ssl.SSLContext.wrap_socket`` creates.
 """
 
 from __future__ import annotations
 
 import _socket
+import contextlib
 import errno
 import functools
 import socket
-import sys
 from typing import Any
 
 from ..current import refuse, running
@@ -18,7 +18,7 @@ from ..incarnation import Incarnation
 from ..pipes import UNIX, open_socket_pair
 from ..sockets import SimulatedSocket, socket_kind
 from ..transfers import require_alive
-from .redirect import redirect_builtin
+from .redirect import redirect_attribute, redirect_builtin
 
 _UNGUARDED_METHODS = "__init__ detach fileno getblocking getpeername getsockname getsockopt gettimeout"
 """The methods that ``real_sockets`` does not wrap. Its guards forward the others."""
@@ -31,13 +31,26 @@ def install() -> None:
         _forward(name)
     if hasattr(_socket, "socketpair"):
         redirect_builtin(_socket.socketpair, _socket_pair)
+    with contextlib.suppress(ImportError):  # Python may be built without OpenSSL
+        _redirect_tls()
+
+
+def _redirect_tls() -> None:
+    import _ssl
+
+    from ..tls import TlsConnection
+
+    def wrap(_: Incarnation, context: object, sock: object, /, *arguments: Any, **options: Any) -> TlsConnection:
+        if not isinstance(sock, SimulatedSocket):
+            refuse("TLS on a real socket", "Create sockets inside the program")
+        return TlsConnection(context, sock, *arguments, **options)
+
+    redirect_attribute(_ssl._SSLContext, "_wrap_socket", wrap)
 
 
 def _new_socket(cls: Any, *arguments: Any, **options: Any) -> Any:
     if running.incarnation is None:
         return _socket.socket.__new__(cls)
-    if issubclass(cls, getattr(sys.modules.get("ssl"), "SSLSocket", ())):
-        refuse("ssl.wrap_socket", "Use the TLS of asyncio, or ssl.SSLContext.wrap_bio")
     return _socket.socket.__new__(_simulated_class(cls))
 
 
