@@ -2,7 +2,7 @@
 
 The functions of ``random`` use ``incarnation.random``. ``os.urandom``, ``os.getrandom``, the seed of a new ``Random()``
 and the names of temporary files come from ``incarnation.entropy``; ``SystemRandom``, ``secrets``, ``uuid4`` and numpy's
-``default_rng()`` build on ``os.urandom``. ``os.getpid`` is replaced too, because programs use it to make names unique.
+``default_rng()`` build on ``os.urandom``.
 """
 
 from __future__ import annotations
@@ -22,9 +22,6 @@ from .redirect import redirect_attribute, redirect_builtin
 if TYPE_CHECKING:
     from ..incarnation import Incarnation
 
-_FIRST_PID = 2**22  # above the numbers of all real processes
-_PIDS_PER_HOST = 1000
-
 _shared: Any = vars(random)["_inst"]  # the functions of the module are methods of this object
 _unrelated = random.Random()  # for finalizers, which the collector runs at any time
 
@@ -37,9 +34,6 @@ def install() -> None:
         real = redirect_builtin(
             os.getrandom, lambda incarnation, size, flags=0: _urandom(incarnation, len(real(size, flags)))
         )
-    redirect_builtin(
-        os.getpid, lambda incarnation: _FIRST_PID + incarnation.host.serial * _PIDS_PER_HOST + incarnation.number
-    )
     _redirect_temporary_names()
 
 

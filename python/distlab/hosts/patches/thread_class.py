@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import _thread
 import operator
+import sys
 import threading
-from types import ModuleType
+from collections.abc import Mapping
+from types import FrameType, ModuleType
 from typing import Any
 
 from .. import thread_objects
@@ -35,11 +37,18 @@ def install() -> None:
         _private._newname, lambda incarnation, template: template % next(incarnation.threading.thread_numbers)
     )
     redirect_function(_private._register_atexit, lambda incarnation, *arguments, **options: None)  # a host never exits
+    real_frames = redirect_builtin(sys._current_frames, lambda incarnation: _own_frames(incarnation, real_frames()))
     redirect_builtin(_thread.stack_size, _stack_size)
     if (start_joinable := getattr(_thread, "start_joinable_thread", None)) is not None:
         redirect_builtin(start_joinable, lambda *_, **__: refuse("_thread.start_joinable_thread", "Use threading"))
     if type(threading) is ModuleType:
         threading.__class__ = _Module
+
+
+def _own_frames(incarnation: Incarnation, frames: Mapping[int | None, FrameType]) -> dict[int, FrameType]:
+    """Return the current frames of the host's threads by their simulated identifiers, for sampling profilers."""
+    own = {thread.ident: frames[thread.real_ident] for thread in incarnation.threads if thread.real_ident in frames}
+    return own | {thread_objects.current_ident(incarnation): sys._getframe(2)}
 
 
 def _stack_size(incarnation: Incarnation, size: int = 0, /) -> int:
