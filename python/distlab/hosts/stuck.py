@@ -63,17 +63,18 @@ def watch(incarnation: Incarnation, cluster_thread: int, turn: _Turn) -> None:
         return
     reading = watchdog.cpu_seconds(thread, None if active is None else active.real_native_id)
     used, turn.readings[thread] = max(reading - turn.readings.get(thread, reading), 0), reading
-    frames = watchdog.frames_of(thread)
-    if not frames or watchdog.is_debugged(thread):
+    files = watchdog.frame_attributes(thread, "f_code.co_filename")
+    if not files or watchdog.is_debugged(thread):
         return
-    is_importing = any("importlib._bootstrap" in frame.f_code.co_filename for frame in frames)
+    is_importing = any("importlib._bootstrap" in file for file in files)
     weight = 1 / IMPORT_FACTOR if is_importing else 1
     is_traced = active is not None and incarnation.variations.thread_switches is not None
     turn.cpu_seconds += used * weight / (TRACED_FACTOR if is_traced else 1)
     turn.real_seconds += watchdog.POLL_SECONDS * weight
     if turn.cpu_seconds > limit or turn.real_seconds > watchdog.BLOCKING_FACTOR * max(limit, 0.25):
         name = "its event loop" if active is None else f"thread {getattr(active.public, 'name', 'MainThread')!r}"
-        incarnation.halt(_report(incarnation, name, frames, turn, limit))
+        if frames := watchdog.frames_of(thread):
+            incarnation.halt(_report(incarnation, name, frames, turn, limit))
 
 
 def _report(incarnation: Incarnation, where: str, frames: list[FrameType], turn: _Turn, limit: float) -> LivelockError:

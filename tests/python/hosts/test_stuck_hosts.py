@@ -3,9 +3,13 @@
 import subprocess
 import sys
 import textwrap
+import threading
 
 import pytest
 
+import distlab as dl
+from distlab.hosts import stuck
+from distlab.hosts.current import outside_hosts, running
 from support.tiers import slow
 
 pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="uses signals and os.fork")
@@ -13,7 +17,11 @@ pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="uses signals an
 PRELUDE = """
 import asyncio, os, signal, sys, threading, time
 import pytest
+import sys
+import threading
 import distlab as dl
+from distlab.hosts import stuck
+from distlab.hosts.current import outside_hosts, running
 
 held = threading.Lock()
 held.acquire()
@@ -230,3 +238,23 @@ def test_threads_of_hosts_survive_a_fork_and_do_not_delay_the_exit():
         assert os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]) == 7
         assert hosts.run_for("5s").errors == []
     """)
+
+
+def test_the_watchdog_keeps_no_frame_of_a_running_host_alive():
+    """Otherwise the variables of a function that returns meanwhile would be finalized later, outside of the host."""
+    seen, counts = [], set()
+
+    def count_references(*_):
+        counts.add(sys.getrefcount(seen[1]))
+        return count_references
+
+    async def program():
+        seen.extend([running.incarnation, sys._getframe()])
+        with outside_hosts():
+            outer = sys.gettrace()
+            sys.settrace(count_references)
+            stuck.watch(seen[0], threading.get_ident(), stuck._Turn())
+            sys.settrace(outer)
+
+    dl.Hosts({"a": program}).close()
+    assert len(counts) == 1
