@@ -8,7 +8,7 @@ import math
 import operator
 import socket
 from collections.abc import Iterable
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from . import transfers
 from .current import current_incarnation, refuse, running
@@ -27,6 +27,11 @@ _TYPE_FLAGS = NON_BLOCKING | getattr(socket, "SOCK_CLOEXEC", 0)
 _PROTOCOLS: dict[int, int] = {socket.SOCK_STREAM: socket.IPPROTO_TCP, socket.SOCK_DGRAM: socket.IPPROTO_UDP}
 _MAX_BACKLOG = 4096  # net.core.somaxconn
 _MAX_DATAGRAM = 65536
+
+if TYPE_CHECKING:
+    _Socket = socket.socket
+else:  # a tool such as pytest-socket may have replaced the class for the duration of a test
+    _Socket = next(cls for cls in socket.SocketType.__subclasses__() if cls.__module__ == "socket")
 
 
 def socket_kind(kind: int) -> int:
@@ -54,7 +59,7 @@ def _open_socket(incarnation: Incarnation, family: int, kind: int, protocol: int
     return OpenSocket(incarnation, incarnation.kernel.open(kind == socket.SOCK_DGRAM), family, kind)
 
 
-class SimulatedSocket(socket.socket):
+class SimulatedSocket(_Socket):
     """A ``socket.socket`` whose system calls go to the host's simulated kernel.
 
     The C object underneath never gets a descriptor. The names of the attributes avoid those of common subclasses.

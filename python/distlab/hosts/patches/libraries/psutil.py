@@ -1,0 +1,26 @@
+"""Makes psutil report on the real process when it is given the process id of the running incarnation."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ...incarnation import Incarnation
+from ..after_import import after_import
+from ..own_process import real_pid, simulated_pid
+from ..python_functions import redirect_function
+
+
+def install() -> None:
+    """Install the patch."""
+    after_import("psutil", _adapt)
+
+
+def _adapt(psutil: Any) -> None:
+    def initialize(incarnation: Incarnation, process: object, pid: int) -> None:
+        real_initialize(process, real_pid(incarnation, pid))
+
+    def exists(incarnation: Incarnation, pid: int) -> Any:
+        return pid == simulated_pid(incarnation) or real_exists(pid)
+
+    real_initialize = redirect_function(psutil._psplatform.Process.__init__, initialize)
+    real_exists = redirect_function(psutil.pid_exists, exists)
