@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import ctypes
 import gc
+import itertools
 import operator
 import os
 import sys
@@ -30,6 +31,7 @@ __all__ = [
     "Watcher",
     "cpu_seconds",
     "explained",
+    "frame_attributes",
     "frames_of",
     "is_debugged",
     "start",
@@ -133,8 +135,19 @@ def cpu_seconds(thread: int, native: int | None = None) -> float:
 
 def is_debugged(thread: int) -> bool:
     """Return whether a thread is waiting in a debugger."""
-    modules = (str(frame.f_globals.get("__name__")) for frame in frames_of(thread))
+    modules = (str(names.get("__name__")) for names in frame_attributes(thread, "f_globals"))
     return any(name in ("bdb", "pdb") or "pydev" in name for name in modules)
+
+
+def frame_attributes(thread: int, name: str) -> list[Any]:
+    """Return an attribute of each frame of a thread that may be running, innermost first.
+
+    No bytecode runs while this refers to a frame, so it never delays the finalizers of a function that returns.
+    """
+    tables = map(operator.call, [sys._current_frames.__call__])  # type: ignore[operator]  # skips a redirection
+    steps = itertools.chain(map(operator.methodcaller("get", thread), tables), itertools.repeat("f_back"))
+    frames = itertools.takewhile(bool, itertools.accumulate(steps, getattr))
+    return list(_without_collection(partial(list, map(operator.attrgetter(name), frames))))
 
 
 def frames_of(thread: int) -> list[FrameType]:

@@ -313,11 +313,11 @@ class Loop(_Base):  # type: ignore[misc]
         found = self.incarnation.descriptors.get(fd if isinstance(fd, int) else fd.fileno())
         return None if found is None else found.watches.get(self)
 
-    def _add_reader(self, fd: Any, callback: _Callback, *args: Any) -> Handle:
-        return self._set_callback(fd, "reader", Handle(callback, args, self, None))
+    def _add_reader(self, fd: Any, callback: _Callback, *args: Any, context: Context | None = None) -> Handle:
+        return self._set_callback(fd, "reader", Handle(callback, args, self, context))
 
-    def _add_writer(self, fd: Any, callback: _Callback, *args: Any) -> Handle:
-        return self._set_callback(fd, "writer", Handle(callback, args, self, None))
+    def _add_writer(self, fd: Any, callback: _Callback, *args: Any, context: Context | None = None) -> Handle:
+        return self._set_callback(fd, "writer", Handle(callback, args, self, context))
 
     def _remove_reader(self, fd: Any) -> bool:
         return self._remove_callback(fd, "reader")
@@ -349,12 +349,12 @@ class Loop(_Base):  # type: ignore[misc]
         return True
 
     def _make_socket_transport(
-        self, sock: Any, protocol: Any, waiter: Any = None, *, extra: Any = None, server: Any = None
+        self, sock: Any, protocol: Any, waiter: Any = None, *, extra: Any = None, server: Any = None, **context: Any
     ) -> Any:
         if getattr(sock, "_fast_incarnation", None) is not self.incarnation:
-            return super()._make_socket_transport(sock, protocol, waiter, extra=extra, server=server)
+            return super()._make_socket_transport(sock, protocol, waiter, extra=extra, server=server, **context)
         self._ensure_fd_no_transport(sock)
-        return SocketTransport(self, sock, protocol, waiter, extra, server)
+        return SocketTransport(self, sock, protocol, waiter, extra, server, *context.values())  # new in 3.15
 
     async def getaddrinfo(
         self,

@@ -34,6 +34,8 @@ class ProjectModules(PrivateModules):
 
     def __init__(self, packages: Iterable[str], command: CommandLine, disk: HostDisk) -> None:
         run = {command.target.partition(".")[0]} if command.kind == "-m" else set()
+        if run & (dask := {"dask", "distributed"}):  # each keeps references to the other
+            run = dask
         super().__init__({*packages, "__main__", *(run - _LAUNCHERS - sys.stdlib_module_names)})
         own = [os.path.normpath(os.path.join(disk.path, folder)) for folder in command.folders]
         outer = [os.path.abspath(folder) for folder in sys.path if isinstance(folder, str)]

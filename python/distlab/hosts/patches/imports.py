@@ -60,7 +60,8 @@ def _import_shared(incarnation: Incarnation, load: Callable[..., Any], *argument
 
 def _waits_for(real_thread: int | None, incarnation: Incarnation) -> bool:
     """Return whether a real thread runs the incarnation's cluster, and so waits for its running thread."""
-    return real_thread is not None and any(
-        frame.f_code is HostThread.resume.__code__ and frame.f_locals["self"].incarnation is incarnation
-        for frame in frames_of(real_thread)
-    )
+    with outside_hosts():  # a host sees only the frames of its own threads
+        return real_thread is not None and any(
+            frame.f_code is HostThread.resume.__code__ and frame.f_locals["self"].incarnation is incarnation
+            for frame in frames_of(real_thread)
+        )

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import queue
-import sys
 import threading
 
-from ...errors import NotSimulated
 from .. import stuck
 from ..current import refuse, running
+from ..interpreter import require_tested_python
 from ..process import between_turns
 from . import (
     asyncio_tasks,
@@ -23,12 +21,14 @@ from . import (
     file_names,
     files,
     imports,
+    libraries,
     lock_classes,
     log_records,
     memory_maps,
     name_lookup,
     native_packages,
     object_order,
+    own_process,
     process_state,
     processes,
     randomness,
@@ -53,6 +53,7 @@ _PATCHES = [
     real_sockets,  # first, so that it sees only the calls that no simulation has taken
     processes,
     process_state,
+    own_process,
     exit_handlers,
     native_packages,
     real_loops,
@@ -83,6 +84,7 @@ _PATCHES = [
     executors,
     imports,
     stuck,
+    libraries,
 ]
 
 _lock = threading.Lock()
@@ -92,20 +94,12 @@ def install() -> None:
     """Install the patches that are not installed yet. One that fails is undone, and the next call tries it again."""
     if running.incarnation is not None:
         refuse("a cluster of hosts inside a host", "Add the programs to the outer cluster")
+    require_tested_python()
+    libraries.refuse_conflicts()
     with _lock:
-        if _PATCHES:
-            _refuse_green_threads()
         while _PATCHES:
             with undone_on_error():
                 _PATCHES[0].install()
             del _PATCHES[0]
     with between_turns():
         standard_streams.install()
-
-
-def _refuse_green_threads() -> None:
-    """Refuse a process whose threads have been monkey-patched, as by gevent or eventlet. Hosts need real threads."""
-    for cls in type(running).__mro__[1], threading.local, queue.Queue, queue.SimpleQueue:
-        if isinstance(cls, type) and (package := cls.__module__.partition(".")[0]) not in sys.stdlib_module_names:
-            advice = "Run hosts in a process without its monkey patches"
-            raise NotSimulated(f"{package}'s replacement of threads and queues", advice=advice)

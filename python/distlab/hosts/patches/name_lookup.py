@@ -114,7 +114,7 @@ def _address(incarnation: Incarnation, name: str | None, family: int, flags: int
 
 def _ipv6_text(name: str) -> str | None:
     with contextlib.suppress(OSError, ValueError):
-        return socket.inet_ntop(socket.AF_INET6, socket.inet_pton(socket.AF_INET6, name.partition("%")[0]))
+        return _socket.inet_ntop(socket.AF_INET6, _socket.inet_pton(socket.AF_INET6, name.partition("%")[0]))
     return None
 
 
