@@ -57,6 +57,7 @@ class Site:
         self.job_numbers = itertools.count()
         self.descriptor_numbers = itertools.count()
         self.variations: dict[str, str] = {}  # the seed of each variation that has begun
+        self.has_generator_hooks = False  # whether the present run has set them for all its turns
         self.has_roles = False  # whether the status of any host has had a role
         self.spare_random = random.Random(0)  # for status functions, whose calls must not affect the run
         if private:

@@ -11,7 +11,6 @@ from __future__ import annotations
 import contextvars
 import itertools
 import random
-import sys
 from asyncio.events import _get_running_loop, _set_running_loop
 from collections import deque
 from collections.abc import Callable, Mapping
@@ -21,7 +20,7 @@ from typing import TYPE_CHECKING, Any
 from .._core import Context, Kernel
 from .clock import EPOCH_NS, NEVER
 from .current import refuse, running
-from .generator_hooks import GENERATOR_HOOKS, with_generator_hooks
+from .generator_hooks import with_generator_hooks
 from .loop import BUSY_NS, BUSY_TURNS, Loop, OwnLoop
 from .modules import PrivateModules
 from .process import Process
@@ -168,7 +167,7 @@ class Incarnation:
                 self.process.enter()
                 running.incarnation = self
                 _set_running_loop(self.loop)
-                if sys.get_asyncgen_hooks() == GENERATOR_HOOKS:
+                if self.host.site.has_generator_hooks:
                     self._scheduler_context.run(self._run_until_idle, now_ns)
                 else:
                     with_generator_hooks(self._scheduler_context.run, self._run_until_idle, now_ns)

@@ -231,7 +231,13 @@ class LoggedWorld:
 
     def _run_quickly(self, run: Callable[..., Any], *arguments: Any) -> Any:
         """Make a run, and set the generator hooks once for all its turns unless an observer could notice that."""
-        return run(*arguments) if self._is_observed else with_generator_hooks(run, *arguments)
+        if self._is_observed:
+            return run(*arguments)
+        try:
+            self.site.has_generator_hooks = True
+            return with_generator_hooks(run, *arguments)
+        finally:
+            self.site.has_generator_hooks = False
 
     def _do_steps(self, count: int, deadline_ns: int | None) -> None:
         self._world.run_while(partial(next, repeat(True, count), False), deadline_ns)

@@ -272,12 +272,14 @@ def test_a_swarm_finds_the_write_that_pysyncobj_loses():
 
         hosts = dl.Hosts(dict.fromkeys(names, program), client=Writer, timeout="12s", seed=seed, trace="off")
         load = {"clients": names, "reads": 0.0, "think": "50ms"}
-        hosts.tolerance = dl.Tolerance(("isolate", "partition"), alike=("values",), load=load)
+        hosts.tolerance = dl.Tolerance(("isolate", "partition"), alike=("values",), load=load, variations=False)
         return hosts
 
     def keeps_writes(hosts):
         lost = {it.argument for it in hosts.history if it.status == "ok"} - set(hosts.status("n0")["values"])
         assert not lost, "lost a write"
 
-    (failure,) = dl.swarm(cluster, runs=40, until="15s", check=keeps_writes, max_failures=1).failures
+    (failure,) = dl.swarm(
+        cluster, runs=40, until="15s", check=keeps_writes, max_failures=1, strategies=["random"]
+    ).failures
     assert "lost a write" in failure.detail and max(end - begin for begin, end, _ in failure.plan.episodes) > 3

@@ -115,6 +115,7 @@ def test_pytest_socket_is_refused_by_name_only_while_it_disables_sockets(tmp_pat
                 return client.getpeername()[1]
 
         pytest_socket.disable_socket()
+        assert on_host(socket.gethostname) == "a"
         with pytest.raises(dl.NotSimulated, match="pytest-socket.*enable_socket"):
             on_host(connect)
         pytest_socket._remove_restrictions()

@@ -45,6 +45,7 @@ from . import (
     transports,
     uuids,
 )
+from .libraries import pytest_socket
 from .redirect import undone_on_error
 
 __all__ = ["install"]
@@ -98,7 +99,7 @@ def install() -> None:
     libraries.refuse_conflicts()
     with _lock:
         while _PATCHES:
-            with undone_on_error():
+            with undone_on_error(), pytest_socket.suspended():
                 _PATCHES[0].install()
             del _PATCHES[0]
     with between_turns():

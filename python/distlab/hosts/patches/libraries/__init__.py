@@ -14,4 +14,3 @@ def install() -> None:
 def refuse_conflicts() -> None:
     """Refuse a process in which another package has replaced what hosts build on. This changes nothing."""
     green_threads.refuse_if_active()
-    pytest_socket.refuse_if_active()

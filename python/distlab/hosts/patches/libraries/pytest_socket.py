@@ -1,12 +1,14 @@
-"""Refuses hosts while pytest-socket has disabled sockets, since it blocks simulated ones too."""
+"""Refuses a host's sockets while pytest-socket has disabled sockets, since it blocks simulated ones too."""
 
 from __future__ import annotations
 
 import _socket
 import socket
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any
 
-from ....errors import NotSimulated
 from ...current import refuse
 from ..after_import import after_import
 from ..redirect import redirect_attribute
@@ -20,14 +22,19 @@ def install() -> None:
     after_import("pytest_socket", _adapt)
 
 
-def refuse_if_active() -> None:
-    """Refuse a process in which sockets are disabled."""
-    if getattr(socket.socket, "__module__", None) == "pytest_socket":
-        raise NotSimulated(_WHAT, advice=_ADVICE)
+@contextmanager
+def suspended() -> Iterator[None]:
+    """Restore the class of sockets during a block, so that patches reach it and not the plugin's replacement."""
+    replacement = socket.socket
+    if getattr(replacement, "__module__", None) == "pytest_socket":
+        vars(socket)["socket"] = sys.modules["pytest_socket"]._true_socket
+    try:
+        yield
+    finally:
+        vars(socket)["socket"] = replacement
 
 
 def _adapt(plugin: Any) -> None:
-    # For a cluster that was created before sockets were disabled, such as a fixture of a module.
     redirect_attribute(plugin.SocketBlockedError, "__init__", lambda *_, **__: refuse(_WHAT, _ADVICE))
     # After each test, the plugin restores the method that it has saved, which lacks the guard against real sockets.
     if vars(socket.socket).get("connect") is plugin._true_connect:
