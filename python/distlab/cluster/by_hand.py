@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager
+from difflib import get_close_matches
 from typing import TYPE_CHECKING, Any, Self, cast
 
 from .. import units
@@ -127,13 +128,15 @@ class ByHand(Journal):
         return len(chosen)
 
     def _warn_of_unknown_labels(self, labels: Any) -> None:
-        """Warn of a label that no message can have. Nodes written in Python may send any label."""
-        for label in _members(labels):
+        """Warn of a label that resembles one in flight, and that the protocol is not known to use."""
+        in_flight = {row["label"] for row in self.messages}
+        for label in map(str, _members(labels)):
+            if label in in_flight or not (close := get_close_matches(label, in_flight, 1, cutoff=0.85)):
+                continue
             try:
                 self._check_service(0, None, label)
             except ParameterError:
-                in_flight = ", ".join(sorted({row["label"] for row in self.messages})) or "none"
-                warn_no_effect(f"label={label!r} has no effect: no node sends such messages. In flight: {in_flight}")
+                warn_no_effect(f"label={label!r} matches no message in flight. Did you mean {close[0]!r}?")
 
     @journaled
     def fire(self, node: str, timer: Any) -> Self:

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
+import numpy as np
+
 from .. import units
 
 __all__ = ["VARIATIONS", "checked_variations", "fewest_variations", "reseeded", "variation_names"]
@@ -17,7 +19,7 @@ RESEEDS = 6
 
 def variation_names(variations: Any) -> tuple[str, ...]:
     """Validate True, False or a list of names, and return the names in their standard order."""
-    if isinstance(variations, bool):
+    if isinstance(variations, bool | np.bool_):
         return VARIATIONS if variations else ()
     given = units.members(variations, "variations", f"True, False, or a list of some of {', '.join(VARIATIONS)}")
     names = {units.choice(name, "variations", VARIATIONS) for name in given}

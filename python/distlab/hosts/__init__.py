@@ -5,13 +5,6 @@ boot, which runs an event loop (``loop.py``) and threads (``threads.py``), one a
 incarnation a thread is running, and the modules in ``patches/`` make the standard library act on that incarnation.
 """
 
-from . import interpreter
-
-try:
-    from .cluster import Hosts
-    from .here import Here, here
-except (AttributeError, ImportError, LookupError):  # an untested Python may lack the internals that these look up
-    interpreter.require_tested_python()
-    raise
+from .checked_import import Here, Hosts, here
 
 __all__ = ["Here", "Hosts", "here"]

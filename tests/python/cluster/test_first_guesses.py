@@ -132,8 +132,8 @@ def test_a_log_normal_needs_one_valid_spread(options):
 def test_a_misspelled_label_warns_and_one_that_is_not_in_flight_does_not():
     raft = dl.Raft(3, manual=True).campaign("n0")
     assert raft.deliver(label="append_entries") == 0
-    with pytest.warns(dl.NoEffectWarning, match=r"'vote_request'.*In flight: .*vote"):
-        assert raft.deliver(label="vote_request") == 0
+    with pytest.warns(dl.NoEffectWarning, match=r"'request_votes'.*Did you mean 'request_vote'"):
+        assert raft.deliver(label="request_votes") == 0
 
 
 def test_writing_a_diagram_without_recorded_messages_warns(tmp_path):

@@ -157,6 +157,7 @@ DIRECT = {
     ("experiments/_workers.py", "os.open"): "the null device",
     ("hosts/disk.py", "open"): "applies a crash to a file of a simulated program",
     ("hosts/disk.py", "shutil.copyfile"): "gives such a file a new inode",
+    ("hosts/initial_files.py", "open"): "fills the new temporary disk of a host",
     ("hosts/file_versions.py", "file.truncate"): "takes such a file back to its last sync",
     ("hosts/patches/files.py", "os.open"): "opens such a file for its program",
     ("plot/_isolated.py", "open"): "a pipe",

@@ -1,16 +1,5 @@
 """Adapts other packages to hosts, or refuses them by name. Each is patched only if the user imports it."""
 
-from . import coverage, dask, freezegun, green_threads, psutil, pytest_socket, trio, twisted
+from .installation import install, refuse_conflicts
 
 __all__ = ["install", "refuse_conflicts"]
-
-
-def install() -> None:
-    """Install the patches."""
-    for library in (coverage, dask, freezegun, green_threads, psutil, pytest_socket, trio, twisted):
-        library.install()
-
-
-def refuse_conflicts() -> None:
-    """Refuse a process in which another package has replaced what hosts build on. This changes nothing."""
-    green_threads.refuse_if_active()
