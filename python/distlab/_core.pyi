@@ -652,13 +652,37 @@ def run_node(hooks: object) -> None:
     """Run this process as a node of a live cluster, and exit. ``hooks`` has ``prepare`` and ``pack_error``."""
 
 @final
+class TracedCommand:
+    """A command in virtual time, with an empty input. The class exists only on Linux x86-64."""
+
+    def __new__(
+        cls, command: list[str], folder: str, environment: list[tuple[str, str]], seed: int, cpu_limit_ns: int
+    ) -> TracedCommand:
+        """Start a command, which may use ``cpu_limit_ns`` of CPU time within one virtual second."""
+    def advance(self, limit_ns: int, check: Callable[[], object]) -> tuple[str, str, int, bytes, list[str]]:
+        """Run for about 0.1 s of real time without the GIL, and not beyond the virtual time ``limit_ns``.
+
+        Returns the state, its detail, the virtual time, the new output and errors, and all reasons so far why the run
+        may not repeat. The state is "running", "time limit", "deadlock", "exited" (with the status, or a negative
+        signal) or "unsupported" (with the reason). During a long computation ``check`` is called. If it or a signal
+        handler raises, the command is killed.
+        """
+    def threads(self) -> list[str]:
+        """Return a line for each thread, with what it waits for."""
+    def signal(self, number: int) -> None:
+        """Send a signal to the first process."""
+    def close(self) -> None:
+        """Kill all processes of the command."""
+
+@final
 class Router:
     """Moves messages between a world and the processes of its nodes, which speak Maelstrom's protocol."""
 
-    def __new__(cls, world: World, settings: Mapping[str, Any]) -> Router:
+    def __new__(cls, world: World, settings: Mapping[str, Any], environment: list[tuple[str, str]]) -> Router:
         """Add nodes to an empty world, and start their programs. Closing the world kills them.
 
-        ``settings`` has ``nodes, command, folder, python, virtual_clock, log_send, log_receive``.
+        ``settings`` has ``nodes, command, folder, python, virtual_clock, log_send, log_receive``. On the virtual
+        clock, programs have only the variables in ``environment``.
         """
 
     def is_ready(self) -> bool:

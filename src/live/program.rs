@@ -24,6 +24,8 @@ pub struct Launch {
     pub seed: u64,
     /// For the virtual clock: the amount by which the node's clocks are ahead.
     pub clock_offset: Time,
+    /// For the virtual clock: all environment variables.
+    pub environment: Vec<(OsString, OsString)>,
 }
 
 /// The reason why a program cannot continue. Its text follows the name of the node.

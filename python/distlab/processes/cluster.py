@@ -137,8 +137,9 @@ class Processes(RealTime):
         options["network"] = replace(self._network, count_kinds=True)
         options.setdefault("trace", self._default_trace)
         super().__init__(dict.fromkeys(self._servers), **options)
+        environment = list({**os.environ, "PYTHONDONTWRITEBYTECODE": "1", "JAVA_TOOL_OPTIONS": "-XX:-UsePerfData"}.items())
         try:
-            self._router = Router(self._world, {**config, "folder": str(self._folder)})
+            self._router = Router(self._world, {**config, "folder": str(self._folder)}, environment)
             self._wait_for(self._router.is_ready)
         except BaseException:
             self.close()

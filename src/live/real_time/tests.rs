@@ -19,7 +19,16 @@ impl Driver {
         let poll = Poll::new().unwrap();
         let mut launcher = RealLauncher::new(PYTHON.clone(), poll.registry().try_clone().unwrap());
         let (command, folder, log) = (shell(script), "/".into(), "/dev/null".into());
-        let launch = Launch { node: 7, command, folder, log, now: 0, seed: 0, clock_offset: 0 };
+        let launch = Launch {
+            node: 7,
+            command,
+            folder,
+            log,
+            now: 0,
+            seed: 0,
+            clock_offset: 0,
+            environment: Vec::new(),
+        };
         let program = std::thread::spawn(move || launcher.launch(&launch)).join().unwrap().unwrap();
         Self { poll, program, start: Instant::now(), output: Vec::new() }
     }

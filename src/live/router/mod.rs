@@ -8,8 +8,10 @@ mod payload;
 mod process;
 mod programs;
 mod requests;
+mod storm;
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::path::PathBuf;
 
 use distlab_maelstrom::services::{self, Services};
@@ -21,6 +23,7 @@ use process::Process;
 pub use requests::check_options;
 use requests::{Call, Load};
 use serde::Deserialize;
+use storm::StormDetector;
 
 use crate::pacing::{Driver, Error};
 use crate::program::Launcher;
@@ -43,6 +46,9 @@ pub struct Settings {
     pub python: PathBuf,
     /// Whether the programs run in virtual time.
     pub virtual_clock: bool,
+    /// For the virtual clock: all environment variables. They need not be UTF-8, so they are not deserialized.
+    #[serde(skip)]
+    pub environment: Vec<(OsString, OsString)>,
     /// Whether sent messages are written to `net.log`.
     pub log_send: bool,
     /// Whether delivered messages are written to `net.log`.
@@ -58,6 +64,7 @@ pub struct Router {
     processes: Vec<Option<Process>>,
     network: Network,
     services: Services,
+    storm: StormDetector,
     control: NodeId,
     load: Option<Load>,
     /// The single calls in flight, by `msg_id`.
@@ -105,6 +112,7 @@ impl Router {
             launcher: Some(launcher),
             network,
             services: Services::new(world.seed()),
+            storm: StormDetector::default(),
             load: None,
             calls: BTreeMap::new(),
             repairs: Vec::new(),

@@ -61,6 +61,7 @@ impl Router {
             now,
             seed: Rng::stream(world.seed(), Purpose::Node, node.0, incarnation).next_u64(),
             clock_offset: Rng::stream(world.seed(), Purpose::Clock, node.0, 1).below(MAX_CLOCK_OFFSET),
+            environment: self.settings.environment.clone(),
         };
         fs::create_dir_all(&launch.folder)?;
         let Some(launcher) = &mut self.launcher else { return Ok(()) };
@@ -171,6 +172,11 @@ impl Router {
                 Ok(None) => break,
                 Err(error) => return Err(self.fail(node, &error)),
             };
+            if self.settings.virtual_clock
+                && let Err(problem) = self.storm.count(now, node, &envelope.dest, envelope.body)
+            {
+                return Err(self.fail(node, &problem));
+            }
             let claimed = (envelope.src != world.node(node).name()).then(|| (*envelope.src).into());
             let line = Line { kind: P::intern(&envelope.kind), text: envelope.body.into(), info: claimed };
             self.network.send(world, node, &envelope.dest, line, process.cause)?;

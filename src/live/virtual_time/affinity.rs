@@ -5,6 +5,8 @@ use std::cell::Cell;
 use nix::sched::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
 use nix::unistd::Pid;
 
+use super::scheduler::Tracer;
+
 const THIS_THREAD: Pid = Pid::from_raw(0);
 
 /// One call in this many is not pinned, so that the kernel can move the caller to an idle core. The others follow.
@@ -14,8 +16,19 @@ thread_local! {
     static CALLS: Cell<u64> = const { Cell::new(0) };
 }
 
+impl Tracer {
+    /// Moves the tracer thread and the program to `core`.
+    pub fn move_to(&mut self, core: Option<usize>) {
+        if let Some(core) = core
+            && self.core.replace(core) != Some(core)
+        {
+            pin_with(self.threads.iter().map(|thread| thread.id), core);
+        }
+    }
+}
+
 /// Pins this thread and `others` to `core`.
-pub fn pin_with(others: impl IntoIterator<Item = Pid>, core: usize) {
+fn pin_with(others: impl IntoIterator<Item = Pid>, core: usize) {
     let mut cores = CpuSet::new();
     if cores.set(core).is_ok() {
         for thread in others.into_iter().chain([THIS_THREAD]) {

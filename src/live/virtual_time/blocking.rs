@@ -55,21 +55,59 @@ impl Tracer {
         call.store()
     }
 
-    /// Handles a call that has no timeout. Returns `true` if it succeeded.
-    pub fn try_call(&mut self, call: &Call) -> Result<bool> {
+    /// Parks a thread whose attempt would block, unless the timeout of its socket has expired.
+    fn block_on_socket(
+        &mut self,
+        call: &Call,
+        result: i64,
+        earlier: Option<Interrupted>,
+        written: u64,
+    ) -> Result<()> {
+        let deadline = match earlier {
+            _ if result == ERESTARTSYS => NEVER, // with a timeout, the kernel returns EINTR
+            Some(earlier) => earlier.deadline,
+            None => self.socket_deadline(call),
+        };
+        match written {
+            _ if deadline > self.clock.now => self.block(*call, result, deadline, written),
+            0 => call.finish(EAGAIN),
+            _ => call.finish(written as i64),
+        }
+    }
+
+    /// Handles a call that has no timeout among its arguments. Returns `true` if it succeeded.
+    pub fn try_call(&mut self, call: &Call, earlier: Option<Interrupted>) -> Result<bool> {
         let result = self.attempt(call)?;
         if would_block(result) {
-            self.block(*call, result, NEVER, 0)?;
+            self.block_on_socket(call, result, earlier, 0)?;
         } else if result == EAGAIN || result == 0 {
             self.yield_after_poll(call.thread);
+        } else if result > 0 {
+            self.clock.record_progress();
+            if matches!(call.number(), libc::SYS_accept | libc::SYS_accept4) {
+                self.inherit_timeouts(call, result);
+            }
         }
         Ok(result >= 0)
     }
 
-    /// Handles a call that has no timeout and whose success can unblock other threads.
-    pub fn try_transfer(&mut self, call: &Call) -> Result<()> {
-        self.retry_blocked |= self.try_call(call)?;
+    /// Like [`try_call`](Self::try_call), for a call whose success can unblock other threads.
+    pub fn try_transfer(&mut self, call: &Call, earlier: Option<Interrupted>) -> Result<()> {
+        self.retry_blocked |= self.try_call(call, earlier)?;
         Ok(())
+    }
+
+    /// Handles `wait4` and `waitid`.
+    pub fn try_wait(&mut self, call: &Call) -> Result<()> {
+        let result = self.attempt(&self.with_real_ids(call))?;
+        if would_block(result) {
+            return self.block(*call, result, NEVER, 0);
+        }
+        if result == 0 {
+            self.yield_after_poll(call.thread);
+        }
+        self.retry_blocked |= result >= 0;
+        self.finish_with_ids(call, result)
     }
 
     /// Handles `write` or `sendto`, which return only after the last byte if the descriptor is blocking.
@@ -81,7 +119,7 @@ impl Tracer {
         let written = written + result.max(0) as u64;
         self.retry_blocked |= result >= 0;
         if would_block(result) || (result > 0 && written < length) {
-            return self.block(*call, ERESTARTSYS, NEVER, written);
+            return self.block_on_socket(call, result, earlier, written);
         }
         if result == EAGAIN {
             self.yield_after_poll(call.thread);

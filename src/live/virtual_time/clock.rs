@@ -13,16 +13,25 @@ pub const NEVER: Time = Time::MAX;
 pub const HORIZON: Time = 1 << 62;
 
 /// The wall clock at time 0: 2025-01-01 00:00:00 UTC.
-const REALTIME_ORIGIN: Time = 1_735_689_600 * SECOND;
+pub const REALTIME_ORIGIN: Time = 1_735_689_600 * SECOND;
 const MONOTONIC_ORIGIN: Time = 1000 * SECOND;
 
-const MAX_COST: Time = 500 * MICROSECOND;
+/// An empty poll is a sure sign of busy waiting, so its cost grows fast.
+const MAX_POLL_COST: Time = 500 * MICROSECOND;
 const POLLS_PER_DOUBLING: u64 = 32;
+
+/// Programs that work also read the clock and make calls, so those costs grow slowly, and stay small.
+const MAX_WORK_COST: Time = 16 * MICROSECOND;
+const READINGS_PER_DOUBLING: u64 = 32_000;
 
 /// The number of consecutive system calls that take no time. Calls are free at first so that a run does not depend
 /// on the state of caches, such as Python's compiled modules.
 const FREE_CALLS: u64 = 50_000;
-const CALLS_PER_DOUBLING: u64 = 2_000;
+const CALLS_PER_DOUBLING: u64 = 200_000;
+
+fn doubled(times: u64) -> Time {
+    MICROSECOND << times.min(16)
+}
 
 #[derive(Default)]
 pub struct Clock {
@@ -31,9 +40,11 @@ pub struct Clock {
     /// The sum of all charges, which serves as CPU time.
     pub used: Time,
     offset: Time,
-    /// The number of clock readings and empty polls since the last input or output.
+    /// The number of empty polls since the last input, output or wake-up of a thread.
     polls: u64,
-    /// The number of system calls since the program last waited or spun on polls.
+    /// The number of clock readings since the program last waited.
+    readings: u64,
+    /// The number of system calls since the program last waited.
     calls: u64,
 }
 
@@ -69,45 +80,44 @@ impl Clock {
         deadline.saturating_sub(self.now)
     }
 
-    /// Charges a clock reading or an empty poll.
+    /// Charges an empty poll.
     pub fn charge_poll(&mut self) {
-        self.charge(self.polls / POLLS_PER_DOUBLING);
+        self.spend(doubled(self.polls / POLLS_PER_DOUBLING).min(MAX_POLL_COST));
         self.polls += 1;
-        if self.is_spinning() {
-            self.calls = 0; // polls make time pass, so the other calls can stay free
+    }
+
+    /// Returns the present cost of a clock reading.
+    pub fn reading_cost(&self) -> Time {
+        doubled(self.readings / READINGS_PER_DOUBLING).min(MAX_WORK_COST)
+    }
+
+    /// Charges `count` clock readings at `cost` each.
+    pub fn charge_readings(&mut self, count: u64, cost: Time) {
+        self.readings += count;
+        self.spend(count * cost);
+    }
+
+    /// Charges a system call of any kind.
+    pub fn charge_call(&mut self) {
+        self.calls += 1;
+        if let Some(excess) = self.calls.checked_sub(FREE_CALLS) {
+            self.spend(doubled(excess / CALLS_PER_DOUBLING).min(MAX_WORK_COST));
         }
     }
 
-    /// Charges a system call of any kind. Returns `false` if it was free.
-    pub fn charge_call(&mut self) -> bool {
-        self.calls += 1;
-        let Some(excess) = self.calls.checked_sub(FREE_CALLS) else { return false };
-        self.charge(excess / CALLS_PER_DOUBLING);
-        true
-    }
-
-    fn charge(&mut self, doublings: u64) {
-        self.spend((MICROSECOND << doublings.min(16)).min(MAX_COST));
-    }
-
-    /// Returns `true` if a poll costs more than the minimum.
-    pub fn is_spinning(&self) -> bool {
-        self.polls >= POLLS_PER_DOUBLING
-    }
-
     /// Advances the time by `cost`, which counts as CPU time.
-    pub fn spend(&mut self, cost: Time) {
+    fn spend(&mut self, cost: Time) {
         self.now = self.after(cost);
         self.used += cost;
     }
 
-    /// Records input or output, after which polls are cheap again.
+    /// Records input, output or a wake-up, after which polls are cheap again.
     pub fn record_progress(&mut self) {
         self.polls = 0;
     }
 
     /// Records that all threads wait.
     pub fn record_idle(&mut self) {
-        (self.polls, self.calls) = (0, 0);
+        (self.polls, self.readings, self.calls) = (0, 0, 0);
     }
 }

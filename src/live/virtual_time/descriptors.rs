@@ -25,6 +25,9 @@ const MAX_TRANSFER_BYTES: u64 = 128 << 20;
 const RANDOM_DEVICES: [u64; 2] = [makedev(1, 8), makedev(1, 9)];
 const EMPTY_DEVICES: [u64; 2] = [makedev(1, 3), makedev(1, 5)];
 
+/// The device and the inode of a file, a pipe or a socket.
+pub type Identity = (u64, u64);
+
 /// The object behind a descriptor, whatever its number is.
 #[derive(Clone, Copy)]
 pub enum Kind {
@@ -32,9 +35,9 @@ pub enum Kind {
     Output,
     Random,
     /// An object that never blocks.
-    File,
+    File(Identity),
     /// A pipe, a socket, an eventfd or anything else that can block.
-    Channel,
+    Channel(Identity),
 }
 
 /// The tracer's ends of standard input and output.
@@ -47,9 +50,8 @@ pub struct Streams {
     stdin: PipeReader,
     /// It stays empty after the start, because writes to it are emulated.
     output_pipe: PipeReader,
-    /// The device and inode of each pipe.
-    input_identity: (u64, u64),
-    output_identity: (u64, u64),
+    input_identity: Identity,
+    output_identity: Identity,
 }
 
 impl Streams {
@@ -105,14 +107,14 @@ fn buffers(call: &Call) -> Result<Vec<(u64, u64)>> {
 }
 
 impl Tracer {
-    /// Returns the kind of the descriptor in the first argument.
-    fn kind(&mut self, call: &Call) -> Kind {
-        let descriptor = call.arguments()[0] as i32;
+    /// Returns the kind of the descriptor in argument `index`.
+    pub fn kind(&mut self, call: &Call, index: usize) -> Kind {
+        let descriptor = call.arguments()[index] as i32;
         if let Some(&kind) = self.descriptors.get(&(call.process, descriptor)) {
             return kind;
         }
         let Ok(file) = fs::metadata(format!("/proc/{}/fd/{descriptor}", call.thread)) else {
-            return Kind::Channel; // the kernel reports the error
+            return Kind::Channel((0, 0)); // the kernel reports the error
         };
         let is_among =
             |devices: [u64; 2]| file.file_type().is_char_device() && devices.contains(&file.rdev());
@@ -120,8 +122,8 @@ impl Tracer {
             identity if identity == self.streams.input_identity => Kind::Input,
             identity if identity == self.streams.output_identity => Kind::Output,
             _ if is_among(RANDOM_DEVICES) => Kind::Random,
-            _ if file.is_file() || is_among(EMPTY_DEVICES) => Kind::File,
-            _ => Kind::Channel,
+            identity if file.is_file() || is_among(EMPTY_DEVICES) => Kind::File(identity),
+            identity => Kind::Channel(identity),
         };
         self.descriptors.insert((call.process, descriptor), kind);
         kind
@@ -137,12 +139,13 @@ impl Tracer {
     /// Handles a call that closes the descriptors from `first` to `last`.
     pub fn close(&mut self, call: &Call, first: u64, last: u64) -> Result<()> {
         self.forget_descriptors(call.process, first as i32..=i32::try_from(last as u32).unwrap_or(i32::MAX));
+        self.choices.may_preempt = false; // another thread could cache the descriptor again before it is closed
         self.pass_to_kernel(call)
     }
 
-    pub fn read(&mut self, call: &Call) -> Result<()> {
-        match self.kind(call) {
-            Kind::File => self.clock.record_progress(),
+    pub fn read(&mut self, call: &Call, earlier: Option<Interrupted>) -> Result<()> {
+        match self.kind(call, 0) {
+            Kind::File(_) => self.clock.record_progress(),
             Kind::Input => self.read_input(call)?,
             Kind::Random => {
                 let mut total = 0;
@@ -152,7 +155,7 @@ impl Tracer {
                 }
                 call.finish(total)?;
             }
-            Kind::Output | Kind::Channel => self.try_transfer(call)?,
+            Kind::Output | Kind::Channel(_) => self.try_transfer(call, earlier)?,
         }
         Ok(())
     }
@@ -163,7 +166,7 @@ impl Tracer {
         if !self.streams.is_readable() {
             // Another descriptor may have been opened as /dev/stdin, with flags of its own.
             if descriptor != 0 || length == 0 || !self.streams.is_blocking() {
-                return self.try_call(call).map(drop);
+                return self.try_call(call, None).map(drop);
             }
             self.park(call.thread, State::Reading, NEVER);
         }
@@ -187,8 +190,9 @@ impl Tracer {
     }
 
     pub fn write(&mut self, call: &Call, earlier: Option<Interrupted>) -> Result<()> {
-        match self.kind(call) {
-            Kind::File | Kind::Random => Ok(()),
+        match self.kind(call, 0) {
+            Kind::Random => Ok(()),
+            Kind::File(_) => self.change_file(call, 0),
             Kind::Output => {
                 let mut bytes = Vec::new();
                 for (address, length) in buffers(call)? {
@@ -203,7 +207,7 @@ impl Tracer {
                 call.finish(bytes.len() as i64)
             }
             _ if call.number() == libc::SYS_write => self.try_write(call, earlier),
-            _ => self.try_transfer(call),
+            _ => self.try_transfer(call, earlier),
         }
     }
 

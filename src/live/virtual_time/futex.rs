@@ -10,7 +10,7 @@ use super::tracee::{Call, RESULT_REGISTER, Result, TimeFormat::Timespec};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Futex {
-    address: u64,
+    pub address: u64,
     /// A wake-up reaches the waiters whose bitset intersects its own.
     bitset: u32,
     /// Whether other processes may use the futex.
@@ -94,6 +94,7 @@ impl Tracer {
             // A waiter that was killed from outside is reaped when its turn comes.
             let _ = ptrace::write_user(id, RESULT_REGISTER, 0);
             self.enqueue(id);
+            self.clock.record_progress();
         }
         woken
     }

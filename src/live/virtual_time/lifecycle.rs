@@ -16,6 +16,8 @@ use crate::program::Failure;
 /// The code segment of 64-bit programs.
 const CODE_SEGMENT_64: u64 = 0x33;
 
+const STACK_ALIGNMENT: u64 = 1 << 16;
+
 impl Tracer {
     /// Waits for the next stop or death of any thread of the program, and returns it if it is a stop.
     fn next_event(&mut self) -> Result<Option<(Pid, WaitStatus)>> {
@@ -23,6 +25,10 @@ impl Tracer {
         let (id, failure) = match waitpid(None, Some(WaitPidFlag::__WALL | WaitPidFlag::__WNOTHREAD)) {
             Ok(WaitStatus::Exited(id, status)) => (id, Failure::Exited(status)),
             Ok(WaitStatus::Signaled(id, signal, _)) => (id, Failure::Signaled(signal as i32)),
+            Ok(status) if status.pid() == Some(self.waker.id()) => {
+                self.on_wake();
+                return Ok(None);
+            }
             Ok(status) => return Ok(status.pid().map(|id| (id, status))),
             Err(Errno::EINTR) => return Ok(None),
             Err(Errno::EINVAL) => {
@@ -66,7 +72,6 @@ impl Tracer {
         self.unannounced.retain(|&other| other != id);
         let Some(index) = self.threads.iter().position(|thread| thread.id == id) else { return };
         if self.threads.remove(index).process == id {
-            self.virtual_pids.remove(&id);
             self.timers.retain(|timer| timer.process != id);
             self.on_address_space_released(id);
             self.check_signals = true;
@@ -92,6 +97,8 @@ impl Tracer {
             thread.exit_futex = exit_futex;
         }
         thread.vdso = self.thread(call.thread)?.vdso;
+        let virtual_id = self.ids.assign(id);
+        self.thread(call.thread)?.forked = (thread.process == id).then_some(virtual_id);
         self.threads.push(thread);
         self.enqueue(id);
         if event == libc::PTRACE_EVENT_VFORK {
@@ -128,7 +135,7 @@ impl Tracer {
         address += 8;
         loop {
             match call.read_pair(address)? {
-                (libc::AT_NULL, _) => return Ok(()),
+                (libc::AT_NULL, _) => return align_stack(call, address + 16),
                 (libc::AT_SYSINFO_EHDR, _) => {
                     call.write(address, vdso_entry.map(u64::to_le_bytes).as_flattened())?
                 }
@@ -157,6 +164,16 @@ impl Tracer {
         self.wake_futex(call.process, Futex::private(address), usize::MAX);
         Ok(())
     }
+}
+
+/// Moves the vectors of a new program, which end at `end`, so that the addresses on its stack do not depend on the
+/// lengths of its path, arguments and environment.
+fn align_stack(mut call: Call, end: u64) -> Result<()> {
+    let mut vectors = vec![0; (end - call.registers.rsp) as usize];
+    call.read_some(call.registers.rsp, &mut vectors)?;
+    call.registers.rsp &= !(STACK_ALIGNMENT - 1);
+    // The kernel has mapped 128 KB below the strings, which only a huge list of arguments exceeds.
+    call.write(call.registers.rsp, &vectors).map_or(Ok(()), |()| call.finish(0))
 }
 
 impl Drop for Tracer {

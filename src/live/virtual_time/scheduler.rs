@@ -1,4 +1,4 @@
-//! The state of a traced program, and the round-robin scheduler that runs its threads one at a time.
+//! The state of a traced program, and the scheduler that runs its threads one at a time.
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -11,9 +11,15 @@ use nix::sys::wait::WaitStatus;
 use nix::unistd::Pid;
 
 use super::blocking::Interrupted;
+use super::choices::Choices;
 use super::clock::{Clock, HORIZON, MICROSECOND, NEVER};
-use super::descriptors::{Kind, Streams};
+use super::descriptors::{Identity, Kind, Streams};
+use super::files::FileTimes;
 use super::futex::Futex;
+use super::ids::Ids;
+use super::passed::Notices;
+use super::sockets::Timeouts;
+use super::spinning::Waker;
 use super::timers::Timer;
 use super::tracee::{Call, Error, RESULT_REGISTER, Result};
 use super::vdso::Grant;
@@ -31,10 +37,10 @@ pub const START_DELAY: Time = 2 * MAX_LEAD;
 const LOOKAHEAD: Time = 150 * MICROSECOND;
 
 /// A program is suspended when it has written this much, so that the router can check the output.
-const MAX_OUTPUT_BYTES: usize = 1 << 20;
+pub const MAX_OUTPUT_BYTES: usize = 1 << 20;
 
-/// The number of clock readings after which a thread yields.
-const READINGS_PER_TURN: u32 = 16;
+/// The ticket of a thread that must run next.
+pub const URGENT: u64 = 0;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum State {
@@ -42,6 +48,8 @@ pub enum State {
     /// In a sleep, which stores its remaining time at this address if a signal ends it.
     Sleeping(u64),
     Futex(Futex),
+    /// In a call on a file, which no signal interrupts.
+    OnDisk,
     /// In a call that would block in the kernel, and that must be tried again.
     Blocked,
     /// At the entry of a blocking read of standard input, which is empty.
@@ -60,8 +68,10 @@ pub struct Thread {
     pub deadline: Time,
     /// The position in the queue of ready threads or of a futex. The lowest is first.
     pub ticket: u64,
-    /// The number of clock readings since the thread last yielded.
-    pub readings: u32,
+    /// Whether the thread was preempted while it spun on memory.
+    pub spins: bool,
+    /// The virtual id of the child that the thread's `fork` is about to return.
+    pub forked: Option<i32>,
     /// The number of consecutive sleeps that were short enough to count as spinning.
     pub short_sleeps: usize,
     /// The signal to deliver when the thread is resumed.
@@ -84,8 +94,9 @@ impl Thread {
             process,
             state: State::Ready,
             deadline: NEVER,
-            ticket: 0,
-            readings: 0,
+            ticket: URGENT,
+            spins: false,
+            forked: None,
             short_sleeps: 0,
             signal: None,
             exit_futex: 0,
@@ -104,8 +115,16 @@ pub struct Tracer {
     pub threads: Vec<Thread>,
     /// New threads whose first stop arrived before their parent's event.
     pub unannounced: Vec<Pid>,
-    /// The result of `getpid` for each process that has needed one.
-    pub virtual_pids: BTreeMap<Pid, u64>,
+    pub ids: Ids,
+    pub choices: Choices,
+    pub file_times: FileTimes,
+    pub socket_timeouts: BTreeMap<Identity, Timeouts>,
+    pub notices: Notices,
+    pub waker: Waker,
+    /// The thread that is running its own code, and has not been interrupted.
+    pub interruptible: Option<Pid>,
+    /// The core to which all threads are pinned.
+    pub core: Option<usize>,
     /// A cache of the kinds of descriptors, by process and number.
     pub descriptors: BTreeMap<(Pid, i32), Kind>,
     pub timers: Vec<Timer>,
@@ -126,10 +145,11 @@ impl Tracer {
     /// Runs threads until all wait or the program is ahead of `now`. Returns the time at which to continue.
     pub fn advance(&mut self, now: Time) -> std::result::Result<Option<Time>, Failure> {
         self.clock.now = self.clock.now.max(now);
-        self.run(now).map_err(|error| match error {
+        let result = self.run(now).map_err(|error| match error {
             Error::Fatal(failure) => failure,
             Error::Os(errno) => needs_real_clock(&format!("could not be traced ({errno})")),
-        })
+        });
+        result.map_err(|failure| self.watchdog.failure.get_or_init(|| failure).clone())
     }
 
     fn run(&mut self, now: Time) -> Result<Option<Time>> {
@@ -137,10 +157,11 @@ impl Tracer {
             self.deliver_input();
             self.fire_timers();
             self.wake_due_threads();
-            let ready = self.threads.iter().filter(|thread| thread.state == State::Ready);
-            let Some(&Thread { id, process, .. }) = ready.min_by_key(|thread| thread.ticket) else {
-                self.clock.record_idle();
-
+            let Some(&Thread { id, process, .. }) = self.choices.next_thread(&self.threads) else {
+                if self.threads.iter().all(|thread| thread.state != State::OnDisk) {
+                    self.clock.record_idle();
+                    self.choices.writes = 0;
+                }
                 let waits = self.threads.iter().map(|thread| thread.deadline);
                 let earliest = waits.chain(self.timers.iter().map(|timer| timer.deadline)).min();
                 self.busy.record_wait(self.clock.until(earliest.unwrap_or(NEVER)));
@@ -179,31 +200,37 @@ impl Tracer {
         let is_reading = std::mem::take(&mut self.thread(id)?.is_reading);
         if is_reading && !self.streams.is_readable() {
             // A signal has woken the thread, or another one has taken the input. The kernel handles both.
-            self.try_call(&Call::of(id, process)?)?;
+            self.try_call(&Call::of(id, process)?, None)?;
             self.thread(id)?.state = State::Ready;
         }
         self.grant_readings(id, process)?;
         let thread = self.thread(id)?;
-        ptrace::cont(id, thread.signal.take())?;
+        thread.ticket = thread.ticket.max(URGENT + 1);
+        let forked = thread.forked.take();
         self.retry_blocked |= std::mem::take(&mut thread.may_unblock);
-        let status = self.wait_for(id)?;
+        if let Some(child) = forked {
+            let fork = Call::of(id, process)?;
+            self.execute(&fork).and_then(|_| fork.finish(child.into()))?;
+        }
+        let status = self.resume(id, process)?;
         if is_reading && self.streams.is_readable() {
             self.announce_input();
         }
-        if let WaitStatus::PtraceEvent(_, _, libc::PTRACE_EVENT_EXEC) = status {
+        if let Some(WaitStatus::PtraceEvent(_, _, libc::PTRACE_EVENT_EXEC)) = status {
             return self.on_exec(process);
         }
         let call = Call::of(id, process)?;
         self.charge_readings(&call)?;
-        if self.clock.charge_call() {
-            self.enqueue(id);
-        }
+        let Some(status) = status else {
+            self.thread(id)?.spins = true;
+            return self.park_with_timeout(&call, State::Blocked, self.clock.after(1));
+        };
+        self.clock.charge_call();
         match status {
             WaitStatus::PtraceEvent(_, _, libc::PTRACE_EVENT_SECCOMP) => match self.on_syscall(&call) {
                 Err(Error::Os(errno)) if errno != Errno::ESRCH => call.fail(errno),
                 result => result,
             },
-            WaitStatus::PtraceEvent(_, _, libc::PTRACE_EVENT_STOP) => Ok(()),
             WaitStatus::PtraceEvent(_, _, event) => self.on_clone(&call, event),
             WaitStatus::Stopped(_, signal) => self.on_signal(&call, signal),
             _ => Ok(()),
@@ -216,10 +243,11 @@ impl Tracer {
 
     /// Makes a thread wait in `state`, at most until `deadline`.
     pub fn park(&mut self, id: Pid, state: State, deadline: Time) {
+        self.choices.current.take_if(|current| *current == id);
         self.last_ticket += 1;
         let ticket = self.last_ticket;
         if let Ok(thread) = self.thread(id) {
-            (thread.state, thread.deadline, thread.ticket, thread.readings) = (state, deadline, ticket, 0);
+            (thread.state, thread.deadline, thread.ticket) = (state, deadline, ticket);
         }
     }
 
@@ -235,14 +263,9 @@ impl Tracer {
     }
 
     /// Charges a reading of `clock`, and returns its value.
-    pub fn read_clock(&mut self, call: &Call, clock: i32) -> Result<Time> {
-        self.clock.charge_poll();
-        let thread = self.thread(call.thread)?;
-        thread.readings += 1;
-        if thread.readings == READINGS_PER_TURN {
-            self.enqueue(call.thread);
-        }
-        Ok(self.clock.read(clock))
+    pub fn read_clock(&mut self, clock: i32) -> Time {
+        self.clock.charge_readings(1, self.clock.reading_cost());
+        self.clock.read(clock)
     }
 
     /// Executes `call` in place of the one that its thread is entering, and returns the result. The caller must

@@ -3,9 +3,10 @@ use nix::errno::Errno;
 use nix::libc;
 use nix::sys::ptrace;
 use nix::sys::signal::Signal;
+use nix::sys::wait::WaitStatus;
 use nix::unistd::Pid;
 
-use super::scheduler::{State, Thread, Tracer};
+use super::scheduler::{State, Thread, Tracer, URGENT};
 use super::tracee::{Call, Result, TimeFormat::Timespec};
 
 const RDTSC: [u8; 2] = [0x0f, 0x31];
@@ -18,15 +19,22 @@ const fn bit(signal: i32) -> u64 {
     1 << (signal - 1)
 }
 
-/// Returns the sets of pending signals that would interrupt `thread`: its own, and those of its process.
-fn deliverable_signals(thread: Pid) -> Option<(u64, u64)> {
-    let status = std::fs::read(format!("/proc/{thread}/status")).ok()?;
+/// Returns the sets of signals with these names in the status of `thread`.
+fn signal_sets<const N: usize>(thread: Pid, names: [&str; N]) -> [u64; N] {
+    let status = std::fs::read(format!("/proc/{thread}/status")).unwrap_or_default();
     let status = String::from_utf8_lossy(&status);
     let set = |name: &str| {
         u64::from_str_radix(status.lines().find_map(|line| line.strip_prefix(name))?.trim(), 16).ok()
     };
-    let excluded = set("SigBlk:")? | set("SigIgn:")? | (IGNORED_BY_DEFAULT & !set("SigCgt:")?);
-    Some((set("SigPnd:")? & !excluded, set("ShdPnd:")? & !excluded))
+    names.map(|name| set(name).unwrap_or(0))
+}
+
+/// Returns the sets of pending signals that would interrupt `thread`: its own, and those of its process.
+fn deliverable_signals(thread: Pid) -> (u64, u64) {
+    let [own, shared, blocked, ignored, caught] =
+        signal_sets(thread, ["SigPnd:", "ShdPnd:", "SigBlk:", "SigIgn:", "SigCgt:"]);
+    let excluded = blocked | ignored | (IGNORED_BY_DEFAULT & !caught);
+    (own & !excluded, shared & !excluded)
 }
 
 impl Tracer {
@@ -43,6 +51,23 @@ impl Tracer {
         }
     }
 
+    /// Takes a thread to the start of its handler for `signal`, if a process has sent that, and shows it the
+    /// sender's virtual id. Returns the signal that remains to be delivered.
+    pub fn enter_handler(&mut self, id: Pid, process: Pid, signal: Signal) -> Result<Option<Signal>> {
+        let has_sender = signal == Signal::SIGCHLD || ptrace::getsiginfo(id)?.si_code <= 0;
+        if !has_sender || signal_sets(id, ["SigCgt:"])[0] & bit(signal as i32) == 0 {
+            return Ok(Some(signal));
+        }
+        ptrace::step(id, signal)?;
+        match self.wait_for(id)? {
+            WaitStatus::Stopped(_, other) if other != Signal::SIGTRAP => Ok(Some(other)),
+            _ => {
+                let entry = Call::of(id, process)?;
+                self.translate_sender(&entry, entry.arguments()[1]).map(|()| None)
+            }
+        }
+    }
+
     /// Emulates a time-stamp counter of 1 GHz. Returns `false` if the thread is at another instruction.
     fn emulate_rdtsc(&mut self, mut call: Call) -> Result<bool> {
         match call.read(call.registers.rip) {
@@ -53,17 +78,21 @@ impl Tracer {
             Ok(code) if code.starts_with(&RDTSC) => call.registers.rip += RDTSC.len() as u64,
             _ => return Ok(false),
         }
-        let ticks = self.read_clock(&call, libc::CLOCK_MONOTONIC)?;
+        let ticks = self.read_clock(libc::CLOCK_MONOTONIC);
         (call.registers.rdx, call.registers.rax) = (ticks >> 32, u64::from(ticks as u32));
         call.store().map(|()| true)
     }
 
     /// Handles a call that sends `signal`.
     pub fn send_signal(&mut self, call: &Call, signal: u64) -> Result<()> {
-        if signal as i32 == libc::SIGURG {
+        let target = Pid::from_raw(self.ids.real_id(call.arguments()[1] as i32));
+        if signal as i32 == libc::SIGURG
+            && call.number() == libc::SYS_tgkill
+            && !self.thread(target).is_ok_and(|thread| thread.spins)
+        {
             return call.finish(0); // Go preempts goroutines with it, which has no effect at a system call
         }
-        self.execute_with_real_pid(call)?;
+        self.execute_with_ids(call)?;
         self.check_signals = true;
         if signal as i32 == libc::SIGKILL {
             // The victims have left their stops. They must be gone before any other thread can observe them.
@@ -79,7 +108,7 @@ impl Tracer {
         let mut served_processes = Vec::new();
         for index in 0..self.threads.len() {
             let Thread { id, process, state, deadline, .. } = self.threads[index];
-            let Some((own, shared)) = deliverable_signals(id) else { continue };
+            let (own, shared) = deliverable_signals(id);
             if shared != 0 && state != State::Exited && !served_processes.contains(&process) {
                 served_processes.push(process);
             } else if own == 0 {
@@ -89,14 +118,14 @@ impl Tracer {
                 State::Sleeping(address) => Some(address),
                 State::Futex(_) => Some(0),
                 State::Ready | State::Blocked | State::Reading => None,
-                State::Vfork(_) | State::Exited => continue,
+                State::OnDisk | State::Vfork(_) | State::Exited => continue,
             };
             if let (Some(address), Ok(wait)) = (remainder, Call::of(id, process)) {
                 let _ = wait.write_time(address, self.clock.until(deadline), Timespec);
                 let _ = wait.fail(Errno::EINTR);
             }
             self.enqueue(id);
-            self.threads[index].ticket = 0; // it runs first, so that no other thread takes the signal
+            self.threads[index].ticket = URGENT; // it runs first, so that no other thread takes the signal
         }
     }
 }

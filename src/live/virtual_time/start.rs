@@ -3,9 +3,8 @@
 //! Running code between `fork` and `exec` would need `unsafe`. Instead a shell waits until the tracer has attached
 //! and then executes the program, and the tracer injects the set-up calls before the program's first instruction.
 use std::collections::BTreeMap;
-use std::ffi::OsString;
 use std::fs::File;
-use std::io::{self, Write};
+use std::io;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 use std::sync::Arc;
@@ -18,10 +17,14 @@ use nix::sys::ptrace::{self, AddressType, Options};
 use nix::sys::wait::WaitStatus;
 use nix::unistd::Pid;
 
+use super::choices::Choices;
 use super::clock::Clock;
 use super::descriptors::Streams;
+use super::files::FileTimes;
+use super::ids::Ids;
+use super::passed::{Notices, UNTRACED};
 use super::scheduler::{START_DELAY, Thread, Tracer};
-use super::syscalls::UNTRACED;
+use super::spinning::Waker;
 use super::tracee::{Call, Error, Result, SYSCALL_INSTRUCTION};
 use super::watchdog::{BusyPeriod, Watchdog};
 use crate::program::{Failure, Launch};
@@ -29,22 +32,47 @@ use crate::program::{Failure, Launch};
 pub const SHELL: &str = "/bin/sh";
 
 /// Reports that the shell runs, and waits for the tracer. If that dies first, `read` fails and the shell exits.
-const SCRIPT: &str = r#"echo && read -r _ && exec "$@""#;
+const SCRIPT: &str = r#"unset PWD OLDPWD && echo && read -r _ && exec "$@""#;
+
+/// The use of a program's standard streams.
+#[derive(Clone, Copy)]
+pub enum Mode {
+    /// Input and output carry messages, and errors go to the log.
+    Node,
+    /// The input is empty, and errors are part of the output.
+    Command,
+}
 
 impl Tracer {
     /// Starts a program, and leaves it stopped before its first instruction.
-    pub fn start(launch: &Launch, watchdog: Arc<Watchdog>) -> std::result::Result<Self, Failure> {
+    pub fn start(
+        launch: &Launch,
+        mode: Mode,
+        file_times: FileTimes,
+        watchdog: Arc<Watchdog>,
+    ) -> std::result::Result<Self, Failure> {
         let start_failure = |error: io::Error| Failure::Start(error.to_string());
-        let (root, streams) = spawn_shell(launch).map_err(start_failure)?;
+        let waker = Waker::new().map_err(start_failure)?;
+        let (root, streams, notices) = spawn_shell(launch, mode).map_err(start_failure)?;
+        let (mut ids, mut choices) = (Ids::new(launch.seed), Choices::new(launch.seed));
+        ids.assign(root);
+        let start = launch.now.saturating_add(START_DELAY + choices.start_delay());
         let mut tracer = Self {
             root,
             threads: vec![Thread::new(root, root)],
             unannounced: Vec::new(),
-            virtual_pids: BTreeMap::new(),
+            ids,
+            choices,
+            file_times,
+            socket_timeouts: BTreeMap::new(),
+            notices,
+            waker,
+            interruptible: None,
+            core: None,
             descriptors: BTreeMap::new(),
             timers: Vec::new(),
             streams,
-            clock: Clock::new(launch.now.saturating_add(START_DELAY), launch.clock_offset),
+            clock: Clock::new(start, launch.clock_offset),
             rng: Rng::stream(launch.seed, Purpose::Node, launch.node as u32, 0),
             grant: None,
             busy: BusyPeriod::default(),
@@ -70,6 +98,7 @@ impl Tracer {
             Options::PTRACE_O_TRACECLONE | Options::PTRACE_O_TRACEFORK | Options::PTRACE_O_TRACEVFORK;
         let calls =
             Options::PTRACE_O_TRACESECCOMP | Options::PTRACE_O_TRACEEXEC | Options::PTRACE_O_TRACESYSGOOD;
+        self.waker.attach()?;
         ptrace::seize(self.root, children | calls | Options::PTRACE_O_EXITKILL)?;
         self.streams.input.push_back(b'\n');
         self.streams.feed();
@@ -121,31 +150,33 @@ impl Tracer {
     }
 }
 
-fn spawn_shell(launch: &Launch) -> io::Result<(Pid, Streams)> {
-    let mut log = File::options().create(true).append(true).open(&launch.log)?;
+fn spawn_shell(launch: &Launch, mode: Mode) -> io::Result<(Pid, Streams, Notices)> {
+    let log = File::options().create(true).append(true).open(&launch.log)?;
+    let mut notices = Notices::new(log.try_clone()?);
     // A persona belongs to one thread and is inherited by its children. Some containers forbid this one.
     if personality::get().and_then(|persona| personality::set(persona | Persona::ADDR_NO_RANDOMIZE)).is_err()
     {
-        writeln!(log, "distlab: address randomization cannot be disabled here, so this run may not repeat")?;
+        notices.add("runs with address randomization, which cannot be disabled here");
     }
     let (stdin, input) = io::pipe()?;
     let (output, stdout) = io::pipe()?;
     let streams = Streams::new(stdin.try_clone()?, input, output)?;
-    // A JVM would scan the statistics files that other JVMs leave in /tmp.
-    let mut java_options = OsString::from("-XX:-UsePerfData ");
-    java_options.extend(std::env::var_os("JAVA_TOOL_OPTIONS"));
+    let script = match mode {
+        Mode::Node => SCRIPT.into(),
+        Mode::Command => format!("{SCRIPT} </dev/null 2>&1"),
+    };
     let shell = Command::new(SHELL)
-        .args(["-c", SCRIPT, "distlab"])
+        .args(["-c", &script, "distlab"])
         .args(&launch.command)
-        .env("PYTHONDONTWRITEBYTECODE", "1") // a cache written by one run would change the addresses of the next
-        .env("JAVA_TOOL_OPTIONS", java_options)
+        .env_clear()
+        .envs(launch.environment.iter().cloned())
         .current_dir(&launch.folder)
         .process_group(0)
         .stdin(stdin)
         .stdout(stdout)
         .stderr(log)
         .spawn()?;
-    Ok((Pid::from_raw(shell.id() as i32), streams))
+    Ok((Pid::from_raw(shell.id() as i32), streams, notices))
 }
 
 /// Returns a BPF program that passes every call to the tracer except those in [`UNTRACED`].

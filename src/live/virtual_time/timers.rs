@@ -48,7 +48,7 @@ impl Tracer {
         let thread = self.thread(call.thread)?;
         let earlier = std::mem::take(&mut thread.short_sleeps);
         if !is_short {
-            return Ok(deadline);
+            return Ok(deadline.saturating_add(self.choices.timer_slack()));
         }
         thread.short_sleeps = (earlier + 1).min(BACKOFF_MICROSECONDS.len() - 1);
         Ok(self.clock.after(BACKOFF_MICROSECONDS[earlier] * MICROSECOND))

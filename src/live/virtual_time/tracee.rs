@@ -113,6 +113,13 @@ impl Call {
         if self.read_some(address, &mut bytes)? == N { Ok(bytes) } else { Err(Errno::EFAULT.into()) }
     }
 
+    /// Returns the string at `address`, which is empty if it cannot be read. The kernel reports that error.
+    pub fn read_path(&self, address: u64) -> Vec<u8> {
+        let mut bytes = [0; nix::libc::PATH_MAX as usize - 1];
+        let _ = self.read_some(address, &mut bytes);
+        bytes.iter().copied().take_while(|&byte| byte != 0).collect()
+    }
+
     pub fn read_word(&self, address: u64) -> Result<u64> {
         self.read(address).map(u64::from_le_bytes)
     }

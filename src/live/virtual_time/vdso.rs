@@ -1,32 +1,36 @@
 //! A replacement for the kernel's vDSO, through which a program reads the virtual clock without stopping.
 //!
 //! About half of the system calls of Go, Node.js and Java are clock readings. Before a thread runs, the tracer grants
-//! its process a number of readings, one microsecond apart, and afterwards it charges those that were used. When none
+//! its process a number of readings, at the present cost each, and afterwards it charges those that were used. When none
 //! is left, the function makes the system call. The other functions of the kernel's vDSO are absent, so runtimes use
 //! system calls for them.
 use distlab_sim::Time;
 use nix::libc;
 use nix::unistd::Pid;
 
-use super::clock::MICROSECOND;
 use super::scheduler::Tracer;
 use super::tracee::{Call, Result, write_memory};
 
 const PAGE: u64 = 4096;
 const READINGS_PER_GRANT: u64 = 32;
 
-/// The machine code of `clock_gettime(clock: edi, result: rsi)`. The page after it starts with three words: the
-/// number of readings left, and the values of the last one on the wall clock and on the monotonic clock.
+/// The offset of a page after the image, into which the tracer writes the paths that it replaces.
+pub const PATH_BUFFER: u64 = 2 * PAGE;
+
+/// The machine code of `clock_gettime(clock: edi, result: rsi)`. The page after it starts with four words: the
+/// number of readings left, the values of the last one on the wall clock and on the monotonic clock, and the
+/// negated cost of one.
 #[rustfmt::skip]
 const CLOCK_GETTIME: &[u8] = &[
     0x83, 0xff, 0x01,                         // cmp   edi, CLOCK_MONOTONIC
-    0x77, 0x34,                               // ja    slow
+    0x77, 0x35,                               // ja    slow
     0x4c, 0x8d, 0x05, 0xf4, 0x0b, 0x00, 0x00, // lea   r8, [the next page]
     0x49, 0x8b, 0x08,                         // mov   rcx, [r8]
-    0xe3, 0x28,                               // jrcxz slow
+    0xe3, 0x29,                               // jrcxz slow
     0x48, 0xff, 0xc9,                         // dec   rcx
     0x49, 0x89, 0x08,                         // mov   [r8], rcx
-    0x48, 0x69, 0xc1, 0x18, 0xfc, 0xff, 0xff, // imul  rax, rcx, -1000
+    0x49, 0x8b, 0x40, 0x18,                   // mov   rax, [r8 + 24]
+    0x48, 0x0f, 0xaf, 0xc1,                   // imul  rax, rcx
     0x89, 0xff,                               // mov   edi, edi
     0x49, 0x03, 0x44, 0xf8, 0x08,             // add   rax, [r8 + 8 * rdi + 8]
     0x31, 0xd2,                               // xor   edx, edx
@@ -89,6 +93,7 @@ pub struct Grant {
     process: Pid,
     now: Time,
     readings: u64,
+    cost: Time,
 }
 
 impl Tracer {
@@ -96,27 +101,23 @@ impl Tracer {
     pub fn map_vdso(&mut self, entry: &Call) -> Result<Option<u64>> {
         let protection = (libc::PROT_READ | libc::PROT_WRITE | libc::PROT_EXEC) as u64;
         let flags = (libc::MAP_PRIVATE | libc::MAP_ANONYMOUS) as u64;
-        let result = self.inject(entry, libc::SYS_mmap, &[0, 2 * PAGE, protection, flags, u64::MAX, 0])?;
+        let result = self.inject(entry, libc::SYS_mmap, &[0, 3 * PAGE, protection, flags, u64::MAX, 0])?;
         let Ok(address) = u64::try_from(result) else { return Ok(None) };
         entry.write(address, &image())?;
         self.thread(entry.thread)?.vdso = Some(address);
         Ok(Some(address))
     }
 
-    /// Grants readings to a thread that is about to run, unless the program spins.
+    /// Grants readings to a thread that is about to run.
     pub fn grant_readings(&mut self, id: Pid, process: Pid) -> Result<()> {
         let Some(vdso) = self.thread(id)?.vdso else { return Ok(()) };
-        let now = self.clock.now;
-        let readings = if self.clock.is_spinning() { 0 } else { READINGS_PER_GRANT };
-        if self
-            .grant
-            .is_some_and(|old| old.process == process && (old.now == now || old.readings + readings == 0))
-        {
+        let (now, cost, readings) = (self.clock.now, self.clock.reading_cost(), READINGS_PER_GRANT);
+        if self.grant.is_some_and(|old| old.process == process && old.now == now) {
             return Ok(());
         }
-        self.grant = Some(Grant { process, now, readings });
-        let last = |clock| self.clock.read(clock).saturating_add(readings * MICROSECOND);
-        let words = [readings, last(libc::CLOCK_REALTIME), last(libc::CLOCK_MONOTONIC)];
+        self.grant = Some(Grant { process, now, readings, cost });
+        let last = |clock| self.clock.read(clock).saturating_add(readings * cost);
+        let words = [readings, last(libc::CLOCK_REALTIME), last(libc::CLOCK_MONOTONIC), cost.wrapping_neg()];
         write_memory(id, vdso + PAGE, words.map(u64::to_le_bytes).as_flattened())
     }
 
@@ -126,7 +127,7 @@ impl Tracer {
             && grant.readings > 0
         {
             let left = stop.read_word(vdso + PAGE)?.min(grant.readings);
-            self.clock.spend((grant.readings - left) * MICROSECOND);
+            self.clock.charge_readings(grant.readings - left, grant.cost);
             (grant.now, grant.readings) = (self.clock.now, left);
         }
         Ok(())

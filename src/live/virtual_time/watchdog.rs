@@ -10,11 +10,10 @@ use nix::sys::signal::{Signal, kill};
 use nix::time::{ClockId, clock_getcpuclockid};
 use nix::unistd::Pid;
 
-use super::Response;
 use super::clock::{MILLISECOND, SECOND};
 use crate::program::Failure;
 
-const PERIOD: Duration = Duration::from_millis(100);
+const PERIOD: Duration = Duration::from_millis(10);
 
 /// The unit of CPU times in `/proc`.
 const TICK: Duration = Duration::from_millis(10);
@@ -32,7 +31,9 @@ pub struct Watchdog {
     /// The id of the thread that was resumed last.
     running: AtomicI32,
     resumptions: AtomicU64,
-    /// The reason why the watchdog killed that thread's process.
+    /// The value of `resumptions` when that thread was last seen to run for long.
+    suspect: AtomicU64,
+    /// The reason why the program has ended, or why the watchdog has killed that thread's process.
     pub failure: OnceLock<Failure>,
 }
 
@@ -47,9 +48,20 @@ impl Watchdog {
         self.resumptions.fetch_add(1, Relaxed);
     }
 
+    /// Returns `true` if the running thread has used much CPU time since it was resumed.
+    pub fn suspects_spin(&self) -> bool {
+        self.suspect.load(Relaxed) == self.resumptions.load(Relaxed)
+    }
+
     /// Waits for the tracer's response. Time in which the program waits for a core or a disk does not count.
-    pub fn receive(&self, responses: &Receiver<Response>) -> Option<Response> {
-        let (mut observed, mut cpu_before, mut blocked) = (None, Duration::ZERO, Duration::ZERO);
+    pub fn receive<R>(
+        &self,
+        responses: &Receiver<R>,
+        waker: Pid,
+        is_cancelled: &mut dyn FnMut() -> bool,
+    ) -> Option<R> {
+        let mut next_probe = TICK;
+        let (mut observed, mut cpu_before, mut blocked) = (None, None, Duration::ZERO);
         loop {
             match responses.recv_timeout(PERIOD) {
                 Err(RecvTimeoutError::Timeout) => {}
@@ -57,17 +69,26 @@ impl Watchdog {
             }
             let thread = Pid::from_raw(self.running.load(Relaxed));
             let progress = (thread, self.resumptions.load(Relaxed));
-            let Some((is_sleeping, cpu)) = activity(thread) else { continue };
             if observed.replace(progress) != Some(progress) {
-                (cpu_before, blocked) = (cpu, Duration::ZERO);
-            } else if is_sleeping {
+                (cpu_before, blocked, next_probe) = (None, Duration::ZERO, TICK);
+                continue;
+            }
+            let Some((is_sleeping, cpu)) = activity(thread) else { continue };
+            let used = cpu.saturating_sub(*cpu_before.get_or_insert(cpu));
+            if is_sleeping {
                 blocked += PERIOD;
+            } else if used >= next_probe {
+                next_probe = (4 * used).min(used + self.limit / 8);
+                self.suspect.store(progress.1, Relaxed);
+                let _ = kill(waker, Signal::SIGWINCH);
             }
             let seconds = self.limit.as_secs_f64();
-            let problem = if cpu >= cpu_before + self.limit {
+            let problem = if used >= self.limit {
                 format!("used {seconds} s of CPU time without a system call, so virtual time cannot advance")
             } else if blocked >= self.limit {
                 format!("was blocked for {seconds} s in a system call that virtual time does not support")
+            } else if is_cancelled() {
+                "was interrupted".into()
             } else {
                 continue;
             };

@@ -15,6 +15,8 @@ mod plans;
 mod program;
 mod reports;
 mod shown;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod traced;
 mod watchdog;
 mod world;
 
@@ -24,6 +26,8 @@ use pyo3::prelude::*;
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_class::<world::PyWorld>()?;
     m.add_class::<world::PyRouter>()?;
+    #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+    m.add_class::<traced::PyTracedCommand>()?;
     world::live::register(m)?;
     m.add_class::<context::Context>()?;
     m.add_class::<host::Kernel>()?;

@@ -3,6 +3,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::thread;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -34,7 +35,16 @@ impl Folder {
     fn launch(&self, script: &str, seed: u64) -> Launch {
         let command = vec![start::SHELL.into(), "-c".into(), script.into()];
         let (folder, log) = (self.0.clone(), self.0.join("log"));
-        Launch { node: 0, command, folder, log, now: 0, seed, clock_offset: SECOND / 4 }
+        Launch {
+            node: 0,
+            command,
+            folder,
+            log,
+            now: 0,
+            seed,
+            clock_offset: SECOND / 4,
+            environment: Vec::new(),
+        }
     }
 
     fn start(&self, script: &str, seed: u64) -> Box<dyn Program> {
@@ -70,7 +80,7 @@ fn run(program: &mut dyn Program) -> (String, Option<Failure>) {
 fn system_calls_behave_as_in_real_time() {
     let folder = Folder::with_scenarios();
     let names = "timeouts channels timerfd signals children spinning bad_arguments clock_readings \
-                 main_thread_exits thread_executes";
+                 main_thread_exits thread_executes ids file_times socket_timeouts work_is_cheap";
     for name in names.split(' ') {
         let (_, end) = run(&mut *folder.start(&format!("exec ./scenarios {name}"), 1));
         assert_eq!(end, Some(Failure::Exited(0)), "{name}: {}", folder.log());
@@ -80,10 +90,39 @@ fn system_calls_behave_as_in_real_time() {
 #[test]
 fn every_source_of_entropy_follows_the_seed() {
     let folder = Folder::with_scenarios();
-    let [first, again, other] = [1, 1, 2].map(|seed| run(&mut *folder.start("./scenarios entropy", seed)).0);
+    let [first, again, other] = [(1, 1), (1, 999), (2, 1)].map(|(seed, length)| {
+        run(&mut *folder.start(&format!("UNUSED={} ./scenarios entropy", "x".repeat(length)), seed)).0
+    });
     assert_eq!(first, again);
     let is_equal: Vec<_> = first.lines().zip(other.lines()).map(|(a, b)| a == b).collect();
-    assert_eq!(is_equal, [false, false, false, false, true]);
+    assert_eq!(is_equal, [false, false, false, false, false, false, true]);
+}
+
+#[test]
+fn some_seeds_lose_an_update_without_a_lock_and_none_with_one() {
+    let folder = Folder::with_scenarios();
+    let counts = |name: &str| -> Vec<_> {
+        (0..24).map(|seed| run(&mut *folder.start(&format!("exec ./scenarios {name}"), seed)).0).collect()
+    };
+    let racing = counts("unlocked_counter");
+    assert!(racing.contains(&"4".into()) && racing.iter().any(|count| count != "4"), "{racing:?}");
+    assert_eq!(racing, counts("unlocked_counter"));
+    assert_eq!(counts("locked_counter"), ["4"; 24]);
+}
+
+#[test]
+fn a_spin_is_preempted_repeatably_and_a_computation_is_not() {
+    let folder = Folder::with_scenarios();
+    let [first, again] = [1, 1].map(|seed| run(&mut *folder.start("exec ./scenarios spin_on_memory", seed)));
+    assert_eq!(first.1, Some(Failure::Exited(0)), "{}", folder.log());
+    assert_eq!(first, again);
+}
+
+#[test]
+fn a_call_that_is_not_controlled_is_reported_once() {
+    let folder = Folder::with_scenarios();
+    run(&mut *folder.start("exec ./scenarios uncontrolled", 1));
+    assert_eq!(folder.log().lines().map(|line| line.contains("inotify_init1")).collect::<Vec<_>>(), [true]);
 }
 
 #[test]
@@ -116,7 +155,8 @@ fn endless_output_and_endless_calls_return_to_the_caller() {
 #[test]
 fn a_program_that_stops_virtual_time_is_killed() {
     let folder = Folder::new();
-    let mut launcher = VirtualLauncher { cpu_limit: Duration::from_millis(200) };
+    let mut launcher =
+        VirtualLauncher { cpu_limit: Duration::from_millis(200), file_times: FileTimes::default() };
     for (script, reason) in [
         ("(while :; do :; done); cat", "without a system call"),
         ("while [ -d . ]; do i=0; while [ $((i += 1)) -lt 999 ]; do :; done; done", "within one second"),
@@ -151,7 +191,7 @@ fn a_kill_from_outside_is_reported() {
 fn dropping_kills_all_descendants_and_leaves_other_children_alone() {
     let folder = Folder::new();
     let mut unrelated = Command::new("true").spawn().unwrap();
-    let start = || folder.start("setsid sleep 99999 & echo $!; cat", 1);
+    let start = || folder.start("setsid sleep 99999 & cut -d' ' -f1 /proc/$!/stat; cat", 1);
     let mut program = thread::scope(|scope| scope.spawn(start).join().unwrap());
     let ids = [run(&mut *program).0.trim().parse().unwrap(), program.pid().unwrap()];
     let are_alive = || ids.map(|id| Path::new(&format!("/proc/{id}/cwd")).exists());

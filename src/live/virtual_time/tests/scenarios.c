@@ -17,7 +17,9 @@
 #include <sys/random.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/syscall.h>
+#include <sys/sysinfo.h>
 #include <sys/timerfd.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -148,7 +150,7 @@ static void clock_readings(void) {
             struct timespec time;
             assert((i % 50 ? clock_gettime(clock, &time) : syscall(SYS_clock_gettime, clock, &time)) == 0);
             long now = time.tv_sec * 1000000000 + time.tv_nsec;
-            assert(i == 0 || (now >= previous + 1000 && now <= previous + (i < 500 ? 1000 : 500000)));
+            assert(i == 0 || now == previous + 1000);
             previous = now;
         }
         sleep(1);
@@ -168,8 +170,98 @@ static void entropy(void) {
     long device, call;
     assert(read(open("/dev/urandom", O_RDONLY), &device, 8) == 8 && getrandom(&call, 8, 0) == 8);
     printf("%ld\n%ld\n%ld\n%d\n", device, call, *(long *)getauxval(AT_RANDOM), getpid());
-    printf("%p %llu %ld %ld\n", malloc(1), __builtin_ia32_rdtsc(), time(NULL), clock());
+    int child = fork();
+    if (child == 0) _exit(0);
+    printf("%d %d\n%llu\n", child, gettid(), __builtin_ia32_rdtsc());
+    struct statvfs disk;
+    struct sysinfo machine;
+    assert(statvfs(".", &disk) == 0 && disk.f_bfree == 1 << 25 && sysinfo(&machine) == 0);
+    printf("%p %p %ld %ld %lu\n", malloc(1), &device, time(NULL), clock(), machine.freeram);
 }
+
+static void note_sender(int signal, siginfo_t *information, void *unused) { flag = information->si_pid; }
+
+static void ids(void) {
+    sigaction(SIGCHLD, &(struct sigaction){.sa_sigaction = note_sender, .sa_flags = SA_SIGINFO | SA_RESTART}, NULL);
+    assert(pipe(ends) == 0 && getpid() == gettid());
+    int child = fork(), seen[2] = {getpid(), getppid()};
+    if (child == 0) write(ends[1], seen, sizeof seen), pause();
+    assert(read(ends[0], seen, sizeof seen) > 0 && seen[0] == child && seen[1] == getpid());
+    sprintf(large, "/proc/%d/task/%d/comm", child, child);
+    assert(open(large, O_RDONLY) >= 0 && access(large, R_OK) == 0);
+    assert(setpgid(child, child) == 0 && getpgid(child) == child && kill(-child, SIGTERM) == 0);
+    siginfo_t information;
+    assert(waitid(P_PID, child, &information, WEXITED) == 0 && information.si_pid == child && flag == child);
+}
+
+// Returns the seconds since the last change of a file, on which all ways to read it must agree.
+static long age(const char *path) {
+    struct stat named, opened;
+    struct statx extended;
+    assert(!stat(path, &named) && !fstat(open(path, O_RDONLY), &opened) && !statx(AT_FDCWD, path, 0, STATX_ALL, &extended));
+    assert(named.st_mtime == opened.st_ctime && named.st_mtime == extended.stx_mtime.tv_sec);
+    return time(NULL) - named.st_mtime;
+}
+
+static void file_times(void) {
+    sleep(10);
+    int file = open("new", O_WRONLY | O_CREAT, 0600);
+    sleep(5);
+    assert(age("scenarios.c") == 15 && age("new") == 5 && age(".") == 5);
+    assert(write(file, "x", 1) == 1 && age("new") == 0);
+    assert(futimens(file, (struct timespec[]){{0}, {time(NULL) - 99}}) == 0 && age("new") == 99);
+    lap();
+    for (int i = 0; i < 1000; i++) fsync(file);
+    assert(lap() >= 1);
+}
+
+static void socket_timeouts(void) {
+    spawn(disturb);
+    assert(socketpair(AF_UNIX, SOCK_STREAM, 0, ends) == 0);
+    setsockopt(ends[0], SOL_SOCKET, SO_RCVTIMEO, &(struct timeval){2}, sizeof(struct timeval));
+    setsockopt(ends[0], SOL_SOCKET, SO_SNDTIMEO, &(struct timeval){3}, sizeof(struct timeval));
+    for (int i = 0; i < 2; i++) assert(recv(dup(ends[0]), large, 1, 0) == -1 && errno == EAGAIN && lap() == 20);
+    assert(write(ends[0], large, sizeof large) > 0 && lap() == 30);
+    assert(write(ends[0], large, sizeof large) == -1 && errno == EAGAIN && lap() == 30);
+}
+
+static void work_is_cheap(void) {
+    for (int i = 0; i < 20000; i++) clock_gettime(CLOCK_MONOTONIC, &(struct timespec){0});
+    int file = open("bulk", O_WRONLY | O_CREAT, 0600);
+    for (int i = 0; i < 70000; i++) write(file, "x", 1);
+    assert(lap() <= 1);
+}
+
+static pthread_mutex_t *mutex;
+static void *increment(void *unused) {
+    if (mutex) pthread_mutex_lock(mutex);
+    int old = flag;
+    getuid();
+    flag = old + 1;
+    if (mutex) pthread_mutex_unlock(mutex);
+    return NULL;
+}
+
+static void unlocked_counter(void) {
+    pthread_t threads[4];
+    for (int i = 0; i < 4; i++) threads[i] = spawn(increment);
+    for (int i = 0; i < 4; i++) pthread_join(threads[i], NULL);
+    printf("%d", flag);
+}
+
+static void locked_counter(void) { mutex = &(pthread_mutex_t)PTHREAD_MUTEX_INITIALIZER, unlocked_counter(); }
+
+static void spin_on_memory(void) {
+    spawn(set_flag_later);
+    unsigned long start = __builtin_ia32_rdtsc();
+    for (int i = 0; i < 100000000; i++) {}
+    assert(__builtin_ia32_rdtsc() - start == 1000);
+    while (!flag) {}
+    assert(lap() == 10);
+    printf("%llu", __builtin_ia32_rdtsc());
+}
+
+static void uncontrolled(void) { syscall(SYS_inotify_init1, 0), syscall(SYS_inotify_init1, 0); }
 
 static void main_thread_exits(void) { spawn(set_flag_later); pthread_exit(NULL); }
 static void thread_executes(void) { spawn(exec_later); pause(); abort(); }
@@ -187,5 +279,13 @@ int main(int argc, char **argv) {
     SCENARIO(entropy);
     SCENARIO(main_thread_exits);
     SCENARIO(thread_executes);
+    SCENARIO(ids);
+    SCENARIO(file_times);
+    SCENARIO(socket_timeouts);
+    SCENARIO(work_is_cheap);
+    SCENARIO(unlocked_counter);
+    SCENARIO(locked_counter);
+    SCENARIO(spin_on_memory);
+    SCENARIO(uncontrolled);
     return 2;
 }

@@ -1,4 +1,6 @@
 //! The native `Router` class, which runs programs as the nodes of a world. It is documented in `_core.pyi`.
+use std::ffi::OsString;
+
 use distlab_live::pacing::{Error, Waiter};
 use distlab_live::program::Launcher;
 use distlab_live::router::{self, Carrier, Router, Settings};
@@ -84,9 +86,13 @@ impl PyRouter {
 #[pymethods]
 impl PyRouter {
     #[new]
-    fn new(world: &Bound<'_, PyWorld>, settings: &Object<'_>) -> PyResult<Self> {
+    fn new(
+        world: &Bound<'_, PyWorld>,
+        settings: &Object<'_>,
+        environment: Vec<(OsString, OsString)>,
+    ) -> PyResult<Self> {
         let (py, engine) = (world.py(), &world.get().0);
-        let settings: Settings = from_python(settings, None, "")?;
+        let settings = Settings { environment, ..from_python(settings, None, "")? };
         let waiter = (!settings.virtual_clock).then(Waiter::new).transpose()?;
         let launcher = match &waiter {
             Some(waiter) => real_launcher(&settings, waiter)?,

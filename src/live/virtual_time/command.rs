@@ -1,0 +1,117 @@
+//! Runs one command in virtual time, without a world. It has no input, and one stream of output and errors.
+use std::time::{Duration, Instant};
+
+use distlab_sim::Time;
+use nix::sched::sched_getcpu;
+use nix::sys::signal::{Signal, kill};
+
+use super::clock::{HORIZON, SECOND};
+use super::files::FileTimes;
+use super::handle::Handle;
+use super::passed;
+use super::scheduler::{MAX_OUTPUT_BYTES, State, Thread, Tracer};
+use super::start::Mode;
+use super::tracee::Call;
+use crate::program::{Failure, Launch};
+
+/// The real time after which [`TracedCommand::advance`] returns. It has no effect on the run.
+const SLICE: Duration = Duration::from_millis(100);
+
+/// The state of a command after a part of its run.
+#[non_exhaustive]
+pub struct Progress {
+    /// The time at which it next has work, `None` in a deadlock, or the reason why it has ended.
+    pub next: Result<Option<Time>, Failure>,
+    /// Its virtual time.
+    pub now: Time,
+    /// Its new output.
+    pub output: Vec<u8>,
+    /// All reasons so far why the run may not repeat.
+    pub notices: Vec<String>,
+}
+
+/// A command under a tracer. Dropping it kills all its processes.
+pub struct TracedCommand {
+    handle: Handle,
+    next: Time,
+}
+
+impl TracedCommand {
+    /// Starts a command, which may use `cpu_limit` of CPU time within one virtual second.
+    pub fn start(launch: &Launch, cpu_limit: Duration) -> Result<Self, Failure> {
+        Ok(Self { handle: Handle::start(launch, Mode::Command, FileTimes::default(), cpu_limit)?, next: 0 })
+    }
+
+    /// Runs for a short real time, and not beyond the virtual time `limit`. Kills the command if `is_cancelled`
+    /// returns `true` meanwhile.
+    pub fn advance(
+        &mut self,
+        limit: Time,
+        is_cancelled: &mut dyn FnMut() -> bool,
+    ) -> Result<Progress, Failure> {
+        let (mut next, core) = (Ok(Some(self.next)), sched_getcpu().ok());
+        let run = move |tracer: &mut Tracer| {
+            let (began, mut output) = (Instant::now(), Vec::new());
+            tracer.move_to(core);
+            while let Ok(Some(time)) = next
+                && time <= limit
+                && began.elapsed() < SLICE
+                && output.len() < MAX_OUTPUT_BYTES
+            {
+                next = tracer.advance(time);
+                output.append(&mut tracer.streams.output);
+            }
+            Progress { next, now: tracer.clock.now, output, notices: tracer.notices.texts.clone() }
+        };
+        let progress = self.handle.call(run, is_cancelled)?;
+        self.next = progress.next.clone().ok().flatten().unwrap_or(progress.now);
+        Ok(progress)
+    }
+
+    /// Returns a line for each thread, with what it waits for.
+    pub fn threads(&mut self) -> Result<Vec<String>, Failure> {
+        let list = |tracer: &mut Tracer| {
+            let Tracer { threads, ids, .. } = tracer;
+            let line = |thread: &Thread| {
+                let name = std::fs::read(format!("/proc/{}/comm", thread.id)).unwrap_or_default();
+                let [id, process] = [thread.id, thread.process].map(|real| ids.virtual_id(real));
+                let name = String::from_utf8_lossy(name.trim_ascii_end());
+                format!("thread {id} of process {process} ({name}) {}", activity(thread))
+            };
+            threads.iter().map(line).collect()
+        };
+        self.handle.call(list, &mut || false)
+    }
+
+    /// Sends a signal to the first process, such as one that makes its runtime print all stacks.
+    pub fn signal(&mut self, number: i32) -> Result<(), Failure> {
+        let send = move |tracer: &mut Tracer| {
+            let _ = kill(tracer.root, Signal::try_from(number).ok());
+            tracer.check_signals = true;
+            tracer.clock.now
+        };
+        self.handle.call(send, &mut || false).map(|now| self.next = now)
+    }
+}
+
+fn activity(thread: &Thread) -> String {
+    let text = match thread.state {
+        _ if thread.spins => return "spins without a system call".into(),
+        State::Ready => "runs".into(),
+        State::Sleeping(_) => "sleeps".into(),
+        State::OnDisk => "waits for the disk".into(),
+        State::Futex(futex) => {
+            format!("waits for a lock, a condition or a thread (futex {:#x})", futex.address)
+        }
+        State::Blocked | State::Reading => {
+            let number = Call::of(thread.id, thread.process).map_or(-1, |call| call.number());
+            format!("waits in the system call {}", passed::name(number))
+        }
+        State::Vfork(_) => "waits for a child to start".into(),
+        State::Exited => "has exited".into(),
+    };
+    match thread.deadline {
+        HORIZON.. => text,
+        deadline => format!("{text} until {:.3} s", deadline as f64 / SECOND as f64),
+    }
+}

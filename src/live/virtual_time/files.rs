@@ -1,0 +1,183 @@
+//! Calls on files: their durations, and the virtual results of `stat` and `statfs`. The files themselves are real.
+#![allow(non_upper_case_globals)] // libc's names of system calls, used as patterns
+
+use std::collections::BTreeMap;
+use std::ffi::OsStr;
+use std::fs;
+use std::mem::offset_of;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::MetadataExt;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use distlab_sim::Time;
+use nix::libc::*;
+
+use super::clock::{REALTIME_ORIGIN, SECOND};
+use super::descriptors::{Identity, Kind};
+use super::scheduler::{State, Tracer};
+use super::tracee::TimeFormat::Timespec;
+use super::tracee::{Call, Result};
+use super::vdso::PATH_BUFFER;
+
+/// The starts of the paths whose contents differ from run to run.
+const VOLATILE_FILES: [&str; 5] =
+    ["/proc/loadavg", "/proc/net/dev", "/proc/stat", "/proc/sys/kernel/random/", "/proc/uptime"];
+
+/// The numbers of blocks and of inodes of every file system. Half of them are free.
+const CAPACITY: u64 = 1 << 26;
+
+/// The virtual times at which files were last changed. All programs of a launcher share them.
+#[derive(Clone, Default)]
+pub struct FileTimes(Arc<Mutex<Times>>);
+
+#[derive(Default)]
+struct Times {
+    files: BTreeMap<Identity, Time>,
+    /// The time of all folders: that of the last change of any name.
+    folders: Option<Time>,
+}
+
+impl FileTimes {
+    fn lock(&self) -> MutexGuard<'_, Times> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn of(&self, file: Identity, mode: u16) -> Option<Time> {
+        let times = self.lock();
+        if u32::from(mode) & S_IFMT == S_IFDIR { times.folders } else { times.files.get(&file).copied() }
+    }
+}
+
+/// Returns the little-endian integer of `width` bytes at `offset`.
+fn field(bytes: &[u8], offset: usize, width: usize) -> u64 {
+    bytes[offset..offset + width].iter().rev().fold(0, |value, &byte| value << 8 | u64::from(byte))
+}
+
+impl Tracer {
+    /// Returns the path in argument `index`, and a copy of `call` with the real path if that is another one.
+    fn path(&mut self, call: &Call, index: usize) -> Result<(Vec<u8>, Option<Call>)> {
+        let path = call.read_path(call.arguments()[index]);
+        let (Some(real), Some(vdso)) = (self.ids.real_path(&path), self.thread(call.thread)?.vdso) else {
+            return Ok((path, None));
+        };
+        call.write(vdso + PATH_BUFFER, (real + "\0").as_bytes())?;
+        Ok((path, Some(call.with_argument(index, vdso + PATH_BUFFER))))
+    }
+
+    /// Handles a call that only looks up the path in argument `index`.
+    pub fn look_up(&mut self, call: &Call, index: usize) -> Result<()> {
+        self.path(call, index)?.1.map_or(Ok(()), |changed| call.finish(self.execute(&changed)?))
+    }
+
+    /// Handles a call that opens the path in argument `index`.
+    pub fn open(&mut self, call: &Call, index: usize, flags: i32) -> Result<()> {
+        let (path, changed) = self.path(call, index)?;
+        if let Some(file) = VOLATILE_FILES.iter().find(|file| path.starts_with(file.as_bytes())) {
+            self.notices.add(format!("reads {file}"));
+        }
+        if changed.is_none() && flags & (O_CREAT | O_TRUNC) == 0 {
+            return self.pass_to_kernel(call);
+        }
+        let result = self.execute(&changed.unwrap_or(*call))?;
+        self.retry_blocked = true;
+        if let Ok(file) = fs::metadata(format!("/proc/{}/fd/{result}", call.thread))
+            && changed.is_none()
+            && file.is_file()
+            && file.len() == 0
+        {
+            self.file_times.lock().folders = Some(self.clock.read(CLOCK_REALTIME));
+            self.on_file_written(call, (file.dev(), file.ino()));
+        }
+        call.finish(result)
+    }
+
+    /// Gives a file the present time, and delays the thread that writes it.
+    pub fn on_file_written(&mut self, call: &Call, file: Identity) {
+        self.file_times.lock().files.insert(file, self.clock.read(CLOCK_REALTIME));
+        self.delay_write(call);
+    }
+
+    fn delay_write(&mut self, call: &Call) {
+        let end = self.clock.after(self.choices.write_duration());
+        self.park(call.thread, State::OnDisk, end);
+    }
+
+    /// Handles a call that changes the file whose descriptor is argument `index`.
+    pub fn change_file(&mut self, call: &Call, index: usize) -> Result<()> {
+        if let Kind::File(file) = self.kind(call, index) {
+            self.on_file_written(call, file);
+        }
+        Ok(())
+    }
+
+    /// Handles a call that creates, moves or removes a name.
+    pub fn change_name(&mut self, call: &Call) -> Result<()> {
+        self.file_times.lock().folders = Some(self.clock.read(CLOCK_REALTIME));
+        self.delay_write(call);
+        self.pass_to_kernel(call)
+    }
+
+    /// Handles a sync. A killed program keeps the page cache, so flushing it would only cost real time.
+    pub fn sync(&mut self, call: &Call) -> Result<()> {
+        let end = self.clock.after(self.choices.sync_duration());
+        self.park(call.thread, State::OnDisk, end);
+        call.finish(0)
+    }
+
+    /// Handles `utimensat`.
+    pub fn set_times(&mut self, call: &Call) -> Result<()> {
+        let [folder, name, times, ..] = call.arguments();
+        let time = match if times == 0 { UTIME_NOW } else { call.read_word(times.wrapping_add(24))? as i64 } {
+            UTIME_OMIT => return Ok(()),
+            UTIME_NOW => self.clock.read(CLOCK_REALTIME),
+            _ => call.read_time(times.wrapping_add(16), Timespec).unwrap_or(0),
+        };
+        let start = if folder as i32 == AT_FDCWD { "cwd".into() } else { format!("fd/{}", folder as i32) };
+        let mut path = PathBuf::from(format!("/proc/{}/{start}", call.thread));
+        if name != 0 {
+            path.push(OsStr::from_bytes(&call.read_path(name)));
+        }
+        if let Ok(file) = fs::metadata(path) {
+            self.file_times.lock().files.insert((file.dev(), file.ino()), time);
+        }
+        Ok(())
+    }
+
+    /// Handles a call of the `stat` family, given the indices of its path and of its result.
+    pub fn stat(&mut self, call: &Call, path: Option<usize>, buffer: usize) -> Result<()> {
+        let (path, changed) = path.map_or(Ok((Vec::new(), None)), |index| self.path(call, index))?;
+        let result = self.execute(&changed.unwrap_or(*call))?;
+        if result == 0 {
+            let address = call.arguments()[buffer];
+            let bytes: [u8; size_of::<stat>()] = call.read(address)?; // as long as the used part of `statx`
+            let (device, inode, mode, times, count) = if call.number() == SYS_statx {
+                // The offsets of stx_dev_major, stx_dev_minor, stx_ino, stx_mode and stx_atime, which musl lacks.
+                (makedev(field(&bytes, 136, 4) as u32, field(&bytes, 140, 4) as u32), 32, 28, 64, 4)
+            } else {
+                let (inode, mode) = (offset_of!(stat, st_ino), offset_of!(stat, st_mode));
+                (field(&bytes, offset_of!(stat, st_dev), 8), inode, mode, offset_of!(stat, st_atime), 3)
+            };
+            let changed =
+                self.file_times.of((device, field(&bytes, inode, 8)), field(&bytes, mode, 2) as u16);
+            // With another time of its source, Python would compile every module again.
+            if let Some(time) = changed.or((!path.ends_with(b".py")).then_some(REALTIME_ORIGIN)) {
+                let timespec = [time / SECOND, time % SECOND].map(u64::to_le_bytes);
+                call.write(address + times as u64, &timespec.as_flattened().repeat(count))?;
+            }
+        }
+        call.finish(result)
+    }
+
+    /// Handles `statfs` and `fstatfs`.
+    pub fn statfs(&mut self, call: &Call) -> Result<()> {
+        let result = self.execute(call)?;
+        if result == 0 {
+            // f_blocks, f_bfree, f_bavail, f_files, f_ffree and f_fsid
+            let fields = [CAPACITY, CAPACITY / 2, CAPACITY / 2, CAPACITY, CAPACITY / 2, 0];
+            let address = call.arguments()[1] + offset_of!(statfs, f_blocks) as u64;
+            call.write(address, fields.map(u64::to_le_bytes).as_flattened())?;
+        }
+        call.finish(result)
+    }
+}

@@ -1,0 +1,82 @@
+//! The native `TracedCommand` class, which runs a command in virtual time. It is documented in `_core.pyi`.
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use distlab_live::program::{Failure, Launch};
+use distlab_live::virtual_time::{Progress, TracedCommand};
+use distlab_py_convert::errors::class::LiveError;
+use distlab_sim::{Purpose, Rng, Time};
+use pyo3::prelude::*;
+
+/// The state, its detail, the virtual time, the new output, and the notices.
+type Report = (&'static str, String, Time, Vec<u8>, Vec<String>);
+
+/// A running command, or `None` once it is closed.
+#[pyclass(module = "distlab._core", name = "TracedCommand")]
+pub struct PyTracedCommand(Option<TracedCommand>);
+
+fn from_failure(failure: Failure) -> PyErr {
+    LiveError::new_err(format!("the command {failure}"))
+}
+
+impl PyTracedCommand {
+    fn open(&mut self) -> PyResult<&mut TracedCommand> {
+        self.0.as_mut().ok_or_else(|| LiveError::new_err("the command is closed"))
+    }
+}
+
+#[pymethods]
+impl PyTracedCommand {
+    #[new]
+    fn new(
+        py: Python<'_>,
+        command: Vec<OsString>,
+        folder: PathBuf,
+        environment: Vec<(OsString, OsString)>,
+        seed: u64,
+        cpu_limit_ns: u64,
+    ) -> PyResult<Self> {
+        // Programs seed their generators from the clock, often in whole seconds.
+        let clock_offset = Rng::stream(seed, Purpose::Clock, 0, 0).below(86_400_000_000_000);
+        let log = "/dev/null".into();
+        let launch = Launch { node: 0, command, folder, log, now: 0, seed, clock_offset, environment };
+        let started = py.detach(|| TracedCommand::start(&launch, Duration::from_nanos(cpu_limit_ns)));
+        started.map(|command| Self(Some(command))).map_err(from_failure)
+    }
+
+    fn advance(&mut self, py: Python<'_>, limit_ns: Time, check: Py<PyAny>) -> PyResult<Report> {
+        let (command, mut checked) = (self.open()?, Ok(()));
+        let progress = py.detach(|| {
+            command.advance(limit_ns, &mut || {
+                if checked.is_ok() {
+                    checked =
+                        Python::attach(|py| py.check_signals().and_then(|()| check.call0(py).map(drop)));
+                }
+                checked.is_err()
+            })
+        });
+        checked?;
+        let Progress { next, now, output, notices, .. } = progress.map_err(from_failure)?;
+        let (state, detail) = match next {
+            Ok(Some(time)) => (if time > limit_ns { "time limit" } else { "running" }, String::new()),
+            Ok(None) => ("deadlock", String::new()),
+            Err(Failure::Exited(status)) => ("exited", status.to_string()),
+            Err(Failure::Signaled(signal)) => ("exited", (-signal).to_string()),
+            Err(failure) => ("unsupported", failure.to_string()),
+        };
+        Ok((state, detail, now, output, notices))
+    }
+
+    fn threads(&mut self) -> PyResult<Vec<String>> {
+        self.open()?.threads().map_err(from_failure)
+    }
+
+    fn signal(&mut self, number: i32) -> PyResult<()> {
+        self.open()?.signal(number).map_err(from_failure)
+    }
+
+    fn close(&mut self, py: Python<'_>) {
+        py.detach(|| self.0 = None);
+    }
+}
