@@ -65,7 +65,8 @@ pub(crate) const MAIN: &str = "";
 pub(crate) const BUILTIN: &str = "builtin";
 /// The end of each error message whose cause may be a declaration in another file of the user's package.
 pub(crate) const ONE_FILE: &str =
-    "; only one file is compiled, so copy into it what the package's other files declare";
+    "; only one file is compiled, so copy into it what the package's other files declare, or test the package \
+    with `distlab run -- go test`";
 /// Number of bits in an offset within one file.
 const FILE_BITS: u32 = 20;
 /// The offset of generated code, which belongs to no file.
@@ -133,7 +134,8 @@ pub(crate) fn package_name(path: &str) -> &str {
 /// Returns the error message for an unsupported package.
 pub(crate) fn unknown_package(path: &str) -> String {
     let known: Vec<&str> = paths().into_iter().filter(|it| *it != BUILTIN).collect();
-    let own = "only one file is compiled, so copy into it the code of a package of your own";
+    let own = "only one file is compiled, so copy into it the code of a package of your own, or test \
+        the packages with `distlab run -- go test`";
     format!("package {path} is not supported; supported packages: {}; {own}", known.join(", "))
 }
 
