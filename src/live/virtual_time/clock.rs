@@ -39,6 +39,8 @@ pub struct Clock {
     pub now: Time,
     /// The sum of all charges, which serves as CPU time.
     pub used: Time,
+    /// The number of inputs, outputs and wake-ups.
+    pub progress: u64,
     offset: Time,
     /// The number of empty polls since the last input, output or wake-up of a thread.
     polls: u64,
@@ -113,7 +115,7 @@ impl Clock {
 
     /// Records input, output or a wake-up, after which polls are cheap again.
     pub fn record_progress(&mut self) {
-        self.polls = 0;
+        (self.polls, self.progress) = (0, self.progress + 1);
     }
 
     /// Records that all threads wait.

@@ -17,6 +17,9 @@ use crate::program::{Failure, Launch};
 /// The real time after which [`TracedCommand::advance`] returns. It has no effect on the run.
 const SLICE: Duration = Duration::from_millis(100);
 
+/// The real time for which the kernel may delay a packet on loopback.
+const PACKET_DELAY: Duration = Duration::from_millis(250);
+
 /// The state of a command after a part of its run.
 #[non_exhaustive]
 pub struct Progress {
@@ -59,6 +62,9 @@ impl TracedCommand {
                 && output.len() < MAX_OUTPUT_BYTES
             {
                 next = tracer.advance(time);
+                if next == Ok(None) && !tracer.internet_sockets.is_empty() {
+                    next = tracer.await_packets();
+                }
                 output.append(&mut tracer.streams.output);
             }
             Progress { next, now: tracer.clock.now, output, notices: tracer.notices.texts.clone() }
@@ -91,6 +97,17 @@ impl TracedCommand {
             tracer.clock.now
         };
         self.handle.call(send, &mut || false).map(|now| self.next = now)
+    }
+}
+
+impl Tracer {
+    /// Tries all blocked calls again after a real time. Returns `None` if that has changed nothing.
+    fn await_packets(&mut self) -> Result<Option<Time>, Failure> {
+        std::thread::sleep(PACKET_DELAY);
+        let progress = self.clock.progress;
+        self.retry_blocked = true;
+        let next = self.advance(self.clock.now)?;
+        Ok(next.or((self.clock.progress > progress).then_some(self.clock.now)))
     }
 }
 

@@ -18,11 +18,12 @@ use super::descriptors::{Identity, Kind};
 use super::scheduler::{State, Tracer};
 use super::tracee::TimeFormat::Timespec;
 use super::tracee::{Call, Result};
-use super::vdso::PATH_BUFFER;
+use super::vdso::ARGUMENT_BUFFER;
 
-/// The starts of the paths whose contents differ from run to run.
-const VOLATILE_FILES: [&str; 5] =
-    ["/proc/loadavg", "/proc/net/dev", "/proc/stat", "/proc/sys/kernel/random/", "/proc/uptime"];
+/// The starts of the paths whose contents differ from run to run. Runtimes read `/proc/stat` and
+/// `/proc/meminfo` for the size of the machine, so those are not reported.
+const VOLATILE_FILES: [&str; 4] =
+    ["/proc/loadavg", "/proc/net/dev", "/proc/sys/kernel/random/", "/proc/uptime"];
 
 /// The numbers of blocks and of inodes of every file system. Half of them are free.
 const CAPACITY: u64 = 1 << 26;
@@ -61,8 +62,8 @@ impl Tracer {
         let (Some(real), Some(vdso)) = (self.ids.real_path(&path), self.thread(call.thread)?.vdso) else {
             return Ok((path, None));
         };
-        call.write(vdso + PATH_BUFFER, (real + "\0").as_bytes())?;
-        Ok((path, Some(call.with_argument(index, vdso + PATH_BUFFER))))
+        call.write(vdso + ARGUMENT_BUFFER, (real + "\0").as_bytes())?;
+        Ok((path, Some(call.with_argument(index, vdso + ARGUMENT_BUFFER))))
     }
 
     /// Handles a call that only looks up the path in argument `index`.

@@ -1,5 +1,5 @@
 //! The state of a traced program, and the scheduler that runs its threads one at a time.
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use distlab_sim::{Rng, Time};
@@ -119,6 +119,8 @@ pub struct Tracer {
     pub choices: Choices,
     pub file_times: FileTimes,
     pub socket_timeouts: BTreeMap<Identity, Timeouts>,
+    /// The Internet sockets that were bound or connected.
+    pub internet_sockets: BTreeSet<Identity>,
     pub notices: Notices,
     pub waker: Waker,
     /// The thread that is running its own code, and has not been interrupted.

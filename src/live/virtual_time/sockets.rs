@@ -7,6 +7,7 @@ use super::descriptors::Kind;
 use super::scheduler::Tracer;
 use super::tracee::TimeFormat::Timeval;
 use super::tracee::{Call, Result};
+use super::vdso::ARGUMENT_BUFFER;
 
 /// The values of `SO_RCVTIMEO` and `SO_SNDTIMEO`. 0 stands for no timeout.
 #[derive(Clone, Copy, Default)]
@@ -19,6 +20,11 @@ impl Tracer {
     /// Handles `setsockopt`.
     pub fn set_socket_option(&mut self, call: &Call) -> Result<()> {
         let [_, level, option, value, ..] = call.arguments();
+        if (level as i32, option as i32) == (libc::IPPROTO_TCP, libc::TCP_NODELAY)
+            && call.read(value)? == [0; 4]
+        {
+            return call.finish(0);
+        }
         if let (libc::SOL_SOCKET, option @ (libc::SO_RCVTIMEO | libc::SO_SNDTIMEO)) =
             (level as i32, option as i32)
             && let Kind::Channel(socket) = self.kind(call, 0)
@@ -35,6 +41,16 @@ impl Tracer {
             && matches!(u16::from_le_bytes(family).into(), libc::AF_INET | libc::AF_INET6)
         {
             self.notices.add("uses real Internet sockets, whose ports it shares with other programs");
+            // Nagle's algorithm would hold data back for a real time. Accepted sockets inherit the option.
+            if let (Kind::Channel(socket), Some(vdso)) = (self.kind(call, 0), self.thread(call.thread)?.vdso)
+                && self.internet_sockets.insert(socket)
+            {
+                call.write(vdso + ARGUMENT_BUFFER, &1u32.to_le_bytes())?;
+                let (level, option) = (libc::IPPROTO_TCP as u64, libc::TCP_NODELAY as u64);
+                let arguments = [call.arguments()[0], level, option, vdso + ARGUMENT_BUFFER, 4];
+                self.execute(&call.replaced(libc::SYS_setsockopt, &arguments))?;
+                return call.rewind();
+            }
         }
         self.pass_to_kernel(call)
     }

@@ -2,7 +2,7 @@
 //!
 //! Running code between `fork` and `exec` would need `unsafe`. Instead a shell waits until the tracer has attached
 //! and then executes the program, and the tracer injects the set-up calls before the program's first instruction.
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io;
 use std::os::unix::process::CommandExt;
@@ -65,6 +65,7 @@ impl Tracer {
             choices,
             file_times,
             socket_timeouts: BTreeMap::new(),
+            internet_sockets: BTreeSet::new(),
             notices,
             waker,
             interruptible: None,

@@ -94,10 +94,14 @@ impl Tracer {
     /// Handles a call on a file or a name. Other calls go on to [`query`](Self::query).
     fn on_file_call(&mut self, call: &Call) -> Result<()> {
         let [_, second, third, fourth, ..] = call.arguments();
-        // Resolving a path takes one such call for each folder, whose number must not change the schedule.
+        // Resolving a path, or searching its parents for a file, takes one such call for each folder. Their
+        // number must not change the schedule.
         self.choices.may_preempt = match call.number() {
             SYS_lstat | SYS_readlink | SYS_readlinkat => false,
             SYS_newfstatat => fourth as i32 & AT_SYMLINK_NOFOLLOW == 0,
+            SYS_statx => third as i32 & AT_SYMLINK_NOFOLLOW == 0,
+            SYS_open => second as i32 & O_ACCMODE != O_RDONLY,
+            SYS_openat => third as i32 & O_ACCMODE != O_RDONLY,
             _ => true,
         };
         match call.number() {

@@ -14,8 +14,8 @@ use super::tracee::{Call, Result, write_memory};
 const PAGE: u64 = 4096;
 const READINGS_PER_GRANT: u64 = 32;
 
-/// The offset of a page after the image, into which the tracer writes the paths that it replaces.
-pub const PATH_BUFFER: u64 = 2 * PAGE;
+/// The offset of a page after the image, into which the tracer writes the arguments that it replaces.
+pub const ARGUMENT_BUFFER: u64 = 2 * PAGE;
 
 /// The machine code of `clock_gettime(clock: edi, result: rsi)`. The page after it starts with four words: the
 /// number of readings left, the values of the last one on the wall clock and on the monotonic clock, and the

@@ -80,7 +80,7 @@ fn run(program: &mut dyn Program) -> (String, Option<Failure>) {
 fn system_calls_behave_as_in_real_time() {
     let folder = Folder::with_scenarios();
     let names = "timeouts channels timerfd signals children spinning bad_arguments clock_readings \
-                 main_thread_exits thread_executes ids file_times socket_timeouts work_is_cheap";
+                 main_thread_exits thread_executes ids loopback file_times socket_timeouts work_is_cheap";
     for name in names.split(' ') {
         let (_, end) = run(&mut *folder.start(&format!("exec ./scenarios {name}"), 1));
         assert_eq!(end, Some(Failure::Exited(0)), "{name}: {}", folder.log());

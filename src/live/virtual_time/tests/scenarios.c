@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <netinet/in.h>
 #include <poll.h>
 #include <pthread.h>
 #include <semaphore.h>
@@ -225,6 +226,18 @@ static void socket_timeouts(void) {
     assert(write(ends[0], large, sizeof large) == -1 && errno == EAGAIN && lap() == 30);
 }
 
+// With Nagle's algorithm, the second write would wait for an acknowledgment that is delayed in real time.
+static void loopback(void) {
+    struct sockaddr_in address = {AF_INET, 0, {htonl(INADDR_LOOPBACK)}};
+    int listener = socket(AF_INET, SOCK_STREAM, 0);
+    assert(!bind(listener, &address, sizeof address) && !listen(listener, 1));
+    assert(!getsockname(listener, &address, &(socklen_t){sizeof address}));
+    assert(!connect(ends[0] = socket(AF_INET, SOCK_STREAM, 0), &address, sizeof address));
+    ends[1] = accept(listener, NULL, NULL);
+    for (int i = 0; i < 100; i++)
+        assert(write(ends[i % 2], "a", 1) + write(ends[i % 2], "b", 1) == read(ends[1 - i % 2], large, 2));
+}
+
 static void work_is_cheap(void) {
     for (int i = 0; i < 20000; i++) clock_gettime(CLOCK_MONOTONIC, &(struct timespec){0});
     int file = open("bulk", O_WRONLY | O_CREAT, 0600);
@@ -280,6 +293,7 @@ int main(int argc, char **argv) {
     SCENARIO(main_thread_exits);
     SCENARIO(thread_executes);
     SCENARIO(ids);
+    SCENARIO(loopback);
     SCENARIO(file_times);
     SCENARIO(socket_timeouts);
     SCENARIO(work_is_cheap);
