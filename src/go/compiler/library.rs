@@ -64,8 +64,7 @@ pub(crate) const MAIN: &str = "";
 /// The package of the functions that generated code calls. Programs cannot import it.
 pub(crate) const BUILTIN: &str = "builtin";
 /// The end of each error message whose cause may be a declaration in another file of the user's package.
-pub(crate) const ONE_FILE: &str =
-    "; only one file is compiled, so copy into it what the package's other files declare, or test the package \
+pub(crate) const ONE_FILE: &str = "; only one file is compiled, so copy into it what the package's other files declare, or test the package \
     with `distlab run -- go test`";
 /// Number of bits in an offset within one file.
 const FILE_BITS: u32 = 20;

@@ -29,8 +29,9 @@ const READINGS_PER_DOUBLING: u64 = 32_000;
 const FREE_CALLS: u64 = 50_000;
 const CALLS_PER_DOUBLING: u64 = 200_000;
 
+/// Returns the least cost, doubled `times` times. .NET calibrates a loop until it takes more than a microsecond.
 fn doubled(times: u64) -> Time {
-    MICROSECOND << times.min(16)
+    (MICROSECOND + 1) << times.min(16)
 }
 
 #[derive(Default)]

@@ -151,7 +151,7 @@ static void clock_readings(void) {
             struct timespec time;
             assert((i % 50 ? clock_gettime(clock, &time) : syscall(SYS_clock_gettime, clock, &time)) == 0);
             long now = time.tv_sec * 1000000000 + time.tv_nsec;
-            assert(i == 0 || now == previous + 1000);
+            assert(i == 0 || now == previous + 1001);
             previous = now;
         }
         sleep(1);
@@ -268,7 +268,7 @@ static void spin_on_memory(void) {
     spawn(set_flag_later);
     unsigned long start = __builtin_ia32_rdtsc();
     for (int i = 0; i < 100000000; i++) {}
-    assert(__builtin_ia32_rdtsc() - start == 1000);
+    assert(__builtin_ia32_rdtsc() - start == 1001);
     while (!flag) {}
     assert(lap() == 10);
     printf("%llu", __builtin_ia32_rdtsc());
