@@ -70,6 +70,8 @@ pub struct Thread {
     pub ticket: u64,
     /// Whether the thread was preempted while it spun on memory.
     pub spins: bool,
+    /// The signal to deliver when the thread next spins.
+    pub signal_at_spin: Option<Signal>,
     /// The virtual id of the child that the thread's `fork` is about to return.
     pub forked: Option<i32>,
     /// The number of consecutive sleeps that were short enough to count as spinning.
@@ -96,6 +98,7 @@ impl Thread {
             deadline: NEVER,
             ticket: URGENT,
             spins: false,
+            signal_at_spin: None,
             forked: None,
             short_sleeps: 0,
             signal: None,
@@ -224,7 +227,8 @@ impl Tracer {
         let call = Call::of(id, process)?;
         self.charge_readings(&call)?;
         let Some(status) = status else {
-            self.thread(id)?.spins = true;
+            let thread = self.thread(id)?;
+            (thread.spins, thread.signal) = (true, thread.signal_at_spin.take());
             return self.park_with_timeout(&call, State::Blocked, self.clock.after(1));
         };
         self.clock.charge_call();

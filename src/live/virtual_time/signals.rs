@@ -86,11 +86,12 @@ impl Tracer {
     /// Handles a call that sends `signal`.
     pub fn send_signal(&mut self, call: &Call, signal: u64) -> Result<()> {
         let target = Pid::from_raw(self.ids.real_id(call.arguments()[1] as i32));
-        if signal as i32 == libc::SIGURG
-            && call.number() == libc::SYS_tgkill
-            && !self.thread(target).is_ok_and(|thread| thread.spins)
+        // Go preempts goroutines with it. That has no effect at a system call, so it waits until the thread spins.
+        if (call.number(), signal as i32) == (libc::SYS_tgkill, libc::SIGURG)
+            && let Ok(thread) = self.thread(target)
         {
-            return call.finish(0); // Go preempts goroutines with it, which has no effect at a system call
+            thread.signal_at_spin = Some(Signal::SIGURG);
+            return call.finish(0);
         }
         self.execute_with_ids(call)?;
         self.check_signals = true;

@@ -37,10 +37,12 @@ impl Tracer {
 
     /// Handles `bind` and `connect`.
     pub fn use_address(&mut self, call: &Call) -> Result<()> {
-        if let Ok(family) = call.read(call.arguments()[1])
-            && matches!(u16::from_le_bytes(family).into(), libc::AF_INET | libc::AF_INET6)
+        if let Ok([low, high, port @ ..]) = call.read::<4>(call.arguments()[1])
+            && matches!(u16::from_le_bytes([low, high]).into(), libc::AF_INET | libc::AF_INET6)
         {
-            self.notices.add("uses real Internet sockets, whose ports it shares with other programs");
+            if port != [0; 2] {
+                self.notices.add("uses real Internet sockets, whose ports it shares with other programs");
+            }
             // Nagle's algorithm would hold data back for a real time. Accepted sockets inherit the option.
             if let (Kind::Channel(socket), Some(vdso)) = (self.kind(call, 0), self.thread(call.thread)?.vdso)
                 && self.internet_sockets.insert(socket)

@@ -9,7 +9,8 @@ use super::clock::{MILLISECOND, SECOND};
 use super::passed::{self, HARMLESS};
 use super::scheduler::Tracer;
 use super::tracee::TimeFormat::{Timespec, Timeval};
-use super::tracee::{Call, Result};
+use super::tracee::{Call, Error, Result};
+use super::watchdog::needs_real_clock;
 
 /// The cores that a program sees. With only one, Go would delay goroutines while another reads standard input.
 const CORE_MASK: u64 = 0b11;
@@ -81,6 +82,9 @@ impl Tracer {
             | SYS_sched_getattr
             | SYS_sched_setattr => self.execute_with_ids(call),
             SYS_set_tid_address => self.thread(call.thread).map(|thread| thread.exit_futex = first),
+            SYS_clone if first as i32 & CLONE_UNTRACED != 0 => Err(Error::Fatal(needs_real_clock(
+                "starts a process that cannot be traced, as LeakSanitizer does without LSAN_OPTIONS=detect_leaks=0",
+            ))),
             SYS_exit => self.exit_thread(call),
 
             // These would bypass the tracer. Runtimes fall back to older calls.

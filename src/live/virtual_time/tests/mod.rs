@@ -126,6 +126,13 @@ fn a_call_that_is_not_controlled_is_reported_once() {
 }
 
 #[test]
+fn a_child_that_would_escape_the_tracer_is_refused() {
+    let folder = Folder::with_scenarios();
+    let (_, end) = run(&mut *folder.start("exec ./scenarios untraced_child", 1));
+    assert!(end.unwrap().to_string().contains("cannot be traced"));
+}
+
+#[test]
 fn children_of_a_shell_share_its_clock_and_output() {
     let folder = Folder::new();
     let script =

@@ -269,11 +269,16 @@ static void spin_on_memory(void) {
     unsigned long start = __builtin_ia32_rdtsc();
     for (int i = 0; i < 100000000; i++) {}
     assert(__builtin_ia32_rdtsc() - start == 1001);
+    handle(SIGURG, 0);
+    raise(SIGURG);
     while (!flag) {}
+    assert(lap() == 0);
+    for (flag = 0; !flag;) {}
     assert(lap() == 10);
     printf("%llu", __builtin_ia32_rdtsc());
 }
 
+static void untraced_child(void) { syscall(SYS_clone, CLONE_UNTRACED | SIGCHLD, 0, 0, 0, 0); }
 static void uncontrolled(void) { syscall(SYS_inotify_init1, 0), syscall(SYS_inotify_init1, 0); }
 
 static void main_thread_exits(void) { spawn(set_flag_later); pthread_exit(NULL); }
@@ -293,6 +298,7 @@ int main(int argc, char **argv) {
     SCENARIO(main_thread_exits);
     SCENARIO(thread_executes);
     SCENARIO(ids);
+    SCENARIO(untraced_child);
     SCENARIO(loopback);
     SCENARIO(file_times);
     SCENARIO(socket_timeouts);
