@@ -1,0 +1,92 @@
+//! The timeouts of sockets, in virtual time. The sockets themselves are real.
+use distlab_sim::Time;
+use nix::libc;
+
+use super::clock::NEVER;
+use super::descriptors::Kind;
+use super::scheduler::Tracer;
+use super::tracee::TimeFormat::Timeval;
+use super::tracee::{Call, Result};
+use super::vdso::ARGUMENT_BUFFER;
+
+/// The values of `SO_RCVTIMEO` and `SO_SNDTIMEO`. 0 stands for no timeout.
+#[derive(Clone, Copy, Default)]
+pub struct Timeouts {
+    receive: Time,
+    send: Time,
+}
+
+impl Tracer {
+    /// Handles `setsockopt`.
+    pub fn set_socket_option(&mut self, call: &Call) -> Result<()> {
+        let [_, level, option, value, ..] = call.arguments();
+        if (level as i32, option as i32) == (libc::IPPROTO_TCP, libc::TCP_NODELAY)
+            && call.read(value)? == [0; 4]
+        {
+            return call.finish(0);
+        }
+        if let (libc::SOL_SOCKET, option @ (libc::SO_RCVTIMEO | libc::SO_SNDTIMEO)) =
+            (level as i32, option as i32)
+            && let Kind::Channel(socket) = self.kind(call, 0)
+        {
+            let Timeouts { receive, send } = self.socket_timeouts.entry(socket).or_default();
+            *(if option == libc::SO_RCVTIMEO { receive } else { send }) = call.read_time(value, Timeval)?;
+        }
+        self.pass_to_kernel(call)
+    }
+
+    /// Handles `bind` and `connect`.
+    pub fn use_address(&mut self, call: &Call) -> Result<()> {
+        if let Ok([low, high, port @ ..]) = call.read::<4>(call.arguments()[1])
+            && matches!(u16::from_le_bytes([low, high]).into(), libc::AF_INET | libc::AF_INET6)
+        {
+            if port != [0; 2] {
+                self.notices.add("uses real Internet sockets, whose ports it shares with other programs");
+            }
+            // Nagle's algorithm would hold data back for a real time. Accepted sockets inherit the option.
+            if let (Kind::Channel(socket), Some(vdso)) = (self.kind(call, 0), self.thread(call.thread)?.vdso)
+                && self.internet_sockets.insert(socket)
+            {
+                call.write(vdso + ARGUMENT_BUFFER, &1u32.to_le_bytes())?;
+                let (level, option) = (libc::IPPROTO_TCP as u64, libc::TCP_NODELAY as u64);
+                let arguments = [call.arguments()[0], level, option, vdso + ARGUMENT_BUFFER, 4];
+                self.execute(&call.replaced(libc::SYS_setsockopt, &arguments))?;
+                return call.rewind();
+            }
+        }
+        self.pass_to_kernel(call)
+    }
+
+    fn timeouts(&mut self, call: &Call) -> Option<Timeouts> {
+        if self.socket_timeouts.is_empty() {
+            return None;
+        }
+        let Kind::Channel(socket) = self.kind(call, 0) else { return None };
+        self.socket_timeouts.get(&socket).copied()
+    }
+
+    /// Returns the time at which a call that blocks now fails because of its socket's timeout, or `NEVER`.
+    pub fn socket_deadline(&mut self, call: &Call) -> Time {
+        let Timeouts { receive, send } = self.timeouts(call).unwrap_or_default();
+        let timeout = match call.number() {
+            libc::SYS_write
+            | libc::SYS_writev
+            | libc::SYS_sendto
+            | libc::SYS_sendmsg
+            | libc::SYS_sendmmsg => send,
+            libc::SYS_read | libc::SYS_readv | libc::SYS_accept | libc::SYS_accept4 => receive,
+            libc::SYS_recvfrom | libc::SYS_recvmsg | libc::SYS_recvmmsg => receive,
+            _ => 0,
+        };
+        if timeout == 0 { NEVER } else { self.clock.after(timeout) }
+    }
+
+    /// Gives an accepted socket the timeouts of its listener, as TCP does.
+    pub fn inherit_timeouts(&mut self, call: &Call, accepted: i64) {
+        if let Some(timeouts) = self.timeouts(call)
+            && let Kind::Channel(socket) = self.kind(&call.with_argument(0, accepted as u64), 0)
+        {
+            self.socket_timeouts.insert(socket, timeouts);
+        }
+    }
+}
