@@ -30,6 +30,7 @@ from ..errors import LiveError, UnknownNode
 from ..units import Duration
 from .checking import checked_clock, checked_nodes, prepared_folder, request_json
 from .command import Command, resolve_command
+from .environment import node_environment
 from .log_index import LogIndex
 from .workload import Flags, Settings
 
@@ -125,9 +126,10 @@ class Processes(RealTime):
         self._settings: Settings | None = None
         self._span_ns = 0, 0  # the start and the end of the workload's requests
         self._results: str | None = None
+        words = resolve_command(command)
         config = {
             "nodes": self._servers,
-            "command": resolve_command(command),
+            "command": words,
             "python": sys.executable,
             "virtual_clock": not self._has_real_clock,
             "log_send": units.flag(log_net_send, "log_net_send"),
@@ -137,7 +139,7 @@ class Processes(RealTime):
         options["network"] = replace(self._network, count_kinds=True)
         options.setdefault("trace", self._default_trace)
         super().__init__(dict.fromkeys(self._servers), **options)
-        environment = list({**os.environ, "PYTHONDONTWRITEBYTECODE": "1", "JAVA_TOOL_OPTIONS": "-XX:-UsePerfData"}.items())
+        environment = [] if self._has_real_clock else list(node_environment(words).items())
         try:
             self._router = Router(self._world, {**config, "folder": str(self._folder)}, environment)
             self._wait_for(self._router.is_ready)
