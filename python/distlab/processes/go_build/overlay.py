@@ -1,0 +1,98 @@
+"""Patches copies of files of Go's standard library, so that they call the functions in ``runtime.go``.
+
+No patch adds a line before existing code, so stack traces match the installed sources.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+__all__ = ["TESTED_MINOR_VERSIONS", "UnsupportedGo", "write_overlay"]
+
+TESTED_MINOR_VERSIONS = range(22, 27)
+
+_YIELD = "distlabYield()"
+
+
+class UnsupportedGo(Exception):
+    """The patches do not fit a toolchain. The message gives the reason."""
+
+
+class _Patch(NamedTuple):
+    file: str
+    pattern: str
+    """A regular expression that must match exactly once."""
+    replacement: str
+
+
+def _at_start(file: str, function: str, code: str = _YIELD) -> _Patch:
+    return _Patch(file, rf"^func {re.escape(function)}\(.*? \{{", rf"\g<0> {code};")
+
+
+def _at_end(file: str, function: str) -> _Patch:
+    return _Patch(file, rf"^(func {re.escape(function)}\(.*\{{\n(?:.*\n)*?)\}}", rf"\1{_YIELD} }}")
+
+
+def _yield_patches() -> Iterator[_Patch]:
+    """Yield before an operation that observes other goroutines, and after one that lets them continue."""
+    yield _at_start("sync/mutex.go", "(m *Mutex) Lock")
+    yield _at_start("sync/mutex.go", "(m *Mutex) TryLock")
+    yield _at_end("sync/mutex.go", "(m *Mutex) Unlock")
+    # The write lock of an RWMutex uses a Mutex.
+    yield _at_start("sync/rwmutex.go", "(rw *RWMutex) RLock")
+    yield _at_end("sync/rwmutex.go", "(rw *RWMutex) RUnlock")
+    yield _at_end("sync/waitgroup.go", "(wg *WaitGroup) Done")
+    for method in ("Wait", "Signal", "Broadcast"):
+        yield _at_start("sync/cond.go", f"(c *Cond) {method}")
+    for kind in ("Bool", "Int32", "Int64", "Uint32", "Uint64"):
+        for method in ("Load", "Store", "Swap", "CompareAndSwap", *(["Add"] if kind != "Bool" else [])):
+            yield _at_start("sync/atomic/type.go", f"(x *{kind}) {method}")
+    for function in ("chansend", "chanrecv", "closechan"):
+        yield _at_start("runtime/chan.go", function)
+    yield _at_end("runtime/chan.go", "chansend1")
+    yield _at_end("runtime/chan.go", "closechan")
+    yield _at_start("runtime/select.go", "selectgo")
+    yield _at_end("runtime/proc.go", "newproc")
+    for file in ("sync/mutex.go", "sync/atomic/type.go"):
+        yield _Patch(file, r"\Z", f"\nfunc {_YIELD}\n")
+
+
+def _scheduler_patches(minor_version: int) -> Iterator[_Patch]:
+    proc, epoll = "runtime/proc.go", "runtime/netpoll_epoll.go"
+    yield _Patch(proc, r"if procresize\(procs\) != nil", r"distlabInit(procs); \g<0>")
+    yield _at_start(proc, "procresize", "nprocs = 1")
+    yield _at_start("runtime/debug.go", "GOMAXPROCS", "return distlabSwapProcs(n)")
+    if minor_version >= 25:
+        yield _at_start(proc, "sysmonUpdateGOMAXPROCS", "return")
+    yield _at_start(proc, "runqget", "distlabShuffle(pp)")
+    yield _Patch(proc, r"^(const randomizeScheduler =) raceenabled", r"\1 true")
+    yield _Patch(proc, r"^(const forcePreemptNS =) .*", r"\1 distlabTimeSliceNS")
+    yield _Patch(proc, r"\tusleep\(delay\)", "\tdistlabSysmonSleep(delay)")
+    yield _Patch(proc, r"\tsleep = next - now$", r"\g<0> + distlabSysmonLagNS")
+    yield _at_start(epoll, "netpoll", "if distlabWaitForTimer(delay) { return gList{}, 0 }")
+    yield _at_start(epoll, "netpollBreak", "distlabEndWait()")
+    yield _Patch("runtime/netpoll.go", r"\tnetpollAdjustWaiters\(1\)", r"\g<0>; distlabEndWait()")
+
+
+def write_overlay(goroot: Path, version: str, out: Path, replaced: dict[str, str]) -> dict[str, str]:
+    """Write the patched files to ``out``, and return the user's overlay ``replaced`` with entries for them."""
+    release = re.match(r"go1\.(\d+)", version)
+    if release is None or int(release[1]) not in TESTED_MINOR_VERSIONS:
+        raise UnsupportedGo(f"yields need Go 1.{TESTED_MINOR_VERSIONS[0]} to 1.{TESTED_MINOR_VERSIONS[-1]}")
+    sources = {"runtime/distlab.go": Path(__file__).with_name("runtime.go").read_text(encoding="utf-8")}
+    for file, pattern, replacement in (*_yield_patches(), *_scheduler_patches(int(release[1]))):
+        original = str(goroot / "src" / file)
+        try:
+            source = sources.get(file) or Path(replaced.get(original, original)).read_text(encoding="utf-8")
+        except OSError as error:
+            raise UnsupportedGo(f"its {file} cannot be read") from error
+        sources[file], count = re.subn(pattern, replacement, source, flags=re.MULTILINE)
+        if count != 1:
+            raise UnsupportedGo(f"its {file} differs from the released one")
+    for file, source in sources.items():
+        (out / file).parent.mkdir(parents=True, exist_ok=True)
+        (out / file).write_text(source, encoding="utf-8")
+    return replaced | {str(goroot / "src" / file): str(out / file) for file in sources}

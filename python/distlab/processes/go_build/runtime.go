@@ -1,0 +1,145 @@
+// Seeded scheduling of goroutines. overlay.py adds this file to package runtime.
+//
+// The tracer runs one thread at a time, so a second P would add only system calls. The program gets one P, and this
+// file interleaves its goroutines. The race detector does not instrument the runtime, and nothing here uses a timer,
+// channel or sync lock, so the detector sees no new access and no new happens-before edge.
+
+package runtime
+
+import _ "unsafe" // for go:linkname
+
+const (
+	// A loop through yield points reads the clock this often, which costs virtual time and lets timers fire.
+	distlabPointsPerYield = 64
+	// A stall lasts at most this long, and stalls take at most one part in distlabStallShare of the time.
+	distlabMaxStallUS = 2000
+	distlabStallShare = 50
+	// A goroutine without yield points blocks all others, so its time slice is a tenth of the usual one.
+	distlabTimeSliceNS = 1000 * 1000
+	// An idle sysmon wakes this long after the next timer, and so sleeps through most timers. A system call wakes it.
+	distlabSysmonLagNS = 20 * 1000 * 1000
+)
+
+// The tracer switches threads only at system calls and in spins, so the fields need no lock.
+var distlab struct {
+	random    uint64 // the state of SplitMix64
+	period    uint32 // the mean number of yield points between two yields
+	shuffles  bool   // whether the run queue is served in random order
+	points    uint32 // the number of yield points since the last yield
+	nextStall int64  // the earliest time of the next stall
+	procs     int    // the value of GOMAXPROCS that the program sees
+	waiting   bool   // whether a thread is in distlabWaitForTimer
+	woken     uint32 // the futex of that thread: 1 if the wait must end
+}
+
+// distlabInit chooses the kind of schedule. Some bugs need many switches, and others a long undisturbed run.
+func distlabInit(procs int32) {
+	distlab.random = bootstrapRand() // from AT_RANDOM, which follows the seed
+	periods := [...]uint32{2, 4, 8, 32}
+	distlab.period = periods[distlabBelow(uint32(len(periods)))]
+	distlab.shuffles = distlabBelow(2) == 0
+	distlab.procs = int(procs)
+}
+
+// distlabBelow returns a random integer from 0 to n-1.
+func distlabBelow(n uint32) uint32 {
+	distlab.random += 0x9e3779b97f4a7c15
+	z := distlab.random
+	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
+	z = (z ^ z>>27) * 0x94d049bb133111eb
+	return uint32((z >> 32) * uint64(n) >> 32)
+}
+
+// distlabSwapProcs replaces GOMAXPROCS. Worker pools and t.Parallel would be sequential if it returned 1.
+func distlabSwapProcs(n int) int {
+	previous := distlab.procs
+	if n > 0 {
+		distlab.procs = n
+	}
+	return previous
+}
+
+//go:linkname sync_distlabYield sync.distlabYield
+func sync_distlabYield() { distlabYield() }
+
+//go:linkname atomic_distlabYield sync/atomic.distlabYield
+func atomic_distlabYield() { distlabYield() }
+
+// distlabYield is a yield point: it may let other goroutines run, but only where Go could preempt this one.
+func distlabYield() {
+	gp := getg()
+	if !mainStarted || gp != gp.m.curg || gp.m.p == 0 || !canPreemptM(gp.m) {
+		return
+	}
+	if distlab.points++; distlab.points >= distlabPointsPerYield {
+		distlab.points = 0
+		nanotime()
+		Gosched()
+		return
+	}
+	if distlabBelow(distlab.period) != 0 {
+		return
+	}
+	if distlabBelow(32) == 0 {
+		distlabStall()
+	}
+	// Some yields last many turns, so that a whole chain of goroutines, such as an RPC, can overtake this one.
+	turns := 1
+	if distlabBelow(16) == 0 {
+		turns = 2 << distlabBelow(6)
+	}
+	for ; turns > 0 && !runqempty(gp.m.p.ptr()); turns-- {
+		distlab.points = 0
+		goyield()
+	}
+}
+
+// distlabStall stops all goroutines briefly, as a busy machine does, so that timers can fire at a yield point.
+func distlabStall() {
+	now := nanotime()
+	if now < distlab.nextStall {
+		return
+	}
+	us := 100 + distlabBelow(distlabMaxStallUS-100)
+	distlab.nextStall = now + int64(us)*1000*distlabStallShare
+	usleep(us)
+	Gosched()
+}
+
+// distlabShuffle moves a random goroutine to the head of the run queue, from which no other P can steal.
+func distlabShuffle(pp *p) {
+	if count := pp.runqtail - pp.runqhead; distlab.shuffles && count > 1 {
+		size := uint32(len(pp.runq))
+		head, other := pp.runqhead%size, (pp.runqhead+distlabBelow(count))%size
+		pp.runq[head], pp.runq[other] = pp.runq[other], pp.runq[head]
+	}
+}
+
+// distlabSysmonSleep replaces the pause between two rounds of sysmon. It is left out if a longer sleep follows.
+func distlabSysmonSleep(us uint32) {
+	if debug.schedtrace > 0 || sched.npidle.Load() == 0 || timeSleepUntil() <= nanotime() {
+		usleep(min(max(us, 100), distlabTimeSliceNS/1000))
+	}
+}
+
+// distlabWaitForTimer replaces netpoll and returns true, unless a goroutine waits for a descriptor. It makes one
+// cheap system call where epoll needs two expensive ones. Like epoll it is up to 1 ms late, so close timers race.
+func distlabWaitForTimer(ns int64) bool {
+	if ns < 0 || netpollAnyWaiters() {
+		return false
+	}
+	if ns > 0 {
+		distlab.waiting = true
+		futexsleep(&distlab.woken, 0, min(ns, 1e15)+int64(distlabBelow(1e6)))
+		distlab.waiting, distlab.woken = false, 0
+	}
+	return true
+}
+
+// distlabEndWait ends the present or next call of distlabWaitForTimer.
+func distlabEndWait() {
+	distlab.woken = 1
+	if distlab.waiting {
+		futexwakeup(&distlab.woken, 1)
+	}
+}
