@@ -125,6 +125,7 @@ from .errors import TreeMismatch as TreeMismatch
 from .errors import UnexplorableError as UnexplorableError
 from .errors import UnknownNode as UnknownNode
 from .errors import VacuousWarning as VacuousWarning
+from .experiments.commands import run_command as run_command
 from .experiments.elections import election_times as election_times
 from .experiments.failure import Failure as Failure
 from .experiments.fault_run import endure as endure

@@ -3,26 +3,12 @@
 from __future__ import annotations
 
 import os
-import shlex
 import sys
-from collections.abc import Iterable
 from typing import TextIO
 
-from .._printable import printable
+from .._printable import printable, shell_command
 
-
-def shell_command(words: Iterable[str]) -> str:
-    r"""Join words into one printable line that a shell splits into the same words.
-
-    Examples
-    --------
-    >>> print(shell_command(["ls", "my node", "\n"]))
-    ls 'my node' $'\x0a'
-    """
-    return " ".join(
-        shlex.quote(word) if word.isprintable() else "$'" + "".join(rf"\x{it:02x}" for it in os.fsencode(word)) + "'"
-        for word in words
-    )
+__all__ = ["shell_command", "show", "show_error"]
 
 
 def show(text: str) -> None:

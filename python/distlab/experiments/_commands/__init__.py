@@ -1,0 +1,1 @@
+"""The parts of :func:`distlab.run_command`."""

@@ -1,0 +1,154 @@
+"""The results of a command's seeds, and their report."""
+
+from __future__ import annotations
+
+import textwrap
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from typing import Literal
+
+from ..._printable import printable, shell_command
+from .messages import MAX_LENGTH, normalized
+
+Outcome = Literal["passed", "failed", "unsupported", "no tests", "unconfirmed"]
+
+MAX_LISTED = 10
+"""The number of groups in a report, and of seeds, threads and lines of output in a group."""
+
+_ADVICE = {
+    "unsupported": "This says nothing about the program's correctness.",
+    "no tests": "Check the folder, and the pattern that selects the tests.",
+    "unconfirmed": "These seeds failed beside others, but not alone. They may share a file or a port: use $TMPDIR and "
+    "port 0, or --jobs 1.",
+}
+
+
+@dataclass(frozen=True)
+class SeedRun:
+    """The run of one seed. :class:`CommandRuns` describes the fields."""
+
+    seed: int
+    outcome: Outcome
+    message: str = ""
+    time: float = 0.0
+    output: str = field(default="", repr=False)
+    threads: tuple[str, ...] = field(default=(), repr=False)
+    notices: tuple[str, ...] = field(default=(), repr=False)
+    repeats: bool | None = None
+
+    @property
+    def key(self) -> tuple[Outcome, str]:
+        """The value that the runs of a group share."""
+        return self.outcome, normalized(self.message)
+
+
+def grouped(runs: Iterable[SeedRun]) -> list[list[SeedRun]]:
+    """Group runs by their outcome and normalized message. The largest group is first."""
+    groups: dict[tuple[Outcome, str], list[SeedRun]] = {}
+    for run in runs:
+        groups.setdefault(run.key, []).append(run)
+    return sorted(groups.values(), key=len, reverse=True)
+
+
+@dataclass(repr=False)
+class CommandRuns:
+    """The result of :func:`distlab.run_command`. Printing it gives the report of ``distlab run``.
+
+    Attributes
+    ----------
+    runs, passed : int
+        The number of seeds that ended, and of those that passed.
+    failures : list
+        The failed runs, in the order of their seeds. Each has ``seed``, ``outcome``, ``message``, ``output``, ``time``
+        (virtual seconds), ``threads`` (their state in a deadlock or at the time limit) and ``repeats`` (whether it
+        failed alike when it ran again, or None if it ran once).
+    groups : list of list
+        The failures, grouped by their message without its numbers. The largest group is first.
+    undecided : list
+        The runs without a verdict. Their ``outcome`` is ``"unsupported"`` (by virtual time), ``"no tests"``, or
+        ``"unconfirmed"`` (it failed beside other seeds, but not alone).
+    notices : list of str
+        The reasons why a run may not repeat.
+    stopped : str or None
+        ``"interrupted"``, ``"max_failures"``, or ``"undecided"`` if none of the first seeds gave a verdict.
+    ok : bool
+        Whether all requested seeds ran and passed. This is also the truth value of the result.
+    """
+
+    _arguments: list[str]
+    passed: int = 0
+    failures: list[SeedRun] = field(default_factory=list)
+    undecided: list[SeedRun] = field(default_factory=list)
+    notices: list[str] = field(default_factory=list)
+    stopped: str | None = None
+    _interrupt: KeyboardInterrupt | None = None
+
+    @property
+    def runs(self) -> int:
+        return self.passed + len(self.failures) + len(self.undecided)
+
+    @property
+    def groups(self) -> list[list[SeedRun]]:
+        return grouped(self.failures)
+
+    @property
+    def ok(self) -> bool:
+        return self.passed == self.runs and self.stopped is None
+
+    def __bool__(self) -> bool:
+        return self.ok
+
+    def command(self, seed: int) -> str:
+        """Return the shell command that repeats a seed, in the command's folder or a copy of it."""
+        return shell_command(["distlab", "run", "--seed", str(seed), *self._arguments])
+
+    def __repr__(self) -> str:
+        return self._report(MAX_LISTED)
+
+    def _report(self, output_lines: int) -> str:
+        parts = []
+        for groups in (self.groups, grouped(self.undecided)):
+            parts += [self._describe(group, output_lines) for group in groups[:MAX_LISTED]]
+            if others := sorted(run.seed for group in groups[MAX_LISTED:] for run in group):
+                parts.append(f"Other messages, {_seeds(others)}")
+        parts += [f"Note: {notice}" for notice in self.notices]
+        ending = {
+            None: "",
+            "interrupted": " (interrupted)",
+            "max_failures": " (stopped at the limit of failures)",
+            "undecided": " (the other seeds were not run)",
+        }[self.stopped]
+        return printable("\n\n".join([*parts, self._counts() + ending]))
+
+    def _counts(self) -> str:
+        text = f"{self.runs} seed{'s' * (self.runs != 1)}: {self.passed} passed, {len(self.failures)} failed"
+        return text + (f", {len(self.undecided)} without a verdict" if self.undecided else "")
+
+    def _describe(self, group: list[SeedRun], output_lines: int) -> str:
+        run = next((run for run in group if run.repeats), group[0])
+        lines = [_seeds([run.seed for run in group]), f"seed {run.seed} ended after {run.time:.3f} s of virtual time"]
+        lines += [f"  | {line[:MAX_LENGTH]}" for line in _excerpt(run, output_lines)]
+        lines += [f"  {thread}" for thread in run.threads[:MAX_LISTED]]
+        if len(run.threads) > MAX_LISTED:
+            lines.append(f"  and {len(run.threads) - MAX_LISTED} more threads")
+        if run.outcome != "failed":
+            lines.append(_ADVICE[run.outcome])
+        elif unstable := [run.seed for run in group if run.repeats is False]:
+            lines.append(f"A second run ended differently for {_seeds(unstable)}")
+            lines.append("The program has an input that the seed does not control, such as a file of an earlier run.")
+        lines.append(f"repeat: {self.command(run.seed)}")
+        title = "FAILED" if run.outcome == "failed" else "NO VERDICT"
+        return f"{title}: {run.message}\n" + textwrap.indent("\n".join(lines), "  ")
+
+
+def _seeds(seeds: list[int]) -> str:
+    listed = ", ".join(map(str, seeds[:MAX_LISTED])) + ", ..." * (len(seeds) > MAX_LISTED)
+    return f"{len(seeds)} seed{'s' * (len(seeds) != 1)}: {listed}"
+
+
+def _excerpt(run: SeedRun, count: int) -> list[str]:
+    """Return the lines of the output around the failure's message, or else the last ones before any stack dump."""
+    lines = [line for line in run.output.partition("\n[distlab: stacks")[0].splitlines() if line.strip()]
+    wanted = "DATA RACE" if run.message.startswith("DATA RACE") else run.message.split(": ", 1)[-1]
+    found = next((index for index, line in enumerate(lines) if wanted in line), len(lines))
+    return lines[max(0, min(found - 3, len(lines) - count)) :][:count]

@@ -1,0 +1,156 @@
+"""Runs one seed of a command under the tracer."""
+
+from __future__ import annotations
+
+import codecs
+import mmap
+import shutil
+import signal
+from collections.abc import Callable
+from contextlib import closing, suppress
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+from ... import _core, units
+from ...processes.go_build import Target
+from .folders import private_folder
+from .messages import ran_no_tests
+from .output import Output
+from .result import Outcome, SeedRun
+
+STACK_DUMP_NS = 2_000_000_000
+"""The virtual time in which a runtime must print its stacks."""
+
+
+class Cancelled(Exception):
+    """The result of a run is no longer needed."""
+
+
+@dataclass(frozen=True)
+class Job:
+    """The inputs of a run except its seed. It can be sent to another process."""
+
+    targets: list[Target]
+    """The programs that each seed runs in turn, each with its whole environment."""
+    limit_ns: int
+    cpu_limit_ns: int
+    marker: Path
+    """A file whose removal cancels the runs, also in other processes that can see it."""
+
+
+@dataclass
+class Monitor:
+    """The state that runs on threads share with their caller."""
+
+    echo: Callable[[str], object] | None = None
+    """Receives the output as it is written."""
+    times: dict[int, float] = field(default_factory=dict)
+    """The virtual time of each running seed, in seconds."""
+    is_cancelled: bool = False
+
+
+def run_seed(job: Job, seed: int, monitor: Monitor | None = None) -> SeedRun:
+    """Run the targets until one fails. A target without tests is ignored if another has some."""
+    monitor = monitor or Monitor()
+    result = SeedRun(seed, "no tests", "no tests ran")
+    for target in job.targets:
+        try:
+            run = _Trace(job, seed, monitor).run(target)
+        finally:
+            monitor.times.pop(seed, None)
+        if run.outcome == "no tests" and result.outcome == "passed":
+            continue
+        result = replace(run, notices=result.notices + run.notices)
+        if run.outcome in ("failed", "unsupported"):
+            return replace(result, message=f"{target.name}: {run.message}") if len(job.targets) > 1 else result
+    return result
+
+
+class _Trace:
+    """The run of one program."""
+
+    def __init__(self, job: Job, seed: int, monitor: Monitor) -> None:
+        self._job, self._seed, self._monitor = job, seed, monitor
+        self._sees_marker = job.marker.exists()
+        self._decoder = codecs.getincrementaldecoder("utf-8")("backslashreplace")
+        self._output = Output()
+        self._notices: list[str] = []
+        self._now_ns = 0
+
+    def run(self, target: Target) -> SeedRun:
+        job = self._job
+        with private_folder(self._seed) as folder:
+            environment = {"TMPDIR": str(folder), **target.environment}
+            _redirect_files(environment, folder)
+            variables = sorted(environment.items())
+            command = _core.TracedCommand(target.command, str(target.cwd), variables, self._seed, job.cpu_limit_ns)
+            with closing(command):
+                state, detail = self._advance(command, job.limit_ns)
+                time = units.seconds(job.limit_ns if state == "time limit" else self._now_ns)
+                notices = tuple(self._notices)
+                threads = tuple(command.threads()) if state in ("deadlock", "time limit") else ()
+                if threads and _prints_stacks(target, threads[0]):
+                    self._write("\n[distlab: stacks after SIGQUIT]\n")
+                    command.signal(signal.SIGQUIT)
+                    self._advance(command, self._now_ns + STACK_DUMP_NS)
+        self._write(self._decoder.decode(b"", final=True))
+        outcome, message = self._verdict(state, detail)
+        output = "" if outcome == "passed" else self._output.text()
+        return SeedRun(self._seed, outcome, message, time, output, threads, notices)
+
+    def _advance(self, command: _core.TracedCommand, limit_ns: int) -> tuple[str, str]:
+        while True:
+            self._check()
+            state, detail, self._now_ns, output, self._notices = command.advance(limit_ns, self._check)
+            self._monitor.times[self._seed] = units.seconds(self._now_ns)
+            self._write(self._decoder.decode(output))
+            if state != "running":
+                return state, detail
+
+    def _check(self) -> None:
+        if self._monitor.is_cancelled or (self._sees_marker and not self._job.marker.exists()):
+            raise Cancelled
+
+    def _write(self, text: str) -> None:
+        self._output.add(text)
+        if text and self._monitor.echo:
+            self._monitor.echo(text)
+
+    def _verdict(self, state: str, detail: str) -> tuple[Outcome, str]:
+        if state == "deadlock":
+            return "failed", "deadlock: all threads wait, and none has a timeout"
+        if state == "time limit":
+            limit = units.duration_text(units.seconds(self._job.limit_ns))
+            return "failed", f"time limit: still running after {limit} of virtual time (--time-limit)"
+        if state == "unsupported":
+            problem = detail.partition("; use the real clock")[0]
+            advice = (
+                "if it is no endless loop, raise --cpu-limit" if "CPU time" in problem else "run it without distlab"
+            )
+            return "unsupported", f"the program {problem}; {advice}"
+        status = int(detail)
+        if ran_no_tests(self._output.text(), status):
+            return "no tests", "no tests ran"
+        return ("failed", self._output.message(status)) if status else ("passed", "")
+
+
+def _redirect_files(environment: dict[str, str], folder: Path) -> None:
+    """Move Java's temporary files, and pytest's cache, with which one run would change the next."""
+    options = {"JAVA_TOOL_OPTIONS": f"-Djava.io.tmpdir={folder}", "PYTEST_ADDOPTS": f"-o cache_dir={folder}/.pytest"}
+    for name, option in options.items():
+        environment[name] = f"{option} {environment.get(name, '')}".rstrip()
+
+
+def _prints_stacks(target: Target, first_thread: str) -> bool:
+    """Return whether the program is Java or written in Go. SIGQUIT makes most others dump core."""
+    if "(java)" in first_thread:
+        return True
+    name = target.command[0]
+    path = name if "/" in name else shutil.which(name, path=target.environment.get("PATH")) or name
+    with (
+        suppress(OSError, ValueError),
+        (target.cwd / path).open("rb") as file,
+        mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as content,
+    ):
+        return content.find(b"\xff Go buildinf:") >= 0
+    return False

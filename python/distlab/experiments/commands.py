@@ -1,0 +1,93 @@
+"""Runs any command in virtual time with many seeds."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from contextlib import closing
+from typing import Any
+
+from .. import units
+from ..processes.command import Command
+from ..units import Duration
+from ._commands.progress import Progress
+from ._commands.request import CPU_LIMIT, SEEDS, TIME_LIMIT, Request
+from ._commands.result import CommandRuns
+
+__all__ = ["CommandRuns", "run_command"]
+
+
+def run_command(
+    command: Command,
+    seeds: int = SEEDS,
+    *,
+    seed: int = 0,
+    cwd: str | os.PathLike[str] = ".",
+    env: Mapping[str, str] | None = None,
+    time_limit: Duration = TIME_LIMIT,
+    cpu_limit: Duration = CPU_LIMIT,
+    max_failures: int | None = None,
+    yields: bool = True,
+    jobs: int | None = None,
+    executor: Any = None,
+    progress: bool = False,
+) -> CommandRuns:
+    """Run a command in virtual time with many seeds to find a flaky test, as ``distlab run`` does.
+
+    The seed chooses the schedule of the threads and all random numbers. A run fails if its exit status is not 0, in a
+    deadlock, and at the time limit. After Ctrl+C, the result so far is returned. This needs Linux on x86-64.
+
+    Parameters
+    ----------
+    command : path or sequence of str
+        A program and its arguments. ``go test`` and ``go run`` are built once, outside virtual time.
+    seeds, seed : int
+        The number of runs, and the first of their consecutive seeds.
+    cwd : path
+        The working directory, which all runs share. Each has a ``TMPDIR`` of its own.
+    env : mapping of str to str, optional
+        Additions to the program's environment, which has few of the caller's variables.
+    time_limit : duration
+        The virtual time after which a run fails.
+    cpu_limit : duration
+        The CPU time that a run may use within one virtual second. A run that needs more has no verdict.
+    max_failures : int, optional
+        Stop after this many failures.
+    yields : bool
+        Whether ``go test`` and ``go run`` get seeded yields at locks, channel operations and ``go`` statements.
+    jobs : int, optional
+        The number of runs at a time. The default is the number of cores, or of the executor's workers.
+    executor : concurrent.futures.Executor, optional
+        Makes the runs, as for :func:`distlab.swarm`. Its workers need the program and ``cwd`` at the same paths. Go
+        programs are built in ``/tmp``, so ``go test`` and ``go run`` need workers on this machine.
+    progress : bool
+        Whether to report progress on standard error.
+
+    Returns
+    -------
+    CommandRuns
+        It is true if all seeds passed, so a test can ``assert`` it.
+
+    Examples
+    --------
+    >>> dl.run_command(["sleep", "600"], seeds=5)
+    5 seeds: 5 passed, 0 failed
+    >>> result = dl.run_command(["sh", "-c", "echo no leader; exit 3"], seeds=2)
+    >>> result.failures[0].message
+    'exit status 3: no leader'
+    """
+    request = Request(
+        command=command,
+        seeds=seeds,
+        seed=seed,
+        cwd=cwd,
+        env={} if env is None else env,
+        time_limit=time_limit,
+        cpu_limit=cpu_limit,
+        max_failures=max_failures,
+        yields=yields,
+        jobs=jobs,
+        executor=executor,
+    )
+    with closing(Progress()) as line:
+        return request.run(line.show if units.flag(progress, "progress") else lambda _text: None)
