@@ -33,7 +33,7 @@ def _at_start(file: str, function: str, code: str = _YIELD) -> _Patch:
 
 
 def _at_end(file: str, function: str) -> _Patch:
-    return _Patch(file, rf"^(func {re.escape(function)}\(.*\{{\n(?:.*\n)*?)\}}", rf"\1{_YIELD} }}")
+    return _Patch(file, rf"^(func {re.escape(function)}\(.*\n(?:.*\n)*?)\}}", rf"\1{_YIELD} }}")
 
 
 def _yield_patches() -> Iterator[_Patch]:
