@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import os
 import tempfile
+import warnings
 from collections.abc import Sequence
 from contextlib import closing
 from pathlib import Path
@@ -40,6 +41,7 @@ def _parser() -> Parser:
     ):
         add(flag, type=_duration, default=default, metavar="T", help=f"{text} (default: {default})")
     add("--env", action="append", default=[], metavar="NAME[=VALUE]", help="set a variable, or pass on yours")
+    add("--clean-env", action="store_true", help="take no variables from your environment but PATH and HOME")
     add("--no-yields", action="store_true", help="build go test and go run without seeded yields")
     add("--out", type=Path, metavar="FOLDER", help="the folder for the output of failed seeds (default: a new one)")
     add("command", nargs=argparse.REMAINDER, metavar="COMMAND", help="a program and its arguments")
@@ -54,7 +56,12 @@ def main(arguments: Sequence[str]) -> Status:
         _make_folder(flags.out)
     is_single = request.seeds == 1
     try:
-        with closing(Progress(rewrites=not is_single)) as progress, closing(_Echo(progress)) as echo:
+        with (
+            closing(Progress(rewrites=not is_single)) as progress,
+            closing(_Echo(progress)) as echo,
+            warnings.catch_warnings(),
+        ):
+            warnings.showwarning = lambda message, *_args, **_kwargs: show_error(f"distlab: warning: {message}")
             result = request.run(progress.show, echo.write if is_single else None)
     except (ParameterError, ParameterTypeError) as error:
         if error.parameter != "command" and error.parameter in flags:
@@ -85,6 +92,7 @@ def _request(flags: argparse.Namespace) -> Request:
         max_failures=flags.max_failures,
         yields=not flags.no_yields,
         jobs=flags.jobs,
+        inherits=not flags.clean_env,
     )
 
 

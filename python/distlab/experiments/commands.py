@@ -70,6 +70,7 @@ def run_command(
 
     Examples
     --------
+    >>> import distlab as dl
     >>> dl.run_command(["sleep", "600"], seeds=5)
     5 seeds: 5 passed, 0 failed
     >>> result = dl.run_command(["sh", "-c", "echo no leader; exit 3"], seeds=2)

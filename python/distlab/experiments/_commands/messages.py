@@ -19,15 +19,16 @@ _CRASHES = [
 ]
 _ERRORS = [
     r"^(?:FAILED|ERROR) (\S+\.py\b.*)",  # pytest without tracebacks
-    r"^thread '.*'(?: \(\d+\))? (panicked at .*?):?\n(.*)",  # Rust
-    r"^\S+: (\S+:\d+: .*Assertion .* failed)",  # C
+    r"thread '.*'(?: \(\d+\))? (panicked at .*?):?\n(.*)",  # Rust
+    r": (\S+:\d+: .*Assertion .* failed)",  # C
     r"^terminate called after throwing an instance of '(.*)'(?:\n +what\(\): +(.*))?",  # C++
-    r'^Exception in thread ".*?" (.*)',  # Java
-    r"^ *not ok \d+ (?:- )?(.*)",  # TAP
+    r'Exception in thread ".*?" (.*)',  # Java
+    r"^ *(not ok) \d+ (?:- )?(.*)",  # TAP
     r"^ *([\w.]*(?:Error|Exception)(?: \[\w+\])?: .*)\n(?:.*\n){0,40}?\s+at ",  # Node.js, JUnit
 ]
 _NO_TESTS = {
-    0: r"^testing: warning: no tests to run$|^test result: ok\. 0 passed; 0 failed; \d+ ignored; 0 m|^Ran 0 tests in ",
+    0: r"^testing: warning: no tests to run$|^test result: ok\. 0 passed; 0 failed; \d+ ignored; 0 m"
+    r"|^Ran 0 tests in |^[#\u2139] tests 0$",
     5: r"^=* ?(?:no tests ran|\d+ deselected).* in \d|^NO TESTS RAN",
 }
 _SOME_TESTS = r"^test result: ok\. [1-9]|^Ran [1-9]\d* tests? in |(?<!no tests to run\n)^PASS$"
@@ -55,10 +56,15 @@ def normalized(message: str) -> str:
 
 
 def ran_no_tests(output: str, status: int) -> bool:
-    """Return whether a test runner of Go, Rust or Python says that it has selected no test."""
+    """Return whether a test runner of Go, Rust, Python or Node.js says that it has selected no test."""
     if status not in _NO_TESTS or not re.search(_NO_TESTS[status], output, re.MULTILINE):
         return False
     return not re.search(_SOME_TESTS, output, re.MULTILINE)
+
+
+def is_port_in_use(message: str) -> bool:
+    """Return whether a failure is that of binding a port."""
+    return re.search(r"(?i)address (already )?in use|EADDRINUSE", message) is not None
 
 
 def known_message(output: str) -> str:

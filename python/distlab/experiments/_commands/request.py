@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
 import shutil
 import sys
 import uuid
@@ -13,24 +12,21 @@ from pathlib import Path
 from typing import Any
 
 from ... import _core, units
-from ...errors import ParameterError, ParameterTypeError
+from ...errors import ParameterError
 from ...processes import go_build
 from ...processes.command import Command, _interpreter, _is_file, _words
-from ...processes.environment import fixed_environment
 from ...units import Duration
 from .._executors import checked
 from .folders import private_folder
 from .result import CommandRuns
 from .search import Search
-from .tracing import Job, Monitor
+from .tracing import Job, Monitor, identity
+from .variables import checked_variables, variable_flags, with_environments
 
 SEEDS = 100
 TIME_LIMIT = "1h"
 CPU_LIMIT = "60s"
 MAX_JOBS = 1024
-
-_SECRET = re.compile(r"TOKEN|SECRET|PASSW|CREDENTIAL|AUTH|_KEY$", re.IGNORECASE)
-"""The variables whose values stay out of reports, since those end up in the logs of CI."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -48,41 +44,37 @@ class Request:
     jobs: int | None
     cwd: str | os.PathLike[str] = "."
     executor: Any = None
+    inherits: bool = True
 
     def run(self, progress: Callable[[str], object], echo: Callable[[str], object] | None = None) -> CommandRuns:
         """Return the result, which is partial after Ctrl+C. ``echo`` receives the output as it is written."""
-        words, cwd, given = _words(self.command), _folder(self.cwd), _variables(self.env)
+        words, cwd, given = _words(self.command), _folder(self.cwd), checked_variables(self.env)
         first = units.seed(self.seed)
         seeds = range(first, first + units.count(self.seeds, "seeds", most=min(2**64 - first, sys.maxsize)))
         limits = units.positive(self.time_limit, "time_limit"), units.positive(self.cpu_limit, "cpu_limit")
         max_failures = None if self.max_failures is None else units.count(self.max_failures, "max_failures")
         jobs = None if self.jobs is None else units.count(self.jobs, "jobs", most=MAX_JOBS)
         yields, executor = units.flag(self.yields, "yields"), checked(self.executor)
-        if not hasattr(_core, "TracedCommand"):
-            raise ParameterError("command", words, problem="virtual time needs Linux on x86-64")
+        if problem := _core.Router.virtual_clock_problem():
+            raise ParameterError("command", words, problem=problem)
         command = _executable(words, cwd, given.get("PATH"))
         with private_folder("build") as folder:
             built = go_build.build(command, cwd, folder, yields=yields)
-            targets, named = [], dict(given)
-            for target in [go_build.Target("", command, cwd, {})] if built is None else built:
-                whole, taken = fixed_environment(target.command, target.cwd)
-                targets.append(target._replace(environment=_merged(whole, given) | target.environment))
-                named = taken | named
-            result = CommandRuns([*self._flags(named), "--", *words])
-            job = Job(targets, *limits, folder / uuid.uuid4().hex)
+            targets = [go_build.Target("", command, cwd, {})] if built is None else built
+            targets, named = with_environments(targets, given, inherits=self.inherits)
+            result = CommandRuns([*self._flags(), *variable_flags(named), "--", *words])
+            job = Job(targets, *limits, folder / uuid.uuid4().hex, identity(folder.parent))
             job.marker.touch()
             Search(job, result, executor, jobs, Monitor(echo), progress).run(seeds, max_failures)
         return result
 
-    def _flags(self, variables: Mapping[str, str]) -> list[str]:
+    def _flags(self) -> list[str]:
         """Return the flags of ``distlab run`` on which the run of a seed depends."""
         flags = [] if self.yields else ["--no-yields"]
         limits = ("--time-limit", self.time_limit, TIME_LIMIT), ("--cpu-limit", self.cpu_limit, CPU_LIMIT)
         for flag, value, default in limits:
             if (limit_ns := units.positive(value, flag)) != units.positive(default, flag):
                 flags += [flag, value if isinstance(value, str) else f"{units.seconds(limit_ns):.15g}"]
-        for name, value in sorted(variables.items()):
-            flags += ["--env", name if _SECRET.search(name) else f"{name}={value}"]
         return flags
 
 
@@ -90,23 +82,6 @@ def _folder(value: object) -> Path:
     if not (folder := units.path(value, "cwd")).is_dir():
         raise ParameterError("cwd", value, "a folder that exists")
     return folder.absolute()
-
-
-def _variables(env: object) -> dict[str, str]:
-    if not isinstance(env, Mapping) or not all(isinstance(text, str) for pair in env.items() for text in pair):
-        raise ParameterTypeError("env", env, "a mapping of names to values, all as text")
-    for name, value in env.items():
-        if not (name.isascii() and name.isidentifier()) or "\0" in value:
-            raise ParameterError("env", name, "a name of letters, digits and underscores, and a value without NUL")
-    return dict(env)
-
-
-def _merged(fixed: dict[str, str], given: dict[str, str]) -> dict[str, str]:
-    """Return the environment that results if the given variables are taken from the caller's."""
-    merged = {name: value for name, value in fixed.items() if name != "TMPDIR"} | given
-    if "JAVA_TOOL_OPTIONS" in given:
-        merged["JAVA_TOOL_OPTIONS"] = f"-XX:-UsePerfData {given['JAVA_TOOL_OPTIONS']}".rstrip()
-    return merged
 
 
 def _executable(words: list[str], cwd: Path, search_path: str | None) -> list[str]:

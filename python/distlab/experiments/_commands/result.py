@@ -18,8 +18,8 @@ MAX_LISTED = 10
 _ADVICE = {
     "unsupported": "This says nothing about the program's correctness.",
     "no tests": "Check the folder, and the pattern that selects the tests.",
-    "unconfirmed": "These seeds failed beside others, but not alone. They may share a file or a port: use $TMPDIR and "
-    "port 0, or --jobs 1.",
+    "unconfirmed": "These seeds did not fail alone, or found a port in use. Seeds share files and ports: "
+    "use $TMPDIR and port 0, or --jobs 1.",
 }
 
 
@@ -66,7 +66,7 @@ class CommandRuns:
         The failures, grouped by their message without its numbers. The largest group is first.
     undecided : list
         The runs without a verdict. Their ``outcome`` is ``"unsupported"`` (by virtual time), ``"no tests"``, or
-        ``"unconfirmed"`` (it failed beside other seeds, but not alone).
+        ``"unconfirmed"`` (it failed beside other seeds but not alone, or it found a port in use).
     notices : list of str
         The reasons why a run may not repeat.
     stopped : str or None

@@ -5,12 +5,14 @@ from __future__ import annotations
 import uuid
 from collections.abc import Callable
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
+from contextlib import suppress
 from dataclasses import replace
 from itertools import islice
 from typing import Any
 
 from ..._process import cores
 from .._executors import worker_count
+from .messages import is_port_in_use
 from .result import MAX_LISTED, CommandRuns, SeedRun
 from .tracing import Job, Monitor, run_seed
 
@@ -55,6 +57,8 @@ class Search:
                 self._confirm_failures()
         except KeyboardInterrupt as interrupt:
             self._result.stopped, self._result._interrupt = "interrupted", interrupt
+            if position := self._position():
+                self._result.notices.append(f"interrupted with {position}")
             for seed in sorted(self._early):
                 self._record(self._early[seed])
             if self._was_parallel and any(group[0].repeats is None for group in self._result.groups):
@@ -63,7 +67,8 @@ class Search:
             self._monitor.is_cancelled = True
             for future in self._running:
                 future.cancel()
-            self._threads.shutdown()
+            with suppress(KeyboardInterrupt):  # a second Ctrl+C must not cost the report
+                self._threads.shutdown()
 
     def _submit(self, seed: int) -> None:
         self._was_parallel |= bool(self._running)
@@ -73,11 +78,14 @@ class Search:
             # Dask would answer a second call with the same arguments from its cache.
             self._running.add(self._executor.submit(_run_task, self._job, seed, uuid.uuid4().hex))
 
+    def _position(self) -> str:
+        oldest = min(self._monitor.times.copy().items(), default=None)
+        return f"seed {oldest[0]} at {oldest[1]:.1f} s of virtual time" if oldest else ""
+
     def _wait(self, activity: str) -> list[SeedRun]:
         """Return the next runs that end, and report progress meanwhile."""
         while True:
-            oldest = min(self._monitor.times.copy().items(), default=None)
-            self._progress(activity + (f"; seed {oldest[0]} is at {oldest[1]:.1f} s of virtual time" if oldest else ""))
+            self._progress("; ".join(filter(None, [activity, self._position()])))
             done, self._running = wait(self._running, POLL_SECONDS, FIRST_COMPLETED)
             if done:
                 return [future.result() for future in done]
@@ -128,14 +136,17 @@ class Search:
         """Run a failed seed alone, update its record, and return whether it failed alike."""
         result, again = self._result, self._alone(run.seed)
         index = result.failures.index(run)
-        if again.key == run.key or not self._was_parallel:
-            result.failures[index] = replace(run, repeats=again.key == run.key)
-        elif again.outcome == "failed":  # another seed may have caused the first message
-            result.failures[index] = replace(self._within_budget(again), repeats=self._alone(run.seed).key == again.key)
-        else:
+        # A closed connection keeps its port for a minute of real time, so that a seed alone still meets the others.
+        port_in_use = is_port_in_use(again.message)
+        repeats = again.key == run.key and not port_in_use
+        if port_in_use or (self._was_parallel and again.outcome != "failed"):
             result.undecided.append(replace(result.failures.pop(index), outcome="unconfirmed", repeats=False))
             result.undecided.sort(key=lambda run: run.seed)
-        return again.key == run.key
+        elif repeats or not self._was_parallel:
+            result.failures[index] = replace(run, repeats=repeats)
+        else:  # another seed may have caused the first message
+            result.failures[index] = replace(self._within_budget(again), repeats=self._alone(run.seed).key == again.key)
+        return repeats
 
     def _alone(self, seed: int) -> SeedRun:
         self._submit(seed)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import codecs
 import mmap
+import platform
 import shutil
 import signal
 from collections.abc import Callable
@@ -17,6 +18,7 @@ from .folders import private_folder
 from .messages import ran_no_tests
 from .output import Output
 from .result import Outcome, SeedRun
+from .variables import for_run
 
 STACK_DUMP_NS = 2_000_000_000
 """The virtual time in which a runtime must print its stacks."""
@@ -36,6 +38,15 @@ class Job:
     cpu_limit_ns: int
     marker: Path
     """A file whose removal cancels the runs, also in other processes that can see it."""
+    marker_place: object
+    """The :func:`identity` of the temporary folder above the marker's, by which a worker knows that it can."""
+
+
+def identity(folder: Path) -> object:
+    """Return a value that differs if a path means another folder, as on another machine or in a container."""
+    with suppress(OSError):
+        return platform.node(), folder.stat().st_dev, folder.stat().st_ino
+    return None
 
 
 @dataclass
@@ -71,7 +82,7 @@ class _Trace:
 
     def __init__(self, job: Job, seed: int, monitor: Monitor) -> None:
         self._job, self._seed, self._monitor = job, seed, monitor
-        self._sees_marker = job.marker.exists()
+        self._sees_marker = identity(job.marker.parents[1]) == job.marker_place
         self._decoder = codecs.getincrementaldecoder("utf-8")("backslashreplace")
         self._output = Output()
         self._notices: list[str] = []
@@ -80,18 +91,16 @@ class _Trace:
     def run(self, target: Target) -> SeedRun:
         job = self._job
         with private_folder(self._seed) as folder:
-            environment = {"TMPDIR": str(folder), **target.environment}
-            _redirect_files(environment, folder)
-            variables = sorted(environment.items())
+            variables = for_run(target.environment, folder)
             command = _core.TracedCommand(target.command, str(target.cwd), variables, self._seed, job.cpu_limit_ns)
             with closing(command):
                 state, detail = self._advance(command, job.limit_ns)
                 time = units.seconds(job.limit_ns if state == "time limit" else self._now_ns)
                 notices = tuple(self._notices)
                 threads = tuple(command.threads()) if state in ("deadlock", "time limit") else ()
-                if threads and _prints_stacks(target, threads[0]):
-                    self._write("\n[distlab: stacks after SIGQUIT]\n")
-                    command.signal(signal.SIGQUIT)
+                if threads and (request := _stack_signal(target, threads[0])):
+                    self._write(f"\n[distlab: stacks after {request.name}]\n")
+                    command.signal(request)
                     self._advance(command, self._now_ns + STACK_DUMP_NS)
         self._write(self._decoder.decode(b"", final=True))
         outcome, message = self._verdict(state, detail)
@@ -134,17 +143,16 @@ class _Trace:
         return ("failed", self._output.message(status)) if status else ("passed", "")
 
 
-def _redirect_files(environment: dict[str, str], folder: Path) -> None:
-    """Move Java's temporary files, and pytest's cache, with which one run would change the next."""
-    options = {"JAVA_TOOL_OPTIONS": f"-Djava.io.tmpdir={folder}", "PYTEST_ADDOPTS": f"-o cache_dir={folder}/.pytest"}
-    for name, option in options.items():
-        environment[name] = f"{option} {environment.get(name, '')}".rstrip()
+def _stack_signal(target: Target, first_thread: str) -> signal.Signals | None:
+    """Return the signal that makes the program print its stacks without writing a core file, if one is known."""
+    import resource  # only on Unix
+
+    if "(python" in first_thread or "(pytest)" in first_thread:
+        return signal.SIGABRT if resource.getrlimit(resource.RLIMIT_CORE)[0] == 0 else None
+    return signal.SIGQUIT if "(java)" in first_thread or _is_go(target) else None
 
 
-def _prints_stacks(target: Target, first_thread: str) -> bool:
-    """Return whether the program is Java or written in Go. SIGQUIT makes most others dump core."""
-    if "(java)" in first_thread:
-        return True
+def _is_go(target: Target) -> bool:
     name = target.command[0]
     path = name if "/" in name else shutil.which(name, path=target.environment.get("PATH")) or name
     with (
