@@ -26,7 +26,7 @@ class LogIndex:
     def __init__(self, paths: Mapping[str, Path], *, is_exact: bool) -> None:
         self._is_exact = is_exact
         self.paths = dict(paths)
-        self._sampled_ns = -1
+        self.sampled_ns = -1
         # For each growth of a log: its earliest and its latest possible time, and the new size in bytes.
         self._growths = {node: (array("q", [-1]), array("q", [-1]), array("q", [0])) for node in paths}
         self._files = []  # they stay open, since a seek is much faster than a stat and is needed at every instant
@@ -40,10 +40,10 @@ class LogIndex:
         """Record the size of each log that has grown since the previous call."""
         for descriptor, (before, after, sizes) in self._files:
             if (size := os.lseek(descriptor, 0, os.SEEK_END)) > sizes[-1]:
-                before.append(now_ns if self._is_exact else self._sampled_ns)
+                before.append(now_ns if self._is_exact else self.sampled_ns)
                 after.append(now_ns)
                 sizes.append(size)
-        self._sampled_ns = now_ns
+        self.sampled_ns = now_ns
 
     def written(self, node: str, start_ns: int, end_ns: int) -> range:
         """Return the offsets of the bytes that a node may have written from ``start_ns`` to ``end_ns``, inclusive."""

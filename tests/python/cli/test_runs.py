@@ -1,6 +1,8 @@
 """Tests of ``distlab test`` as a process: its output, its files, series of tests, and signals."""
 
 import json
+import os
+import re
 import runpy
 import shlex
 import shutil
@@ -13,6 +15,9 @@ from pathlib import Path
 import pytest
 
 from distlab import _core
+from distlab.cli.commands import main
+from distlab.cli.testing import progress
+from support.node_programs import source
 from support.paths import CASE_FILES
 from support.tiers import slow
 
@@ -147,3 +152,79 @@ def test_a_signal_leaves_no_process_and_no_verdict(flags, name, status, tmp_path
     assert "Traceback" not in output
     assert not Path("store/latest/results.json").exists()
     wait_for(lambda: len(left_behind(tmp_path)) == 1)
+
+
+@pytest.mark.parametrize("flags", [slow(""), "--clock virtual", slow("--clock virtual --test-count 9 --jobs 3")])
+@pytest.mark.thorough
+def test_ctrl_c_leaves_a_history_and_a_report_that_is_no_pass(flags):
+    words = command("open('busy', 'w').close()", f"--time-limit 10000 {flags}")
+    previous = signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job would pass on SIG_IGN
+    with subprocess.Popen(words, stderr=subprocess.PIPE, text=True, process_group=0) as child:
+        try:
+            signal.signal(signal.SIGINT, previous)
+            wait_for(Path("store/latest/nodes/n0/busy").exists)
+            os.killpg(child.pid, signal.SIGINT)
+            output = child.communicate(timeout=60)[1]
+        finally:
+            child.kill()
+    assert child.returncode == 130, output
+    (folder,) = Path("store/echo").glob("2*")
+    assert f"{folder}/index.html" in output
+    assert ":invoke" in (folder / "history.edn").read_text()
+    report = (folder / "index.html").read_text()
+    assert "distlab test: unknown" in report and "was interrupted" in report
+
+
+@pytest.mark.thorough
+def test_progress_is_printed_while_a_node_keeps_time_from_passing(monkeypatch, tmp_path):
+    def show(line):
+        if re.fullmatch(r"seed 1, running for \d+ s: at 0\.\d+ of 0.3 s of virtual time", line):
+            with flag.open("r+b") as file:
+                file.write(b"1")
+
+    flag = tmp_path / "shown"
+    flag.write_bytes(b"0")
+    monkeypatch.setattr(progress, "show_error", lambda line: Path("store/latest/nodes/n0/busy").exists() and show(line))
+    monkeypatch.setattr(progress, "_FIRST_SECONDS", 0.01)
+    monkeypatch.setattr(progress, "_MAX_SECONDS", 0.01)
+    statement = f"""import mmap; file = open({str(flag)!r}, "r+b"); shown = mmap.mmap(file.fileno(), 1); open("busy", "w")
+        while shown[:] == b"0": pass"""
+    assert main(command(statement, "--clock virtual --seed 1")[len(DISTLAB) :]) == 0
+
+
+FLOODING = """
+seen = set()
+
+def on_read(request):
+    reply(request, messages=list(seen))
+
+def on_broadcast(request):
+    value = request["body"]["message"]
+    if value not in seen or sys.argv[1] == "forgets":
+        seen.add(value)
+        for other in range(int(sys.argv[2])):
+            send(f"n{other}", type="broadcast", message=value)
+    if "msg_id" in request["body"]:
+        reply(request)
+"""
+
+
+def flood(habit, nodes, flags):
+    words = command("", f"-w broadcast --clock virtual --seed 1 --node-count {nodes} {flags} -- {habit} {nodes}")
+    Path("my node.py").write_text(source(FLOODING))
+    return run(words)
+
+
+@pytest.mark.thorough
+def test_a_message_storm_is_named_and_leaves_a_report():
+    status, output = flood("forgets", 3, "--time-limit 5")
+    assert (status, results()["valid"]) == (255, "unknown")
+    assert "message storm" in output and "message storm" in Path("store/latest/index.html").read_text()
+    assert ":broadcast" in Path("store/latest/history.edn").read_text()
+
+
+@pytest.mark.slow
+def test_many_different_messages_are_no_storm():
+    status, output = flood("remembers", 25, "--time-limit 0.7 --rate 500")
+    assert status == 0, output
+    assert results()["net"]["servers"]["msg-count"] > 80_000

@@ -6,21 +6,27 @@ import multiprocessing
 import os
 import shutil
 import signal
+import sys
 import threading
 import traceback
 from collections import deque
-from collections.abc import Generator
+from collections.abc import Collection, Generator
 from importlib import import_module
 from itertools import islice
 from multiprocessing.connection import Connection, wait
+from pathlib import Path
 
 from .. import store
 from ..status import STOP_SIGNALS, Status
+from ..terminal import show_error
 from .run import Outcome, run_test
 from .settings import Settings
 
 _CLEANUP_SECONDS = 3
 """The time that a cancelled worker has to stop its nodes, before it is killed with them."""
+
+_REPORT_SECONDS = 60
+"""The time that an interrupted worker has to write its report."""
 
 
 def in_sequence(settings: Settings) -> Generator[Outcome, None, None]:
@@ -28,7 +34,11 @@ def in_sequence(settings: Settings) -> Generator[Outcome, None, None]:
     for seed in settings.seeds:
         folder = store.new_folder(settings.store, settings.workload)
         store.link_latest(folder)  # now, so that an interrupted test does not leave the link at an earlier verdict
-        yield run_test(settings, seed, folder)
+        try:
+            yield run_test(settings, seed, folder)
+        except KeyboardInterrupt:
+            _show_report(folder)
+            raise
 
 
 def in_parallel(settings: Settings) -> Generator[Outcome, None, None]:
@@ -59,12 +69,29 @@ def in_parallel(settings: Settings) -> Generator[Outcome, None, None]:
                 if worker.pipe in ready and worker.collect().status != Status.VALID:
                     seeds = iter(())
     finally:
+        _stop(workers, linked)
+
+
+def _stop(workers: Collection[_Worker], kept: _Worker | None) -> None:
+    """End the workers. The one that is kept writes its report, and the folders of the others are removed."""
+    try:
         for worker in workers:
-            worker.process.terminate()
+            worker.send(signal.SIGTERM if worker is kept else signal.SIGUSR1)
         for worker in workers:
-            worker.join()
-            if worker is not linked:
+            if worker is not kept:
+                worker.join()
                 shutil.rmtree(worker.folder, ignore_errors=True)
+        if kept is not None and kept in workers:
+            kept.join(_REPORT_SECONDS)
+            _show_report(kept.folder)
+    finally:  # a second Ctrl+C does not wait
+        for worker in workers:
+            worker.process.kill()
+
+
+def _show_report(folder: Path) -> None:
+    if (report := folder / store.REPORT).exists():
+        show_error(f"report          {report}")
 
 
 class _Worker:
@@ -88,9 +115,10 @@ class _Worker:
         """Run the test in the child, and send its outcome to the parent."""
         try:
             threading.Thread(target=_exit_with_parent, daemon=True).start()
+            _stop_on_first_signal()
             signal.pthread_sigmask(signal.SIG_UNBLOCK, STOP_SIGNALS)
             sender.send(run_test(settings, self.seed, self.folder))
-        except KeyboardInterrupt:
+        except (KeyboardInterrupt, SystemExit):
             pass
         except BaseException:
             sender.send(self._failure(f"{traceback.format_exc()}distlab: internal error; there is no verdict"))
@@ -107,15 +135,38 @@ class _Worker:
         self.join()
         return outcome
 
-    def join(self) -> None:
+    def send(self, number: int) -> None:
+        """Send a signal to the process, unless it has ended."""
+        if self.process.pid is not None and self.process.is_alive():
+            os.kill(self.process.pid, number)
+
+    def join(self, seconds: float = _CLEANUP_SECONDS) -> None:
         """Wait for the process to end, and kill it if it does not."""
-        self.process.join(_CLEANUP_SECONDS)
+        self.process.join(seconds)
         self.process.kill()
         self.process.join()
         self.pipe.close()
 
     def _failure(self, reason: str) -> Outcome:
         return Outcome(self.seed, self.folder, Status.ERROR, {"reason": reason}, {})
+
+
+def _stop_on_first_signal() -> None:
+    """Let a stop signal interrupt the test only once, since the terminal and the parent both send one.
+
+    SIGUSR1 cancels the test, which then writes no report.
+    """
+    received: list[int] = []
+
+    def interrupt(number: int, _frame: object) -> None:
+        received.append(number)
+        if len(received) == 1:
+            raise KeyboardInterrupt
+
+    signal.signal(signal.SIGUSR1, lambda *_: sys.exit())
+    for number in STOP_SIGNALS:
+        if number == signal.SIGTERM or signal.getsignal(number) != signal.SIG_IGN:
+            signal.signal(number, interrupt)
 
 
 def _exit_with_parent() -> None:
