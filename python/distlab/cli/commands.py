@@ -17,8 +17,8 @@ from .terminal import show, show_error
 
 COMMANDS = {
     "test": ("distlab.cli.testing.command", "test a program that speaks Maelstrom's protocol"),
-    "run": ("distlab.cli.run", "run any command in virtual time with many seeds, to find a flaky test"),
     "check": ("distlab.cli.check", "check a recorded history against a consistency model"),
+    "run": ("distlab.cli.run", "run any command in virtual time with many seeds, to find a flaky test"),
     "serve": ("distlab.cli.serve", "print the path of the latest test's report, which needs no server"),
     "assignment": ("distlab.cli.assignment", "write the task, skeleton and tests of an assignment"),
     "grade": ("distlab.cli.grade", "grade submissions of an assignment"),

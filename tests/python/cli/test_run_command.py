@@ -15,7 +15,7 @@ import pytest
 
 import distlab as dl
 from distlab.cli.commands import main
-from distlab.experiments._commands import progress, search
+from distlab.experiments._commands import progress, search, tracing
 from support.executors import EXECUTORS
 from support.paths import ROOT
 from support.process_table import eventually
@@ -144,6 +144,11 @@ def test_outputs_are_saved_within_a_budget_and_notices_are_printed_once(monkeypa
     first, second = (Path(f"logs/seed-{seed}.log").read_text() for seed in range(2))
     assert first.startswith("1\n2\n") and "only the end" in second and "2999\n3000" in second
     assert capsys.readouterr().out.count("reads /proc/uptime") == 1
+
+
+def test_endless_output_ends_without_a_verdict(monkeypatch):
+    monkeypatch.setattr(tracing, "MAX_OUTPUT", 1000)
+    assert "printed over 1,000" in dl.run_command("yes", 1).undecided[0].message
 
 
 def test_progress_is_reported(monkeypatch, capsys):

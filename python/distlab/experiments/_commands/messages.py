@@ -13,6 +13,21 @@ _GO_FAIL = re.compile(r"\s*--- FAIL: (\S+)")
 _GO_LOG = re.compile(r"\s+\S+\.go:\d+: ")
 _GO_ACCESS = re.compile(r"(?im)^(?:previous )?(?:atomic )?(?:read|write) at .*\n((?:  .*\n)+)")
 
+_HINTS = (
+    "DATA RACE",
+    "FAIL",
+    "ERROR",
+    "rror",
+    "panic",
+    "Sanitizer",
+    "Traceback",
+    "Assert",
+    "Exception",
+    "throw",
+    "not ok",
+)
+"""Every known format has one of these. Searching for them first keeps long logs cheap."""
+
 _CRASHES = [
     r"^((?:panic|fatal error): .*?)(?: \[recovered.*)?$",  # Go
     r"^SUMMARY: (\w+Sanitizer: .*)",
@@ -69,6 +84,8 @@ def is_port_in_use(message: str) -> bool:
 
 def known_message(output: str) -> str:
     """Return the message of a failure in a known format, or an empty string."""
+    if not any(hint in output for hint in _HINTS):
+        return ""
     lines = _lines(output)
     text = "\n".join(lines) + "\n"
     message = _go_race(text) or _first(_CRASHES, text) or _go_test(lines) or _pytest(text) or _traceback(text)

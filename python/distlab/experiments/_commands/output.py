@@ -13,10 +13,11 @@ class Output:
 
     def __init__(self) -> None:
         self._head = self._tail = self._omitted_message = ""
-        self._omitted = 0
+        self._omitted = self.length = 0
 
     def add(self, text: str) -> None:
         """Append text."""
+        self.length += len(text)
         room = HEAD_LENGTH - len(self._head)
         self._head += text[:room]
         self._tail += text[room:]

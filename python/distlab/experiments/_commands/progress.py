@@ -5,7 +5,9 @@ from __future__ import annotations
 import shutil
 import sys
 import time
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from threading import Event, Thread
 
 TERMINAL_SECONDS = 1.0
 LOG_SECONDS = 10.0
@@ -35,6 +37,24 @@ class Progress:
         """Clear the terminal's line."""
         if self._rewrites and self._is_shown:
             _write("\r\x1b[K")
+
+
+@contextmanager
+def reporting(show: Callable[[str], object], text: str) -> Iterator[None]:
+    """Report one state for as long as a block runs."""
+    ended = Event()
+
+    def report() -> None:
+        while not ended.wait(TERMINAL_SECONDS):
+            show(text)
+
+    thread = Thread(target=report, daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        ended.set()
+        thread.join()
 
 
 def _write(text: str) -> None:

@@ -18,6 +18,7 @@ from ...processes.command import Command, _interpreter, _is_file, _words
 from ...units import Duration
 from .._executors import checked
 from .folders import private_folder
+from .progress import reporting
 from .result import CommandRuns
 from .search import Search
 from .tracing import Job, Monitor, identity
@@ -59,7 +60,8 @@ class Request:
             raise ParameterError("command", words, problem=problem)
         command = _executable(words, cwd, given.get("PATH"))
         with private_folder("build") as folder:
-            built = go_build.build(command, cwd, folder, yields=yields)
+            with reporting(progress, "building; the first build also compiles Go's standard library"):
+                built = go_build.build(command, cwd, folder, yields=yields)
             targets = [go_build.Target("", command, cwd, {})] if built is None else built
             targets, named = with_environments(targets, given, inherits=self.inherits)
             result = CommandRuns([*self._flags(), *variable_flags(named), "--", *words])

@@ -107,9 +107,8 @@ class Search:
                     self._early[run.seed] = self._within_budget(run)
             self._record(self._early.pop(seed))
         self._early.clear()
-        self._monitor.is_cancelled = True
-        wait(self._running)
-        self._running, self._monitor.is_cancelled = set(), False
+        while self._running and result.failures:  # a killed run could leave a lock file, which fails the next
+            self._wait(f"{result._counts()}; waiting for the seeds that have started")
 
     def _within_budget(self, run: SeedRun) -> SeedRun:
         self._output_length += len(run.output)

@@ -20,6 +20,9 @@ from .output import Output
 from .result import Outcome, SeedRun
 from .variables import for_run
 
+MAX_OUTPUT = 1_000_000_000
+"""The number of characters after which a run ends, since a loop that prints takes hardly any virtual time."""
+
 STACK_DUMP_NS = 2_000_000_000
 """The virtual time in which a runtime must print its stacks."""
 
@@ -115,6 +118,8 @@ class _Trace:
             self._write(self._decoder.decode(output))
             if state != "running":
                 return state, detail
+            if self._output.length > MAX_OUTPUT:
+                return "flood", ""
 
     def _check(self) -> None:
         if self._monitor.is_cancelled or (self._sees_marker and not self._job.marker.exists()):
@@ -131,6 +136,8 @@ class _Trace:
         if state == "time limit":
             limit = units.duration_text(units.seconds(self._job.limit_ns))
             return "failed", f"time limit: still running after {limit} of virtual time (--time-limit)"
+        if state == "flood":
+            return "unsupported", f"the program printed over {MAX_OUTPUT:,} characters, perhaps in an endless loop"
         if state == "unsupported":
             problem = detail.partition("; use the real clock")[0]
             advice = (
