@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import re
+import shutil
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -39,7 +40,14 @@ _DEFAULTS = {
     "LANG": "C.UTF-8",
     "TZ": "UTC",
     "DOTNET_EnableDiagnostics": "0",  # the debugger's thread blocks while it opens a named pipe
+    "DOTNET_ThreadPool_UnfairSemaphoreSpinLimit": "0",  # idle workers would spin for most of the CPU time
+    "DOTNET_TieredCompilation": "0",  # halves the CPU time of a test
+    "LSAN_OPTIONS": "detect_leaks=0",  # LeakSanitizer needs ptrace itself
+    "HOME": "/nonexistent",
 }
+
+_NODE_DEFAULTS = {"GOMAXPROCS": "4"}
+"""With two processors, of which one waits for input, Go would rarely run two handlers at once."""
 
 _PATH_BYTES = 4000
 """The length of every Go program's ``PATH``, unless the caller's is longer."""
@@ -56,7 +64,8 @@ def fixed_environment(command: Sequence[str], cwd: str | os.PathLike[str]) -> tu
 
 def node_environment(command: Sequence[str]) -> dict[str, str]:
     """Return the environment of a node. Unless it is a Go binary, it lacks only the variables of the session."""
-    return _environment(command, Path("/"), inherits=True)[0]  # the paths in a node's command are absolute
+    whole, _ = _environment(command, Path("/"), inherits=True)  # the paths in a node's command are absolute
+    return dict(sorted((_NODE_DEFAULTS | whole).items()))
 
 
 def _environment(command: Sequence[str], cwd: Path, *, inherits: bool) -> tuple[dict[str, str], dict[str, str]]:
@@ -71,6 +80,8 @@ def _environment(command: Sequence[str], cwd: Path, *, inherits: bool) -> tuple[
     if not is_go:
         kept |= _matching(_RUNTIME, names) | (names & {"HOME"})
         kept |= (names if inherits else _in_sources(files, cwd, names)) - session
+        if _is_javascript_without_home(files):
+            kept.discard("HOME")
     if not os.access("/tmp", os.W_OK):
         kept |= names & {"TMPDIR"}
     taken = {name: os.environ[name] for name in sorted(kept)}
@@ -96,10 +107,23 @@ def _starts_other_runtime(path: Path) -> bool:
     return path.name == "go" or path.suffix in (".py", ".js", ".rb", ".jar", ".dll")
 
 
+def _is_javascript_without_home(files: Sequence[Path]) -> bool:
+    """Return True for a Node.js program that does not need ``HOME``, which Node.js would copy to its heap.
+
+    The shim of a version manager needs it.
+    """
+    if not files or any(path.suffix not in (".js", ".mjs", ".cjs") for path in files):
+        return False
+    node = Path(shutil.which("node") or "").resolve()
+    return node.match("bin/node") and not _in_sources(files, files[0].parent, frozenset(["HOME", "homedir"]))
+
+
 def _in_sources(files: Sequence[Path], cwd: Path, names: frozenset[str]) -> frozenset[str]:
     """Return the names in the modules that a command may import: those in its folder, and next to its scripts."""
     folders = {cwd, *(path.parent for path in files if path.suffix in (".py", ".js", ".mjs", ".rb"))}
-    return frozenset().union(*(mentions(path, names).names for folder in folders for path in source_files(folder)))
+    sources = [path for folder in folders for path in source_files(folder)]
+    sources += [path for path in files if path.suffix in (".js", ".mjs", ".cjs")]  # a large folder is cut short
+    return frozenset().union(*(mentions(path, names).names for path in sources))
 
 
 def _padded(path: str) -> str:
