@@ -67,11 +67,18 @@ def _scheduler_patches(minor_version: int) -> Iterator[_Patch]:
     yield _at_start("runtime/debug.go", "GOMAXPROCS", "return distlabSwapProcs(n)")
     if minor_version >= 25:
         yield _at_start(proc, "sysmonUpdateGOMAXPROCS", "return")
+    yield _at_start("runtime/malloc.go", "mallocgc", "distlabChargeAllocation(size)")
+    yield _at_start(proc, "park_m", "distlab.debtNS += distlabParkCostNS")
+    yield _Patch(proc, r"(\tnow, pollUntil, _ := .*?)\b0\b", r"\1distlabSchedulerTime(pp)")
+    # The statistics of scheduling latency read the clock at every eighth switch.
+    yield _Patch(proc, r"if !gp.tracking \{", "if true {")
     yield _at_start(proc, "runqget", "distlabShuffle(pp)")
     yield _Patch(proc, r"^(const randomizeScheduler =) raceenabled", r"\1 true")
     yield _Patch(proc, r"^(const forcePreemptNS =) .*", r"\1 distlabTimeSliceNS")
     yield _Patch(proc, r"\tusleep\(delay\)", "\tdistlabSysmonSleep(delay)")
     yield _Patch(proc, r"\tsleep = next - now$", r"\g<0> + distlabSysmonLagNS")
+    # The tracer delivers a preemption signal only to a thread that spins, and Go would never send a second one.
+    yield _at_start("runtime/signal_unix.go", "preemptM", "mp.signalPending.Store(0)")
     yield _at_start(epoll, "netpoll", "if distlabWaitForTimer(delay) { return gList{}, 0 }")
     yield _at_start(epoll, "netpollBreak", "distlabEndWait()")
     yield _Patch("runtime/netpoll.go", r"\tnetpollAdjustWaiters\(1\)", r"\g<0>; distlabEndWait()")

@@ -6,11 +6,18 @@
 
 package runtime
 
-import _ "unsafe" // for go:linkname
+import "unsafe"
 
 const (
-	// A loop through yield points reads the clock this often, which costs virtual time and lets timers fire.
-	distlabPointsPerYield = 64
+	// Work costs virtual time, so that timers fire in a busy program. The cost does not depend on the yield rate.
+	// It is near the real cost, since a test that sends requests for five seconds does more work if work is cheaper.
+	distlabPointCostNS      = 100
+	distlabParkCostNS       = 4000
+	distlabAllocationCostNS = 100
+	distlabByteCostNS       = 3
+	// A yield point pays for the work so far with a sleep in this range. The rest is free, as is work before a wait.
+	distlabMinPaymentNS = 500 * 1000
+	distlabMaxPaymentNS = 2000 * 1000
 	// A stall lasts at most this long, and stalls take at most one part in distlabStallShare of the time.
 	distlabMaxStallUS = 2000
 	distlabStallShare = 50
@@ -22,14 +29,17 @@ const (
 
 // The tracer switches threads only at system calls and in spins, so the fields need no lock.
 var distlab struct {
-	random    uint64 // the state of SplitMix64
-	period    uint32 // the mean number of yield points between two yields
-	shuffles  bool   // whether the run queue is served in random order
-	points    uint32 // the number of yield points since the last yield
-	nextStall int64  // the earliest time of the next stall
-	procs     int    // the value of GOMAXPROCS that the program sees
-	waiting   bool   // whether a thread is in distlabWaitForTimer
-	woken     uint32 // the futex of that thread: 1 if the wait must end
+	random    uint64       // the state of SplitMix64
+	period    uint32       // the mean number of yield points between two yields
+	shuffles  bool         // whether the run queue is served in random order
+	visits    [1024]uint16 // the recent visits of yield points, by a hash of the call site
+	debtNS    uintptr      // the cost of work that is not yet paid
+	rounds    uint32       // the number of rounds of the scheduler
+	now       int64        // a recent reading of the clock
+	nextStall int64        // the earliest time of the next stall
+	procs     int          // the value of GOMAXPROCS that the program sees
+	waiting   bool         // whether a thread is in distlabWaitForTimer
+	woken     uint32       // the futex of that thread: 1 if the wait must end
 }
 
 // distlabInit chooses the kind of schedule. Some bugs need many switches, and others a long undisturbed run.
@@ -71,13 +81,16 @@ func distlabYield() {
 	if !mainStarted || gp != gp.m.curg || gp.m.p == 0 || !canPreemptM(gp.m) {
 		return
 	}
-	if distlab.points++; distlab.points >= distlabPointsPerYield {
-		distlab.points = 0
-		nanotime()
-		Gosched()
+	if distlab.debtNS += distlabPointCostNS; distlab.debtNS >= distlabMinPaymentNS {
+		ns := min(distlab.debtNS, distlabMaxPaymentNS)
+		distlab.debtNS = 0
+		distlabPause(uint32(ns / 1000))
 		return
 	}
-	if distlabBelow(distlab.period) != 0 {
+	// A hot call site yields less often. Otherwise most yields would be wasted in loops of libraries such as gob.
+	visits := &distlab.visits[distlabCallSite()%uintptr(len(distlab.visits))]
+	*visits = min(*visits+1, 1024)
+	if distlabBelow(distlab.period*uint32(1+*visits/16)) != 0 {
 		return
 	}
 	if distlabBelow(32) == 0 {
@@ -89,21 +102,54 @@ func distlabYield() {
 		turns = 2 << distlabBelow(6)
 	}
 	for ; turns > 0 && !runqempty(gp.m.p.ptr()); turns-- {
-		distlab.points = 0
 		goyield()
 	}
 }
 
+// distlabChargeAllocation ignores the size of small objects, so that the length of a path does not change the run.
+func distlabChargeAllocation(size uintptr) {
+	if !mainStarted {
+		return
+	}
+	distlab.debtNS += distlabAllocationCostNS + size&^1023*distlabByteCostNS
+}
+
+// distlabCallSite hashes enough return addresses to reach the caller of the patched function.
+//
+//go:noinline
+func distlabCallSite() (hash uintptr) {
+	for depth, fp := 0, getfp(); depth < 4 && fp != 0; depth++ {
+		frame := (*[2]uintptr)(unsafe.Pointer(fp))
+		fp, hash = frame[0], (hash+frame[1]-firstmoduledata.text)*0x9e3779b97f4a7c15
+	}
+	return hash >> 32
+}
+
 // distlabStall stops all goroutines briefly, as a busy machine does, so that timers can fire at a yield point.
 func distlabStall() {
-	now := nanotime()
-	if now < distlab.nextStall {
+	if distlab.now < distlab.nextStall {
 		return
 	}
 	us := 100 + distlabBelow(distlabMaxStallUS-100)
-	distlab.nextStall = now + int64(us)*1000*distlabStallShare
+	distlab.nextStall = distlab.now + int64(us)*1000*distlabStallShare
+	clear(distlab.visits[:])
+	distlabPause(us)
+}
+
+// distlabPause lets virtual time pass, and then runs the timers that are due and the other goroutines.
+func distlabPause(us uint32) {
 	usleep(us)
+	distlab.now = nanotime()
 	Gosched()
+}
+
+// distlabSchedulerTime returns the time for a round of the scheduler. Readings cost both virtual and real time, so
+// it is exact only if the scheduler may be about to sleep.
+func distlabSchedulerTime(pp *p) int64 {
+	if distlab.rounds++; distlab.rounds%64 == 0 || runqempty(pp) {
+		distlab.now = nanotime()
+	}
+	return distlab.now
 }
 
 // distlabShuffle moves a random goroutine to the head of the run queue, from which no other P can steal.
@@ -125,6 +171,10 @@ func distlabSysmonSleep(us uint32) {
 // distlabWaitForTimer replaces netpoll and returns true, unless a goroutine waits for a descriptor. It makes one
 // cheap system call where epoll needs two expensive ones. Like epoll it is up to 1 ms late, so close timers race.
 func distlabWaitForTimer(ns int64) bool {
+	if ns != 0 {
+		distlab.debtNS = 0
+		clear(distlab.visits[:])
+	}
 	if ns < 0 || netpollAnyWaiters() {
 		return false
 	}
