@@ -121,7 +121,7 @@ def _go_mentions(data: bytes, names: frozenset[str]) -> frozenset[str]:
 
 def _go_strings(data: bytes) -> set[bytes]:
     """Return the short string constants of a Go binary for x86-64. Each is an address that is followed by a length."""
-    strings = set()
+    strings: set[bytes] = set()
     # In code: LEA of a relative address, and soon afterwards a MOV of the length to a register or to memory.
     for match in re.finditer(rb"(?s)\x8d[\x05\x0d\x15\x1d\x35\x3d](....)(?=(.{24}))", data):
         start = match.end() + int.from_bytes(match[1], "little", signed=True)
