@@ -77,8 +77,8 @@ def _scheduler_patches(minor_version: int) -> Iterator[_Patch]:
     yield _Patch(proc, r"^(const forcePreemptNS =) .*", r"\1 distlabTimeSliceNS")
     yield _Patch(proc, r"\tusleep\(delay\)", "\tdistlabSysmonSleep(delay)")
     yield _Patch(proc, r"\tsleep = next - now$", r"\g<0> + distlabSysmonLagNS")
-    # The tracer delivers a preemption signal only to a thread that spins, and Go would never send a second one.
-    yield _at_start("runtime/signal_unix.go", "preemptM", "mp.signalPending.Store(0)")
+    # Collections start at 16 MB instead of 4 MB. They take about a fifth of the CPU time of a Raft test otherwise.
+    yield _Patch("runtime/mgcpacer.go", r"(c.heapMinimum =) (defaultHeapMinimum \*)", r"\1 4 * \2")
     yield _at_start(epoll, "netpoll", "if distlabWaitForTimer(delay) { return gList{}, 0 }")
     yield _at_start(epoll, "netpollBreak", "distlabEndWait()")
     yield _Patch("runtime/netpoll.go", r"\tnetpollAdjustWaiters\(1\)", r"\g<0>; distlabEndWait()")

@@ -83,6 +83,9 @@ func distlabYield() {
 	}
 	if distlab.debtNS += distlabPointCostNS; distlab.debtNS >= distlabMinPaymentNS {
 		ns := min(distlab.debtNS, distlabMaxPaymentNS)
+		if raceenabled {
+			ns *= 3 // the detector slows real work by more than this
+		}
 		distlab.debtNS = 0
 		distlabPause(uint32(ns / 1000))
 		return
