@@ -50,6 +50,8 @@ class Printed(NamedTuple):
 class Goroutines:
     r"""A concurrent program, run on a deterministic model of Go's scheduler.
 
+    For Go code in several files, use ``distlab run -- go test``: see the guide "Finding a flaky test".
+
     Parameters
     ----------
     program : str or callable

@@ -1,0 +1,3 @@
+module replicatedlog
+
+go 1.22
