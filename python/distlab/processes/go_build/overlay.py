@@ -50,6 +50,8 @@ def _yield_patches() -> Iterator[_Patch]:
     for kind in ("Bool", "Int32", "Int64", "Uint32", "Uint64"):
         for method in ("Load", "Store", "Swap", "CompareAndSwap", *(["Add"] if kind != "Bool" else [])):
             yield _at_start("sync/atomic/type.go", f"(x *{kind}) {method}")
+    # Under -race, a spin on a flag runs inside the detector, where neither the tracer nor Go can preempt it.
+    yield _Patch("runtime/race_amd64.s", r"^TEXT.*·LoadInt32\(SB\).*\n\tGO_ARGS", r"\g<0>; CALL ·distlabYield(SB)")
     for function in ("chansend", "chanrecv", "closechan"):
         yield _at_start("runtime/chan.go", function)
     yield _at_end("runtime/chan.go", "chansend1")
