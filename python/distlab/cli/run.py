@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from contextlib import closing
 from pathlib import Path
 
+from .._saved import write_whole
 from ..errors import DistlabError, ParameterError, ParameterTypeError
 from ..experiments._commands.progress import Progress
 from ..experiments._commands.request import CPU_LIMIT, SEEDS, TIME_LIMIT, Request
@@ -124,7 +125,7 @@ def _save(result: CommandRuns, folder: Path | None) -> None:
     folder = folder or Path(tempfile.mkdtemp(prefix="distlab-run-"))
     for run in runs:
         lines = [run.output, f"[distlab: {run.message}]", *run.threads, f"repeat: {result.command(run.seed)}\n"]
-        (folder / f"seed-{run.seed}.log").write_text("\n".join(lines), "utf-8", "backslashreplace")
+        write_whole(folder / f"seed-{run.seed}.log", "\n".join(lines).encode(errors="backslashreplace"))
     show(f"Output: {folder}/seed-*.log")
 
 

@@ -149,6 +149,8 @@ DIRECT = {
     ("assignments/worker.py", "os.open"): "the null device",
     ("cli/terminal.py", "open"): "the null device",
     ("live/folder.py", "os.open"): "locks the folder",
+    ("processes/go_build/overlay.py", "(out / file).write_text"): "a temporary input of the compiler",
+    ("processes/go_build/targets.py", "(out / 'overlay.json').write_text"): "likewise",
     ("processes/log_index.py", "os.open"): "reads the size of a log",
     ("_saved.py", "draft.open"): "syncs the draft",
     ("experiments/_checkpoint.py", "self._path.open"): "appends the rows of a sweep",
