@@ -326,9 +326,9 @@ fn a_busy_node_serves_one_after_another() {
     assert_eq!(received(&world, b), [1, 2]);
     world.apply(&Fault::Slow { node: b, factor: 2.0, extra: 3 * MS }).unwrap();
     world.inject(a, b, 4).unwrap();
-    world.run_until(53 * MS - 1).unwrap();
+    world.run_until(66 * MS - 1).unwrap(); // the queued input takes 23 ms too
     assert_eq!(received(&world, b), [1, 2, 3]);
-    world.run_until(53 * MS).unwrap();
+    world.run_until(66 * MS).unwrap();
     assert_eq!(received(&world, b), [1, 2, 3, 4]);
 }
 

@@ -12,6 +12,14 @@ use super::tracee::TimeFormat::{Timespec, Timeval};
 use super::tracee::{Call, Error, Result};
 use super::watchdog::needs_real_clock;
 
+/// The calls that need nothing but a translation of the ids in their arguments or results.
+#[rustfmt::skip]
+const WITH_IDS: &[c_long] = &[
+    SYS_getppid, SYS_getpgid, SYS_getpgrp, SYS_setpgid, SYS_getsid, SYS_setsid, SYS_prlimit64, SYS_pidfd_open,
+    SYS_getpriority, SYS_setpriority, SYS_sched_getparam, SYS_sched_setparam, SYS_sched_getscheduler,
+    SYS_sched_setscheduler, SYS_sched_getattr, SYS_sched_setattr,
+];
+
 /// The cores that a program sees. With only one, Go would delay goroutines while another reads standard input.
 const CORE_MASK: u64 = 0b11;
 
@@ -65,22 +73,7 @@ impl Tracer {
                 self.retry_blocked |= earlier.is_none(); // the signal may be pending already
                 self.try_transfer(call, earlier)
             }
-            SYS_getppid
-            | SYS_getpgid
-            | SYS_getpgrp
-            | SYS_setpgid
-            | SYS_getsid
-            | SYS_setsid
-            | SYS_prlimit64
-            | SYS_pidfd_open
-            | SYS_getpriority
-            | SYS_setpriority
-            | SYS_sched_getparam
-            | SYS_sched_setparam
-            | SYS_sched_getscheduler
-            | SYS_sched_setscheduler
-            | SYS_sched_getattr
-            | SYS_sched_setattr => self.execute_with_ids(call),
+            number if WITH_IDS.contains(&number) => self.execute_with_ids(call),
             SYS_set_tid_address => self.thread(call.thread).map(|thread| thread.exit_futex = first),
             SYS_clone if first as i32 & CLONE_UNTRACED != 0 => Err(Error::Fatal(needs_real_clock(
                 "starts a process that cannot be traced, as LeakSanitizer does without LSAN_OPTIONS=detect_leaks=0",

@@ -15,7 +15,7 @@ GO_HEADER = b"\x7fELF\x04\0\0\0Go\0\0"
 
 @pytest.fixture
 def variables(monkeypatch):
-    given = {"PATH": os.defpath, "HOME": "/home/ada", "TERM": "xterm", "VERBOSE": "1", "OTHER": "2", "GOPATH": "/go"}
+    given = {"PATH": os.defpath, "HOME": "/people/ada", "TERM": "xterm", "VERBOSE": "1", "OTHER": "2", "GOPATH": "/go"}
     monkeypatch.setattr(os, "environ", given)
     return given
 
@@ -70,12 +70,14 @@ def test_the_environment_of_a_go_binary_has_the_same_size_in_every_account(varia
 
     (tmp_path / "node").write_bytes(GO_HEADER)
     first = sizes()
-    variables.update(PATH="/home/zoë/bin:/bin", HOME="/home/zoë", PYTHONPATH="lib", JAVA_TOOL_OPTIONS="-Xmx1g", NEW="")
+    variables.update(
+        PATH="/people/zoë/bin:/bin", HOME="/people/zoë", PYTHONPATH="lib", JAVA_TOOL_OPTIONS="-Xmx1g", NEW=""
+    )
     assert sizes() == first
-    assert node_environment([str(tmp_path / "node")])["PATH"].startswith("/home/zoë/bin:/bin:")
+    assert node_environment([str(tmp_path / "node")])["PATH"].startswith("/people/zoë/bin:/bin:")
 
 
-@pytest.mark.parametrize(("module", "home"), [("", "/nonexistent"), ("os.homedir()", "/home/ada")])
+@pytest.mark.parametrize(("module", "home"), [("", "/nonexistent"), ("os.homedir()", "/people/ada")])
 def test_javascript_gets_the_home_folder_only_if_it_uses_it(module, home, variables, tmp_path):
     (tmp_path / "bin").mkdir()
     (tmp_path / "bin/node").touch(0o755)

@@ -77,7 +77,7 @@ def broadcast_node(language, folder):
 
 
 def change_account(monkeypatch):
-    variables = {"HOME": "/home/somebody-else", "PATH": f"/a/bin:/b/bin:{os.environ['PATH']}", "TZ": "Asia/Tokyo"}
+    variables = {"HOME": "/people/somebody-else", "PATH": f"/a/bin:/b/bin:{os.environ['PATH']}", "TZ": "Asia/Tokyo"}
     variables |= dict.fromkeys(["TERM", "LANG", "LOGNAME", "CI", "DEBUG", "GOPATH", "GOROOT"], "another")
     for name, value in (variables | {f"UNRELATED_{i}": "x" * 40 * i for i in range(20)}).items():
         monkeypatch.setenv(name, value)
