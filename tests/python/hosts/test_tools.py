@@ -148,7 +148,7 @@ def test_monkey_patching_is_refused_by_name_and_later_clusters_run(package, patc
         for program in (lambda: exec({patch!r}), lambda: __import__("patching")):
             assert refusal(program, in_thread=True).what == "monkey patching by {package}"
             assert on_host(lambda: time.sleep(1) or time.monotonic()) == 1001
-        import patching
+        exec({patch!r})  # during an import, gevent fails while another thread runs, such as the watchdog
         with pytest.raises(dl.NotSimulated, match="{package}"):
             on_host(int)
     """
