@@ -22,6 +22,9 @@ ITERATION_NS, IDLE_ITERATION_NS = 1_000, 1_000_000
 SWITCH_NS = 5_000_000
 """The time after which other threads run: CPython's switch interval."""
 
+_QUERIES = frozenset({"done", "empty", "full", "is_alive", "is_set", "len", "locked", "qsize"})
+"""The names of functions and methods that are known to do no work."""
+
 _HOOK = "__distlab_iteration__"
 
 
@@ -41,17 +44,27 @@ def instrument(tree: ast.Module) -> ast.Module:
     setattr(builtins, _HOOK, _count)
     for loop in [node for node in ast.walk(tree) if isinstance(node, ast.While)]:
         match loop.body:
-            case [ast.Pass() | ast.Continue()]:
+            case [ast.Pass() | ast.Continue()] if _only_reads(loop.test):
                 loop.body.insert(0, _call(IDLE_ITERATION_NS, loop.body[0]))
-            case [ast.If(orelse=[], body=[ast.Continue()]) as test, *_]:
+            case [ast.If(orelse=[], body=[ast.Continue()]) as test, *_] if _only_reads(loop.test, test.test):
                 test.body.insert(0, _call(IDLE_ITERATION_NS, test.body[0]))
-            case [ast.If(orelse=[]) as test]:
+            case [ast.If(orelse=[]) as test] if _only_reads(loop.test, test.test):
                 test.orelse = [_call(IDLE_ITERATION_NS, test)]
         for handler in (handler for node in loop.body if isinstance(node, ast.Try) for handler in node.handlers):
             if handler.type is not None and ast.unparse(handler.type).endswith(("Empty", "BlockingIOError")):
                 handler.body.insert(0, _call(IDLE_ITERATION_NS, handler.body[0]))
         loop.body.insert(0, _call(ITERATION_NS, loop.body[0]))
     return ast.fix_missing_locations(tree)
+
+
+def _only_reads(*conditions: ast.expr) -> bool:
+    """Return whether conditions do no work, unlike that of ``while step(): pass``."""
+    return not any(
+        isinstance(node, ast.NamedExpr | ast.Await | ast.Yield | ast.YieldFrom)
+        or (isinstance(node, ast.Call) and ast.unparse(node.func).rpartition(".")[2] not in _QUERIES)
+        for condition in conditions
+        for node in ast.walk(condition)
+    )
 
 
 def _call(cost_ns: int, place: ast.stmt) -> ast.stmt:

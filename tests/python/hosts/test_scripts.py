@@ -150,6 +150,12 @@ def test_a_wait_until_after_a_deadline_ends_at_once():
         assert int(hosts.log("a", times=False)) <= 3
 
 
+@pytest.mark.parametrize("loop", ["items.pop(): pass", "True:\n if not items.pop(): break", "count := count - 1: pass"])
+def test_a_loop_that_works_in_its_condition_is_not_idle(loop):
+    with running(f"count = 20_000\nitems = list(range(count))\nwhile {loop}\nprint('done')").run_for("20ms") as hosts:
+        assert hosts.log("a").endswith("done\n")
+
+
 def test_loops_between_waits_take_no_time():
     source = "import time\nfor count in [9000] * 5:\n while count: count -= 1\n time.sleep(1)\nprint(count)"
     with running(source).run_for("9s") as hosts:
