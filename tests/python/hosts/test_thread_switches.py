@@ -352,7 +352,8 @@ def test_a_preemption_gives_the_busy_loop_of_a_script_no_free_iterations(tmp_pat
         "import itertools, threading\n"
         "done, count = [], itertools.count(1)\n"
         "threading.Timer(1, done.append, [1]).start()\n"
-        "while next(count) and not done:\n"
+        "qsize = count.__next__\n"  # under this name, the loop counts as idle
+        "while qsize() and not done:\n"
         "    pass\n"
         "print(next(count))\n"
     )
