@@ -15,6 +15,7 @@ from .. import units
 from .._core import Kernel
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from .command_line import parse_command_line
+from .commands import checked_command, is_command
 from .initial_files import InitialFiles
 from .launching import Program, describe
 from .resolver import LOCALHOST
@@ -53,8 +54,13 @@ def checked_program(program: Any, name: str, files: InitialFiles, folder: str) -
     parameter = f"programs[{name!r}]"
     if isinstance(program, str | os.PathLike):
         return parse_command_line(program, parameter, files, folder)
+    if is_command(program):
+        return checked_command(program, parameter, files, folder)
     if program is not None:
-        allowed = "a function without arguments, a Python command line in one string such as 'server.py 0', or None"
+        allowed = (
+            "a function without arguments, a Python command line in one string such as 'server.py 0', "
+            "a command as a list such as ['redis-server'], or None"
+        )
         check_function(program, (), parameter, allowed)
     return cast(Program | None, program)
 

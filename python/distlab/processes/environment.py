@@ -14,7 +14,7 @@ from pathlib import Path
 
 from .program_files import mentions, named_files, source_files, text_mentions
 
-__all__ = ["fixed_environment", "node_environment"]
+__all__ = ["base_environment", "fixed_environment", "node_environment"]
 
 _SESSION = re.compile(
     r"_|(OLD)?PWD|SHLVL|SHELL|USER(NAME)?|LOGNAME|MAIL|HOSTNAME|LANG(UAGE)?|TZ|(COLOR)?TERM|COLUMNS|LINES|LS_COLORS"
@@ -68,6 +68,20 @@ def node_environment(command: Sequence[str]) -> dict[str, str]:
     return dict(sorted((_NODE_DEFAULTS | whole).items()))
 
 
+def base_environment(search_path: str) -> dict[str, str]:
+    """Return an environment for a program in any language, with none of the caller's variables."""
+    return {**_DEFAULTS, "PATH": _padded(search_path), **_without_caches("")}
+
+
+def _without_caches(java_options: str) -> dict[str, str]:
+    return {
+        # A cache that one run writes would change the addresses in the next.
+        "PYTHONDONTWRITEBYTECODE": "1",
+        # A JVM would scan the statistics files that other JVMs leave in /tmp.
+        "JAVA_TOOL_OPTIONS": f"-XX:-UsePerfData {java_options}".rstrip(),
+    }
+
+
 def _environment(command: Sequence[str], cwd: Path, *, inherits: bool) -> tuple[dict[str, str], dict[str, str]]:
     names = frozenset(os.environ) - {"_", "PWD", "OLDPWD"}
     files = named_files(command, cwd)
@@ -90,10 +104,7 @@ def _environment(command: Sequence[str], cwd: Path, *, inherits: bool) -> tuple[
         **_DEFAULTS,
         **taken,
         "PATH": _padded(path) if is_go else path,
-        # A cache that one run writes would change the addresses in the next.
-        "PYTHONDONTWRITEBYTECODE": "1",
-        # A JVM would scan the statistics files that other JVMs leave in /tmp.
-        "JAVA_TOOL_OPTIONS": f"-XX:-UsePerfData {taken.get('JAVA_TOOL_OPTIONS', '')}".rstrip(),
+        **_without_caches(taken.get("JAVA_TOOL_OPTIONS", "")),
     }
     return dict(sorted(whole.items())), {name: value for name, value in taken.items() if name not in ("PATH", "HOME")}
 
