@@ -28,6 +28,7 @@ __all__ = [
     "check_methods",
     "check_name",
     "checked_addresses",
+    "checked_client",
     "checked_names",
     "checked_packages",
     "checked_program",
@@ -63,6 +64,16 @@ def checked_program(program: Any, name: str, files: InitialFiles, folder: str) -
         )
         check_function(program, (), parameter, allowed)
     return cast(Program | None, program)
+
+
+def checked_client(client: Any, files: InitialFiles, folder: str) -> Any:
+    """Return the class, function or command that serves requests, or None."""
+    if is_command(client):
+        return checked_command(client, "client", files, folder)
+    if client is not None:
+        allowed = "a class or function without arguments, a command as a list of strings, or None"
+        check_function(client, (), "client", allowed)
+    return client
 
 
 def checked_addresses(addresses: Any, hosts: Sequence[str]) -> int | list[tuple[int, int]]:

@@ -33,9 +33,10 @@ from ..errors import (
 )
 from ..units import Duration
 from . import arguments as checks
+from .command_differences import causes
 from .command_line import CommandLine, parse_command_line
 from .commands import Command, Words, checked_command, is_command, type_line
-from .differences import complete_trace, explain
+from .differences import complete_trace, explain, explain_commands
 from .host import Host, Site
 from .initial_files import Files, checked_files
 from .launching import Job, describe
@@ -82,9 +83,10 @@ class Hosts(Cluster):
     addresses : mapping of str to str, or str, optional
         The IPv4 addresses of some hosts. With one address, such as ``"localhost"``, all hosts share it and their ports,
         as the processes of one machine do. Latency and faults still apply between them.
-    client : callable, optional
+    client : callable or list of str, optional
         Creates the object that serves requests, once for each incarnation of a host that gets one: see
-        :meth:`workload`.
+        :meth:`workload`. A list is a command that runs on each such host, and exchanges JSON lines: see the guide
+        "Clients for real servers".
     timeout : duration
         The time after which a request ends with an unknown outcome.
     private : sequence of str
@@ -129,7 +131,7 @@ class Hosts(Cluster):
         files: Files | None = None,
         volumes: Sequence[str | os.PathLike[str]] = (),
         addresses: Mapping[str, str] | str | None = None,
-        client: Callable[[], Any] | None = None,
+        client: Callable[[], Any] | Words | None = None,
         timeout: Duration = "5s",
         private: Sequence[str] = (),
         handler_time_limit: Duration | None = "5s",
@@ -145,14 +147,14 @@ class Hosts(Cluster):
                 name: checks.checked_program(program, name, disks.get(name, disks[None]), self._folder)
                 for name, program in programs.items()
             }
+            served_by = checks.checked_client(client, disks[None], self._folder)
         ips = checks.checked_addresses(addresses, self._servers)
-        if client is not None:
-            checks.check_function(client, (), "client", "a class or function without arguments, or None")
         limit = None if handler_time_limit is None else _seconds(handler_time_limit, "handler_time_limit")
-        self._new_site = partial(Site, client, _seconds(timeout, "timeout"), packages, limit, disks, ips)
+        self._new_site = partial(Site, served_by, _seconds(timeout, "timeout"), packages, limit, disks, ips)
         if self._made is not None:  # the caller may change its mapping later
             given = {name: it for name, it in self._made[1].items() if name != "programs"}
             given |= {"variations": self._variations} if self._variations else {}
+            given |= {"client": list(client)} if isinstance(client, list) else {}
             copied = {name: list(value) if isinstance(value, list) else value for name, value in programs.items()}
             self._made = (copied,), given | ({"private": packages} if packages else {})
         install()
@@ -495,20 +497,28 @@ class Hosts(Cluster):
         Raises
         ------
         ParameterError
-            If the run does not repeat. The message names the first event that differs.
+            If the run does not repeat. The message names the first event that differs. Commands must also send the same
+            bytes and print the same log, and the message names the first byte or line that differs.
         """
         level = units.choice(trace, "trace", ("off", "summary", "full"))
-        found = self._repeated(self._logged.log().at_trace_level(level), self._logged)
+        found = self._repeated(self._logged.log().at_trace_level(level), self._logged, is_exact=True)
         if self._made is not None:
             found._made = self._made[0], {**self._made[1], "trace": level}
         return found
 
-    def _repeated(self, log: WorldLog, original: LoggedWorld | None = None) -> Self:
-        """Return a copy of this cluster whose simulator has repeated a log."""
+    def _repeated(self, log: WorldLog, original: LoggedWorld | None = None, *, is_exact: bool = False) -> Self:
+        """Return a copy of this cluster whose simulator has repeated a log.
+
+        Its events must be the same. With ``is_exact``, so must the bytes and logs of commands.
+        """
         world, differs_at = log.replay()
-        if differs_at is not None:
+        differs = differs_at is not None
+        problem = explain_commands(original, world) if original is not None and (differs or is_exact) else None
+        if differs or problem is not None:
             world.site.close()
-            problem = explain(log, None if original is None else complete_trace(original, original.log()))
+            if problem is None:
+                problem = explain(log, None if original is None else complete_trace(original, original.log()))
+                problem += f". {causes(world.site)}" if world.site.machines() else ""
             raise ParameterError("cluster", self, "programs whose run depends only on the seed", problem)
         copy = self._copy()
         copy._world = copy._own(world)

@@ -140,7 +140,6 @@ class Host:
         self.serial = Addresses.chosen([]).of(len(site.hosts)) & 0xFFFF  # differs also where hosts share an address
         self.disk = HostDisk(site.files_of(name))
         self.output = Output()
-        self._crashed_ns = 0
         self.machine: HostMachine | None = None
         self.incarnations: list[Incarnation] = []  # crashed ones are kept, so that none of their code runs
 
@@ -167,15 +166,21 @@ class Host:
         name = self.disk.initial_files.name_of(path)
         return os.path.join(self.disk.path, name) if self.disk.exists and not name.startswith(("/", "../")) else None
 
-    def crash(self, cx: Context, kind: str, torn: bool, corrupt: bool, reached_ns: int | None) -> None:
-        """End the running incarnation, which had reached the time ``reached_ns``, or None if the host was down."""
+    def crash(self, cx: Context, kind: str, torn: bool, corrupt: bool, reached_ns: int | None, time_ns: int = -1) -> None:
+        """End the running incarnation, which had reached the time ``reached_ns``, or None if the host was down.
+
+        ``time_ns`` is the time of the cluster.
+        """
         self.end_incarnation()
+        if time_ns < 0 and self.incarnations:
+            time_ns = self.incarnations[-1].kernel.true_time(reached_ns or 0)
         if reached_ns is not None:
-            self._crashed_ns = self.incarnations[-1].kernel.true_time(reached_ns)
-            if self.machine is not None:
-                self.machine.crash(self._crashed_ns)
-            self.output.undo_after(self._crashed_ns)
-        crash = Crash(kind, torn, corrupt, reached_ns, self._crashed_ns)
+            if self.machine is None:
+                self.output.undo_after(self.incarnations[-1].kernel.true_time(reached_ns))
+            else:
+                self.machine.crash(time_ns)
+                self.output.undo_after(time_ns)
+        crash = Crash(kind, torn, corrupt, reached_ns, time_ns)
         _, surviving = cx.disk or ("fsync", 0)
         with outside_hosts():
             self.disk.crash(crash, surviving, partial(cx.choose, 2**32 - 1))

@@ -16,7 +16,7 @@ from .clock import BOOT_SECONDS, EPOCH_NS
 
 __all__ = ["REPLACED_FOLDERS", "fixed_files", "host_table", "identity_files"]
 
-CORES, MEMORY_KB = 2, 8 * 2**20
+CORES, MEMORY_KB = 2, 16 * 2**20
 """The size of the machine, as the tracer's system calls report it."""
 
 REPLACED_FOLDERS = ("/proc/net", "/proc/pressure", "/sys/block", "/sys/class/net", "/sys/fs/cgroup")
