@@ -264,7 +264,9 @@ class Hosts(Cluster):
 
     # -- running code and requests --------------------------------------------------------------------
 
-    def execute(self, host: str, function: Callable[..., Any] | str | Words, *arguments: Any, timeout: Duration = "60s") -> Any:
+    def execute(
+        self, host: str, function: Callable[..., Any] | str | Words, *arguments: Any, timeout: Duration = "60s"
+    ) -> Any:
         """Run the cluster until a function has ended on a host, and return its result or raise its exception.
 
         The call is not part of the history. Forks and replays repeat it, with the same objects as arguments.

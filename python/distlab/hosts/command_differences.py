@@ -86,7 +86,9 @@ def _in_writes(host: str, original: list[_Write], repeated: list[_Write]) -> Ite
             versions = [(write.time_ns, write.data) if write and write[1:3] == ends else None for write in pair]
             index, contrast = _contrast(*versions)
             place = f"at offset {offsets[ends] + index:,} of the connection from {ends[0]} to {ends[1]}"
-            yield _Difference(first.time_ns, f"the first byte that differs was sent by host {host!r} {place}, {contrast}")
+            yield _Difference(
+                first.time_ns, f"the first byte that differs was sent by host {host!r} {place}, {contrast}"
+            )
             return
         offsets[ends] += len(first.data)
 
