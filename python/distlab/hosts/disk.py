@@ -91,7 +91,7 @@ class HostDisk:
                 self._root = self._temporary = os.path.realpath(tempfile.mkdtemp(prefix="distlab-host-"))
                 self._process = os.getpid()
                 if sys.platform == "linux" and os.geteuid() == 0:  # see admit_other_users
-                    self._root = tempfile.mkdtemp(dir=self._temporary)
+                    self._root = tempfile.mkdtemp(prefix="", dir=self._temporary)
                 os.mkdir(self.path)
                 self.initial_files.write_to(self.path)
                 _disks[self.path] = self
@@ -124,18 +124,15 @@ class HostDisk:
         for path in (self.root, str(self._temporary)):
             os.chmod(path, 0o711)
 
-    def _last_changes(self, inode: Inode) -> tuple[int, int]:
-        """Return the numbers of the last changes of a file by Python and by a command, or 0."""
+    def _last_change(self, inode: Inode) -> int:
+        """Return the number of the last change of a file by Python or by a command, or 0."""
         by_command = 0 if self._machine is None else self._machine.last_change(*inode)
-        return self.files[inode].last_change if inode in self.files else 0, by_command
-
-    def _belongs_to_commands(self, inode: Inode) -> bool:
-        by_python, by_command = self._last_changes(inode)
-        return by_command > by_python
+        return by_command or (self.files[inode].last_change if inode in self.files else 0)
 
     def _take_over(self, inode: Inode) -> None:
         """Start a new undo log for a file that a command has changed last. Its contents count as written back."""
-        if self._belongs_to_commands(inode):
+        if self._machine is not None and self._machine.last_change(*inode):
+            self._machine.mark_durable(*inode)
             self.files.setdefault(inode, FileVersions(self.path, 0))
             if (path := self._find(inode)) is not None:
                 self.track(path, os.stat(path), is_new=True)
@@ -153,8 +150,7 @@ class HostDisk:
     def before_change(self, incarnation: Incarnation, status: os.stat_result, start: int, end: int | None) -> None:
         """Prepare for a write to a range of a tracked file. Without an end, the file is being cut at ``start``."""
         inode = inode_of(status)
-        if self._machine is not None:
-            self._take_over(inode)
+        self._take_over(inode)
         file = self.files[inode]
         _, durable, reached_ns = incarnation.kernel.sync_progress()
         file.forget_before(durable)
@@ -204,8 +200,7 @@ class HostDisk:
         acknowledged, durable, _ = kernel.sync_progress()
         with outside_hosts():
             for inode in inodes:
-                if self._machine is not None:
-                    self._take_over(inode)
+                self._take_over(inode)
                 if (file := self.files.get(inode)) is not None and (path := self._find(inode)) is not None:
                     file.forget_before(durable)
                     joins_after = acknowledged if duration_ns is None else None
@@ -316,7 +311,7 @@ class HostDisk:
         if self._machine is None:
             found = list(_walk(self.path))
         else:
-            own = {inode for inode in self.files if not self._belongs_to_commands(inode)}
+            own = {inode for inode in self.files if not self._machine.last_change(*inode)}
             found = [(path, status) for path, status in _walk(self.path) if inode_of(status) in own] if own else []
         old_files, self.files = self.files, {}
         renewed: dict[Inode, str] = {}
@@ -339,7 +334,7 @@ class HostDisk:
     def _changed_files(self) -> list[str]:
         """Return the paths of the files that Python or a command has changed, the latest first."""
         files = (file for folder in self._machine_folders or [self.path] for file in _walk(folder))
-        changes = [(max(self._last_changes(inode_of(status))), path) for path, status in files]
+        changes = [(self._last_change(inode_of(status)), path) for path, status in files]
         return [path for number, path in sorted(changes, reverse=True) if number]
 
     def _corrupt(self, path: str) -> None:

@@ -27,13 +27,15 @@ class Mounts:
         self._system = os.path.join(disk.root, "system")
         self.table = {path: self._system + path for path in (*_ON_DISK, *_IN_MEMORY, *REPLACED_FOLDERS)}
         self.table |= {HOME: disk.path, "/proc/self/net": self.table["/proc/net"]}
-        self._volumes = [_mount_point(volume) for volume in self._files.volumes]
+        points = {_mount_point(volume) for volume in self._files.volumes}
+        self._volumes = {point for point in points if not any(is_within(point, other) for other in points - {point})}
         self.table |= {volume: os.path.join(disk.path, VOLUMES + volume) for volume in self._volumes}
         self.disk_folders = [disk.path, *(self._system + path for path in _ON_DISK)]  # those that a crash affects
         for path in (*REPLACED_FOLDERS, *_ON_DISK, "/dev/shm", "/run"):
             self._make_folder(path)
         os.symlink("../run", self._system + "/var/run")
         self.write(fixed_files())
+        self.keep_visible([disk.root])  # programs find real paths in /proc/self/maps
         self.clear(disk=True)
         if os.geteuid() == 0:
             disk.admit_other_users()
@@ -41,7 +43,9 @@ class Mounts:
     def write(self, files: Mapping[str, str]) -> None:
         """Show texts as read-only files."""
         for path, text in files.items():
-            real = self.table[path] = self._system + path
+            real = self._system + path
+            if os.path.dirname(path) not in REPLACED_FOLDERS:
+                self.table[path] = real
             self._make_folder(os.path.dirname(path))
             if os.path.lexists(real):
                 os.unlink(real)

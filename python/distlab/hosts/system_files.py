@@ -59,7 +59,7 @@ def fixed_files() -> dict[str, str]:
     databases = ("passwd", "group", "shadow", "hosts", "networks", "protocols", "services")
     return {
         "/etc/nsswitch.conf": "\n".join(f"{database}: files" for database in databases),
-        "/etc/resolv.conf": "nameserver 127.0.0.1\noptions timeout:1 attempts:1",
+        "/etc/resolv.conf": "options timeout:1 attempts:1",  # HAProxy would open a UDP socket for a name server
         "/proc/cpuinfo": _processors(),
         "/proc/diskstats": f"   8       0 sda{' 0' * 17}",
         "/proc/loadavg": "0.00 0.00 0.00 1/100 100",

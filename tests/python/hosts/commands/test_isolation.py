@@ -176,7 +176,7 @@ def test_udp_is_refused_by_name():
         dl.Hosts({"a": command}).run_for("1s")
 
 
-def test_shared_memory_belongs_to_the_host_and_outlasts_only_a_kill():
+def test_shared_memory_belongs_to_the_host_and_ends_with_it():
     key = uuid.uuid4().int % 2**30 + 1
     count = python(f"""
         import ctypes
@@ -189,7 +189,6 @@ def test_shared_memory_belongs_to_the_host_and_outlasts_only_a_kill():
     with dl.Hosts({"a": None, "b": None}) as hosts:
         assert [printed(hosts, count, host) for host in "aab"] == ["1", "2", "1"]
         assert str(key) not in Path("/proc/sysvipc/shm").read_text().split()
-        assert printed(hosts.crash("a", lose_unsynced=False).recover("a"), count) == "3"
         assert printed(hosts.crash("a").recover("a"), count) == "1"
 
 
