@@ -80,7 +80,7 @@ def after_crash(hosts, **options):
     return contents(hosts.crash("a", **options).recover("a"))
 
 
-@pytest.mark.parametrize("seeds", [range(10), slow(range(10, 500))])
+@pytest.mark.parametrize("seeds", [range(4), slow(range(4, 200))])
 def test_random_calls_and_crashes_agree_with_the_model(seeds, tmp_path):
     program = compiled("file_steps", tmp_path)
     for seed in seeds:

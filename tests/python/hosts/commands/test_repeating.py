@@ -112,8 +112,8 @@ def test_a_swarm_finds_a_missing_sync_and_its_replay_fails_too(tmp_path):
         assert not dl.swarm(lambda seed: make(seed, "sync new"), runs=5, until="5s").failures
         failure = dl.swarm(make, runs=5, until="5s").failures[0].shrink()
         assert [next(iter(fault)) for _, _, fault in failure.plan.episodes] == ["crash"]
+        assert failure.message.count("on host") == 1
         print(failure)
-        print(failure.story)
         open("replay.py", "w").write(failure.replay)
     """
     assert re.search(r"Last output of n\d:\s+\S+ s  state is 0 bytes", run_script(tmp_path, STORE, search))
