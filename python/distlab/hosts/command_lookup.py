@@ -14,7 +14,6 @@ from typing import Any
 
 from .. import _core
 from ..errors import NotSimulated, ParameterError, ParameterTypeError
-from ..processes.environment import base_environment
 from .initial_files import EXECUTABLE_STARTS, InitialFiles, start_of
 from .mounts import HOME
 
@@ -54,6 +53,8 @@ def checked_command(
     value: Any, parameter: str, files: InitialFiles, folder: str, own_path: _OwnPath = lambda _: None
 ) -> Command:
     """Return a command. Its files are among ``files``, on the disk where ``own_path`` says, or in ``folder``."""
+    from ..processes.environment import base_environment  # hosts without commands need not load that package
+
     words = _checked_words(value, parameter)
     if (obstacle := _obstacle()) is not None:
         advice = f"Commands need Linux on x86-64, and ptrace: {obstacle}. Python functions and scripts need neither"

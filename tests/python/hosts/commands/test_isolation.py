@@ -77,6 +77,7 @@ def test_temporary_folders_belong_to_the_host(folder, name):
     [
         "mkdir -p {0}/x/y; echo 1 > {0}/x/y/z; mv {0}/x/y/z {0}/file",
         "cd {0}/..; echo 1 > volume/file",
+        "echo 1 > /host/..{0}/file",
         "cd /; echo 1 > .{0}/file",
         "echo 1 > /{0}/../volume/./file",
         "ln -s {0} link; echo 1 > link/file; test $(readlink link) = {0}",

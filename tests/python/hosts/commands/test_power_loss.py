@@ -117,6 +117,21 @@ def test_a_mapping_that_stays_open_goes_back_to_its_last_sync():
         assert after_crash(hosts.run_for("101s")) == {"file": b"old"}
 
 
+@pytest.mark.parametrize(
+    "ending",
+    [
+        "os.link('first', 'file'); os.unlink('first'); memory.flush()",
+        "memory.flush(); os.rename('first', 'file')",
+        "file = os.open('file', os.O_RDWR | os.O_CREAT | os.O_SYNC); os.write(file, b'old'); open(f'/dev/fd/{file}', 'w')",
+    ],
+)
+def test_synced_data_survives_under_any_name(ending):
+    start = "import mmap, os; file = os.open('first', os.O_RDWR | os.O_CREAT); os.ftruncate(file, 3)"
+    with dl.Hosts({"a": None}) as hosts:
+        printed(hosts, python(start, "memory = mmap.mmap(file, 3); memory[:] = b'old'", ending))
+        assert after_crash(hosts)["file"] == b"old"
+
+
 @pytest.mark.parametrize("is_killed", [False, True])
 @pytest.mark.parametrize(("seconds", "expected"), [(29, b""), (36, b"data")])
 def test_old_data_is_written_back(seconds, expected, is_killed):

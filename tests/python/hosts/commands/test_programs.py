@@ -132,6 +132,16 @@ def test_the_files_of_the_host_come_before_the_callers(tmp_path, monkeypatch):
         assert printed(hosts, ["./echo", "1"]) == printed(hosts, ["/tmp/echo", "1"]) == "1\n"
 
 
+def test_a_script_sees_the_path_by_which_it_was_started():
+    with dl.Hosts({"a": None}, files={"start": "#!/bin/sh -e\necho $0 $1"}) as hosts:
+        assert printed(hosts, ["/host/start", "x"]) == "/host/start x\n"
+
+
+def test_commands_wait_for_locks_and_signals_in_simulated_time():
+    with dl.Hosts({"a": None}) as hosts:
+        assert printed(hosts, "flock file timeout 2 sleep 9 & sleep 1; flock file date +%S") == "02\n"
+
+
 def test_a_program_that_cannot_start_is_reported():
     with pytest.raises(dl.LiveError, match="(?s)status 127.*start"):
         dl.Hosts({"a": ["./start"]}, files={"start": "#!/no/such/shell\n"}).run_for("1s")

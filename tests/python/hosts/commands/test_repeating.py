@@ -49,6 +49,16 @@ def test_again_names_the_first_line_that_differs(tmp_path):
         assert "new" in hosts.fork().log("a")
 
 
+def test_again_names_an_input_that_is_not_controlled(tmp_path):
+    (path := tmp_path / "input").write_text("old")
+    program = python("import ctypes, sys; ctypes.CDLL(None).inotify_init(); print(open(sys.argv[1]).read())")
+    with dl.Hosts({"a": [*program, path]}) as hosts:
+        hosts.run_for("1s")
+        path.write_text("new")
+        with pytest.raises(dl.ParameterError, match="A command on host 'a' makes the system call inotify_init"):
+            hosts.again()
+
+
 def sink():
     with socket.create_server(("", 9)):
         time.sleep(1e6)
