@@ -81,7 +81,7 @@ class Output:
             self._characters += len(part)
             self._is_open, line = False, start + part
             for offset in range(0, len(line) or 1, length):
-                lines.append(kind(time_ns, line[offset : offset + length]))
+                lines.append(tuple.__new__(kind, (time_ns, line[offset : offset + length])))  # skips a call in Python
             while len(lines) > MAX_LINES or self._characters > MAX_CHARACTERS:
                 self._characters -= len(lines.popleft().text)
                 self._dropped += 1
