@@ -91,6 +91,7 @@ def test_again_ignores_the_bytes_of_tls_with_python_code(tmp_path):
         assert hosts.again().fingerprint == hosts.fingerprint
 
 
+@pytest.mark.thorough
 def test_some_seeds_find_a_race_of_threads_and_repeat_it(tmp_path):
     program = compiled("counter", tmp_path)
 
@@ -122,7 +123,7 @@ def test_a_swarm_finds_a_missing_sync_and_its_replay_fails_too(tmp_path):
         assert not dl.swarm(lambda seed: make(seed, "sync new"), runs=5, until="5s").failures
         failure = dl.swarm(make, runs=5, until="5s").failures[0].shrink()
         assert [next(iter(fault)) for _, _, fault in failure.plan.episodes] == ["crash"]
-        assert failure.message.count("on host") == 1
+        assert str(failure).splitlines()[0].count("on host") == 1
         print(failure)
         open("replay.py", "w").write(failure.replay)
     """
