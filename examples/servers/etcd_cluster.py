@@ -35,13 +35,14 @@ class Client:
 
     serializable = False
 
-    def __init__(self, member: str | None = None) -> None:
+    def __init__(self, member: str | None = None, port: int = 2379) -> None:
         self.member = member or MEMBERS[int(dl.here().name[1:]) % len(MEMBERS)]
+        self.port = port
         self.idle: list[http.client.HTTPConnection] = []
 
     def post(self, path: str, **request: object) -> Any:
         """Return the response to a request. An ``OSError`` tells the history that its outcome is unknown."""
-        connection = self.idle.pop() if self.idle else http.client.HTTPConnection(self.member, 2379, timeout=2)
+        connection = self.idle.pop() if self.idle else http.client.HTTPConnection(self.member, self.port, timeout=2)
         try:
             connection.request("POST", f"/v3/{path}", json.dumps(request).encode())
             response = connection.getresponse()

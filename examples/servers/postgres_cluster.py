@@ -2,6 +2,7 @@
 
 import os
 import shlex
+from contextlib import suppress
 from typing import Any
 
 import pg8000.native
@@ -31,25 +32,31 @@ def programs() -> dict[str, list[str]]:
     return {"n1": command("synchronous_standby_names=ANY 1 (*)"), "n2": standby, "n3": standby}
 
 
-def query(host: str, text: str, **parameters: object) -> Any:
-    """Return the rows of a statement. An ``OSError`` tells the history that its outcome is unknown."""
-    try:
-        with pg8000.native.Connection("ann", host, "postgres", ssl_context=False, timeout=2) as connection:
-            return connection.run(text, **parameters)
-    except pg8000.native.Error as error:
-        raise OSError(error) from error
+def connect(host: str) -> pg8000.native.Connection:
+    """Open a connection to the server on a host."""
+    return pg8000.native.Connection("ann", host, "postgres", ssl_context=False, timeout=2)
 
 
 class Client:
-    """Reads and writes integers on the primary."""
+    """Reads and writes integers on the primary. An ``OSError`` tells the history that an outcome is unknown."""
 
-    has_table = False
+    def __init__(self) -> None:
+        self.idle: list[pg8000.native.Connection] = []
 
     def run(self, text: str, **parameters: object) -> Any:
-        if not self.has_table:
-            query("n1", "CREATE TABLE IF NOT EXISTS store (key text PRIMARY KEY, value int)")
-            self.has_table = True
-        return query("n1", text, **parameters)
+        connection = self.idle.pop() if self.idle else None
+        try:
+            if connection is None:
+                connection = connect("n1")
+                connection.run("CREATE TABLE IF NOT EXISTS store (key text PRIMARY KEY, value int)")
+            rows = connection.run(text, **parameters)
+        except (OSError, pg8000.native.Error) as error:
+            if connection is not None:
+                with suppress(pg8000.native.Error):
+                    connection.close()
+            raise OSError(error) from error
+        self.idle.append(connection)
+        return rows
 
     def read(self, key: str) -> int | None:
         return self.run("SELECT max(value) FROM store WHERE key = :key", key=key)[0][0]

@@ -1,10 +1,16 @@
 """A Redis primary, two replicas and three Sentinels as hosts, and a client on redis-py."""
 
+import shlex
+
 import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
 SENTINELS = ["s1", "s2", "s3"]
+SERVER_CONFIG = """protected-mode no
+appendonly yes
+repl-diskless-sync-delay 0
+"""
 SENTINEL_CONFIG = """protected-mode no
 sentinel resolve-hostnames yes
 sentinel monitor main n1 6379 2
@@ -13,16 +19,16 @@ sentinel failover-timeout main 5000
 """
 
 
-def command(*flags: str) -> list[str]:
-    """Return the command of a server with an append-only file."""
-    return ["redis-server", "--protected-mode", "no", "--appendonly", "yes", "--repl-diskless-sync-delay", "0", *flags]
+def command(*flags: str, config: str = SERVER_CONFIG) -> list[str]:
+    """Return the command of a server. A failover rewrites its configuration file, so a restart must keep that."""
+    script = f"test -s conf || echo {shlex.quote(config)} > conf; exec redis-server conf {shlex.join(flags)}"
+    return ["sh", "-c", script]
 
 
 def programs(*flags: str) -> dict[str, list[str]]:
     """Return the command of each host. The first primary is n1."""
-    replica = command(*flags, "--replicaof", "n1", "6379")
-    # A Sentinel keeps its state in its configuration file, so a restart must not write that again.
-    sentinel = ["sh", "-c", f"test -s conf || printf '{SENTINEL_CONFIG}' > conf; exec redis-server conf --sentinel"]
+    replica = command(*flags, config=SERVER_CONFIG + "replicaof n1 6379")
+    sentinel = command("--sentinel", config=SENTINEL_CONFIG)
     return {"n1": command(*flags), "n2": replica, "n3": replica} | dict.fromkeys(SENTINELS, sentinel)
 
 
