@@ -76,7 +76,7 @@ def test_a_swarm_finds_the_lost_write_of_a_single_member_and_shrinks_it_to_one_c
     assert version == "3.4.16", "this test needs the etcd that `make servers` installs"
     found = dl.swarm(single_etcd_member, runs=12, until="5s", max_failures=1)
     assert [failure.broken for failure in found.failures] == ["linearizable"], found
-    shrunk = found.failures[0].shrink(faults_only=True)
+    shrunk = found.failures[0].shrink()
     assert [next(iter(fault)) for _, _, fault in shrunk.plan.episodes] == ["crash"]
     with shrunk.cluster() as hosts:
         assert not hosts.history.check("linearizable").ok
