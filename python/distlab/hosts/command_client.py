@@ -7,7 +7,6 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from .._printable import shell_command
 from ..errors import CallFailed, LiveError, SerializationError
 from .command_client_protocol import MAX_LINE_BYTES, Call, parse_response, request_line, setup_line
 from .commands import Command, RunningCommand
@@ -48,7 +47,7 @@ class CommandClient:
 
     def __init__(self, incarnation: Incarnation, command: Command) -> None:
         self._incarnation = incarnation
-        self._title = f"the client of host {incarnation.host.name!r} ({shell_command(command.words)})"
+        self._title = f"the client {command!r} on host {incarnation.host.name!r}"
         self.has_ended, self.responses = False, 0
         self._numbers = itertools.count(1)
         self._unanswered: dict[int, Call] = {}  # also those that have timed out, whose responses may still come

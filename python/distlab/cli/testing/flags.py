@@ -118,8 +118,13 @@ WORKLOAD = (
     Flag("--time-limit", "SECONDS", "duration of the requests and faults (default: 60)", _seconds),
     Flag("--rate", "RATE", "requests per second of all clients (default: 5)", _number("a number from 0 to 1e9")),
     Flag("--concurrency", "N", "clients; 3n means three per node (default: 1n, for lin-kv 2n)", _concurrency),
-    Flag("--nemesis", "A,B", "faults: partition, kill, pause, and network faults such as lossy; with --server, also the power losses "
-"crash and torn_crash", _list),
+    Flag(
+        "--nemesis",
+        "A,B",
+        "faults: partition, kill, pause, and network faults such as lossy; with --server, also the power losses "
+        "crash and torn_crash",
+        _list,
+    ),
     Flag(
         "--nemesis-interval",
         "SECONDS",
@@ -132,7 +137,12 @@ WORKLOAD = (
     Flag("--max-txn-length", "N", "maximum number of accesses in a transaction (default: 4)", _count),
     Flag("--max-writes-per-key", "N", "writes after which a key is retired (default: 16)", _count),
     Flag("--availability", "SHARE", "share of the requests that must succeed: 0 to 1, or total", _availability),
-    Flag("--consistency-models", "A,B", "models for transactions (default: strict-serializable); with --server, also for lin-kv", _list),
+    Flag(
+        "--consistency-models",
+        "A,B",
+        "models for transactions (default: strict-serializable); with --server, also for lin-kv",
+        _list,
+    ),
     Flag("--lenient", None, "only warn of the anomalies that Maelstrom accepts"),
     Flag("--strict", None, "make every anomaly invalid (default)"),
 )
@@ -160,7 +170,13 @@ SERVERS = (
 )
 """The flags that only a test of servers takes."""
 NOT_FOR_SERVERS = ("bin", "topology", "lenient", "strict", "log_net_send", "log_net_recv")
-_GROUPS = {"test": GENERAL, "servers with their own protocol": SERVERS, "nodes and network": NODES, "requests, faults and checks": WORKLOAD, "output": OUTPUT}
+_GROUPS = {
+    "test": GENERAL,
+    "servers with their own protocol": SERVERS,
+    "nodes and network": NODES,
+    "requests, faults and checks": WORKLOAD,
+    "output": OUTPUT,
+}
 FLAGS = {flag.keyword: flag for group in _GROUPS.values() for flag in group}
 
 _SHORT = {"--workload": ["-w"], "--node": ["-n"]}
@@ -172,9 +188,9 @@ def _parser() -> Parser:
     parser = Parser(
         prog="distlab test",
         usage="%(prog)s -w WORKLOAD --bin FILE [FLAG ...] [[--] ARGUMENT ...]\n"
-"       %(prog)s --server COMMAND --client CLIENT [FLAG ...]",
+        "       %(prog)s --server COMMAND --client CLIENT [FLAG ...]",
         description="Run copies of a program that speaks Maelstrom's protocol, or of any server, inject faults, "
-"and check the history.",
+        "and check the history.",
         epilog=f"Ignored flags of Jepsen: {', '.join(_IGNORED_SWITCHES + _IGNORED_VALUES)}. "
         "Exit status: 0 valid, 1 invalid, 2 unknown, 254 bad arguments, 255 a node or distlab failed.",
         allow_abbrev=False,

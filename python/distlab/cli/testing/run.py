@@ -149,8 +149,6 @@ def _write_report(cluster: dl.Cluster, results: dict[str, Any], folder: Path, **
     from ..report import write_test_report  # slow to import, and not needed for --help
 
     try:
-        write_test_report(
-            cluster, results, folder / store.REPORT, **options
-        )
+        write_test_report(cluster, results, folder / store.REPORT, **options)
     except Exception as error:
         results.setdefault("warnings", []).append(f"{store.REPORT} could not be written: {error!r}")
