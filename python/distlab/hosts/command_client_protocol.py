@@ -17,8 +17,8 @@ __all__ = ["MAX_LINE_BYTES", "Call", "Response", "check_result", "parse_response
 MAX_LINE_BYTES, MAX_DEPTH = 1_000_000, 32
 """The maximum length of a response, and the maximum nesting of arrays and objects in its value."""
 
-WITHOUT_RESULT = frozenset({"write", "append", "add", "enqueue"})
-"""The operations whose successful response needs no value."""
+WITHOUT_RESULT = frozenset({"write", "append", "enqueue"})
+"""The operations whose value is ignored. Checkers would take a library's status or count for the new state."""
 
 _FIELDS, _TYPES = ("id", "type", "value", "error"), ("ok", "fail", "info")
 
@@ -75,7 +75,9 @@ def parse_response(line: bytes, unanswered: Mapping[int, Call]) -> Response:
     if error:
         raise ValueError('it has an "error", so its "type" must be "fail" or "info"')
     call = unanswered[number]
-    if "value" not in fields and call[0] not in WITHOUT_RESULT:
+    if call[0] in WITHOUT_RESULT:
+        return Response(number, outcome, None, None)
+    if "value" not in fields:
         raise ValueError(f'the response to {call[0]!r} needs a "value", which may be null')
     _check_data(value)
     check_result(call, value)
