@@ -3,21 +3,24 @@
 from __future__ import annotations
 
 import inspect
+import reprlib
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from .._core import Context
-from ..errors import CallFailed, ParameterError, SerializationError
+from ..errors import CallFailed, LiveError, ParameterError, SerializationError
 from .clock import after
-from .command_client import CommandClient
+from .command_client import CommandClient, setup_of
+from .command_client_protocol import check_result
 from .commands import Command
+from .current import current_incarnation
 from .launching import launch
 
 if TYPE_CHECKING:
     from .incarnation import Incarnation
 
-__all__ = ["Server", "class_of", "lacks_method", "split_request"]
+__all__ = ["ManagedClient", "Server", "class_of", "lacks_method", "split_request"]
 
 FREE_REQUESTS = 100
 """Number of requests in a row that a client may serve at one instant, each as soon as the previous one has ended."""
@@ -47,6 +50,14 @@ def lacks_method(kind: type, method: str) -> ParameterError:
     return ParameterError("client", kind, f"a class with a method {method!r}", problem)
 
 
+class ManagedClient(partial[Any]):
+    """A class that stands in for a command: its keywords get the setup of its host, and its results are validated."""
+
+    def __call__(self, /, *arguments: Any, **keywords: Any) -> Any:
+        setup = setup_of(current_incarnation().host)
+        return self.func(**{name: setup[name] for name in self.keywords})
+
+
 class Server:
     """The requests of one incarnation, and its client object or process, which the first of them creates."""
 
@@ -55,6 +66,7 @@ class Server:
         self._client: list[Any] = []  # empty until it is created
         self._waiting: list[Request] = []  # the requests that arrived while it was being created
         self._responded_ns, self._in_a_row = -1, 0
+        self.checks_results = isinstance(create, ManagedClient)
         self.last_error = ""  # the reason why the latest unsuccessful request ended
 
     def serve(self, op: int, call: Any) -> None:
@@ -131,7 +143,7 @@ class Request:
         if isinstance(error, CallFailed | OSError):  # the others are reported
             self._server.last_error = str(error) or type(error).__name__
         if error is None:
-            self._respond(result, "ok")
+            self._succeed(result)
         elif isinstance(error, CallFailed) and error.status not in ("fail", "info"):
             self._incarnation.fail(ParameterError("CallFailed.status", error.status, "'fail' or 'info'"))
         elif isinstance(error, CallFailed):
@@ -143,6 +155,15 @@ class Request:
             if not is_cancelled and not isinstance(error, OSError):
                 self._incarnation.report(error)
             self._respond(None, "info")
+
+    def _succeed(self, result: Any) -> None:
+        try:
+            if self._server.checks_results and (call := split_request(self._call)):
+                check_result(call, result)
+        except ValueError as problem:
+            self._incarnation.fail(LiveError(f"the client returned {reprlib.repr(result)}, but {problem}"))
+        else:
+            self._respond(result, "ok")
 
     def _time_out(self) -> None:
         """Respond at once, and cancel the method. One that runs in a thread cannot be cancelled, and goes on."""

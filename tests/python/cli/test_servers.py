@@ -33,6 +33,7 @@ class Typo(Memory):
     async def write(self, key, value): vaule
 class Mute(Memory):
     async def cas(self, key, old, new): pass
+    async def txn(self, accesses): return 1
 class Opaque(Memory):
     async def read(self, key): return lambda: 0
 class Dying(Memory):
@@ -204,6 +205,7 @@ def test_times_reach_the_hosts():
         ("--server true --client classes.py:Dying", 2, "final reads"),
         ("--server true --client classes.py:Opaque", 255, "plain data"),
         ("--server true --client classes.py:Mute --operations read,write,cas", 255, "true or false"),
+        ("--server true --client classes.py:Mute -w txn-list-append", 255, "accesses"),
         ("--server 'ls missing'", 255, "No such file"),
         ("--disk-sync 100 --timeout 0.05", 2, "timeout of 0.05 s"),
         ("--server ls --files classes.py --log-stderr", 2, "] classes.py"),

@@ -7,7 +7,6 @@ import os
 import re
 import sys
 from collections.abc import Callable, Mapping, Sequence
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -18,10 +17,10 @@ from ...._core import Addresses, History, Router
 from ....errors import HistoryError, ParameterError
 from ....errors.vacuous import quietly
 from ....hosts import arguments as checks
-from ....hosts.command_client import setup_of
 from ....hosts.commands import checked_command
 from ....hosts.initial_files import checked_files
 from ....hosts.resolver import LOCALHOST, dotted
+from ....hosts.serving import ManagedClient
 from ....processes.workload import Settings as WorkloadSettings
 from ...definitions import load_definition
 from .templates import command_of
@@ -140,7 +139,7 @@ def _python_client(given: str, operations: Sequence[str]) -> Callable[[], Any]:
     allowed = "a class whose constructor needs no arguments but name, node and nodes"
     try:
         signature = inspect.signature(create)
-        client = _WithSetup(create, **dict.fromkeys(signature.parameters.keys() & {"name", "node", "nodes"}))
+        client = ManagedClient(create, **dict.fromkeys(signature.parameters.keys() & {"name", "node", "nodes"}))
         signature.bind(**client.keywords)
     except (TypeError, ValueError):
         raise ParameterError("client", given, allowed) from None
@@ -148,9 +147,3 @@ def _python_client(given: str, operations: Sequence[str]) -> Callable[[], Any]:
     return client
 
 
-class _WithSetup(partial[Any]):
-    """A constructor whose keywords are filled in for the running host. Hosts find the class behind a ``partial``."""
-
-    def __call__(self, /, *arguments: Any, **keywords: Any) -> Any:
-        setup = setup_of(dl.here()._incarnation.host)
-        return self.func(**{name: setup[name] for name in self.keywords})

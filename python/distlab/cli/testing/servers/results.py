@@ -9,7 +9,6 @@ from typing import Any
 import distlab as dl
 
 from ....errors.vacuous import quietly
-from ....hosts.command_client_protocol import check_result
 from ....widgets._pages.page import MAX_REASON, shorten
 from ...report.verdicts import explain, outcome_of
 from .options import ServerOptions
@@ -22,7 +21,6 @@ def check(hosts: dl.Hosts, options: ServerOptions, unread: Sequence[str]) -> tup
     """Return the results, and the first verdict that is a violation. ``unread`` has the clients without final reads."""
     history = hosts.history
     operations = list(history)
-    _check_results(operations)
     with quietly():
         verdicts = [history.check(model) for model in options.models] if operations else []
     failed = [verdict for verdict in verdicts if verdict.ok is False]
@@ -57,17 +55,6 @@ def check(hosts: dl.Hosts, options: ServerOptions, unread: Sequence[str]) -> tup
         "fingerprint": f"{hosts.fingerprint:016x}",
     }
     return results, next(iter(failed), None)
-
-
-def _check_results(operations: Sequence[dl.Operation]) -> None:
-    """Hold the results of a client class to the rules for a command."""
-    for op in operations:
-        try:
-            if op.status == "ok":
-                check_result((op.kind, (op.argument,)), op.result)
-        except ValueError as problem:
-            result = shorten(repr(op.result), _MAX_ERROR_LENGTH)
-            raise dl.LiveError(f"the client {op.process} returned {result}, but {problem}") from None
 
 
 def _explained(verdict: dl.Verdict) -> str:
