@@ -23,6 +23,7 @@ pytestmark = needs_virtual_clock
 BASE = "--server 'kv.py serve 80' --client kv.py:Client --nodes n1 --time-limit 3 --rate 20 --seed 1"
 ADDRESSES = {"a": "10.0.0.1", "b": "10.0.0.2", "c": "10.0.0.3"}
 CLASSES = """
+import time
 class Memory:
     data = {}
     async def read(self, key): return self.data.get(key)
@@ -37,9 +38,9 @@ class Mute(Memory):
 class Opaque(Memory):
     async def read(self, key): return lambda: 0
 class Dying(Memory):
+    def __init__(self): self.began = time.monotonic()
     async def read(self, key):
-        import time
-        if time.monotonic() > 9: raise OSError("gone")
+        if time.monotonic() > self.began + 5: raise OSError("gone")
         return self.data.get(key)
 class Needy(Memory):
     def __init__(self, port): pass
@@ -65,7 +66,7 @@ def stored(name):
 def test_placeholders_are_filled_in():
     cases = {
         "x {name} {index} 80{number} {address}": ["x", "b", "1", "802", "10.0.0.2"],
-        "x {nodes} \\\n --to={peers:{name}=http://{address}}": [
+        "x {nodes} --to={peers:{name}=http://{address}}": [
             "x",
             "a,b,c",
             "--to=a=http://10.0.0.1,c=http://10.0.0.3",
@@ -74,6 +75,11 @@ def test_placeholders_are_filled_in():
         "ID={name} x": ["env", "ID=b", "x"],
     }
     assert {text: command_of(text, "--server", ADDRESSES, "b") for text in cases} == cases
+
+
+def test_a_command_of_several_lines_is_repeated_on_one():
+    settings = Settings(["--server", "kv.py \\\n  a\n\t'b  c' d\\\ne", "--client", "kv.py"])
+    assert shlex.split(settings.repeat_command(1))[3] == "kv.py a 'b  c' de"
 
 
 def test_a_random_template_is_refused_or_has_no_placeholder_left():
@@ -185,6 +191,7 @@ def test_a_stored_test_is_checked_against_its_own_models(capsys):
     assert "read-your-writes: valid" in capsys.readouterr().out
 
 
+@pytest.mark.thorough
 def test_times_reach_the_hosts():
     assert run("--warm-up 2 --latency 10 --disk-sync 100 --concurrency 1") == 0
     first = dl.History.from_edn(Path("store/latest/history.edn"))[0]

@@ -39,6 +39,8 @@ def main(arguments: Sequence[str]) -> int:
 
 def _announce(settings: Settings) -> None:
     program, *arguments = settings.command
+    if settings.servers is not None:
+        program = settings.servers.programs[settings.nodes[0]][0]
     first, last = settings.seeds[0], settings.seeds[-1]
     seeds = f"seed {first}" if first == last else f"seeds {first} to {last}"
     nodes = _counted(len(settings.nodes), "node")

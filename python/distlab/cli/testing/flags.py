@@ -23,6 +23,15 @@ def _text(text: str, name: str) -> str:
     return text
 
 
+def _command_line(text: str, name: str) -> str:
+    """Join the lines of a command outside of its quotes, so that it can be printed on one."""
+    parts = r"""((?:[ \t\r\n]|\\\n)+)|'[^']*'|"(?:[^"\\]|\\.)*+"|\\."""
+    joined = re.sub(
+        parts, lambda part: " " * bool(part[1].replace("\\\n", "")) if part[1] else part[0], text, flags=re.S
+    )
+    return _text(joined, name)
+
+
 def _list(text: str, _name: str) -> list[str]:
     return [it.strip() for it in text.split(",") if it.strip()]
 
@@ -159,8 +168,9 @@ SERVERS = (
         "COMMAND",
         "the command line of a server, with {name}, {index}, {number}, {address}, {nodes}, {peers}, and lists such as "
         "{nodes:{name}:80}",
+        _command_line,
     ),
-    Flag("--client", "CLIENT", "a command line that speaks JSON lines, or FILE.py:CLASS"),
+    Flag("--client", "CLIENT", "a command line that speaks JSON lines, or FILE.py:CLASS", _command_line),
     Flag("--files", "A,B", "files and folders to copy into the working directory of each host", _list),
     Flag("--localhost", None, "all hosts share the address 127.0.0.1 and its ports"),
     Flag("--warm-up", "SECONDS", "time before the first request and fault (default: 5)", _wait),

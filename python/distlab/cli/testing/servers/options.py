@@ -145,5 +145,3 @@ def _python_client(given: str, operations: Sequence[str]) -> Callable[[], Any]:
         raise ParameterError("client", given, allowed) from None
     checks.check_methods(client, operations)
     return client
-
-

@@ -111,7 +111,7 @@ def _write_logs(hosts: dl.Hosts, paths: Mapping[str, Path]) -> LogIndex:
     """Write the log of each host, and return the times of their lines."""
     index = LogIndex(paths, is_exact=True)
     for name, path in paths.items():
-        content = hosts.log(name).encode(errors="backslashreplace")
+        content = hosts.log(name, times=True).encode(errors="backslashreplace")
         write_whole(path, content)
         for line in re.finditer(rb"(?m)^\[(\d+)\.(\d{6})\] .*\n", content):
             index.add(name, int(line[1] + line[2]) * 1000, line.end())

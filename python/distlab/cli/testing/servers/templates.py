@@ -58,7 +58,7 @@ def _words(text: str, flag: str) -> list[str]:
     if len(text) > MAX_LENGTH:
         raise ParameterError(flag, text, f"a command line of at most {MAX_LENGTH:,} characters")
     try:
-        words = shlex.split(text.replace("\\\n", ""))
+        words = shlex.split(text)
     except ValueError as error:
         raise ParameterError(flag, text, f"a command line with the quoting of a shell ({error})") from None
     if not words:
