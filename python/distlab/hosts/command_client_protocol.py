@@ -64,6 +64,8 @@ def parse_response(line: bytes, unanswered: Mapping[int, Call]) -> Response:
     if unknown := [name for name in fields if name not in _FIELDS]:
         raise ValueError(f"it has the field {unknown[0][:40]!r}, but only {', '.join(_FIELDS)} are allowed")
     number, outcome, value, error = map(fields.get, _FIELDS)
+    if isinstance(number, float) and number.is_integer():  # some libraries read every number as a float
+        number = int(number)
     if type(number) is not int or number not in unanswered:
         raise ValueError('its "id" must be the integer of a request that has no response yet')
     if outcome not in _TYPES:

@@ -18,7 +18,7 @@ CALLS = {
 VALID = {
     b'{"id": 1, "type": "ok", "value": null}': (1, "ok", None, None),
     b'\xef\xbb\xbf{"id": 2, "type": "ok", "error": ""}\r': (2, "ok", None, None),
-    b'{"id": 3, "type": "ok", "value": false}': (3, "ok", False, None),
+    b'{"id": 3.0, "type": "ok", "value": false}': (3, "ok", False, None),
     b'{"id": 1, "type": "info", "value": 0, "error": "lost"}': (1, "info", None, "lost"),
     b'{"id":4,"type":"ok","value":[["r","x",5],["w","y",[1,2]]]}': (4, "ok", [["r", "x", 5], ["w", "y", [1, 2]]], None),
 }

@@ -48,6 +48,7 @@ class ServerTest:
                 files=options.files,
                 addresses=options.addresses,
                 timeout=given.get("timeout", 5),
+                trace="full",
                 seed=self._seed,
                 network=self._settings.network(),
                 disk=dl.Disk(sync=given.get("disk_sync", 1) / 1000),
