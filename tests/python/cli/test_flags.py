@@ -109,7 +109,5 @@ def test_random_command_lines_are_refused_or_survive_a_round_trip():
 
 
 def test_the_manual_lists_every_flag():
-    page = "".join(
-        (ROOT / "docs" / "guide" / f"{name}.md").read_text() for name in ("command-line", "clients-for-real-servers")
-    )
+    page = (ROOT / "docs" / "guide" / "command-line.md").read_text()
     assert [it.name for it in flags.FLAGS.values() if f"`{it.name} {it.metavar or ''}".strip() + "`" not in page] == []

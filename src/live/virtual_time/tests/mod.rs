@@ -43,7 +43,6 @@ impl Folder {
             now: 0,
             seed,
             clock_offset: SECOND / 4,
-            mounts: Vec::new(),
             environment: Vec::new(),
         }
     }
