@@ -1,7 +1,7 @@
 //! Multi-Paxos: a replicated log with one instance of Paxos for each slot, and a stable leader.
 //!
 //! Sources: Lamport, *Paxos Made Simple* (2001), section 3; Howard, Malkhi and Spiegelman, *Flexible Paxos*
-//! (2016). Read [`synod`](crate::synod), the protocol for one slot, first.
+//! (2016). Read [`synod`], the protocol for one slot, first.
 //!
 //! Every server is an acceptor (`acceptor.rs`), a learner (`learner.rs`) and, after an election timeout, a
 //! proposer (`proposer.rs`). The client, the commands and the sessions are those of [`raft`].
