@@ -1,7 +1,7 @@
 # `make help` lists the targets. Python packages are installed into .venv, and Rust builds into target/.
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help demo test test-all test-rust test-python lint lint-rust lint-python verify ci fix lab notebooks pictures site docs api wheel bench clean
+.PHONY: help demo test test-all test-rust test-python lint lint-rust lint-python verify ci fix lab servers notebooks pictures site docs api wheel bench clean
 
 PYTHON ?= python3
 # The Cargo profile of the native module and of the Rust tests. After an edit, PROFILE=dev rebuilds fastest.
@@ -18,7 +18,7 @@ FORMAT_RUST := cargo fmt --all -- $(wildcard src/protocols/*.rs src/protocols/*/
 # With huge pages, the allocator of rustc causes far fewer page faults.
 RUSTC_MEMORY := $(if $(wildcard /sys/kernel/mm/transparent_hugepage),MALLOC_CONF=thp:always)
 
-export PATH := $(CURDIR)/$(BIN):$(PATH)
+export PATH := $(CURDIR)/$(BIN):$(CURDIR)/.venv/servers/bin:$(PATH)
 export VIRTUAL_ENV := $(CURDIR)/.venv
 export RUSTC_WORKSPACE_WRAPPER := $(CURDIR)/.ci/rustc
 export MATURIN_NO_MISSING_BUILD_BACKEND_WARNING := 1
@@ -35,11 +35,14 @@ demo: $(CORE) .venv/extra-plot ## run a Raft cluster under faults: a short repor
 lab: $(CORE) .venv/extra-lab ## open the notebooks in JupyterLab, beginning with the tour
 	$(BIN)/jupyter lab $(LAB_FLAGS) notebooks/00_tour.ipynb
 
+servers: $(CORE) .venv/extra-test-servers ## install etcd, Redis, NATS and PostgreSQL into .venv/servers/bin, for notebook 25 and the tests
+	.ci/servers
+
 test: export DISTLAB_TESTS := quick
 test: test-rust test-python ## test every area, in Rust and Python, with few seeds and options
 
 test-all: export DISTLAB_TESTS := all
-test-all: .venv/extra-dev .venv/extra-test-all .venv/native-packages test-rust test-python docs ## add thousands of seeds, all notebooks, editors, and the lowest and newest versions
+test-all: .venv/extra-dev .venv/extra-test-all .venv/native-packages servers test-rust test-python docs ## add thousands of seeds, all notebooks, real servers, editors, and the lowest and newest versions
 	$(BIN)/python .ci/versions
 
 test-rust: $(CORE)
@@ -79,7 +82,7 @@ fix: $(CORE) .venv/extra-dev ## format the code, and apply the linters' fixes
 	$(BIN)/ruff check --fix $(PYTHON_CODE)
 	$(BIN)/ruff format $(PYTHON_CODE)
 
-notebooks: $(CORE) .venv/extra-dev ## run every notebook and store its output
+notebooks: $(CORE) .venv/extra-dev servers ## run every notebook and store its output
 	UPDATE=1 $(BIN)/python -m pytest tests/python/docs/test_notebooks.py
 
 pictures: $(CORE) .venv/extra-plot ## draw the pictures of the manual again, from the code of its pages
@@ -97,13 +100,14 @@ api: $(CORE) .venv/extra-dev ## check that the Python API of every released vers
 wheel: $(BIN)/maturin ## build a portable Linux wheel in ./dist
 	.ci/wheel
 
-bench: $(CORE) .venv/extra-dev wheel ## run all benchmarks; those in Python measure the wheel
+bench: $(CORE) .venv/extra-dev servers wheel ## run all benchmarks; those in Python measure the wheel
 	cargo bench --locked -p distlab-benches
 	$(BIN)/python -m pip install --quiet --no-deps --upgrade --target .venv/measured dist/*.whl
 	PYTHONPATH=.venv/measured $(BIN)/python -m pytest --numprocesses=0 --benchmark-timer=time.process_time benches
 	PYTHONPATH=.venv/measured $(BIN)/python benches/growth.py
 	PYTHONPATH=.venv/measured $(BIN)/python benches/processes.py
 	PYTHONPATH=.venv/measured $(BIN)/python benches/live.py
+	PYTHONPATH=.venv/measured $(BIN)/python benches/servers.py
 
 clean: ## remove everything that was built or installed
 	rm -rf .venv target out dist LICENSE-THIRD-PARTY python/distlab/_core.*.so

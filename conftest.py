@@ -2,6 +2,7 @@
 
 An example may omit a result that only leads to further calls, such as the cluster that ``raft.crash("n0")`` returns,
 and the ``True`` of ``run_until``. Any other value must be shown, and an output that is shown is compared as usual.
+The pages that run real servers are slow tests.
 """
 
 from __future__ import annotations
@@ -13,6 +14,25 @@ import sys
 from collections.abc import Iterator
 
 import pytest
+
+SERVER_PAGES = {"real-servers.md": (["redis-server", "redis-cli"], ["redis"])}
+"""The pages that run real servers, each with the programs and the modules that it needs."""
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    """Mark a page that runs real servers, since it cannot carry a mark itself."""
+    if item.path.name in SERVER_PAGES:
+        item.add_marker(pytest.mark.slow)
+
+
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Find the servers of a page."""
+    if item.path.name in SERVER_PAGES:
+        from support import servers
+
+        programs, modules = SERVER_PAGES[item.path.name]
+        servers.add_to_path()
+        servers.require(*programs, modules=modules)
 
 
 def is_handle(value: object) -> bool:

@@ -652,11 +652,84 @@ def run_node(hooks: object) -> None:
     """Run this process as a node of a live cluster, and exit. ``hooks`` has ``prepare`` and ``pack_error``."""
 
 @final
+class Machine:
+    """The commands of one host, and the undo log of their files. The class exists only on Linux x86-64.
+
+    All commands of an incarnation share one tracer, so they can signal each other. They use the sockets and the syncs
+    of the incarnation's ``Kernel``. The host gets the message ``("commands",)`` when the simulator reaches an event
+    that needs Python: any event but output, the standard output of an interactive command, or 1 MB of other output.
+    """
+
+    def __new__(
+        cls, name: str, root: str, disk: list[str], first_number: int, epoch_ns: int, cpu_limit_ns: int
+    ) -> Machine:
+        """Create a machine that owns the real folder ``root``. A crash affects the folders ``disk`` in it.
+
+        A process may use ``cpu_limit_ns`` of CPU time within one simulated second.
+        """
+    @staticmethod
+    def obstacle() -> str | None:
+        """Return the reason why this system does not allow tracing, if there is one. This starts a process."""
+    def next_number(self) -> int:
+        """Return a new number for a sync or a change. Commands draw from the same sequence."""
+    def set_mounts(self, mounts: list[tuple[str, str]]) -> None:
+        """Set the absolute paths that commands see, each with its real path. The longest match applies.
+
+        Paths that the kernel returns are translated back, by the longest real path. ``/proc/self/NAME`` also stands
+        for that file of any other process or thread.
+        """
+    def spawn(
+        self,
+        kernel: Kernel,
+        job: int,
+        command: list[str],
+        folder: str,
+        environment: list[tuple[str, str]],
+        seed: int,
+        interactive: bool,
+    ) -> None:
+        """Start a command in the real ``folder`` after this turn. The first seed of an incarnation is its tracer's.
+
+        The program is found as by the shell's ``exec``, without mounts. Its input is a pipe that stays open.
+        """
+    def write_input(self, job: int, data: bytes | None) -> None:
+        """Append to the standard input of a command, or end it with None. Only during a turn of the host."""
+    def kill(self, job: int) -> None:
+        """Kill the process group of a command. Only during a turn of the host."""
+    def take_events(self, until_ns: int) -> list[tuple[int, int, str, bytes]]:
+        """Remove and return the events up to a time of the cluster, each as its time, job, kind and data.
+
+        The kinds are "stdout" and "stderr"; "exit" of the job's first process, with the status or a negative signal;
+        "not started", with the reason; and, with job 0 and the predicate of a sentence, "failure" (all processes have
+        been killed), "refusal" (a call has failed because it is not simulated), "absence" (the same, for a feature
+        that programs only probe, such as IPv6), "uncontrolled" (the run may not repeat) and "shared file" (a write
+        outside of ``root``). Each of the last four occurs once for each text and incarnation.
+        """
+    def stop(self) -> None:
+        """Kill and reap all processes. Files and events stay. In a forked child, this has no effect on them."""
+    def lose_unsynced(self, surviving: int, now_ns: int, tearing: int | None) -> None:
+        """Apply a power loss after ``stop``, in place. ``surviving`` is the number of the last sync on the disk."""
+    def last_change(self, device: int, inode: int) -> int:
+        """Return the number of the last change or sync of a file by a command, or 0."""
+    def forget_files(self) -> None:
+        """Drop all knowledge of files, for a wipe."""
+    def sent(self) -> tuple[int, int]:
+        """Return the number of writes to sockets, and a hash of their times, addresses and bytes."""
+    def transcript(self) -> list[tuple[int, str, str, bytes]]:
+        """Return the writes to sockets among the first 32 MB, each as its time, source, destination and bytes."""
+
+@final
 class TracedCommand:
     """A command in virtual time, with an empty input. The class exists only on Linux x86-64."""
 
     def __new__(
-        cls, command: list[str], folder: str, environment: list[tuple[str, str]], seed: int, cpu_limit_ns: int
+        cls,
+        command: list[str],
+        folder: str,
+        environment: list[tuple[str, str]],
+        seed: int,
+        cpu_limit_ns: int,
+        mounts: list[tuple[str, str]] = ...,
     ) -> TracedCommand:
         """Start a command, which may use ``cpu_limit_ns`` of CPU time within one virtual second."""
     def advance(self, limit_ns: int, check: Callable[[], object]) -> tuple[str, str, int, bytes, list[str]]:

@@ -26,6 +26,16 @@ pub struct Launch {
     pub clock_offset: Time,
     /// For the virtual clock: all environment variables.
     pub environment: Vec<(OsString, OsString)>,
+    /// For the virtual clock: absolute paths that the program sees, each with its real path.
+    pub mounts: Vec<(PathBuf, PathBuf)>,
+}
+
+impl Launch {
+    /// Describes a program that starts at time 0, with no log and no environment.
+    pub fn new(command: Vec<OsString>, folder: PathBuf) -> Self {
+        let (log, environment, mounts) = ("/dev/null".into(), Vec::new(), Vec::new());
+        Self { node: 0, command, folder, log, now: 0, seed: 0, clock_offset: 0, environment, mounts }
+    }
 }
 
 /// The reason why a program cannot continue. Its text follows the name of the node.

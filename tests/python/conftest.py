@@ -7,6 +7,7 @@ import signal
 import hypothesis
 import pytest
 
+from support import servers
 from support.tiers import FULL, QUICK, TIER, sample
 
 LEFT_OUT = pytest.StashKey[int]()
@@ -21,6 +22,7 @@ if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
 # Each process that imports numpy would start a BLAS thread for each core, and these spin while they wait.
 os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
 
+servers.add_to_path()
 
 # No test depends on wall time. In a new environment, the first draw of text alone can take a second.
 hypothesis.settings.register_profile("untimed", deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow])

@@ -37,6 +37,8 @@ def of_cluster(
     for row, kind in enumerate(kinds):
         # The accesses that a transaction executed replace those that it requested, once they are known.
         if kind == "txn" and not is_machine:
+            if pick["argument"][row] is None:  # the call ("txn", accesses) has them in the place of a key
+                pick["key"][row], pick["argument"][row] = None, pick["key"][row]
             done = pick["result"][row]
             pick["argument"][row] = [tuple(it) for it in (pick["argument"][row] if done is None else done)]
             pick["result"][row] = None

@@ -5,7 +5,6 @@ from __future__ import annotations
 import argparse
 import ast
 import json
-import runpy
 import sys
 import warnings
 from collections.abc import Callable, Iterator, Sequence
@@ -24,6 +23,7 @@ from ..errors.vacuous import quietly
 from ..processes.workload import WORKLOADS
 from ..widgets._pages.page import MAX_REASON, shorten
 from .check_workload import WITHOUT_MODEL, StoredTest, check_workload, evident_workloads, write_workload_report
+from .definitions import load_definition
 from .history_files import FORMATS, Source
 from .report.verdicts import explain, outcome_of, write_check_report
 from .status import Parser, Status
@@ -123,9 +123,11 @@ def _run(flags: argparse.Namespace, command: str) -> Status:
     models, path = _models(flags.model or ()), _history_path(flags.file)
     report = None if flags.no_report else _report_path(flags.report, path)
     _check_workload_flags(flags, models)
-    source = Source.read(path, flags.format)
+    source, test = Source.read(path, flags.format), StoredTest.of(path)
+    if test.has_servers and not flags.model and flags.workload is None:
+        models = test.models
     with redirect_stdout(sys.stderr) if flags.json else nullcontext():  # a user's specification may print
-        result = _by_workload(source, StoredTest.of(path), models or (), flags) or _by_models(source, models, flags)
+        result = _by_workload(source, test, models or (), flags) or _by_models(source, models, flags)
     for message in result.warnings:
         show_error("warning: " + message.replace("\n", "\n  "))
     if not flags.json:
@@ -365,17 +367,4 @@ def _spec(given: str | None) -> Any:
     """Return the name of a built-in specification, or execute ``FILE.py`` and return its ``NAME``."""
     if given is None or (":" not in given and not given.endswith(".py")):
         return given
-    file, _, name = given.rpartition(":")
-    if not file or not name:
-        raise ParameterError("spec", given, "FILE.py:NAME")
-    folder = str(Path(file).absolute().parent)
-    sys.path.insert(0, folder)  # as for a script, so that it can import its neighbours
-    try:
-        found = runpy.run_path(file).get(name)
-    except (Exception, SystemExit) as error:  # the status of an exit would be taken for a verdict
-        raise ParameterError("spec", problem=f"cannot load {file}: {type(error).__name__}: {error}") from None
-    finally:
-        sys.path.remove(folder)
-    if found is None:
-        raise ParameterError("spec", problem=f"{file} does not define {name}")
-    return found
+    return load_definition(given, "spec")

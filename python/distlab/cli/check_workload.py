@@ -53,10 +53,17 @@ class StoredTest:
             results = json.loads((folder / "results.json").read_bytes())
         if not isinstance(results, dict) or not isinstance(results.get("workload", {}), dict):
             results = {}
+        if (test := cls(None, results)).has_servers:
+            return test
         names = [results.get("workload", {}).get("name")]
         if results or (folder / "results.edn").exists():
             names.append(folder.parent.name)
         return cls(next((name for name in names if name in WORKLOADS), None), results)
+
+    @property
+    def has_servers(self) -> bool:
+        """Whether this is a test of ``--server``, which is checked against models and not as a workload."""
+        return "server" in self.results
 
     @property
     def models(self) -> list[str]:

@@ -16,7 +16,7 @@ from .status import Interrupted, Status, interrupt_on_signals
 from .terminal import show, show_error
 
 COMMANDS = {
-    "test": ("distlab.cli.testing.command", "test a program that speaks Maelstrom's protocol"),
+    "test": ("distlab.cli.testing.command", "test a program that speaks Maelstrom's protocol, or any server"),
     "check": ("distlab.cli.check", "check a recorded history against a consistency model"),
     "run": ("distlab.cli.run", "run any command in virtual time with many seeds, to find a flaky test"),
     "serve": ("distlab.cli.serve", "print the path of the latest test's report, which needs no server"),

@@ -290,10 +290,11 @@ class RunRecord(NamedTuple):
         arguments, options = self.made
         programs = arguments[0].values() if arguments and isinstance(arguments[0], Mapping) else ()
         jobs = [call.arguments[1] for call in self.deeds if call.name == "execute"]
-        has_commands = any(isinstance(program, str | os.PathLike) for program in (*programs, *jobs))
-        if has_commands or options.get("private"):
+        has_scripts = any(isinstance(program, str | os.PathLike) for program in (*programs, *jobs))
+        has_commands = any(isinstance(program, list | tuple) for program in (*programs, *jobs, options.get("client")))
+        if has_scripts or options.get("private"):
             source.include_search_path()
-        if has_commands or options.get("files"):
+        if has_scripts or has_commands or options.get("files"):
             return f"with {source.use(chdir)}({os.getcwd()!r}):\n    cluster = {call}"
         return f"cluster = {call}"
 

@@ -258,7 +258,8 @@ def failure_of(outcome: Outcome, strategy: str) -> Failure:
         sections = diagnostics(site, outcome.plan, error, _ns(outcome.time))
         if (host := host_of(site, error)) is not None:  # the headline has the time, and the sections have the output
             notes = [note for note in notes if not note.startswith(("in a handler", "its last output"))]
-            notes.append(f"on host {host!r}")
+            if (place := f"on host {host!r}") not in message:
+                notes.append(place)
     message = "; ".join([message, *notes])
     stopped = error if was_stopped(error) else None
     fields = (outcome.seed, violated(error), message, outcome.time, outcome.plan, replay, outcome.run, stopped)

@@ -47,7 +47,7 @@ def diagnostics(
         sections.append((f"Exception on {failed}, which ended the run", "\n".join(traceback_lines(error))))
     unhandled = [pair for pair in site.unhandled() if pair[1] is not error]
     sections += _exceptions(unhandled, times_ns or {}, end_ns)
-    logs = {name: entries_of(host.output.lines, end_ns) for name, host in site.hosts.items()}
+    logs = {name: entries_of(host.output.until(end_ns), end_ns) for name, host in site.hosts.items()}
     sections += _printed_tracebacks(logs, [*([] if error is None else [error]), *(each for _, each in unhandled)])
     printing = [host for host, entries in logs.items() if any(entry.frames for entry in entries)]
     hit = [_describe(fault)[1] for at, fault in reversed(plan) if at <= units.seconds(end_ns)]

@@ -15,6 +15,7 @@ from .. import units
 from .._core import Kernel
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from .command_line import parse_command_line
+from .commands import checked_command, is_command
 from .initial_files import InitialFiles
 from .launching import Program, describe
 from .resolver import LOCALHOST
@@ -27,6 +28,7 @@ __all__ = [
     "check_methods",
     "check_name",
     "checked_addresses",
+    "checked_client",
     "checked_names",
     "checked_packages",
     "checked_program",
@@ -53,10 +55,25 @@ def checked_program(program: Any, name: str, files: InitialFiles, folder: str) -
     parameter = f"programs[{name!r}]"
     if isinstance(program, str | os.PathLike):
         return parse_command_line(program, parameter, files, folder)
+    if is_command(program):
+        return checked_command(program, parameter, files, folder)
     if program is not None:
-        allowed = "a function without arguments, a Python command line in one string such as 'server.py 0', or None"
+        allowed = (
+            "a function without arguments, a Python command line in one string such as 'server.py 0', "
+            "a command as a list such as ['redis-server'], or None"
+        )
         check_function(program, (), parameter, allowed)
     return cast(Program | None, program)
+
+
+def checked_client(client: Any, files: InitialFiles, folder: str) -> Any:
+    """Return the class, function or command that serves requests, or None."""
+    if is_command(client):
+        return checked_command(client, "client", files, folder)
+    if client is not None:
+        allowed = "a class or function without arguments, a command as a list of strings, or None"
+        check_function(client, (), "client", allowed)
+    return client
 
 
 def checked_addresses(addresses: Any, hosts: Sequence[str]) -> int | list[tuple[int, int]]:

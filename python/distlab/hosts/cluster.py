@@ -1,4 +1,4 @@
-"""The class ``Hosts``: a cluster whose nodes run unchanged Python programs."""
+"""The class ``Hosts``: a cluster whose nodes run unchanged Python programs or commands."""
 
 from __future__ import annotations
 
@@ -33,8 +33,10 @@ from ..errors import (
 )
 from ..units import Duration
 from . import arguments as checks
+from .command_differences import causes
 from .command_line import CommandLine, parse_command_line
-from .differences import complete_trace, explain
+from .commands import Command, Words, checked_command, is_command, type_line
+from .differences import complete_trace, explain, explain_commands
 from .host import Host, Site
 from .initial_files import Files, checked_files
 from .launching import Job, describe
@@ -53,20 +55,25 @@ _METHODS = {"update": "write", "insert": "write"}
 
 
 class Hosts(Cluster):
-    """A cluster whose nodes run unchanged Python programs, with simulated sockets, threads, clocks and files.
+    """A cluster whose nodes run unchanged programs, with simulated sockets, threads, clocks and files.
 
     A program starts with each incarnation of its host, the first time in this constructor. An ``async def`` runs on the
     host's own event loop. A plain ``def`` runs in a thread, and may call ``asyncio.run``. If a program returns, the
     tasks, threads and servers that it started go on. If it raises an exception, its host crashes, and the call that ran
     the cluster raises that exception.
 
+    A list of strings is a command in any language, such as ``["redis-server", "--port", "7000"]``. It runs as real
+    processes in simulated time, which needs Linux on x86-64. It starts in the host's folder within 20 ms. If it exits
+    with a status other than 0, its host crashes, and the call that ran the cluster raises :class:`LiveError`.
+
     Parameters
     ----------
-    programs : mapping of str to callable, str or None
+    programs : mapping of str to callable, str, list of str or None
         The program of each host: a function without arguments, a Python command line, or None for no program. A command
         line such as ``"server.py 0 peers.txt"`` or ``"PORT=80 python -m shop < input.txt"`` runs as ``__main__`` in
         this interpreter, with its own copies of its project's modules, and with the host's disk as its working
-        directory. The script is looked up in ``files``, and then in your working directory.
+        directory. The script is looked up in ``files``, and then in your working directory. So are the files that a
+        command names, whose program may also be on the ``PATH``.
     files : path or mapping, optional
         The files with which each host's disk starts, also after ``wipe``: a folder to copy, or a mapping of relative
         paths to text, bytes or a ``pathlib.Path`` to copy. A value that is a mapping has further files for the host of
@@ -76,9 +83,10 @@ class Hosts(Cluster):
     addresses : mapping of str to str, or str, optional
         The IPv4 addresses of some hosts. With one address, such as ``"localhost"``, all hosts share it and their ports,
         as the processes of one machine do. Latency and faults still apply between them.
-    client : callable, optional
+    client : callable or list of str, optional
         Creates the object that serves requests, once for each incarnation of a host that gets one: see
-        :meth:`workload`.
+        :meth:`workload`. A list is a command that runs on each such host, and exchanges JSON lines: see the guide
+        "Clients for real servers".
     timeout : duration
         The time after which a request ends with an unknown outcome.
     private : sequence of str
@@ -86,6 +94,7 @@ class Hosts(Cluster):
     handler_time_limit : duration or None
         The real CPU time for which a host may run without waiting. Then, or when it has been blocked by something that
         is not simulated for four times as long, it is stopped with a :class:`LivelockError`. None sets no limit.
+        A process of a command may use six times as much in a simulated second, or fails with a :class:`LiveError`.
     variations : bool or sequence of str
         The behaviour of real machines that this cluster shows from the start, also in a plain run: True for all, or
         names as for :class:`Tolerance`. Swarms add their own, and shrinking removes only those.
@@ -117,12 +126,12 @@ class Hosts(Cluster):
 
     def __init__(
         self,
-        programs: Mapping[str, Callable[[], Any] | str | os.PathLike[str] | None],
+        programs: Mapping[str, Callable[[], Any] | str | os.PathLike[str] | Words | None],
         *,
         files: Files | None = None,
         volumes: Sequence[str | os.PathLike[str]] = (),
         addresses: Mapping[str, str] | str | None = None,
-        client: Callable[[], Any] | None = None,
+        client: Callable[[], Any] | Words | None = None,
         timeout: Duration = "5s",
         private: Sequence[str] = (),
         handler_time_limit: Duration | None = "5s",
@@ -138,15 +147,16 @@ class Hosts(Cluster):
                 name: checks.checked_program(program, name, disks.get(name, disks[None]), self._folder)
                 for name, program in programs.items()
             }
+            served_by = checks.checked_client(client, disks[None], self._folder)
         ips = checks.checked_addresses(addresses, self._servers)
-        if client is not None:
-            checks.check_function(client, (), "client", "a class or function without arguments, or None")
         limit = None if handler_time_limit is None else _seconds(handler_time_limit, "handler_time_limit")
-        self._new_site = partial(Site, client, _seconds(timeout, "timeout"), packages, limit, disks, ips)
+        self._new_site = partial(Site, served_by, _seconds(timeout, "timeout"), packages, limit, disks, ips)
         if self._made is not None:  # the caller may change its mapping later
             given = {name: it for name, it in self._made[1].items() if name != "programs"}
             given |= {"variations": self._variations} if self._variations else {}
-            self._made = (dict(programs),), given | ({"private": packages} if packages else {})
+            given |= {"client": list(client)} if isinstance(client, list) else {}
+            copied = {name: list(value) if isinstance(value, list) else value for name, value in programs.items()}
+            self._made = (copied,), given | ({"private": packages} if packages else {})
         install()
         _hash_seed.record_use()
         try:
@@ -206,10 +216,11 @@ class Hosts(Cluster):
         """
         return dotted(self._host(host).ip)
 
-    def log(self, host: str, *, times: bool = True) -> str:
+    def log(self, host: str, *, times: bool | None = None) -> str:
         """Return the standard output and error of all incarnations of a host, with their unhandled exceptions.
 
-        A host keeps its last 100,000 lines. With ``times``, each starts with its simulated time in seconds.
+        A host keeps its last 100,000 lines. With ``times``, each starts with its simulated time in seconds. That is
+        the default unless the host's program is a command, since servers print their own times.
 
         Examples
         --------
@@ -219,7 +230,9 @@ class Hosts(Cluster):
         [0.000000] hello Ann
         [2.000000] hello Ann
         """
-        return self._host(host).output.text(self._world.now, units.flag(times, "times"))
+        found = self._host(host)
+        has_times = not isinstance(found.program, Command) if times is None else units.flag(times, "times")
+        return found.output.text(self._world.now, has_times)
 
     def _host(self, name: str) -> Host:
         if not isinstance(name, str) or name not in self._site.hosts:
@@ -251,7 +264,9 @@ class Hosts(Cluster):
 
     # -- running code and requests --------------------------------------------------------------------
 
-    def execute(self, host: str, function: Callable[..., Any] | str, *arguments: Any, timeout: Duration = "60s") -> Any:
+    def execute(
+        self, host: str, function: Callable[..., Any] | str | Words, *arguments: Any, timeout: Duration = "60s"
+    ) -> Any:
         """Run the cluster until a function has ended on a host, and return its result or raise its exception.
 
         The call is not part of the history. Forks and replays repeat it, with the same objects as arguments.
@@ -260,9 +275,10 @@ class Hosts(Cluster):
         ----------
         host : str
             The host on which to run the function. If it is paused, the function starts when it resumes.
-        function : callable or str
+        function : callable, str or list of str
             An ``async def``, which runs on the host's loop, or a plain function, which runs in a thread. On a host that
             runs nothing else, it may be a command line, whose result is a :class:`subprocess.CompletedProcess`.
+            A list is a command with the same kind of result. It runs on any host, with an empty standard input.
         *arguments
             The arguments of the function.
         timeout : duration
@@ -290,7 +306,9 @@ class Hosts(Cluster):
             is_up = self.up(host)
         program: Any = function
         if isinstance(function, str):
-            program = self._checked_command(host, function, arguments)
+            program = self._checked_command_line(host, function, arguments)
+        elif is_command(function):
+            program, function = self._checked_command(host, function, arguments), list(program)
         else:
             checks.check_function(function, arguments, "function", "a function that takes the arguments")
         deadline_ns = self._world.now + units.positive(timeout, "timeout")
@@ -310,7 +328,7 @@ class Hosts(Cluster):
             finally:
                 self._logged.leave_job(job)
             if job.unfinished:
-                raise TimeoutError(f"{describe(function)} has not ended within {timeout}{self._obstacle(host, job)}")
+                raise TimeoutError(f"{describe(program)} has not ended within {timeout}{self._obstacle(host, job)}")
             if job.error is not None:
                 try:
                     raise job.error
@@ -319,7 +337,7 @@ class Hosts(Cluster):
         return job.result
 
     def send_input(self, host: str, line: str) -> Self:
-        """Type a line into the standard input of the command line that a host runs.
+        """Type a line into the standard input of the command line or command that a host runs.
 
         Examples
         --------
@@ -328,13 +346,25 @@ class Hosts(Cluster):
         >>> print(hosts.run_for("1s").send_input("a", "put x 1").log("a"))
         [1.000000] PUT X 1
         """
+        machine = self._host(host).machine
+        if machine is not None and machine.program is not None and not machine.program.has_exited:
+            self.execute(host, type_line, units.text(line, "line").removesuffix("\n"))
+            return self
         processes = [incarnation.process for incarnation in self._host(host).incarnations[-1:]]
         if not any(isinstance(process, ScriptProcess) and not process.reads_file for process in processes):
-            raise ParameterError("host", host, "a host that is running a command line without '<'")
+            raise ParameterError("host", host, "a host that is running a command line without '<', or a command")
         self.execute(host, write_input, units.text(line, "line").removesuffix("\n"))
         return self
 
-    def _checked_command(self, name: str, text: str, arguments: tuple[Any, ...]) -> CommandLine:
+    def _checked_command(self, name: str, words: Any, arguments: tuple[Any, ...]) -> Command:
+        """Validate a command for ``execute``, which may name the files that the host has now."""
+        host = self._host(name)
+        if arguments:
+            raise ParameterError("arguments", arguments, "none, since a command contains its arguments")
+        with between_turns():
+            return checked_command(words, "function", host.disk.initial_files, self._folder, host.own_path)
+
+    def _checked_command_line(self, name: str, text: str, arguments: tuple[Any, ...]) -> CommandLine:
         """Parse a command line for ``execute``. A host is one process, so it must be free."""
         host = self._host(name)
         with between_turns():
@@ -469,20 +499,28 @@ class Hosts(Cluster):
         Raises
         ------
         ParameterError
-            If the run does not repeat. The message names the first event that differs.
+            If the run does not repeat. The message names the first event that differs. Commands must also send the same
+            bytes and print the same log, and the message names the first byte or line that differs.
         """
         level = units.choice(trace, "trace", ("off", "summary", "full"))
-        found = self._repeated(self._logged.log().at_trace_level(level), self._logged)
+        found = self._repeated(self._logged.log().at_trace_level(level), self._logged, is_exact=True)
         if self._made is not None:
             found._made = self._made[0], {**self._made[1], "trace": level}
         return found
 
-    def _repeated(self, log: WorldLog, original: LoggedWorld | None = None) -> Self:
-        """Return a copy of this cluster whose simulator has repeated a log."""
+    def _repeated(self, log: WorldLog, original: LoggedWorld | None = None, *, is_exact: bool = False) -> Self:
+        """Return a copy of this cluster whose simulator has repeated a log.
+
+        Its events must be the same. With ``is_exact``, so must the bytes and logs of commands.
+        """
         world, differs_at = log.replay()
-        if differs_at is not None:
+        differs = differs_at is not None
+        problem = explain_commands(original, world) if original is not None and (differs or is_exact) else None
+        if differs or problem is not None:
             world.site.close()
-            problem = explain(log, None if original is None else complete_trace(original, original.log()))
+            if problem is None:
+                problem = explain(log, None if original is None else complete_trace(original, original.log()))
+                problem += f". {causes(world.site)}" if world.site.machines() else ""
             raise ParameterError("cluster", self, "programs whose run depends only on the seed", problem)
         copy = self._copy()
         copy._world = copy._own(world)
@@ -556,7 +594,7 @@ class Hosts(Cluster):
     # -- closing --------------------------------------------------------------------------------------
 
     def close(self) -> None:
-        """Free the tasks, threads and files of all hosts. Leaving a ``with`` block or dropping the cluster does too.
+        """Free the threads, processes and files of all hosts, as leaving a ``with`` block or dropping the cluster does.
 
         The history, the trace and ``errors`` can still be read, but the cluster cannot run any further.
         """

@@ -11,7 +11,7 @@ from importlib.util import find_spec
 from typing import Literal, NamedTuple
 
 from ..errors import ParameterError
-from .initial_files import InitialFiles
+from .initial_files import InitialFiles, start_of
 
 __all__ = ["CommandLine", "parse_command_line"]
 
@@ -19,6 +19,8 @@ MAX_LENGTH = 131_072
 """The maximum number of characters in a command line."""
 
 _ALLOWED = "a command line such as 'server.py 0 peers.txt' or 'PORT=80 python -m shop'"
+_OTHER_PROGRAMS = "Give any other program as a list, such as ['redis-server', '--port', '7000'] or ['sh', '-c', '...']"
+_OTHER_LANGUAGE = re.compile(rb"\x7fELF|#!.*\b((ba|da|z)?sh|node|perl|ruby)\b(?!.*\n('{3}|\"))")  # sh may start Python
 _ASSIGNMENT = re.compile(r"([A-Za-z_]\w*)=(.*)", re.DOTALL)
 _INTERPRETER = re.compile(r"python[\d.]*")
 _TOKEN = re.compile(r"""(?:[^\s'"\\<>|&;]|\\.|'[^']*'|"(?:[^"\\]|\\.)*+")++|[<>|&;]+|\S""", re.DOTALL | re.ASCII)
@@ -46,7 +48,8 @@ def parse_command_line(line: str | os.PathLike[str], parameter: str, files: Init
     try:
         return _parse(text, files, folder)
     except ValueError as error:
-        raise ParameterError(parameter, line, _ALLOWED, f"expected {_ALLOWED}, got {text[:200]!r}: {error}") from None
+        problem = f"expected {_ALLOWED}, got {text[:200]!r}: {error}. {_OTHER_PROGRAMS}"
+        raise ParameterError(parameter, line, _ALLOWED, problem) from None
 
 
 def _parse(text: str, files: InitialFiles, folder: str) -> CommandLine:
@@ -78,6 +81,10 @@ def _parse(text: str, files: InitialFiles, folder: str) -> CommandLine:
         case [path, *arguments] if not path.startswith("-"):
             advice = f". For an installed module, write 'python -m {path}'" if path.isidentifier() else ""
             script = existing(path, advice)
+            if not script.endswith(".py") and _OTHER_LANGUAGE.match(
+                files.contents.get(files.name_of(script)) or start_of(script)
+            ):
+                raise ValueError(f"{path!r} is no Python script")
             folders = [os.path.dirname(script), *folders]
             return CommandLine(text, "script", script, tuple(arguments), environment, tuple(folders), stdin)
         case [] | ["-m" | "-c"]:

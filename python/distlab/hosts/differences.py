@@ -7,9 +7,10 @@ from itertools import zip_longest
 from typing import Any
 
 from .. import units
+from .command_differences import causes, first_difference
 from .replaying import LoggedWorld, WorldLog
 
-__all__ = ["complete_trace", "explain"]
+__all__ = ["complete_trace", "explain", "explain_commands"]
 
 CAUSES = (
     "The usual cause is a set of objects that hash by their address: use a list or a dict, or define __hash__. Others "
@@ -40,6 +41,13 @@ def explain(log: WorldLog, original: Any) -> str:
             f't = {units.seconds(log.entries[index].end.now_ns):.9g} s; create the cluster with trace="full" to see it'
         )
     return f"the same calls gave a different run{'' if found is None else f': {found}'}. {CAUSES}"
+
+
+def explain_commands(original: LoggedWorld, repeated: LoggedWorld) -> str | None:
+    """Describe the first byte or log line of a command that differs in a repetition, if there is one."""
+    until_ns, is_whole = min(original.now, repeated.now), original.position == repeated.position
+    found = first_difference(original.site, repeated.site, until_ns, is_whole=is_whole)
+    return found and f"the same calls gave a different run: {found}. {causes(original.site, repeated.site)}"
 
 
 def complete_trace(world: LoggedWorld, log: WorldLog) -> Any:

@@ -12,6 +12,7 @@ import os
 import random
 import shutil
 import stat
+import sys
 import tempfile
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
@@ -26,9 +27,10 @@ from .initial_files import InitialFiles
 from .threads import Waiters, sleep, wait_until, wake_all
 
 if TYPE_CHECKING:
+    from .._core import Machine
     from .incarnation import Incarnation
 
-__all__ = ["Crash", "HostDisk", "in_any_folder", "is_any_hosts_file", "is_within"]
+__all__ = ["Crash", "HostDisk", "empty_folder", "in_any_folder", "is_any_hosts_file", "is_within"]
 
 _disks: dict[str, HostDisk] = {}  # all that have a folder, by its path
 
@@ -40,6 +42,7 @@ class Crash(NamedTuple):
     torn: bool
     corrupt: bool
     reached_ns: int | None  # the time that the incarnation had reached, or None if the host was down
+    time_ns: int  # the time of the cluster
 
 
 class _NameChange(NamedTuple):
@@ -70,10 +73,13 @@ class HostDisk:
         self.initial_files = initial_files
         self.files: dict[Inode, FileVersions] = {}
         self.handles = FileHandles()
+        self._temporary: str | None = None  # the root, or its parent
         self._root: str | None = None  # holds the folder, and spare links beside it
         self._process = os.getpid()
         self._is_closed = False
-        self._numbers = itertools.count(1)  # of syncs, changes and spare links
+        self._machine: Machine | None = None  # has the undo log of the files that commands write
+        self._machine_folders: list[str] = []
+        self.next_number: Callable[[], int] = itertools.count(1).__next__  # of syncs, changes and spare links
         self._name_changes: deque[_NameChange] = deque()  # those made ahead of the simulator
         self._waiters: Waiters = {}
 
@@ -82,13 +88,21 @@ class HostDisk:
         """The path of the folder."""
         if self._root is None:
             with outside_hosts():
-                self._root, self._process = os.path.realpath(tempfile.mkdtemp(prefix="distlab-host-")), os.getpid()
+                self._root = self._temporary = os.path.realpath(tempfile.mkdtemp(prefix="distlab-host-"))
+                self._process = os.getpid()
+                if sys.platform == "linux" and os.geteuid() == 0:  # see admit_other_users
+                    self._root = tempfile.mkdtemp(prefix="", dir=self._temporary)
                 os.mkdir(self.path)
                 self.initial_files.write_to(self.path)
                 _disks[self.path] = self
                 if self._is_closed:
                     self.close()
         return os.path.join(self._root, "files")
+
+    @property
+    def root(self) -> str:
+        """The parent of the folder, which belongs to the host too."""
+        return os.path.dirname(self.path)
 
     @property
     def exists(self) -> bool:
@@ -98,6 +112,31 @@ class HostDisk:
     def contains(self, path: str) -> bool:
         """Return whether a resolved path is in the folder."""
         return self.exists and is_within(path, self.path)
+
+    # -- commands -------------------------------------------------------------------------------------
+
+    def share_with(self, machine: Machine, folders: list[str]) -> None:
+        """Let commands use the disk. A file is in the undo log of the side that has changed or synced it last."""
+        self._machine, self._machine_folders, self.next_number = machine, folders, machine.next_number
+
+    def admit_other_users(self) -> None:
+        """Let commands that drop root's privileges reach the folder. Others cannot list the root's random name."""
+        for path in (self.root, str(self._temporary)):
+            os.chmod(path, 0o711)
+
+    def _last_change(self, inode: Inode) -> int:
+        """Return the number of the last change of a file by Python or by a command, or 0."""
+        by_command = 0 if self._machine is None else self._machine.last_change(*inode)
+        return by_command or (self.files[inode].last_change if inode in self.files else 0)
+
+    def _take_over(self, inode: Inode) -> None:
+        """Start a new undo log for a file that a command has changed last. Its contents count as written back."""
+        if self._machine is not None and self._machine.last_change(*inode):
+            self._machine.mark_durable(*inode)
+            self.files.setdefault(inode, FileVersions(self.path, 0))
+            if (path := self._find(inode)) is not None:
+                self.track(path, os.stat(path), is_new=True)
+                self.files[inode].last_change = self.next_number()
 
     # -- changes of contents --------------------------------------------------------------------------
 
@@ -111,10 +150,11 @@ class HostDisk:
     def before_change(self, incarnation: Incarnation, status: os.stat_result, start: int, end: int | None) -> None:
         """Prepare for a write to a range of a tracked file. Without an end, the file is being cut at ``start``."""
         inode = inode_of(status)
+        self._take_over(inode)
         file = self.files[inode]
         _, durable, reached_ns = incarnation.kernel.sync_progress()
         file.forget_before(durable)
-        file.last_change = next(self._numbers)
+        file.last_change = self.next_number()
         if incarnation.now_ns > reached_ns and not file.is_mapped:
             file.begin_change(incarnation.now_ns, status.st_size)
         file.save(start, end, partial(self.read, inode))
@@ -130,8 +170,9 @@ class HostDisk:
 
     def map(self, inode: Inode) -> None:
         """Prepare for writes to a tracked file through memory. They cannot be seen, so all of it is saved."""
+        self._take_over(inode)
         file = self.files[inode]
-        file.is_mapped, file.last_change = True, next(self._numbers)
+        file.is_mapped, file.last_change = True, self.next_number()
         file.save(0, None, partial(self.read, inode))
 
     def read(self, inode: Inode, offset: int, size: int) -> bytes:
@@ -147,18 +188,19 @@ class HostDisk:
         """Return a name of a tracked file, or None if it has none."""
         file = self.files[inode]
         if file.path is not None and ((status := stat_or_none(file.path)) is None or inode_of(status) != inode):
-            file.path = next((path for path, it in _walk(os.path.dirname(self.path)) if inode_of(it) == inode), None)
+            file.path = next((path for path, it in _walk(self.root) if inode_of(it) == inode), None)
         return file.path
 
     # -- syncs ----------------------------------------------------------------------------------------
 
     def sync(self, incarnation: Incarnation, inodes: Iterable[Inode]) -> None:
         """Make a sync of the engine that covers some files, and wait for it."""
-        number, kernel, is_loop = next(self._numbers), incarnation.kernel, running.thread is None
+        number, kernel, is_loop = self.next_number(), incarnation.kernel, running.thread is None
         duration_ns = kernel.sync(number, incarnation.now_ns, is_loop)
         acknowledged, durable, _ = kernel.sync_progress()
         with outside_hosts():
             for inode in inodes:
+                self._take_over(inode)
                 if (file := self.files.get(inode)) is not None and (path := self._find(inode)) is not None:
                     file.forget_before(durable)
                     joins_after = acknowledged if duration_ns is None else None
@@ -223,7 +265,7 @@ class HostDisk:
             self.files.pop(inode_of(status), None)
 
     def _spare_name(self) -> str:
-        return os.path.join(os.path.dirname(self.path), str(next(self._numbers)))
+        return os.path.join(self.root, str(self.next_number()))
 
     def _undo_names_after(self, reached_ns: int) -> None:
         while self._name_changes:
@@ -248,17 +290,32 @@ class HostDisk:
         reached_ns = PAST if crash.reached_ns is None else crash.reached_ns
         self._undo_names_after(reached_ns)
         os.makedirs(self.path, exist_ok=True)  # the program may have deleted it
+        machine = self._machine
         if crash.kind == "wipe":
             self.files = {}
-            _make_writable(self.path)
-            for path in [os.path.join(self.path, it) for it in os.listdir(self.path)]:
-                (shutil.rmtree if stat.S_ISDIR(os.lstat(path).st_mode) else os.unlink)(path)
+            if machine is not None:
+                machine.forget_files()
+            empty_folder(self.path)
             self.initial_files.write_to(self.path)
             return
         tearing = random.Random(draw()) if crash.torn else None
+        changed = self._changed_files() if crash.corrupt and crash.reached_ns is not None else []
+        self._renew_files(reached_ns, None if crash.kind == "kill" else surviving, tearing)
+        if machine is not None and crash.kind != "kill":
+            machine.lose_unsynced(surviving, crash.time_ns, None if tearing is None else tearing.getrandbits(64))
+        if (path := next(filter(os.path.getsize, changed), None)) is not None:
+            self._corrupt(path)
+
+    def _renew_files(self, reached_ns: int, surviving: int | None, tearing: random.Random | None) -> None:
+        """Apply a crash to the files of Python. Those of commands keep their inodes, by which their log knows them."""
+        if self._machine is None:
+            found = list(_walk(self.path))
+        else:
+            own = {inode for inode in self.files if not self._machine.last_change(*inode)}
+            found = [(path, status) for path, status in _walk(self.path) if inode_of(status) in own] if own else []
         old_files, self.files = self.files, {}
         renewed: dict[Inode, str] = {}
-        for path, status in list(_walk(self.path)):
+        for path, status in found:
             # New inodes free the files from the crashed incarnation's mappings, and from the locks of C code.
             inode, copy = inode_of(status), self._spare_name()
             if inode in renewed:
@@ -267,27 +324,31 @@ class HostDisk:
                 os.chmod(path, status.st_mode | stat.S_IRUSR)
                 shutil.copyfile(path, copy)
                 if (file := old_files.get(inode)) is not None:
-                    _roll_back(file, copy, reached_ns, None if crash.kind == "kill" else surviving, tearing)
+                    _roll_back(file, copy, reached_ns, surviving, tearing)
                     file.path, self.files[inode_of(os.stat(copy))] = path, file
                 os.utime(copy, ns=(status.st_atime_ns, status.st_mtime_ns))
                 os.chmod(copy, stat.S_IMODE(status.st_mode))
             os.replace(copy, path)
             renewed[inode] = path
-        if crash.corrupt and crash.reached_ns is not None:
-            self._corrupt()
 
-    def _corrupt(self) -> None:
-        """Invert the last byte of the file that Python changed last, among those that are not empty."""
-        files = [(it.last_change, inode) for inode, it in self.files.items() if it.last_change and it.head]
-        if not files:
-            return
-        inode = max(files)[1]
-        with open(str(self.files[inode].path), "r+b") as stream:
+    def _changed_files(self) -> list[str]:
+        """Return the paths of the files that Python or a command has changed, the latest first."""
+        files = (file for folder in self._machine_folders or [self.path] for file in _walk(folder))
+        changes = [(self._last_change(inode_of(status)), path) for path, status in files]
+        return [path for number, path in sorted(changes, reverse=True) if number]
+
+    def _corrupt(self, path: str) -> None:
+        """Invert the last byte of a file."""
+        status = os.stat(path)
+        os.chmod(path, status.st_mode | stat.S_IRUSR | stat.S_IWUSR)
+        with open(path, "r+b") as stream:
             stream.seek(-1, os.SEEK_END)
             damaged = stream.read(1)[0] ^ 0xFF
             stream.seek(-1, os.SEEK_END)
             stream.write(bytes([damaged]))
-        self.files[inode].head = self.read(inode, 0, HEAD_BYTES)
+        os.chmod(path, stat.S_IMODE(status.st_mode))
+        if (inode := inode_of(status)) in self.files:
+            self.files[inode].head = self.read(inode, 0, HEAD_BYTES)
 
     def cut_off(self) -> None:
         """Cut the running incarnation off from its files, before it is unwound."""
@@ -300,10 +361,10 @@ class HostDisk:
         self._is_closed, self.files, self._waiters = True, {}, {}
         self._name_changes.clear()
         self.handles.close()
-        if self._root is not None and self._process == os.getpid():
+        if self._temporary is not None and self._process == os.getpid():
             _disks.pop(self.path, None)
-            _make_writable(self._root)
-            shutil.rmtree(self._root, ignore_errors=True)
+            _make_writable(self._temporary)
+            shutil.rmtree(self._temporary, ignore_errors=True)
 
 
 def _roll_back(
@@ -328,6 +389,16 @@ def _walk(folder: str) -> Iterator[tuple[str, os.stat_result]]:
         for path in sorted(os.path.join(parent, it) for it in names):
             if (status := stat_or_none(path)) is not None and stat.S_ISREG(status.st_mode):
                 yield path, status
+
+
+def empty_folder(folder: str) -> None:
+    """Delete all that is in a folder, or create it. A link in its place is not followed."""
+    if os.path.islink(folder) or os.path.isfile(folder):
+        os.unlink(folder)
+    os.makedirs(folder, exist_ok=True)
+    _make_writable(folder)
+    for path in [os.path.join(folder, name) for name in os.listdir(folder)]:
+        (shutil.rmtree if stat.S_ISDIR(os.lstat(path).st_mode) else os.unlink)(path)
 
 
 def _make_writable(folder: str) -> None:

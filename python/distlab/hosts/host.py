@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import os
 import random
 from asyncio.events import _get_running_loop, _set_running_loop
 from collections.abc import Callable, Mapping, Sequence
@@ -18,6 +19,7 @@ from .finalizers import finalizers
 from .incarnation import Incarnation
 from .initial_files import InitialFiles
 from .launching import Program, start_program
+from .machine import HostMachine
 from .output import Output
 from .patches import map_volumes, separate_loggers, separate_modules_for
 from .process import between_turns
@@ -71,6 +73,10 @@ class Site:
         host = self.hosts[name] = Host(self, name, self.addresses.of(len(self.hosts)), program)
         return host
 
+    def machines(self) -> dict[str, HostMachine]:
+        """Return the machines of the hosts that have run a command."""
+        return {name: host.machine for name, host in self.hosts.items() if host.machine is not None}
+
     def files_of(self, host: str) -> InitialFiles:
         """Return the files with which the disk of a host starts."""
         return self.files.get(host, self.files[None])
@@ -99,6 +105,8 @@ class Site:
             try:
                 for host in hosts:
                     host.end_incarnation()
+                    if host.machine is not None:
+                        host.machine.close()
                     host.disk.cut_off()
                 processes = [incarnation.process for host in hosts for incarnation in host.incarnations]
                 directories = [process.working_directory for process in processes if process.working_directory.path]
@@ -132,6 +140,7 @@ class Host:
         self.serial = Addresses.chosen([]).of(len(site.hosts)) & 0xFFFF  # differs also where hosts share an address
         self.disk = HostDisk(site.files_of(name))
         self.output = Output()
+        self.machine: HostMachine | None = None
         self.incarnations: list[Incarnation] = []  # crashed ones are kept, so that none of their code runs
 
     def boot(self, cx: Context, kernel: Kernel, number: int) -> Incarnation:
@@ -143,14 +152,42 @@ class Host:
             incarnation.at(0, lambda: start_program(incarnation, program))
         return incarnation
 
-    def crash(self, cx: Context, kind: str, torn: bool, corrupt: bool, reached_ns: int | None) -> None:
-        """End the running incarnation, which had reached the time ``reached_ns``, or None if the host was down."""
+    def ensure_machine(self) -> HostMachine:
+        """Return the part of the host that runs commands, which is created on first use."""
+        if self.machine is None:
+            with outside_hosts():
+                self.machine = HostMachine(self)
+        return self.machine
+
+    def own_path(self, path: str) -> str | None:
+        """Return the real path for one that a command names, or None if the host cannot have written that file."""
+        if self.machine is not None:
+            return self.machine.mounts.own_path(path)
+        name = self.disk.initial_files.name_of(path)
+        return os.path.join(self.disk.path, name) if self.disk.exists and not name.startswith(("/", "../")) else None
+
+    def crash(
+        self, cx: Context, kind: str, torn: bool, corrupt: bool, reached_ns: int | None, time_ns: int = -1
+    ) -> None:
+        """End the running incarnation, which had reached the time ``reached_ns``, or None if the host was down.
+
+        ``time_ns`` is the time of the cluster.
+        """
         self.end_incarnation()
+        if time_ns < 0 and self.incarnations:
+            time_ns = self.incarnations[-1].kernel.true_time(reached_ns or 0)
         if reached_ns is not None:
-            self.output.undo_after(self.incarnations[-1].kernel.true_time(reached_ns))
+            if self.machine is None:
+                self.output.undo_after(self.incarnations[-1].kernel.true_time(reached_ns))
+            else:
+                self.machine.crash(time_ns)
+                self.output.undo_after(time_ns)
+        crash = Crash(kind, torn, corrupt, reached_ns, time_ns)
         _, surviving = cx.disk or ("fsync", 0)
         with outside_hosts():
-            self.disk.crash(Crash(kind, torn, corrupt, reached_ns), surviving, partial(cx.choose, 2**32 - 1))
+            self.disk.crash(crash, surviving, partial(cx.choose, 2**32 - 1))
+            if self.machine is not None and kind != "kill":
+                self.machine.mounts.clear(disk=kind == "wipe")
 
     def end_incarnation(self) -> None:
         """Mark the latest incarnation as ended, without running any of its code."""
@@ -164,9 +201,11 @@ class Host:
         incarnation.client.serve(op, request)
 
     def on_message(self, incarnation: Incarnation, message: Any) -> None:
-        """Start the job that the message ``("execute", number)`` names, or wake the threads that wait for a sync."""
+        """Start the job that the message ``("execute", number)`` names, or pass on a sync or events of commands."""
         if message[0] == "synced":
             self.disk.on_synced()
+        elif message[0] == "commands":
+            self.ensure_machine().on_events(incarnation)
         elif (start := self.site.jobs.pop(message[1], None)) is not None:  # the message may have been duplicated
             start(incarnation)
 

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import os
 from collections.abc import Collection, Mapping
+from contextlib import suppress
 from typing import Any, TypeAlias
 
 from .. import units
 from ..errors import ParameterError, ParameterTypeError
 from .clock import EPOCH_NS
 
-__all__ = ["VOLUMES", "Files", "InitialFiles", "checked_files"]
+__all__ = ["EXECUTABLE_STARTS", "VOLUMES", "Files", "InitialFiles", "checked_files", "start_of"]
 
 _Contents: TypeAlias = Mapping[str, str | bytes | os.PathLike[str]]
 Files: TypeAlias = str | os.PathLike[str] | Mapping[str, str | bytes | os.PathLike[str] | _Contents]
@@ -20,6 +21,9 @@ MAX_FILES, MAX_BYTES = 10_000, 256_000_000
 
 VOLUMES = ".volumes"
 """The folder of a disk that holds its volumes."""
+
+EXECUTABLE_STARTS = (b"#!", b"\x7fELF")
+"""The first bytes of the files that are created as executable."""
 
 _SKIPPED = frozenset({".git", ".hg", ".mypy_cache", ".pytest_cache", ".ruff_cache", "__pycache__", "node_modules"})
 _ALLOWED = "a folder, or a mapping of relative paths to text, bytes or a pathlib.Path to copy"
@@ -43,6 +47,11 @@ class InitialFiles:
         """Return whether a path is that of a file."""
         return self.contents.get(os.path.normpath(path)) is not None
 
+    def name_of(self, path: str) -> str:
+        """Return the key in ``contents`` for a path that is relative, or in a volume."""
+        name = os.path.normpath(path)
+        return VOLUMES + name if any(f"{name}{os.sep}".startswith(volume + os.sep) for volume in self.volumes) else name
+
     def write_to(self, folder: str) -> None:
         """Create the files in an empty folder."""
         for name, content in self.contents.items():
@@ -52,6 +61,8 @@ class InitialFiles:
                 continue
             with open(path, "wb") as file:
                 file.write(content)
+            if content.startswith(EXECUTABLE_STARTS):
+                os.chmod(path, 0o755)
             os.utime(path, ns=(EPOCH_NS, EPOCH_NS))
 
     def extended(self, files: Mapping[Any, Any], folder: str) -> InitialFiles:
@@ -60,7 +71,7 @@ class InitialFiles:
         copy.contents, copy.origins, copy._bytes = dict(self.contents), dict(self.origins), self._bytes
         copy._add(os.curdir, None)
         for key, value in files.items():
-            name = _checked_name(key, self.volumes)
+            name = _checked_name(key, self)
             if isinstance(value, os.PathLike):
                 copy.copy(name, os.path.normpath(os.path.join(folder, os.fsdecode(value))))
             elif isinstance(value, str | bytes):
@@ -120,6 +131,13 @@ def checked_files(files: Any, volumes: Any, hosts: Collection[str], folder: str)
     return {None: common, **{name: common.extended(value, folder) for name, value in own.items()}}
 
 
+def start_of(path: str) -> bytes:
+    """Return the first bytes of a real file, which tell the kind of a program, or none if it cannot be read."""
+    with suppress(OSError), open(path, "rb") as file:
+        return file.read(256)
+    return b""
+
+
 def _checked_volumes(volumes: Any) -> tuple[str, ...]:
     allowed = "a list of absolute paths of folders below the root, of at most 255 bytes, such as ['/data']"
     paths = []
@@ -136,13 +154,11 @@ def _is_portable(path: str) -> bool:
     return path.isprintable() and len(path.encode()) <= 255
 
 
-def _checked_name(key: Any, volumes: tuple[str, ...]) -> str:
+def _checked_name(key: Any, files: InitialFiles) -> str:
     allowed = "relative paths of at most 255 bytes that stay within the host's folder, or paths in volumes="
     if not isinstance(key, str | os.PathLike):
         raise ParameterTypeError("files", key, allowed)
-    name = os.path.normpath(os.fsdecode(key))
-    if any(f"{name}{os.sep}".startswith(volume + os.sep) for volume in volumes):
-        name = VOLUMES + name
+    name = files.name_of(os.fsdecode(key))
     is_outside = os.path.isabs(name) or name.split(os.sep)[0] == os.pardir
     if is_outside or not _is_portable(name):
         raise ParameterError("files", key, allowed)

@@ -10,7 +10,9 @@ from typing import TYPE_CHECKING, Any
 
 from ..errors import HandlerError
 from .command_line import CommandLine
+from .commands import Command, execute_command, start_command
 from .current import Killed
+from .output import LAST_LINES
 from .scripts import Script
 from .threads import HostThread
 
@@ -19,10 +21,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Done", "Job", "Program", "describe", "launch", "start_program"]
 
-LAST_LINES = 10
-"""The number of lines of output in the error for a program that has exited."""
-
-Program = Callable[..., Any] | CommandLine
+Program = Callable[..., Any] | CommandLine | Command
 
 Done = Callable[[Any, BaseException | None], object]
 """Receives a function's result and None, or None and its exception."""
@@ -79,7 +78,8 @@ def start_program(incarnation: Incarnation, program: Program) -> None:
             error.__cause__ = exited
             if not exited.code:
                 return
-            if lines := [f"  {line.text}" for line in list(incarnation.host.output.lines)[-LAST_LINES:]]:
+            log = incarnation.host.output.until(incarnation.kernel.true_time(incarnation.now_ns))
+            if lines := [f"  {line.text}" for line in log[-LAST_LINES:]]:
                 error.add_note("\n".join(["its last output:", *lines]))
         elif error is not None:
             incarnation.host.output.write_exception(incarnation, error)
@@ -88,6 +88,8 @@ def start_program(incarnation: Incarnation, program: Program) -> None:
 
     if isinstance(program, CommandLine):
         Script(incarnation, program, done, is_job=False)
+    elif isinstance(program, Command):
+        start_command(incarnation, program)
     else:
         launch(incarnation, program, (), done)
 
@@ -128,6 +130,8 @@ class Job:
         self.incarnation = incarnation
         if isinstance(self._function, CommandLine):
             Script(incarnation, self._function, done, is_job=True)
+        elif isinstance(self._function, Command):
+            execute_command(incarnation, self._function, done)
         else:
             launch(incarnation, self._function, self._arguments, done)
 

@@ -7,7 +7,7 @@ import os
 import sys
 import traceback
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from .current import outside_hosts, running
@@ -15,10 +15,19 @@ from .current import outside_hosts, running
 if TYPE_CHECKING:
     from .incarnation import Incarnation
 
-__all__ = ["CALLER", "STDERR", "STDOUT", "CapturedStream", "EchoedStream", "Line", "Output"]
+__all__ = ["CALLER", "LAST_LINES", "STDERR", "STDOUT", "CapturedStream", "EchoedStream", "Line", "Output"]
 
 MAX_LINES, MAX_LINE_LENGTH = 100_000, 2_000
 """The number of last lines that a host keeps, and the length at which a line is broken."""
+
+MAX_COMMAND_LINE_LENGTH = 1_000_000
+"""The length at which a line of a command is broken. Servers print long lines of JSON."""
+
+MAX_CHARACTERS = MAX_LINES * MAX_LINE_LENGTH
+"""The total length of the lines that a host keeps."""
+
+LAST_LINES = 10
+"""The number of lines of output in the error for a program that has exited."""
 
 CALLER: list[tuple[Any, ...] | None] = [None]
 """During a turn, a tuple that starts with the caller's standard output and error."""
@@ -33,14 +42,21 @@ class Line(NamedTuple):
     text: str
 
 
+class _LineOfCommand(Line):
+    __slots__ = ()
+
+
 class Output:
     """The standard output and error of all incarnations of a host, and their unhandled exceptions."""
 
     def __init__(self) -> None:
-        self.lines: deque[Line] = deque(maxlen=MAX_LINES)
+        self.lines: deque[Line] = deque()  # without the output of commands that is not drained yet
+        self.drain: Callable[[int], None] | None = None  # appends the output of commands up to a time
         self.writes = 0
         self._dropped = 0  # the number of lines that no longer fit
         self._is_open = False  # whether the last line has no newline yet
+        self._job: int | None = None  # the command that wrote the last line
+        self._characters = 0
 
     def write(self, incarnation: Incarnation, text: str) -> None:
         """Append text that a program writes now."""
@@ -48,12 +64,27 @@ class Output:
             return
         self.writes += 1
         now_ns = incarnation.kernel.true_time(incarnation.now_ns)
+        if self.drain is not None:
+            self.drain(now_ns)
+        self.append(now_ns, text, None)
+
+    def append(self, now_ns: int, text: str, job: int | None) -> None:
+        """Append the text of a command with this number, or with None that of Python code."""
+        if not text:
+            return
+        if job != self._job:
+            self._job, self._is_open = job, False
+        lines = self.lines
+        kind, length = (Line, MAX_LINE_LENGTH) if job is None else (_LineOfCommand, MAX_COMMAND_LINE_LENGTH)
         for part in text.removesuffix("\n").split("\n"):
-            time_ns, start = self.lines.pop() if self._is_open else (now_ns, "")
+            time_ns, start = lines.pop() if self._is_open else (now_ns, "")
+            self._characters += len(part)
             self._is_open, line = False, start + part
-            for offset in range(0, len(line) or 1, MAX_LINE_LENGTH):
-                self._dropped += len(self.lines) == MAX_LINES
-                self.lines.append(Line(time_ns, line[offset : offset + MAX_LINE_LENGTH]))
+            for offset in range(0, len(line) or 1, length):
+                lines.append(tuple.__new__(kind, (time_ns, line[offset : offset + length])))  # skips a call in Python
+            while len(lines) > MAX_LINES or self._characters > MAX_CHARACTERS:
+                self._characters -= len(lines.popleft().text)
+                self._dropped += 1
         self._is_open = not text.endswith("\n")
 
     def write_exception(self, incarnation: Incarnation, error: BaseException) -> None:
@@ -62,19 +93,29 @@ class Output:
             summary = traceback.TracebackException.from_exception(error, lookup_lines=False)
             summary.stack[:] = [frame for frame in summary.stack if not frame.filename.startswith(_OWN_FILES)]
             text = "".join(summary.format())
-        self._is_open = False
+        self._is_open &= self._job is not None  # the rest of a command's line may not be drained yet
         self.write(incarnation, text)
 
     def undo_after(self, time_ns: int) -> None:
         """Remove the lines that a crashed program wrote while its clock ran ahead of the time of the crash."""
         self._is_open = False
         while self.lines and self.lines[-1].time_ns > time_ns:
-            self.lines.pop()
+            self._characters -= len(self.lines.pop().text)
+
+    def until(self, time_ns: int) -> list[Line]:
+        """Return the lines up to a time that the cluster has reached."""
+        if self.drain is not None:
+            self.drain(time_ns)
+        return [line for line in self.lines if line.time_ns <= time_ns]
+
+    def of_commands(self, until_ns: int) -> list[Line]:
+        """Return the lines that commands have written up to a time."""
+        return [line for line in self.until(until_ns) if isinstance(line, _LineOfCommand)]
 
     def text(self, until_ns: int, times: bool) -> str:
         """Return the lines up to a time, with or without their times in seconds."""
+        lines = self.until(until_ns)
         head = f"[{self._dropped:,} earlier lines were dropped]\n" if self._dropped else ""
-        lines = (line for line in self.lines if line.time_ns <= until_ns)
         return head + "".join(f"[{time / 1e9:.6f}] {text}\n" if times else f"{text}\n" for time, text in lines)
 
 

@@ -265,6 +265,8 @@ class LoggedWorld:
         finally:
             for name in self.site.hosts.keys() - self._world.names:  # a name was rejected
                 del self.site.hosts[name]
+            for machine in self.site.machines().values():
+                machine.list_hosts()
 
     def start_job(self, host: str, function: Callable[..., Any], arguments: tuple[Any, ...]) -> Job:
         """Start a function on a host, with the next event."""

@@ -1,21 +1,26 @@
-"""Serves the requests of workloads and of ``call`` with the methods of a client object, and decides their outcomes."""
+"""Serves the requests of workloads and of ``call`` with a client object or command, and decides their outcomes."""
 
 from __future__ import annotations
 
 import inspect
+import reprlib
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from .._core import Context
-from ..errors import CallFailed, ParameterError, SerializationError
+from ..errors import CallFailed, LiveError, ParameterError, SerializationError
 from .clock import after
+from .command_client import CommandClient, setup_of
+from .command_client_protocol import check_result
+from .commands import Command
+from .current import current_incarnation
 from .launching import launch
 
 if TYPE_CHECKING:
     from .incarnation import Incarnation
 
-__all__ = ["Server", "class_of", "lacks_method", "split_request"]
+__all__ = ["ManagedClient", "Server", "class_of", "lacks_method", "split_request"]
 
 FREE_REQUESTS = 100
 """Number of requests in a row that a client may serve at one instant, each as soon as the previous one has ended."""
@@ -45,30 +50,37 @@ def lacks_method(kind: type, method: str) -> ParameterError:
     return ParameterError("client", kind, f"a class with a method {method!r}", problem)
 
 
-class Server:
-    """The requests of one incarnation, and its client object, which the first of them creates."""
+class ManagedClient(partial[Any]):
+    """A class that stands in for a command: its keywords get the setup of its host, and its results are validated."""
 
-    def __init__(self, incarnation: Incarnation, create: Callable[[], Any], timeout: float) -> None:
+    def __call__(self, /, *arguments: Any, **keywords: Any) -> Any:
+        setup = setup_of(current_incarnation().host)
+        return self.func(**{name: setup[name] for name in self.keywords})
+
+
+class Server:
+    """The requests of one incarnation, and its client object or process, which the first of them creates."""
+
+    def __init__(self, incarnation: Incarnation, create: Callable[[], Any] | Command, timeout: float) -> None:
         self.incarnation, self.timeout, self._create = incarnation, timeout, create
         self._client: list[Any] = []  # empty until it is created
         self._waiting: list[Request] = []  # the requests that arrived while it was being created
         self._responded_ns, self._in_a_row = -1, 0
+        self.checks_results = isinstance(create, ManagedClient)
+        self.last_error = ""  # the reason why the latest unsuccessful request ended
 
     def serve(self, op: int, call: Any) -> None:
         """Start serving a request."""
         request = Request(self, op, call)
-        if self._client:
+        if isinstance(self._create, Command) and (not self._client or self._client[0].has_ended):
+            self._client = [CommandClient(self.incarnation, self._create)]
+        if self._client or isinstance(self._create, Command):
             request.start(self._client[0])
             return
         self._waiting.append(request)
         if len(self._waiting) == 1:
-            is_blocking = _is_blocking(class_of(self._create))
-            launch(self.incarnation, self._create if is_blocking else self._create_on_loop, (), self._created)
-
-    async def _create_on_loop(self) -> Any:
-        """Create the client where a loop is running, as sessions and connection pools of asyncio require."""
-        client = self._create()
-        return await client if inspect.iscoroutine(client) else client
+            create = self._create if _is_blocking(class_of(self._create)) else partial(_create_on_loop, self._create)
+            launch(self.incarnation, create, (), self._created)
 
     def _created(self, client: Any, error: BaseException | None) -> None:
         """Start the waiting requests, or end them with the error. The next request then tries again."""
@@ -90,6 +102,12 @@ class Server:
         return delay_ns
 
 
+async def _create_on_loop(create: Callable[[], Any]) -> Any:
+    """Create the client where a loop is running, as sessions and connection pools of asyncio require."""
+    client = create()
+    return await client if inspect.iscoroutine(client) else client
+
+
 def _is_blocking(kind: type | None) -> bool:
     """Return whether a client's class has only plain methods, so that its constructor may block too."""
     if kind is None:
@@ -109,19 +127,23 @@ class Request:
         self._has_responded = False
 
     def start(self, client: Any) -> None:
-        """Call the client's method."""
+        """Call the client's method, or send the request to its process."""
         if self._has_responded:
             return
         name, arguments = split_request(self._call) or ("", ())
-        if callable(method := getattr(client, name, None)):
+        if isinstance(client, CommandClient):
+            self._cancel = client.send((name, arguments), self.end)
+        elif callable(method := getattr(client, name, None)):
             self._cancel = launch(self._incarnation, method, arguments, self.end)
         else:
             self._incarnation.fail(lacks_method(type(client), name))
 
     def end(self, result: Any, error: BaseException | None) -> None:
         """Respond with the outcome of the method, and report an exception that is not an expected failure."""
+        if isinstance(error, CallFailed | OSError):  # the others are reported
+            self._server.last_error = str(error) or type(error).__name__
         if error is None:
-            self._respond(result, "ok")
+            self._succeed(result)
         elif isinstance(error, CallFailed) and error.status not in ("fail", "info"):
             self._incarnation.fail(ParameterError("CallFailed.status", error.status, "'fail' or 'info'"))
         elif isinstance(error, CallFailed):
@@ -134,8 +156,18 @@ class Request:
                 self._incarnation.report(error)
             self._respond(None, "info")
 
+    def _succeed(self, result: Any) -> None:
+        try:
+            if self._server.checks_results and (call := split_request(self._call)):
+                check_result(call, result)
+        except ValueError as problem:
+            self._incarnation.fail(LiveError(f"the client returned {reprlib.repr(result)}, but {problem}"))
+        else:
+            self._respond(result, "ok")
+
     def _time_out(self) -> None:
         """Respond at once, and cancel the method. One that runs in a thread cannot be cancelled, and goes on."""
+        self._server.last_error = f"no response within the timeout of {self._server.timeout:g} s"
         self._respond(None, "info")
         if self._cancel is not None:
             self._cancel()

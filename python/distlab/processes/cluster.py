@@ -31,6 +31,7 @@ from ..units import Duration
 from .checking import checked_clock, checked_nodes, prepared_folder, request_json
 from .command import Command, resolve_command
 from .environment import node_environment
+from .fixed_paths import FixedPaths
 from .log_index import LogIndex
 from .workload import Flags, Settings
 
@@ -106,6 +107,7 @@ class Processes(RealTime):
     _default_trace = "full"
     _adds_clients = True
     _log_index: LogIndex | None = None
+    _paths: FixedPaths | None = None
 
     def __init__(
         self,
@@ -139,9 +141,14 @@ class Processes(RealTime):
         options["network"] = replace(self._network, count_kinds=True)
         options.setdefault("trace", self._default_trace)
         super().__init__(dict.fromkeys(self._servers), **options)
-        environment = [] if self._has_real_clock else list(node_environment(words).items())
+        environment = {} if self._has_real_clock else node_environment(words)
         try:
-            self._router = Router(self._world, {**config, "folder": str(self._folder)}, environment)
+            if not self._has_real_clock:
+                self._paths = FixedPaths(words, environment, cwd=self._folder, root=self._folder / "nodes")
+            if self._paths:
+                environment = self._paths.environment
+                config |= {"command": self._paths.command(), "mounts": self._paths.mounts(self._temporary_folder())}
+            self._router = Router(self._world, {**config, "folder": str(self._folder)}, list(environment.items()))
             self._wait_for(self._router.is_ready)
         except BaseException:
             self.close()
@@ -177,6 +184,14 @@ class Processes(RealTime):
         self._run_with_callbacks(time_ns, lambda until: self._world.run_while(sample, until))
         return self
 
+    def _run_with_callbacks(self, time_ns: int, run: Callable[[int], bool]) -> bool:
+        try:
+            return super()._run_with_callbacks(time_ns, run)
+        except LiveError as error:
+            if self._paths:  # the message quotes a node's log
+                error.args = (self._paths.real_text(str(error)),)
+            raise
+
     def _is_too_late(self, time_ns: int) -> bool:
         # Starting the nodes takes time, but at(0) must work on a new cluster as it does on every other.
         return self._world.now > self._setup_end_ns and super()._is_too_late(time_ns)
@@ -210,7 +225,8 @@ class Processes(RealTime):
 
     def log(self, node: str) -> str:
         """Return the standard error of all incarnations of a node. Bytes that are not UTF-8 are replaced."""
-        return (self._folder / "node-logs" / f"{self._server(node)}.log").read_bytes().decode(errors="replace")
+        text = (self._folder / "node-logs" / f"{self._server(node)}.log").read_bytes().decode(errors="replace")
+        return self._paths.real_text(text) if self._paths else text
 
     def process(self, node: str) -> dict[str, Any]:
         """Return a node's ``pid``, which is None while it is down or starting, and its working directory ``folder``."""

@@ -45,6 +45,11 @@ class LogIndex:
                 sizes.append(size)
         self.sampled_ns = now_ns
 
+    def add(self, node: str, time_ns: int, size: int) -> None:
+        """Record the size of a log at a known time, in place of samples."""
+        for column, value in zip(self._growths[node], (time_ns, time_ns, size), strict=True):
+            column.append(value)
+
     def written(self, node: str, start_ns: int, end_ns: int) -> range:
         """Return the offsets of the bytes that a node may have written from ``start_ns`` to ``end_ns``, inclusive."""
         before, after, sizes = self._growths[node]

@@ -15,7 +15,9 @@ from typing import Literal, NamedTuple
 
 import numpy as np
 
-_INTERPRETER = re.compile(r"(python|pypy|node|java|dotnet|ruby|perl|(ba|da|z)?sh|env|timeout|nice|stdbuf)[\d.]*")
+_LAUNCHER = re.compile(r"(ba|da|z)?sh|env|timeout|nice|stdbuf")
+_INTERPRETER = re.compile(rf"(python|pypy|node(js)?|java|dotnet|ruby|perl|{_LAUNCHER.pattern})[\d.]*")
+_NODE_OR_JAVA = re.compile(rb"(bin/|(?<![\w./$-]))(node(js)?|npm|npx|java)(?![\w./=-])")
 _SOURCE_SUFFIXES = (".py", ".js", ".mjs", ".cjs", ".ts", ".sh", ".rb", ".pl", ".java", ".class")
 _SHELL_SCRIPT = re.compile(rb"#!.*sh\b")
 _GO_BASE_ADDRESS = 0x400000
@@ -42,7 +44,7 @@ def named_files(command: Sequence[str], cwd: Path) -> list[Path]:
     program = [] if "/" in command[0] else [shutil.which(command[0]) or ""]
     files = _existing([*program, *command, *_path_words(" ".join(command))], cwd)
     for script in list(files):
-        if script.suffix == ".sh" or _SHELL_SCRIPT.match(_read(script, 80)):
+        if _is_shell_script(script):
             words = _path_words(os.fsdecode(_read(script)))
             files += _existing(words, cwd) + _existing((word.lstrip("/") for word in words), script.parent)
     return list(dict.fromkeys(files))
@@ -57,11 +59,31 @@ def _existing(words: Iterable[str], folder: Path) -> list[Path]:
     return [
         path
         for path in paths
-        if os.access(path, os.R_OK)
-        and path.is_file()
-        and not path.is_relative_to("/proc")
-        and not (_INTERPRETER.fullmatch(path.name) and path.parent.name == "bin" and not _is_go(path))
+        if os.access(path, os.R_OK) and path.is_file() and not path.is_relative_to("/proc") and not is_interpreter(path)
     ]
+
+
+def is_interpreter(path: Path) -> bool:
+    """Return True if a path is an installed interpreter, or a launcher such as ``env``."""
+    return bool(_INTERPRETER.fullmatch(path.name)) and path.parent.name == "bin" and not is_go_binary(path)
+
+
+def runs_node_or_java(command: Sequence[str], cwd: Path) -> bool:
+    """Return True if a command starts Node.js or Java: directly, through a launcher, or in a script."""
+    words = command if _LAUNCHER.fullmatch(Path(command[0]).name) else command[:1]
+    texts = [os.fsencode(" ".join(words))]
+    for path in named_files(words, cwd):
+        if is_go_binary(path):
+            return False
+        if _is_shell_script(path):
+            texts.append(re.sub(rb"(?m)(^|\s)#.*", b"", _read(path)))
+        elif shebang := re.match(rb"#!.*", _read(path, 256)):
+            texts.append(shebang[0])
+    return any(map(_NODE_OR_JAVA.search, texts))
+
+
+def _is_shell_script(path: Path) -> bool:
+    return path.suffix == ".sh" or bool(_SHELL_SCRIPT.match(_read(path, 80)))
 
 
 def source_files(folder: Path) -> list[Path]:
@@ -100,7 +122,7 @@ def _search(path: Path, _version: tuple[int, ...], names: frozenset[str]) -> Men
     data = _unpacked(path) if path.suffix in (".jar", ".pyz") else _read(path)
     if b"\0" not in data:
         return Mentions("text", text_mentions(data, names))
-    if _is_go(path):
+    if is_go_binary(path):
         return Mentions("go", _go_mentions(data, names))
     encoding = "utf-16-le" if path.suffix == ".dll" else "utf-8"
     return Mentions("binary", frozenset(name for name in names if name.encode(encoding, "replace") in data))
@@ -135,7 +157,7 @@ def _go_strings(data: bytes) -> set[bytes]:
     return strings | {data[start : start + size] for start, size in pairs}
 
 
-def _is_go(path: Path) -> bool:
+def is_go_binary(path: Path) -> bool:
     """Return True if a file is a binary with the note of Go's linker."""
     start = _read(path, 1 << 16)
     return start.startswith(b"\x7fELF") and b"\x04\0\0\0Go\0\0" in start

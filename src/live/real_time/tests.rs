@@ -28,6 +28,7 @@ impl Driver {
             seed: 0,
             clock_offset: 0,
             environment: Vec::new(),
+            mounts: Vec::new(),
         };
         let program = std::thread::spawn(move || launcher.launch(&launch)).join().unwrap().unwrap();
         Self { poll, program, start: Instant::now(), output: Vec::new() }

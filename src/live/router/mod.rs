@@ -49,6 +49,9 @@ pub struct Settings {
     /// For the virtual clock: all environment variables. They need not be UTF-8, so they are not deserialized.
     #[serde(skip)]
     pub environment: Vec<(OsString, OsString)>,
+    /// For the virtual clock: absolute paths that the programs see, each with its real path.
+    #[serde(default)]
+    pub mounts: Vec<(PathBuf, PathBuf)>,
     /// Whether sent messages are written to `net.log`.
     pub log_send: bool,
     /// Whether delivered messages are written to `net.log`.

@@ -62,6 +62,7 @@ impl Router {
             seed: Rng::stream(world.seed(), Purpose::Node, node.0, incarnation).next_u64(),
             clock_offset: Rng::stream(world.seed(), Purpose::Clock, node.0, 1).below(MAX_CLOCK_OFFSET),
             environment: self.settings.environment.clone(),
+            mounts: self.settings.mounts.clone(),
         };
         fs::create_dir_all(&launch.folder)?;
         let Some(launcher) = &mut self.launcher else { return Ok(()) };

@@ -3,6 +3,7 @@
 //! The call runs with a `PTRACE_INTERRUPT` pending, which the kernel treats like a signal: the call completes if it
 //! can, and otherwise returns a restart code at once. The thread stays stopped there. When it is resumed, the kernel
 //! restarts the call, or runs a signal handler with the usual rules for `EINTR`.
+use distlab_protocols::sockets::Handle;
 use distlab_sim::Time;
 use nix::libc;
 use nix::sys::ptrace;
@@ -23,8 +24,8 @@ const ERESTART_RESTARTBLOCK: i64 = -516;
 pub struct Interrupted {
     /// The stack pointer, which tells the restarted call from one in a signal handler.
     pub stack: u64,
-    deadline: Time,
-    /// The number of bytes that a write has transferred.
+    pub deadline: Time,
+    /// The number of bytes that the call has transferred.
     pub written: u64,
 }
 
@@ -73,6 +74,36 @@ impl Tracer {
             0 => call.finish(EAGAIN),
             _ => call.finish(written as i64),
         }
+    }
+
+    /// Takes the state of the previous attempt, if `call` is a restarted one.
+    pub fn earlier_attempt(&mut self, call: &Call) -> Result<Option<Interrupted>> {
+        Ok(self.thread(call.thread)?.interrupted.take().filter(|earlier| earlier.stack == call.registers.rsp))
+    }
+
+    /// Blocks an emulated call that has transferred `done` bytes, until its simulated socket changes.
+    pub fn await_socket(
+        &mut self,
+        call: &Call,
+        socket: Handle,
+        earlier: Option<Interrupted>,
+        done: u64,
+    ) -> Result<()> {
+        self.enter_again(call)?;
+        self.attempt(&call.replaced(libc::SYS_pause, &[]))?;
+        let result = if self.socket_deadline(call) == NEVER { ERESTARTSYS } else { EINTR };
+        self.block_on_socket(call, result, earlier, done)?;
+        self.thread(call.thread).map(|thread| thread.awaited_socket = Some(socket))
+    }
+
+    /// Attempts `changed` in place of `call`. Returns `true` if it succeeded.
+    pub fn try_in_place(&mut self, call: &Call, changed: &Call) -> Result<bool> {
+        let (earlier, result) = (self.earlier_attempt(call)?, self.attempt(changed)?);
+        if would_block(result) {
+            return self.block_on_socket(call, result, earlier, 0).map(|()| false);
+        }
+        self.retry_blocked |= result >= 0;
+        call.finish(result).map(|()| result >= 0)
     }
 
     /// Handles a call that has no timeout among its arguments. Returns `true` if it succeeded.

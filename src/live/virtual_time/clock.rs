@@ -43,6 +43,8 @@ pub struct Clock {
     /// The number of inputs, outputs and wake-ups.
     pub progress: u64,
     offset: Time,
+    /// The wall clock at time 0.
+    wall_origin: Time,
     /// The number of empty polls since the last input, output or wake-up of a thread.
     polls: u64,
     /// The number of clock readings since the program last waited.
@@ -53,7 +55,12 @@ pub struct Clock {
 
 impl Clock {
     pub fn new(now: Time, offset: Time) -> Self {
-        Self { now, offset, ..Self::default() }
+        Self { now, offset, wall_origin: REALTIME_ORIGIN + offset, ..Self::default() }
+    }
+
+    /// Makes the wall clock read `unix_time` at `time`.
+    pub fn set_wall_clock(&mut self, time: Time, unix_time: Time) {
+        self.wall_origin = unix_time.saturating_sub(time);
     }
 
     /// Returns the value of the clock with the POSIX id `clock`.
@@ -62,7 +69,7 @@ impl Clock {
             libc::CLOCK_REALTIME
             | libc::CLOCK_REALTIME_COARSE
             | libc::CLOCK_REALTIME_ALARM
-            | libc::CLOCK_TAI => self.now.saturating_add(REALTIME_ORIGIN + self.offset),
+            | libc::CLOCK_TAI => self.now.saturating_add(self.wall_origin),
             ..0 | libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID => self.used,
             _ => self.now.saturating_add(MONOTONIC_ORIGIN + self.offset),
         }
@@ -109,7 +116,7 @@ impl Clock {
     }
 
     /// Advances the time by `cost`, which counts as CPU time.
-    fn spend(&mut self, cost: Time) {
+    pub fn spend(&mut self, cost: Time) {
         self.now = self.after(cost);
         self.used += cost;
     }

@@ -67,7 +67,7 @@ impl TracedCommand {
                 }
                 output.append(&mut tracer.streams.output);
             }
-            Progress { next, now: tracer.clock.now, output, notices: tracer.notices.texts.clone() }
+            Progress { next, now: tracer.clock.now, output, notices: tracer.notices.texts() }
         };
         let progress = self.handle.call(run, is_cancelled)?;
         self.next = progress.next.clone().ok().flatten().unwrap_or(progress.now);
@@ -92,7 +92,7 @@ impl TracedCommand {
     /// Sends a signal to the first process, such as one that makes its runtime print all stacks.
     pub fn signal(&mut self, number: i32) -> Result<(), Failure> {
         let send = move |tracer: &mut Tracer| {
-            let _ = kill(tracer.root, Signal::try_from(number).ok());
+            let _ = tracer.root.map(|root| kill(root, Signal::try_from(number).ok()));
             tracer.check_signals = true;
             tracer.clock.now
         };

@@ -3,8 +3,9 @@ use std::collections::VecDeque;
 use std::fs;
 use std::io::{self, PipeReader, PipeWriter, Read, Write};
 use std::ops::RangeInclusive;
-use std::os::fd::AsFd;
+use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
+use std::path::Path;
 
 use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
@@ -14,6 +15,7 @@ use nix::sys::stat::{fstat, makedev};
 use nix::unistd::Pid;
 
 use super::blocking::Interrupted;
+use super::buffers::Buffers;
 use super::clock::NEVER;
 use super::scheduler::{State, Tracer};
 use super::tracee::{Call, Result};
@@ -70,12 +72,7 @@ impl Streams {
 
     /// Returns `true` if the pipe holds input.
     pub fn is_readable(&self) -> bool {
-        loop {
-            match poll(&mut [PollFd::new(self.stdin.as_fd(), PollFlags::POLLIN)], PollTimeout::ZERO) {
-                Err(Errno::EINTR) => {}
-                result => return result == Ok(1),
-            }
-        }
+        poll_now(self.stdin.as_fd()).contains(PollFlags::POLLIN)
     }
 
     fn is_blocking(&self) -> bool {
@@ -84,26 +81,50 @@ impl Streams {
 
     /// Moves as much input into the pipe as fits. Returns `true` if there was any.
     pub fn feed(&mut self) -> bool {
-        let before = self.input.len();
-        while !self.input.is_empty()
-            && let Ok(count) = self.input_pipe.write(self.input.as_slices().0)
-        {
-            self.input.drain(..count);
-        }
-        self.input.len() < before
+        feed(&mut self.input, &mut self.input_pipe)
     }
 }
 
-/// Returns the addresses and lengths of the buffers of a read or a write.
-fn buffers(call: &Call) -> Result<Vec<(u64, u64)>> {
-    let [_, address, count, ..] = call.arguments();
-    match call.number() {
-        libc::SYS_readv | libc::SYS_writev if count > libc::UIO_MAXIOV as u64 => Err(Errno::EINVAL.into()),
-        libc::SYS_readv | libc::SYS_writev => {
-            (0..count).map(|index| call.read_pair(address + 16 * index)).collect()
-        }
-        _ => Ok(vec![(address, count)]),
+/// Moves as much of `input` into a non-blocking pipe as fits. Returns `true` if there was any.
+pub fn feed(input: &mut VecDeque<u8>, pipe: &mut PipeWriter) -> bool {
+    let before = input.len();
+    while !input.is_empty()
+        && let Ok(count) = pipe.write(input.as_slices().0)
+    {
+        input.drain(..count);
     }
+    input.len() < before
+}
+
+/// Returns whether one of the tracer's descriptors is readable, has hung up, or has an error.
+pub fn poll_now(descriptor: BorrowedFd<'_>) -> PollFlags {
+    let mut entry = [PollFd::new(descriptor, PollFlags::POLLIN)];
+    while poll(&mut entry, PollTimeout::ZERO) == Err(Errno::EINTR) {}
+    entry[0].revents().unwrap_or(PollFlags::empty())
+}
+
+pub fn identity_of(file: &fs::Metadata) -> Identity {
+    (file.dev(), file.ino())
+}
+
+pub fn identity_at(path: &Path) -> io::Result<Identity> {
+    fs::metadata(path).map(|file| identity_of(&file))
+}
+
+/// Returns the position and the `O_` flags of the descriptor in argument `index`.
+pub fn position_and_flags(call: &Call, index: usize) -> Result<(u64, i32)> {
+    let (path, mut start) =
+        (format!("/proc/{}/fdinfo/{}", call.thread, call.arguments()[index] as i32), [0; 64]);
+    let length = fs::File::open(path).and_then(|mut file| file.read(&mut start)).map_err(|_| Errno::EBADF)?;
+    let mut words = str::from_utf8(&start[..length]).unwrap_or_default().split_whitespace();
+    let mut value =
+        |radix| words.nth(1).and_then(|word| u64::from_str_radix(word, radix).ok()).ok_or(Errno::EBADF);
+    Ok((value(10)?, value(8)? as i32))
+}
+
+/// Returns the bytes of a write.
+pub fn written_bytes(call: &Call) -> Result<Vec<u8>> {
+    Buffers::of(call)?.read(call, 0, MAX_TRANSFER_BYTES)
 }
 
 impl Tracer {
@@ -113,12 +134,12 @@ impl Tracer {
         if let Some(&kind) = self.descriptors.get(&(call.process, descriptor)) {
             return kind;
         }
-        let Ok(file) = fs::metadata(format!("/proc/{}/fd/{descriptor}", call.thread)) else {
+        let Ok(file) = fs::metadata(call.descriptor_path(index)) else {
             return Kind::Channel((0, 0)); // the kernel reports the error
         };
         let is_among =
             |devices: [u64; 2]| file.file_type().is_char_device() && devices.contains(&file.rdev());
-        let kind = match (file.dev(), file.ino()) {
+        let kind = match identity_of(&file) {
             identity if identity == self.streams.input_identity => Kind::Input,
             identity if identity == self.streams.output_identity => Kind::Output,
             _ if is_among(RANDOM_DEVICES) => Kind::Random,
@@ -149,9 +170,8 @@ impl Tracer {
             Kind::Input => self.read_input(call)?,
             Kind::Random => {
                 let mut total = 0;
-                for (address, length) in buffers(call)? {
-                    total +=
-                        self.write_random(call, address, length.min(MAX_TRANSFER_BYTES - total as u64))?;
+                for (address, length) in Buffers::of(call)?.parts(0, MAX_TRANSFER_BYTES) {
+                    total += self.write_random(call, address, length as u64)?;
                 }
                 call.finish(total)?;
             }
@@ -194,14 +214,7 @@ impl Tracer {
             Kind::Random => Ok(()),
             Kind::File(_) => self.change_file(call, 0),
             Kind::Output => {
-                let mut bytes = Vec::new();
-                for (address, length) in buffers(call)? {
-                    let start = bytes.len();
-                    bytes.resize(length.saturating_add(start as u64).min(MAX_TRANSFER_BYTES) as usize, 0);
-                    if start + call.read_some(address, &mut bytes[start..])? < bytes.len() {
-                        return call.fail(Errno::EFAULT);
-                    }
-                }
+                let bytes = written_bytes(call)?;
                 self.streams.output.extend_from_slice(&bytes);
                 self.clock.record_progress();
                 call.finish(bytes.len() as i64)

@@ -2,23 +2,19 @@
 #![allow(non_upper_case_globals)] // libc's names of system calls, used as patterns
 
 use std::collections::BTreeMap;
-use std::ffi::OsStr;
 use std::fs;
 use std::mem::offset_of;
-use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::MetadataExt;
-use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use distlab_sim::Time;
 use nix::libc::*;
 
 use super::clock::{REALTIME_ORIGIN, SECOND};
-use super::descriptors::{Identity, Kind};
+use super::descriptors::{Identity, Kind, identity_at, identity_of};
+use super::paths::last_path;
 use super::scheduler::{State, Tracer};
 use super::tracee::TimeFormat::Timespec;
 use super::tracee::{Call, Result};
-use super::vdso::ARGUMENT_BUFFER;
 
 /// The starts of the paths whose contents differ from run to run. Runtimes read `/proc/stat` and
 /// `/proc/meminfo` for the size of the machine, so those are not reported.
@@ -50,47 +46,63 @@ impl FileTimes {
     }
 }
 
+/// Inode numbers in the order in which a program first asks for them. PostgreSQL derives keys from them.
+#[derive(Default)]
+pub struct Inodes {
+    numbers: BTreeMap<Identity, u64>,
+    last: u64,
+}
+
+impl Inodes {
+    fn number(&mut self, file: Identity) -> u64 {
+        *self.numbers.entry(file).or_insert_with(|| {
+            self.last += 1;
+            self.last
+        })
+    }
+}
+
 /// Returns the little-endian integer of `width` bytes at `offset`.
 fn field(bytes: &[u8], offset: usize, width: usize) -> u64 {
     bytes[offset..offset + width].iter().rev().fold(0, |value, &byte| value << 8 | u64::from(byte))
 }
 
 impl Tracer {
-    /// Returns the path in argument `index`, and a copy of `call` with the real path if that is another one.
-    fn path(&mut self, call: &Call, index: usize) -> Result<(Vec<u8>, Option<Call>)> {
-        let path = call.read_path(call.arguments()[index]);
-        let (Some(real), Some(vdso)) = (self.ids.real_path(&path), self.thread(call.thread)?.vdso) else {
-            return Ok((path, None));
-        };
-        call.write(vdso + ARGUMENT_BUFFER, (real + "\0").as_bytes())?;
-        Ok((path, Some(call.with_argument(index, vdso + ARGUMENT_BUFFER))))
-    }
-
-    /// Handles a call that only looks up the path in argument `index`.
-    pub fn look_up(&mut self, call: &Call, index: usize) -> Result<()> {
-        self.path(call, index)?.1.map_or(Ok(()), |changed| call.finish(self.execute(&changed)?))
-    }
-
     /// Handles a call that opens the path in argument `index`.
     pub fn open(&mut self, call: &Call, index: usize, flags: i32) -> Result<()> {
-        let (path, changed) = self.path(call, index)?;
+        let changed = self.with_real_paths(call)?;
+        let real = changed.unwrap_or(*call);
+        let path = real.read_path(real.arguments()[index]);
         if let Some(file) = VOLATILE_FILES.iter().find(|file| path.starts_with(file.as_bytes())) {
             self.notices.add(format!("reads {file}"));
         }
         if changed.is_none() && flags & (O_CREAT | O_TRUNC) == 0 {
             return self.pass_to_kernel(call);
         }
-        let result = self.execute(&changed.unwrap_or(*call))?;
-        self.retry_blocked = true;
-        if let Ok(file) = fs::metadata(format!("/proc/{}/fd/{result}", call.thread))
-            && changed.is_none()
+        call.finish(self.open_now(&real, flags)?)
+    }
+
+    /// Executes a call that opens a real path, and returns its result.
+    pub fn open_now(&mut self, call: &Call, flags: i32) -> Result<i64> {
+        let result = self.execute(call)?;
+        self.pass_to_kernel(call)?;
+        if flags & (O_CREAT | O_TRUNC) != 0
+            && let Ok(file) = fs::metadata(format!("/proc/{}/fd/{result}", call.thread))
             && file.is_file()
             && file.len() == 0
         {
             self.file_times.lock().folders = Some(self.clock.read(CLOCK_REALTIME));
-            self.on_file_written(call, (file.dev(), file.ino()));
+            self.on_file_written(call, identity_of(&file));
         }
-        call.finish(result)
+        Ok(result)
+    }
+
+    /// Drops what is known of an earlier file with the inode of a new one.
+    pub fn on_file_created(&mut self, file: Identity) {
+        self.file_times.lock().files.insert(file, self.clock.read(CLOCK_REALTIME));
+        if let Some(inodes) = &mut self.inodes {
+            inodes.numbers.remove(&file);
+        }
     }
 
     /// Gives a file the present time, and delays the thread that writes it.
@@ -112,8 +124,8 @@ impl Tracer {
         Ok(())
     }
 
-    /// Handles a call that creates, moves or removes a name.
-    pub fn change_name(&mut self, call: &Call) -> Result<()> {
+    /// Gives all folders the present time, and delays the thread that creates, moves or removes a name.
+    pub fn on_name_changed(&mut self, call: &Call) -> Result<()> {
         self.file_times.lock().folders = Some(self.clock.read(CLOCK_REALTIME));
         self.delay_write(call);
         self.pass_to_kernel(call)
@@ -128,27 +140,23 @@ impl Tracer {
 
     /// Handles `utimensat`.
     pub fn set_times(&mut self, call: &Call) -> Result<()> {
-        let [folder, name, times, ..] = call.arguments();
+        let times = call.arguments()[2];
         let time = match if times == 0 { UTIME_NOW } else { call.read_word(times.wrapping_add(24))? as i64 } {
-            UTIME_OMIT => return Ok(()),
+            UTIME_OMIT => return self.pass_with_real_paths(call),
             UTIME_NOW => self.clock.read(CLOCK_REALTIME),
             _ => call.read_time(times.wrapping_add(16), Timespec).unwrap_or(0),
         };
-        let start = if folder as i32 == AT_FDCWD { "cwd".into() } else { format!("fd/{}", folder as i32) };
-        let mut path = PathBuf::from(format!("/proc/{}/{start}", call.thread));
-        if name != 0 {
-            path.push(OsStr::from_bytes(&call.read_path(name)));
+        if let Ok(file) = identity_at(&last_path(&self.with_real_paths(call)?.unwrap_or(*call))) {
+            self.file_times.lock().files.insert(file, time);
         }
-        if let Ok(file) = fs::metadata(path) {
-            self.file_times.lock().files.insert((file.dev(), file.ino()), time);
-        }
-        Ok(())
+        self.pass_with_real_paths(call)
     }
 
     /// Handles a call of the `stat` family, given the indices of its path and of its result.
     pub fn stat(&mut self, call: &Call, path: Option<usize>, buffer: usize) -> Result<()> {
-        let (path, changed) = path.map_or(Ok((Vec::new(), None)), |index| self.path(call, index))?;
-        let result = self.execute(&changed.unwrap_or(*call))?;
+        let path = path.map(|index| call.read_path(call.arguments()[index])).unwrap_or_default();
+        let real = self.with_real_paths(call)?.unwrap_or(*call);
+        let result = self.execute(&real)?;
         if result == 0 {
             let address = call.arguments()[buffer];
             let bytes: [u8; size_of::<stat>()] = call.read(address)?; // as long as the used part of `statx`
@@ -159,8 +167,11 @@ impl Tracer {
                 let (inode, mode) = (offset_of!(stat, st_ino), offset_of!(stat, st_mode));
                 (field(&bytes, offset_of!(stat, st_dev), 8), inode, mode, offset_of!(stat, st_atime), 3)
             };
-            let changed =
-                self.file_times.of((device, field(&bytes, inode, 8)), field(&bytes, mode, 2) as u16);
+            let file = (device, field(&bytes, inode, 8));
+            if let Some(inodes) = &mut self.inodes {
+                call.write(address + inode as u64, &inodes.number(file).to_le_bytes())?;
+            }
+            let changed = self.file_times.of(file, field(&bytes, mode, 2) as u16);
             // With another time of its source, Python would compile every module again.
             if let Some(time) = changed.or((!path.ends_with(b".py")).then_some(REALTIME_ORIGIN)) {
                 let timespec = [time / SECOND, time % SECOND].map(u64::to_le_bytes);
@@ -172,7 +183,8 @@ impl Tracer {
 
     /// Handles `statfs` and `fstatfs`.
     pub fn statfs(&mut self, call: &Call) -> Result<()> {
-        let result = self.execute(call)?;
+        let real = self.with_real_paths(call)?.unwrap_or(*call);
+        let result = self.execute(&real)?;
         if result == 0 {
             // f_blocks, f_bfree, f_bavail, f_files, f_ffree and f_fsid
             let fields = [CAPACITY, CAPACITY / 2, CAPACITY / 2, CAPACITY, CAPACITY / 2, 0];

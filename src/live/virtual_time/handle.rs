@@ -16,7 +16,7 @@ type Job = Box<dyn FnOnce(&mut Tracer) + Send>;
 
 /// The handle of a tracer thread, which ends with its program or when this is dropped.
 pub struct Handle {
-    pub root: Pid,
+    pub root: Option<Pid>,
     waker: Pid,
     /// `None` ends the thread.
     jobs: Sender<Option<Job>>,
@@ -31,11 +31,20 @@ impl Handle {
         file_times: FileTimes,
         cpu_limit: Duration,
     ) -> Result<Self, Failure> {
+        let launch = launch.clone();
+        Self::spawn(move |watchdog| Tracer::start(&launch, mode, file_times, watchdog), cpu_limit)
+    }
+
+    /// Starts a thread, which calls `create` for its tracer.
+    pub fn spawn(
+        create: impl FnOnce(Arc<Watchdog>) -> Result<Tracer, Failure> + Send + 'static,
+        cpu_limit: Duration,
+    ) -> Result<Self, Failure> {
         let (jobs, job_receiver) = mpsc::channel::<Option<Job>>();
         let (start_sender, started) = mpsc::channel();
         let watchdog = Arc::new(Watchdog::new(cpu_limit));
-        let (launch, shared) = (launch.clone(), watchdog.clone());
-        let trace = move || match Tracer::start(&launch, mode, file_times, shared) {
+        let shared = watchdog.clone();
+        let trace = move || match create(shared) {
             Ok(mut tracer) => {
                 let _ = start_sender.send(Ok((tracer.root, tracer.waker.id())));
                 while tracer.watchdog.failure.get().is_none()

@@ -22,9 +22,9 @@ impl Tracer {
     /// Waits for the next stop or death of any thread of the program, and returns it if it is a stop.
     fn next_event(&mut self) -> Result<Option<(Pid, WaitStatus)>> {
         // __WNOTHREAD leaves the children of all other threads of this process alone.
-        let (id, failure) = match waitpid(None, Some(WaitPidFlag::__WALL | WaitPidFlag::__WNOTHREAD)) {
-            Ok(WaitStatus::Exited(id, status)) => (id, Failure::Exited(status)),
-            Ok(WaitStatus::Signaled(id, signal, _)) => (id, Failure::Signaled(signal as i32)),
+        let (id, status) = match waitpid(None, Some(WaitPidFlag::__WALL | WaitPidFlag::__WNOTHREAD)) {
+            Ok(WaitStatus::Exited(id, status)) => (id, status),
+            Ok(WaitStatus::Signaled(id, signal, _)) => (id, -(signal as i32)),
             Ok(status) if status.pid() == Some(self.waker.id()) => {
                 self.on_wake();
                 return Ok(None);
@@ -38,10 +38,14 @@ impl Tracer {
             Err(errno) => return Err(errno.into()),
         };
         self.forget(id);
+        if self.root.is_none() {
+            self.exits.insert(id, status);
+        }
         match self.watchdog.failure.get() {
             Some(failure) => Err(Error::Fatal(failure.clone())),
-            None if id == self.root => Err(Error::Fatal(failure)),
-            None => Ok(None),
+            None if self.root != Some(id) => Ok(None),
+            None if status < 0 => Err(Error::Fatal(Failure::Signaled(-status))),
+            None => Err(Error::Fatal(Failure::Exited(status))),
         }
     }
 
@@ -68,6 +72,14 @@ impl Tracer {
         Ok(())
     }
 
+    /// Waits until the victims of a `SIGKILL`, which have left their stops, are gone, so that no thread sees them die.
+    pub fn reap_killed(&mut self) -> Result<()> {
+        while let Some(victim) = self.threads.iter().find(|thread| ptrace::getevent(thread.id).is_err()) {
+            self.reap(victim.process)?;
+        }
+        Ok(())
+    }
+
     fn forget(&mut self, id: Pid) {
         self.unannounced.retain(|&other| other != id);
         let Some(index) = self.threads.iter().position(|thread| thread.id == id) else { return };
@@ -80,6 +92,7 @@ impl Tracer {
 
     fn on_address_space_released(&mut self, process: Pid) {
         self.forget_descriptors(process, 0..=i32::MAX);
+        self.has_closed_descriptors = true;
         self.grant = None;
         self.retry_blocked = true;
         if let Some(parent) = self.threads.iter().find(|thread| thread.state == State::Vfork(process)) {

@@ -9,6 +9,7 @@
 //! 3. Clocks, random numbers, ids and the order of threads depend only on the seed, the input and the program.
 mod affinity;
 mod blocking;
+mod buffers;
 mod choices;
 mod clock;
 mod command;
@@ -16,9 +17,11 @@ mod descriptors;
 mod files;
 mod futex;
 mod handle;
+mod host;
 mod ids;
 mod lifecycle;
 mod passed;
+mod paths;
 mod scheduler;
 mod signals;
 mod sockets;
@@ -41,6 +44,7 @@ use affinity::PinnedCaller;
 pub use command::{Progress, TracedCommand};
 use files::FileTimes;
 use handle::Handle;
+pub use host::{Event, EventKind, Machine, Moment, Request, Transcript};
 use scheduler::Tracer;
 use start::Mode;
 
@@ -54,16 +58,7 @@ pub struct VirtualLauncher {
 impl VirtualLauncher {
     /// Returns a launcher, or the reason why this system does not allow tracing.
     pub fn new() -> Result<Self, String> {
-        let probe = Launch {
-            node: 0,
-            command: vec![start::SHELL.into()],
-            folder: "/".into(),
-            log: "/dev/null".into(),
-            now: 0,
-            seed: 0,
-            clock_offset: 0,
-            environment: Vec::new(),
-        };
+        let probe = Launch::new(vec![start::SHELL.into()], "/".into());
         let mut launcher = Self { cpu_limit: Duration::from_secs(10), file_times: FileTimes::default() };
         launcher.launch(&probe).map_err(|failure| format!("a traced process {failure}"))?;
         Ok(launcher)
@@ -88,7 +83,7 @@ struct VirtualProgram {
 
 impl Program for VirtualProgram {
     fn pid(&self) -> Option<u32> {
-        Some(self.handle.root.as_raw() as u32)
+        self.handle.root.map(|root| root.as_raw() as u32)
     }
 
     fn send(&mut self, bytes: &[u8]) -> Result<(), Failure> {

@@ -29,7 +29,7 @@ pub const HARMLESS: &[c_long] = &[
     SYS_epoll_create1, SYS_epoll_ctl, SYS_socket, SYS_socketpair, SYS_listen, SYS_shutdown, SYS_getsockname,
     SYS_getpeername, SYS_getsockopt,
     // files
-    SYS_getcwd, SYS_chdir, SYS_fchdir, SYS_umask, SYS_getdents, SYS_preadv, SYS_truncate, SYS_fadvise64,
+    SYS_chdir, SYS_fchdir, SYS_umask, SYS_getdents, SYS_preadv, SYS_truncate, SYS_fadvise64,
     SYS_readahead, SYS_chmod, SYS_fchmod, SYS_fchmodat, SYS_fchmodat2, SYS_chown, SYS_fchown, SYS_lchown,
     SYS_fchownat, SYS_getxattr, SYS_lgetxattr, SYS_fgetxattr, SYS_listxattr, SYS_llistxattr, SYS_flistxattr,
     SYS_setxattr, SYS_lsetxattr, SYS_fsetxattr, SYS_removexattr, SYS_lremovexattr, SYS_fremovexattr,
@@ -50,6 +50,7 @@ const NAMES: &[(c_long, &str)] = with_names![
     SYS_signalfd4 SYS_shmget SYS_shmctl SYS_semget SYS_semctl SYS_semtimedop SYS_msgget SYS_msgctl SYS_mq_open
     SYS_mq_timedsend SYS_mq_timedreceive SYS_mincore SYS_perf_event_open SYS_ptrace SYS_bpf SYS_seccomp
     SYS_userfaultfd SYS_unshare SYS_setns SYS_mount SYS_chroot SYS_syslog SYS_keyctl SYS_openat2
+    SYS_sethostname SYS_reboot
 ];
 
 /// Returns the name of a system call, or else its number.
@@ -61,20 +62,28 @@ pub fn name(number: c_long) -> String {
 /// The possible causes of a run that does not repeat. Each is written once to the program's log.
 pub struct Notices {
     log: File,
-    pub texts: Vec<String>,
+    pub actions: Vec<String>,
 }
 
 impl Notices {
     pub fn new(log: File) -> Self {
-        Self { log, texts: Vec::new() }
+        Self { log, actions: Vec::new() }
     }
 
     /// Reports something that the program does, given as the predicate of a sentence.
-    pub fn add(&mut self, action: impl AsRef<str>) {
-        let text = format!("the program {}, so this run may not repeat", action.as_ref());
-        if !self.texts.contains(&text) {
-            let _ = writeln!(self.log, "distlab: {text}");
-            self.texts.push(text);
+    pub fn add(&mut self, action: impl Into<String>) {
+        let action = action.into();
+        if !self.actions.contains(&action) {
+            let _ = writeln!(self.log, "distlab: {}", sentence(&action));
+            self.actions.push(action);
         }
     }
+
+    pub fn texts(&self) -> Vec<String> {
+        self.actions.iter().map(|action| sentence(action)).collect()
+    }
+}
+
+fn sentence(action: &str) -> String {
+    format!("the program {action}, so this run may not repeat")
 }

@@ -2,11 +2,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use distlab_protocols::sockets::Handle;
 use distlab_sim::{Rng, Time};
 use nix::errno::Errno;
 use nix::libc;
 use nix::sys::ptrace;
-use nix::sys::signal::Signal;
+use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::WaitStatus;
 use nix::unistd::Pid;
 
@@ -14,10 +15,12 @@ use super::blocking::Interrupted;
 use super::choices::Choices;
 use super::clock::{Clock, HORIZON, MICROSECOND, NEVER};
 use super::descriptors::{Identity, Kind, Streams};
-use super::files::FileTimes;
+use super::files::{FileTimes, Inodes};
 use super::futex::Futex;
+use super::host::Host;
 use super::ids::Ids;
 use super::passed::Notices;
+use super::paths::Mounts;
 use super::sockets::Timeouts;
 use super::spinning::Waker;
 use super::timers::Timer;
@@ -81,6 +84,10 @@ pub struct Thread {
     /// The address of the futex that is cleared and woken when the thread exits, or 0.
     pub exit_futex: u64,
     pub interrupted: Option<Interrupted>,
+    /// The simulated socket without whose change the thread's blocked call cannot complete.
+    pub awaited_socket: Option<Handle>,
+    /// The real-time signal for which the thread's pending `SIGSTKFLT` stands.
+    pub real_time_signal: Option<i32>,
     /// Whether the thread is about to execute a call that could unblock others.
     pub may_unblock: bool,
     /// Whether the thread is at the entry of a read of standard input.
@@ -104,6 +111,8 @@ impl Thread {
             signal: None,
             exit_futex: 0,
             interrupted: None,
+            awaited_socket: None,
+            real_time_signal: None,
             may_unblock: false,
             is_reading: false,
             vdso: None,
@@ -113,7 +122,17 @@ impl Thread {
 
 /// A program with all its descendants. It must stay on the thread that started it.
 pub struct Tracer {
-    pub root: Pid,
+    /// The process with which the program ends. A host has none.
+    pub root: Option<Pid>,
+    /// For a host: the status, or the negated signal, of each thread that has just ended.
+    pub exits: BTreeMap<Pid, i32>,
+    /// Whether descriptors have been closed in bulk, as by an exit.
+    pub has_closed_descriptors: bool,
+    /// Whether the kernel has executed a call at the present stop.
+    pub has_executed: bool,
+    pub mounts: Mounts,
+    /// The virtual inode numbers, which only a host has.
+    pub inodes: Option<Inodes>,
     /// The threads in order of creation. No decision may depend on the order of their ids.
     pub threads: Vec<Thread>,
     /// New threads whose first stop arrived before their parent's event.
@@ -149,17 +168,29 @@ pub struct Tracer {
 impl Tracer {
     /// Runs threads until all wait or the program is ahead of `now`. Returns the time at which to continue.
     pub fn advance(&mut self, now: Time) -> std::result::Result<Option<Time>, Failure> {
+        self.advance_on(None, now)
+    }
+
+    /// Like [`advance`](Self::advance), with a host that sees each system call first.
+    pub fn advance_on(
+        &mut self,
+        host: Option<&mut Host>,
+        now: Time,
+    ) -> std::result::Result<Option<Time>, Failure> {
         self.clock.now = self.clock.now.max(now);
-        let result = self.run(now).map_err(|error| match error {
+        let result = self.run(host, now).map_err(|error| match error {
             Error::Fatal(failure) => failure,
             Error::Os(errno) => needs_real_clock(&format!("could not be traced ({errno})")),
         });
         result.map_err(|failure| self.watchdog.failure.get_or_init(|| failure).clone())
     }
 
-    fn run(&mut self, now: Time) -> Result<Option<Time>> {
+    fn run(&mut self, mut host: Option<&mut Host>, now: Time) -> Result<Option<Time>> {
         while self.clock.now - now <= MAX_LEAD && self.streams.output.len() < MAX_OUTPUT_BYTES {
-            self.deliver_input();
+            match &mut host {
+                Some(host) => host.settle(self)?,
+                None => self.deliver_input(),
+            }
             self.fire_timers();
             self.wake_due_threads();
             let Some(&Thread { id, process, .. }) = self.choices.next_thread(&self.threads) else {
@@ -177,7 +208,7 @@ impl Tracer {
                 continue;
             };
             self.busy.check(process, self.clock.now, &self.watchdog).map_err(Error::Fatal)?;
-            match self.step(id, process) {
+            match self.step(host.as_deref_mut(), id, process) {
                 Err(Error::Os(Errno::ESRCH)) => self.reap(process)?,
                 result => result?,
             }
@@ -192,15 +223,15 @@ impl Tracer {
         }
         let retry = std::mem::take(&mut self.retry_blocked);
         for index in 0..self.threads.len() {
-            let Thread { id, state, deadline, .. } = self.threads[index];
-            if deadline <= self.clock.now || (retry && state == State::Blocked) {
+            let Thread { id, state, deadline, awaited_socket, .. } = self.threads[index];
+            if deadline <= self.clock.now || (retry && state == State::Blocked && awaited_socket.is_none()) {
                 self.enqueue(id);
             }
         }
     }
 
     /// Runs a thread until its next stop, and handles that.
-    fn step(&mut self, id: Pid, process: Pid) -> Result<()> {
+    fn step(&mut self, host: Option<&mut Host>, id: Pid, process: Pid) -> Result<()> {
         self.watchdog.record(id);
         let is_reading = std::mem::take(&mut self.thread(id)?.is_reading);
         if is_reading && !self.streams.is_readable() {
@@ -233,13 +264,22 @@ impl Tracer {
         };
         self.clock.charge_call();
         match status {
-            WaitStatus::PtraceEvent(_, _, libc::PTRACE_EVENT_SECCOMP) => match self.on_syscall(&call) {
+            WaitStatus::PtraceEvent(_, _, libc::PTRACE_EVENT_SECCOMP) => match self.on_entry(host, &call) {
                 Err(Error::Os(errno)) if errno != Errno::ESRCH => call.fail(errno),
                 result => result,
             },
             WaitStatus::PtraceEvent(_, _, event) => self.on_clone(&call, event),
             WaitStatus::Stopped(_, signal) => self.on_signal(&call, signal),
             _ => Ok(()),
+        }
+    }
+
+    fn on_entry(&mut self, host: Option<&mut Host>, call: &Call) -> Result<()> {
+        self.has_executed = false;
+        match host {
+            _ if self.flush_timerfd(call)? => Ok(()),
+            Some(host) => host.on_syscall(self, call),
+            None => self.on_syscall(call),
         }
     }
 
@@ -254,6 +294,7 @@ impl Tracer {
         let ticket = self.last_ticket;
         if let Ok(thread) = self.thread(id) {
             (thread.state, thread.deadline, thread.ticket) = (state, deadline, ticket);
+            thread.awaited_socket = None;
         }
     }
 
@@ -277,9 +318,36 @@ impl Tracer {
     /// Executes `call` in place of the one that its thread is entering, and returns the result. The caller must
     /// restore the registers.
     pub fn execute(&mut self, call: &Call) -> Result<i64> {
+        self.has_executed = true;
         call.store()?;
         ptrace::syscall(call.thread, None)?;
         self.wait_for(call.thread)?;
         Ok(ptrace::read_user(call.thread, RESULT_REGISTER)?)
+    }
+
+    /// Like [`execute`](Self::execute), but possible several times at one stop, and an error is returned as one.
+    pub fn make_call(&mut self, call: &Call, number: i64, arguments: &[u64]) -> Result<u64> {
+        self.enter_again(call)?;
+        let result = self.execute(&call.replaced(number, arguments))?;
+        u64::try_from(result).map_err(|_| Errno::from_raw(-result as i32).into())
+    }
+
+    /// Takes the thread of `call` back to the entry of a system call, if it has left that.
+    pub fn enter_again(&mut self, call: &Call) -> Result<()> {
+        if !std::mem::take(&mut self.has_executed) {
+            return Ok(());
+        }
+        call.rewind()?;
+        let mut postponed = Vec::new();
+        loop {
+            ptrace::cont(call.thread, None)?;
+            match self.wait_for(call.thread)? {
+                WaitStatus::PtraceEvent(_, _, libc::PTRACE_EVENT_SECCOMP) => break,
+                WaitStatus::Stopped(_, signal) => postponed.push(signal),
+                _ => {}
+            }
+        }
+        self.check_signals |= !postponed.is_empty();
+        Ok(postponed.into_iter().try_for_each(|signal| kill(call.process, signal))?)
     }
 }

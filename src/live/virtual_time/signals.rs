@@ -12,6 +12,9 @@ use super::tracee::{Call, Result, TimeFormat::Timespec};
 const RDTSC: [u8; 2] = [0x0f, 0x31];
 const RDTSCP: [u8; 3] = [0x0f, 0x01, 0xf9];
 
+/// A signal that Linux never sends.
+const STAND_IN: Signal = Signal::SIGSTKFLT;
+
 const IGNORED_BY_DEFAULT: u64 =
     bit(libc::SIGCHLD) | bit(libc::SIGCONT) | bit(libc::SIGURG) | bit(libc::SIGWINCH);
 
@@ -63,6 +66,10 @@ impl Tracer {
             WaitStatus::Stopped(_, other) if other != Signal::SIGTRAP => Ok(Some(other)),
             _ => {
                 let entry = Call::of(id, process)?;
+                if let Some(number) = self.thread(id)?.real_time_signal.take_if(|_| signal == STAND_IN) {
+                    entry.write(entry.arguments()[1], &number.to_le_bytes())?;
+                    entry.with_argument(0, number as u64).store()?;
+                }
                 self.translate_sender(&entry, entry.arguments()[1]).map(|()| None)
             }
         }
@@ -93,15 +100,33 @@ impl Tracer {
             thread.signal_at_spin = Some(Signal::SIGURG);
             return call.finish(0);
         }
-        self.execute_with_ids(call)?;
         self.check_signals = true;
-        if signal as i32 == libc::SIGKILL {
-            // The victims have left their stops. They must be gone before any other thread can observe them.
-            while let Some(victim) = self.threads.iter().find(|thread| ptrace::getevent(thread.id).is_err()) {
-                self.reap(victim.process)?;
-            }
+        if call.number() == libc::SYS_tgkill && self.send_real_time_signal(call, target, signal as i32)? {
+            return call.finish(0);
         }
-        Ok(())
+        self.execute_with_ids(call)?;
+        if signal as i32 == libc::SIGKILL { self.reap_killed() } else { Ok(()) }
+    }
+
+    /// Sends a real-time signal to a thread of the same process, as [`STAND_IN`] with a copy of its handler, because
+    /// nix cannot pass one on. glibc cancels threads with them, and Java interrupts blocked calls. Returns `false`
+    /// for any other signal.
+    fn send_real_time_signal(&mut self, call: &Call, target: Pid, signal: i32) -> Result<bool> {
+        if !(32..=64).contains(&signal)
+            || !self.thread(target).is_ok_and(|thread| thread.process == call.process)
+        {
+            return Ok(false);
+        }
+        let [blocked, caught] = signal_sets(target, ["SigBlk:", "SigCgt:"]);
+        if caught & bit(signal) == 0 || blocked & (bit(signal) | bit(STAND_IN as i32)) != 0 {
+            return Ok(false);
+        }
+        let action = self.argument_buffer(call)?;
+        self.make_call(call, libc::SYS_rt_sigaction, &[signal as u64, 0, action, 8])?;
+        self.make_call(call, libc::SYS_rt_sigaction, &[STAND_IN as u64, action, 0, 8])?;
+        self.thread(target)?.real_time_signal = Some(signal);
+        let arguments = [call.process.as_raw() as u64, target.as_raw() as u64, STAND_IN as u64];
+        self.make_call(call, libc::SYS_tgkill, &arguments).map(|_| true)
     }
 
     /// Ends the emulated waits of threads that have a signal to handle.

@@ -25,6 +25,12 @@ impl Tracer {
         {
             return call.finish(0);
         }
+        self.record_timeout(call).and_then(|()| self.pass_to_kernel(call))
+    }
+
+    /// Records the timeout that a call of `setsockopt` sets, if it sets one.
+    pub fn record_timeout(&mut self, call: &Call) -> Result<()> {
+        let [_, level, option, value, ..] = call.arguments();
         if let (libc::SOL_SOCKET, option @ (libc::SO_RCVTIMEO | libc::SO_SNDTIMEO)) =
             (level as i32, option as i32)
             && let Kind::Channel(socket) = self.kind(call, 0)
@@ -32,7 +38,7 @@ impl Tracer {
             let Timeouts { receive, send } = self.socket_timeouts.entry(socket).or_default();
             *(if option == libc::SO_RCVTIMEO { receive } else { send }) = call.read_time(value, Timeval)?;
         }
-        self.pass_to_kernel(call)
+        Ok(())
     }
 
     /// Handles `bind` and `connect`.
@@ -73,7 +79,9 @@ impl Tracer {
             | libc::SYS_writev
             | libc::SYS_sendto
             | libc::SYS_sendmsg
-            | libc::SYS_sendmmsg => send,
+            | libc::SYS_sendmmsg
+            | libc::SYS_sendfile
+            | libc::SYS_connect => send,
             libc::SYS_read | libc::SYS_readv | libc::SYS_accept | libc::SYS_accept4 => receive,
             libc::SYS_recvfrom | libc::SYS_recvmsg | libc::SYS_recvmmsg => receive,
             _ => 0,

@@ -29,11 +29,7 @@ const MEMORY_BYTES: u64 = 16 << 30;
 impl Tracer {
     /// Handles a thread at the entry of a system call.
     pub fn on_syscall(&mut self, call: &Call) -> Result<()> {
-        if self.flush_timerfd(call)? {
-            return Ok(());
-        }
-        let earlier = self.thread(call.thread)?.interrupted.take();
-        let earlier = earlier.filter(|earlier| earlier.stack == call.registers.rsp);
+        let earlier = self.earlier_attempt(call)?;
         let [first, second, third, fourth, ..] = call.arguments();
         match call.number() {
             SYS_futex => self.futex(call),
@@ -105,8 +101,10 @@ impl Tracer {
             SYS_open => self.open(call, 0, second as i32),
             SYS_openat => self.open(call, 1, third as i32),
             SYS_creat => self.open(call, 0, O_CREAT | O_TRUNC),
-            SYS_access | SYS_readlink => self.look_up(call, 0),
-            SYS_faccessat | SYS_faccessat2 | SYS_readlinkat => self.look_up(call, 1),
+            SYS_access | SYS_faccessat | SYS_faccessat2 => self.pass_with_real_paths(call),
+            SYS_getcwd => self.return_path(call, 0),
+            SYS_readlink => self.return_path(call, 1),
+            SYS_readlinkat => self.return_path(call, 2),
             SYS_fstat => self.stat(call, None, 1),
             SYS_stat | SYS_lstat => self.stat(call, Some(0), 1),
             SYS_newfstatat => self.stat(call, Some(1), 2),
@@ -117,7 +115,7 @@ impl Tracer {
             SYS_copy_file_range => self.change_file(call, 2),
             SYS_rename | SYS_renameat | SYS_renameat2 | SYS_unlink | SYS_unlinkat | SYS_mkdir
             | SYS_mkdirat | SYS_rmdir | SYS_link | SYS_linkat | SYS_symlink | SYS_symlinkat | SYS_mknod
-            | SYS_mknodat => self.change_name(call),
+            | SYS_mknodat => self.on_name_changed(call).and_then(|()| self.pass_with_real_paths(call)),
             SYS_fsync | SYS_fdatasync | SYS_sync | SYS_syncfs | SYS_sync_file_range | SYS_msync => {
                 self.sync(call)
             }
@@ -172,7 +170,7 @@ impl Tracer {
                         passed::name(number)
                     ));
                 }
-                return self.pass_to_kernel(call);
+                return self.pass_to_kernel(call).and_then(|()| self.pass_with_real_paths(call));
             }
         }
         call.finish(result as i64)

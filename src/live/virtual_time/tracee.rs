@@ -1,5 +1,9 @@
 //! Access to the registers and the memory of a stopped thread.
+use std::ffi::OsStr;
 use std::io::{IoSlice, IoSliceMut};
+use std::ops::Range;
+use std::os::unix::ffi::OsStrExt;
+use std::path::PathBuf;
 
 use distlab_sim::Time;
 use nix::errno::Errno;
@@ -60,6 +64,11 @@ impl Call {
     pub fn arguments(&self) -> [u64; 6] {
         let user_regs_struct { rdi, rsi, rdx, r10, r8, r9, .. } = self.registers;
         [rdi, rsi, rdx, r10, r8, r9]
+    }
+
+    /// Returns the link in `/proc` for the descriptor in argument `index`.
+    pub fn descriptor_path(&self, index: usize) -> PathBuf {
+        format!("/proc/{}/fd/{}", self.thread, self.arguments()[index] as i32).into()
     }
 
     /// Returns a copy with one argument changed.
@@ -142,10 +151,32 @@ impl Call {
         if address == 0 { Ok(()) } else { write_memory(self.thread, address, bytes) }
     }
 
+    /// Writes a result to the optional buffer in argument `index`. The next argument points to its size, and gets
+    /// the length of the result.
+    pub fn write_sized(&self, index: usize, bytes: &[u8]) -> Result<()> {
+        let (address @ 1.., size) = (self.arguments()[index], self.arguments()[index + 1]) else {
+            return Ok(());
+        };
+        self.write(address, &bytes[..bytes.len().min(u32::from_le_bytes(self.read(size)?) as usize)])?;
+        self.write(size, &(bytes.len() as u32).to_le_bytes())
+    }
+
     pub fn write_time(&self, address: u64, time: Time, format: TimeFormat) -> Result<()> {
         let fields = [(time / SECOND).to_le_bytes(), (time % SECOND / format as u64).to_le_bytes()];
         self.write(address, fields.as_flattened())
     }
+}
+
+/// Returns the addresses and the path of each mapping of a file in the process of `thread`.
+pub fn file_mappings(thread: Pid) -> Vec<(Range<u64>, PathBuf)> {
+    let mapping = |line: &[u8]| {
+        let (fields, path) = line.split_at(line.iter().position(|&byte| byte == b'/')?);
+        let mut bounds =
+            str::from_utf8(fields).ok()?.split(['-', ' ']).map(|bound| u64::from_str_radix(bound, 16).ok());
+        Some((bounds.next()??..bounds.next()??, OsStr::from_bytes(path).into()))
+    };
+    let maps = std::fs::read(format!("/proc/{thread}/maps")).unwrap_or_default();
+    maps.split(|&byte| byte == b'\n').filter_map(mapping).collect()
 }
 
 pub fn write_memory(thread: Pid, address: u64, bytes: &[u8]) -> Result<()> {

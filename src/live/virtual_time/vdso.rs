@@ -9,7 +9,8 @@ use nix::libc;
 use nix::unistd::Pid;
 
 use super::scheduler::Tracer;
-use super::tracee::{Call, Result, write_memory};
+use super::tracee::{Call, Error, Result, write_memory};
+use super::watchdog::needs_real_clock;
 
 const PAGE: u64 = 4096;
 const READINGS_PER_GRANT: u64 = 32;
@@ -106,6 +107,18 @@ impl Tracer {
         entry.write(address, &image())?;
         self.thread(entry.thread)?.vdso = Some(address);
         Ok(Some(address))
+    }
+
+    /// Returns the address of the page for the arguments that the tracer replaces.
+    pub fn argument_buffer(&mut self, call: &Call) -> Result<u64> {
+        let missing = || Error::Fatal(needs_real_clock("needs executable memory, which this system forbids"));
+        Ok(self.thread(call.thread)?.vdso.ok_or_else(missing)? + ARGUMENT_BUFFER)
+    }
+
+    /// Writes to the start of that page, and returns its address.
+    pub fn write_argument(&mut self, call: &Call, bytes: &[u8]) -> Result<u64> {
+        let address = self.argument_buffer(call)?;
+        call.write(address, bytes).map(|()| address)
     }
 
     /// Grants readings to a thread that is about to run.

@@ -13,6 +13,8 @@ use nix::unistd::Pid;
 use super::clock::{MILLISECOND, SECOND};
 use crate::program::Failure;
 
+pub const REAL_CLOCK_ADVICE: &str = "; use the real clock (--clock real)";
+
 const PERIOD: Duration = Duration::from_millis(10);
 
 /// The unit of CPU times in `/proc`.
@@ -136,7 +138,7 @@ impl BusyPeriod {
 
 /// Returns the failure of a program that cannot run in virtual time.
 pub fn needs_real_clock(problem: &str) -> Failure {
-    Failure::Other(format!("{problem}; use the real clock (--clock real)"))
+    Failure::Other(format!("{problem}{REAL_CLOCK_ADVICE}"))
 }
 
 /// Returns whether `thread` sleeps in the kernel, and the CPU time that it has used.

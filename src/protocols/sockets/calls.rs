@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use super::addresses::{PortUse, overlaps};
 use super::packet::{ANY, Address, LOCALHOST, Packet, Route, is_loopback};
 use super::socket::{Datagrams, Errno, Handle, Settings, Socket, State, Transport};
-use super::stack::{DATAGRAM_OVERHEAD, Stack};
+use super::stack::{DATAGRAM_OVERHEAD, MARK, Stack};
 use super::stream::Stream;
 
 /// The first ephemeral port and the number of such ports, as on Linux.
@@ -15,7 +15,13 @@ const MAX_DATAGRAM: usize = 65_507;
 impl Stack {
     /// Creates a socket.
     pub fn open(&mut self, transport: Transport) -> Handle {
-        self.insert(Socket::new(transport))
+        self.insert(0, Socket::new(transport))
+    }
+
+    /// Creates a TCP socket for a second user of the stack. Its changes, and those of the sockets that it accepts,
+    /// are returned by [`take_changed_marked`](Self::take_changed_marked).
+    pub fn open_marked(&mut self) -> Handle {
+        self.insert(MARK, Socket::new(Transport::Tcp))
     }
 
     /// Binds a socket to a local address. Port 0 selects a free port.

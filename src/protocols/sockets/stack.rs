@@ -43,7 +43,23 @@ pub struct Stack {
     outbox: VecDeque<(Time, Packet)>,
     /// The packets for this host, with the times at which they were sent.
     loopback: VecDeque<(Time, Packet)>,
-    pub(super) changed: Vec<Handle>,
+    pub(super) changed: Changed,
+}
+
+/// The bit in the handles of the sockets of [`Stack::open_marked`].
+pub(super) const MARK: Handle = 1 << 31;
+
+/// The sockets that have become ready.
+#[derive(Default)]
+pub(super) struct Changed {
+    plain: Vec<Handle>,
+    marked: Vec<Handle>,
+}
+
+impl Changed {
+    pub(super) fn push(&mut self, handle: Handle) {
+        if handle & MARK == 0 { &mut self.plain } else { &mut self.marked }.push(handle);
+    }
 }
 
 impl Stack {
@@ -71,7 +87,7 @@ impl Stack {
             timers: BinaryHeap::new(),
             outbox: VecDeque::new(),
             loopback: VecDeque::new(),
-            changed: Vec::new(),
+            changed: Changed::default(),
         }
     }
 
@@ -99,7 +115,8 @@ impl Stack {
         self.horizon = horizon;
     }
 
-    pub(super) fn program_time(&self) -> Time {
+    /// Returns the time of the program's next system calls.
+    pub fn program_time(&self) -> Time {
         self.program_time.max(self.now)
     }
 
@@ -122,12 +139,22 @@ impl Stack {
 
     /// Returns `true` if [`take_changed`](Self::take_changed) would return a socket.
     pub fn has_changed(&self) -> bool {
-        !self.changed.is_empty()
+        !self.changed.plain.is_empty()
     }
 
     /// Returns the sockets that have received data or gained a bit of readiness since the last call.
     pub fn take_changed(&mut self) -> impl ExactSizeIterator<Item = Handle> {
-        self.changed.drain(..)
+        self.changed.plain.drain(..)
+    }
+
+    /// Like [`has_changed`](Self::has_changed), for the sockets of [`open_marked`](Self::open_marked).
+    pub fn has_changed_marked(&self) -> bool {
+        !self.changed.marked.is_empty()
+    }
+
+    /// Like [`take_changed`](Self::take_changed), for the sockets of [`open_marked`](Self::open_marked).
+    pub fn take_changed_marked(&mut self) -> Vec<Handle> {
+        std::mem::take(&mut self.changed.marked)
     }
 
     /// Processes a packet from another host.
@@ -152,10 +179,10 @@ impl Stack {
         }
     }
 
-    pub(super) fn insert(&mut self, socket: Socket) -> Handle {
+    pub(super) fn insert(&mut self, mark: Handle, socket: Socket) -> Handle {
         self.next_handle += 1;
-        self.sockets.insert(self.next_handle, socket);
-        self.next_handle
+        self.sockets.insert(self.next_handle | mark, socket);
+        self.next_handle | mark
     }
 
     pub(super) fn next_isn(&mut self) -> u32 {
@@ -308,14 +335,15 @@ impl Stack {
         }
         let (settings, is_local) = (*settings, self.is_local(Transport::Tcp, route.source));
         let stream = Stream::open(time, self.next_isn(), settings, is_local, Some(segment));
-        let handle = self.insert(Socket {
+        let socket = Socket {
             state: State::Stream(Box::new(stream)),
             local: route.destination,
             peer: Some(route.source),
             settings,
             listener: Some(listener),
             ..Socket::new(Transport::Tcp)
-        });
+        };
+        let handle = self.insert(listener & MARK, socket);
         self.connections.insert(route.reversed(), handle);
         self.with_stream(handle, time, |_| ());
         true

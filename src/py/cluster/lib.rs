@@ -28,6 +28,8 @@ pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_class::<world::PyRouter>()?;
     #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
     m.add_class::<traced::PyTracedCommand>()?;
+    #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+    m.add_class::<host::machine::PyMachine>()?;
     world::live::register(m)?;
     m.add_class::<context::Context>()?;
     m.add_class::<host::Kernel>()?;

@@ -29,6 +29,7 @@ impl PyTracedCommand {
 #[pymethods]
 impl PyTracedCommand {
     #[new]
+    #[pyo3(signature = (command, folder, environment, seed, cpu_limit_ns, mounts = Vec::new()))]
     fn new(
         py: Python<'_>,
         command: Vec<OsString>,
@@ -36,11 +37,11 @@ impl PyTracedCommand {
         environment: Vec<(OsString, OsString)>,
         seed: u64,
         cpu_limit_ns: u64,
+        mounts: Vec<(PathBuf, PathBuf)>,
     ) -> PyResult<Self> {
         // Programs seed their generators from the clock, often in whole seconds.
         let clock_offset = Rng::stream(seed, Purpose::Clock, 0, 0).below(86_400_000_000_000);
-        let log = "/dev/null".into();
-        let launch = Launch { node: 0, command, folder, log, now: 0, seed, clock_offset, environment };
+        let launch = Launch { seed, clock_offset, environment, mounts, ..Launch::new(command, folder) };
         let started = py.detach(|| TracedCommand::start(&launch, Duration::from_nanos(cpu_limit_ns)));
         started.map(|command| Self(Some(command))).map_err(from_failure)
     }

@@ -112,9 +112,18 @@ func variables() any {
 	return values
 }
 
+// Returns the statistics of the allocator and the address of a new object, after a use of the environment.
+func heap() any {
+	os.Getenv("N")
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return fmt.Sprint(stats.TotalAlloc, stats.BySize, new(byte))
+}
+
 func main() {
 	tasks := map[string]func() any{
 		"calls": calls, "allocate": allocate, "contend": contend, "generate": generate, "variables": variables,
+		"heap": heap,
 	}
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		var in struct {

@@ -109,5 +109,7 @@ def test_random_command_lines_are_refused_or_survive_a_round_trip():
 
 
 def test_the_manual_lists_every_flag():
-    page = (ROOT / "docs" / "guide" / "command-line.md").read_text()
+    page = "".join(
+        (ROOT / "docs" / "guide" / f"{name}.md").read_text() for name in ("command-line", "clients-for-real-servers")
+    )
     assert [it.name for it in flags.FLAGS.values() if f"`{it.name} {it.metavar or ''}".strip() + "`" not in page] == []

@@ -16,6 +16,7 @@ import distlab as dl
 from distlab.__main__ import main
 from small_png import EDGE_ERROR, compressed
 from support.paths import ROOT
+from support.servers import require
 from support.tiers import slow
 
 FOLDER = ROOT / "notebooks"
@@ -87,6 +88,8 @@ def test_the_index_lists_every_notebook_with_a_question():
 
 @pytest.mark.parametrize("path", [it if it in QUICK else slow(it) for it in NOTEBOOKS], ids=lambda path: path.stem)
 def test_notebook_runs(path):
+    if path.stem == "25_real_servers":
+        require("etcd", "redis-server", modules=["redis"])
     nbclient, nbformat = pytest.importorskip("nbclient"), pytest.importorskip("nbformat")
     stored = nbformat.read(path, as_version=4)
     fresh = nbformat.read(path, as_version=4)

@@ -201,7 +201,7 @@ def test_a_host_runs_one_command_at_a_time():
         ("-c pass > log", "no shell"),
         ("-c 'pass", "quotation"),
         ("-c pass < absent", "no file 'absent'"),
-        (["python", "main.py"], "in one string"),
+        (42, "in one string"),
     ],
 )
 def test_a_wrong_command_line_is_explained(program, expected):

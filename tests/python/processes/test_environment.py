@@ -37,6 +37,22 @@ def test_a_script_gets_a_variable_of_the_session_that_it_mentions(variables, tmp
     assert node_environment([sys.executable, str(tmp_path / "node.py")])["TERM"] == "xterm"
 
 
+def test_a_node_gets_the_time_zone_and_the_variables_that_its_modules_mention(variables, tmp_path):
+    (tmp_path / "node.py").write_text("import colors")
+    (tmp_path / "colors.py").write_text("os.environ['TERM']")
+    variables["TZ"] = "Asia/Tokyo"
+    environment = node_environment([sys.executable, str(tmp_path / "node.py")])
+    assert (environment["TZ"], environment["TERM"]) == ("Asia/Tokyo", "xterm")
+
+
+@pytest.mark.parametrize("count", [0, 1000])
+def test_a_go_node_gets_every_variable_however_many_there_are(count, variables, tmp_path):
+    (tmp_path / "node").write_bytes(GO_HEADER)
+    variables.update(TZ="Asia/Tokyo", TMPDIR="/scratch", no_proxy="*", _a="like a dummy", X="", HUGE="x" * 9999)
+    variables.update({f"V{number}": "1" for number in range(count)})
+    assert variables.items() < node_environment([str(tmp_path / "node")]).items()
+
+
 @pytest.mark.parametrize(
     ("command", "files"),
     [
@@ -64,9 +80,9 @@ def test_the_classes_in_a_jar_are_searched(variables, tmp_path):
     assert fixed_environment(["java", "-cp", "broken.jar:node.jar", "Node"], tmp_path)[1] == {"VERBOSE": "1"}
 
 
-def test_the_environment_of_a_go_binary_has_the_same_size_in_every_account(variables, tmp_path):
+def test_the_environment_of_a_go_command_has_the_same_size_in_every_account(variables, tmp_path):
     def sizes():
-        return {name: len(os.fsencode(value)) for name, value in node_environment([str(tmp_path / "node")]).items()}
+        return {name: len(os.fsencode(value)) for name, value in fixed_environment(["./node"], tmp_path)[0].items()}
 
     (tmp_path / "node").write_bytes(GO_HEADER)
     first = sizes()
@@ -74,7 +90,7 @@ def test_the_environment_of_a_go_binary_has_the_same_size_in_every_account(varia
         PATH="/people/zoë/bin:/bin", HOME="/people/zoë", PYTHONPATH="lib", JAVA_TOOL_OPTIONS="-Xmx1g", NEW=""
     )
     assert sizes() == first
-    assert node_environment([str(tmp_path / "node")])["PATH"].startswith("/people/zoë/bin:/bin:")
+    assert fixed_environment(["./node"], tmp_path)[0]["PATH"].startswith("/people/zoë/bin:/bin:")
 
 
 @pytest.mark.parametrize(("module", "home"), [("", "/nonexistent"), ("os.homedir()", "/people/ada")])

@@ -1,6 +1,7 @@
 """In virtual time, correct nodes of each language are valid and repeat elsewhere, and races of threads are found."""
 
 import os
+import random
 import shutil
 import subprocess
 import sys
@@ -77,14 +78,14 @@ def broadcast_node(language, folder):
 
 
 def change_account(monkeypatch):
-    variables = {"HOME": "/people/somebody-else", "PATH": f"/a/bin:/b/bin:{os.environ['PATH']}", "TZ": "Asia/Tokyo"}
+    variables = {"HOME": "/people/somebody-else", "PATH": f"/a/bin:/b/bin:{os.environ['PATH']}"}
     variables |= dict.fromkeys(["TERM", "LANG", "LOGNAME", "CI", "DEBUG", "GOPATH", "GOROOT"], "another")
     for name, value in (variables | {f"UNRELATED_{i}": "x" * 40 * i for i in range(20)}).items():
         monkeypatch.setenv(name, value)
 
 
-def results(command, nodes, seed, workload, **flags):
-    with dl.Processes(command, nodes, clock="virtual", seed=seed) as cluster:
+def results(command, nodes, seed, workload, folder=None, **flags):
+    with dl.Processes(command, nodes, clock="virtual", seed=seed, folder=folder) as cluster:
         cluster.workload(workload, **flags)
         return cluster.results()
 
@@ -108,10 +109,8 @@ def test_a_threaded_node_is_valid_and_repeats_in_another_account(language, tmp_p
     first = results(command, 3, 1, "broadcast", **flags)
     assert first["valid"] is True
     change_account(monkeypatch)
-    # These runtimes process their path in their own language, so its length moves compilations and collections.
-    other = "b" if language in ("java", "javascript") else "a-folder/with/a-much-longer-path"
-    monkeypatch.chdir(shutil.copytree(tmp_path / "a", tmp_path / other))
-    assert results(command, 3, 1, "broadcast", **flags)["fingerprint"] == first["fingerprint"]
+    monkeypatch.chdir(shutil.copytree(tmp_path / "a", tmp_path / "a-folder/with/a-much-longer-path"))
+    assert results(command, 3, 1, "broadcast", folder="store", **flags)["fingerprint"] == first["fingerprint"]
 
 
 @pytest.mark.slow
@@ -152,6 +151,17 @@ def test_the_order_of_goroutines_depends_only_on_the_seed(go_node, tmp_path, mon
     change_account(monkeypatch)
     moved = shutil.copy(go_node, tmp_path / ("long" * 30))
     assert task(moved, "contend") == first != task(moved, "contend", seed=2)
+
+
+@pytest.mark.slow
+def test_variables_do_not_change_the_heap_of_a_go_node(go_node, monkeypatch):
+    monkeypatch.setattr(os, "environ", {})
+    first = task(go_node, "heap")
+    for seed in range(20):
+        rng = random.Random(seed)
+        lengths = [*rng.choices(range(100), k=rng.randrange(100)), *rng.choices(range(1000), k=3), rng.randrange(4000)]
+        monkeypatch.setattr(os, "environ", {f"V{number}": "x" * length for number, length in enumerate(lengths)})
+        assert task(go_node, "heap") == first, f"seed {seed}"
 
 
 @pytest.mark.slow

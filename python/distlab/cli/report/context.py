@@ -45,6 +45,7 @@ def _server(trace: Trace, call: Any, sends: Any) -> str | None:
     columns = trace.columns
     later = sends[np.searchsorted(sends, call[0]) :]
     own = later[columns["node"][later] == columns["node"][call[0]]]
+    own = own[columns["peer"][own] != columns["node"][own]]  # hosts also send messages to themselves
     return str(columns["names"][columns["peer"][own[0]]]) if len(own) else None
 
 

@@ -24,6 +24,7 @@ from .messages import excerpt, message_diagram
 from .workload_verdict import workload_verdict
 
 if TYPE_CHECKING:
+    from ...checkers.verdict import Verdict
     from ...cluster import Cluster
     from ...processes.log_index import LogIndex
 
@@ -43,6 +44,7 @@ def write_test_report(
     command: str,
     logs: Mapping[str, Path],
     log_index: LogIndex | None = None,
+    verdict: Verdict | None = None,
 ) -> None:
     """Write the report of a run as one HTML file.
 
@@ -63,6 +65,8 @@ def write_test_report(
         The log file of each node.
     log_index : LogIndex, optional
         The times at which the logs grew. With it, a blamed operation shows the lines that its node wrote meanwhile.
+    verdict : Verdict, optional
+        The violation behind the results. Without it, the history is checked again.
     """
     outcome: Outcome = "valid" if results["valid"] is True else "invalid" if results["valid"] is False else "unknown"
     operations, trace = _operations(cluster), cluster.trace
@@ -78,7 +82,8 @@ def write_test_report(
     listed, part = operations.around(focus), excerpt(trace, time)
     faults = fault_intervals(part, cluster.now, detailed=True)
     total = len(trace) + trace.dropped
-    verdict = workload_verdict(results, lambda: cluster.history)
+    if verdict is None:
+        verdict = workload_verdict(results, lambda: cluster.history)
     context = partial(operation_context, operations, trace, log_index)
     sections = {
         "Warnings": page.bullets(results.get("warnings", ())),

@@ -39,6 +39,8 @@ def main(arguments: Sequence[str]) -> int:
 
 def _announce(settings: Settings) -> None:
     program, *arguments = settings.command
+    if settings.servers is not None:
+        program = settings.servers.programs[settings.nodes[0]][0]
     first, last = settings.seeds[0], settings.seeds[-1]
     seeds = f"seed {first}" if first == last else f"seeds {first} to {last}"
     nodes = _counted(len(settings.nodes), "node")
@@ -68,18 +70,22 @@ def _summary(settings: Settings, outcome: Outcome) -> Iterator[str]:
 
 
 def _figures(results: dict[str, Any]) -> Iterator[str]:
-    stats, servers = results["stats"], results["net"]["servers"]
+    stats = results["stats"]
     counts = f"{stats['ok-count']:,} ok, {stats['fail-count']:,} failed, {stats['info-count']:,} with unknown outcome"
     yield f"requests        {stats['count']:,}: {counts}"
-    each = f", {servers['msgs-per-op']:.2f} per operation" if servers.get("msgs-per-op") else ""
-    yield f"messages        {servers['msg-count']:,} between servers{each}"
+    if "packets" in results:
+        yield f"packets         {results['packets']:,}"
+    else:
+        servers = results["net"]["servers"]
+        each = f", {servers['msgs-per-op']:.2f} per operation" if servers.get("msgs-per-op") else ""
+        yield f"messages        {servers['msg-count']:,} between servers{each}"
     if latencies := results["workload"].get("stable-latencies"):
         yield f"stable latency  median {latencies['0.5']} ms, maximum {latencies['1']} ms"
     yield f"fingerprint     {results['fingerprint']}"
 
 
 def _counted(count: int, noun: str) -> str:
-    return f"1 {noun}" if count == 1 else f"{count:,} {noun}s"
+    return f"1 {noun}" if count == 1 else f"{count:,} {noun}{'es' if noun.endswith('s') else 's'}"
 
 
 def _indented(text: str) -> str:

@@ -23,6 +23,15 @@ def _text(text: str, name: str) -> str:
     return text
 
 
+def _command_line(text: str, name: str) -> str:
+    """Join the lines of a command outside of its quotes, so that it can be printed on one."""
+    parts = r"""((?:[ \t\r\n]|\\\n)+)|'[^']*'|"(?:[^"\\]|\\.)*+"|\\."""
+    joined = re.sub(
+        parts, lambda part: " " * bool(part[1].replace("\\\n", "")) if part[1] else part[0], text, flags=re.S
+    )
+    return _text(joined, name)
+
+
 def _list(text: str, _name: str) -> list[str]:
     return [it.strip() for it in text.split(",") if it.strip()]
 
@@ -70,6 +79,8 @@ def _concurrency(text: str, name: str) -> int | str:
 
 _count = _integer(1)
 _seconds = _number("a number of seconds above 0, up to 1e9", least=1e-9)
+_wait = _number("a number of seconds from 0 to 1e9")
+_milliseconds = _number("a number of milliseconds from 0 to 1e9")
 
 
 class Flag(NamedTuple):
@@ -93,7 +104,7 @@ GENERAL = (
         "echo, unique-ids, broadcast, g-set, g-counter, pn-counter, lin-kv (default), txn-list-append, "
         "txn-rw-register or kafka",
     ),
-    Flag("--bin", "FILE", "the program of a node (required)"),
+    Flag("--bin", "FILE", "the program of a node (required, unless --server is given)"),
     Flag("--clock", "CLOCK", "real (default), or virtual: faster and repeatable, on Linux", _choice("real", "virtual")),
     Flag("--seed", "N", "seed of the requests and faults (default: random)", _integer(0)),
     Flag("--test-count", "N", "run up to N tests with consecutive seeds, until one is not valid (default: 1)", _count),
@@ -104,9 +115,7 @@ NODES = (
     Flag("--nodes", "A,B", "node names (default: n1 to n5)", _list),
     Flag("--node", "NAME", "one node name; may be repeated"),
     Flag("--nodes-file", "FILE", "file with one node name per line"),
-    Flag(
-        "--latency", "MS", "mean latency between nodes (default: 0)", _number("a number of milliseconds from 0 to 1e9")
-    ),
+    Flag("--latency", "MS", "mean latency between nodes (default: 0; with --server, 1)", _milliseconds),
     Flag(
         "--latency-dist",
         "NAME",
@@ -118,25 +127,31 @@ WORKLOAD = (
     Flag("--time-limit", "SECONDS", "duration of the requests and faults (default: 60)", _seconds),
     Flag("--rate", "RATE", "requests per second of all clients (default: 5)", _number("a number from 0 to 1e9")),
     Flag("--concurrency", "N", "clients; 3n means three per node (default: 1n, for lin-kv 2n)", _concurrency),
-    Flag("--nemesis", "A,B", "faults: partition, kill, pause, and network faults such as lossy", _list),
+    Flag(
+        "--nemesis",
+        "A,B",
+        "faults: partition, kill, pause, and network faults such as lossy; with --server, also the power losses "
+        "crash and torn_crash",
+        _list,
+    ),
     Flag(
         "--nemesis-interval",
         "SECONDS",
         "mean time from a fault to its repair, and on to the next (default: 10)",
         _seconds,
     ),
-    Flag(
-        "--recovery",
-        "SECONDS",
-        "wait before the final reads (default: 10)",
-        _number("a number of seconds from 0 to 1e9"),
-    ),
+    Flag("--recovery", "SECONDS", "wait before the final reads (default: 10)", _wait),
     Flag("--topology", "NAME", "for broadcast: grid (default), line, total, tree, tree2, tree3 or tree4"),
     Flag("--key-count", "N", "keys in use at a time, for transactions and kafka (default: 10)", _count),
     Flag("--max-txn-length", "N", "maximum number of accesses in a transaction (default: 4)", _count),
     Flag("--max-writes-per-key", "N", "writes after which a key is retired (default: 16)", _count),
     Flag("--availability", "SHARE", "share of the requests that must succeed: 0 to 1, or total", _availability),
-    Flag("--consistency-models", "A,B", "models for transactions (default: strict-serializable)", _list),
+    Flag(
+        "--consistency-models",
+        "A,B",
+        "models for transactions (default: strict-serializable); with --server, also for lin-kv",
+        _list,
+    ),
     Flag("--lenient", None, "only warn of the anomalies that Maelstrom accepts"),
     Flag("--strict", None, "make every anomaly invalid (default)"),
 )
@@ -147,7 +162,31 @@ OUTPUT = (
     Flag("--log-net-send", None, "print each message when it is sent"),
     Flag("--log-net-recv", None, "print each message when it is delivered"),
 )
-_GROUPS = {"test": GENERAL, "nodes and network": NODES, "requests, faults and checks": WORKLOAD, "output": OUTPUT}
+SERVERS = (
+    Flag(
+        "--server",
+        "COMMAND",
+        "the command line of a server, with {name}, {index}, {number}, {address}, {nodes}, {peers}, and lists such as "
+        "{nodes:{name}:80}",
+        _command_line,
+    ),
+    Flag("--client", "CLIENT", "a command line that speaks JSON lines, or FILE.py:CLASS", _command_line),
+    Flag("--files", "A,B", "files and folders to copy into the working directory of each host", _list),
+    Flag("--localhost", None, "all hosts share the address 127.0.0.1 and its ports"),
+    Flag("--warm-up", "SECONDS", "time before the first request and fault (default: 5)", _wait),
+    Flag("--timeout", "SECONDS", "time after which the outcome of a request is unknown (default: 5)", _seconds),
+    Flag("--disk-sync", "MS", "duration of a sync (default: 1)", _milliseconds),
+    Flag("--operations", "A,B", "requests of lin-kv: read,write (default) or read,write,cas", _list),
+)
+"""The flags that only a test of servers takes."""
+NOT_FOR_SERVERS = ("bin", "topology", "lenient", "strict", "log_net_send", "log_net_recv")
+_GROUPS = {
+    "test": GENERAL,
+    "servers with their own protocol": SERVERS,
+    "nodes and network": NODES,
+    "requests, faults and checks": WORKLOAD,
+    "output": OUTPUT,
+}
 FLAGS = {flag.keyword: flag for group in _GROUPS.values() for flag in group}
 
 _SHORT = {"--workload": ["-w"], "--node": ["-n"]}
@@ -158,8 +197,10 @@ _IGNORED_SWITCHES = ("--no-ssh", "--strict-host-key-checking", "--leave-db-runni
 def _parser() -> Parser:
     parser = Parser(
         prog="distlab test",
-        usage="%(prog)s -w WORKLOAD --bin FILE [FLAG ...] [[--] ARGUMENT ...]",
-        description="Run copies of a program that speaks Maelstrom's protocol, inject faults, and check the history.",
+        usage="%(prog)s -w WORKLOAD --bin FILE [FLAG ...] [[--] ARGUMENT ...]\n"
+        "       %(prog)s --server COMMAND --client CLIENT [FLAG ...]",
+        description="Run copies of a program that speaks Maelstrom's protocol, or of any server, inject faults, "
+        "and check the history.",
         epilog=f"Ignored flags of Jepsen: {', '.join(_IGNORED_SWITCHES + _IGNORED_VALUES)}. "
         "Exit status: 0 valid, 1 invalid, 2 unknown, 254 bad arguments, 255 a node or distlab failed.",
         allow_abbrev=False,

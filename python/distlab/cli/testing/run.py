@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import json
 from collections import Counter
-from functools import partial
 from importlib import import_module
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import distlab as dl
 
@@ -19,7 +18,10 @@ from .logs import following
 from .progress import Progress
 from .settings import Settings
 
-_FAULT_NAMES = {"crash": "kill", "pause": "pause", "partition": "partition"}
+if TYPE_CHECKING:
+    from .servers.run import ServerTest
+
+_FAULT_NAMES = {"crash": "kill", "power": "power loss", "pause": "pause", "partition": "partition"}
 
 
 class Outcome(NamedTuple):
@@ -37,52 +39,87 @@ def run_test(settings: Settings, seed: int, folder: Path) -> Outcome:
 
     An interrupted test leaves its history and a report, but no results.
     """
-    logs = {node: folder / "node-logs" / f"{node}.log" for node in settings.nodes}
-    cluster = load = interrupt = None
-    progress = Progress(f"seed {seed}", lambda: "starting the nodes")
-    with following(_printed_logs(settings, seed, folder, logs)), progress:
+    test, interrupt = _new_test(settings, seed, folder), None
+    progress = Progress(f"seed {seed}", test.position)
+    with following(_printed_logs(settings, seed, folder, test.logs)), progress:
         try:
-            with _start(settings, seed, folder) as cluster:
-                cluster._index_logs(logs)
-                load = cluster.workload(settings.workload, **settings.options)
-                progress.describe = partial(_position, settings, cluster)
-                import_module("distlab.cli.report")  # takes about 0.1 s, during which the real clock runs the test
-                results = cluster.results()
+            results = test.run()
             status = Status.of(results["valid"])
         except dl.LiveError as error:
             status, results = Status.ERROR, {"valid": "unknown", "reason": str(error), "seed": seed}
         except KeyboardInterrupt as error:
-            if cluster is None:
+            if test.cluster is None:
                 raise
-            reason = f"The test was interrupted after {cluster.now:.1f} s, so its history was not checked."
+            reason = f"The test was interrupted after {test.cluster.now:.1f} s, so its history was not checked."
             interrupt, results = error, {"valid": "unknown", "reason": reason, "seed": seed}
-        if cluster is not None:
+        if settings.servers is not None:
+            results |= {name: settings.given[name] for name in ("server", "client")}
+        if test.cluster is not None:
             progress.describe = lambda: "writing the report"
-            written("" if load is None else cluster.history_edn(), folder / "history.edn")
-            _write_report(cluster, results, folder, settings.repeat_command(seed), logs)
+            command = settings.repeat_command(seed)
+            _write_report(test.cluster, results, folder, command=command, logs=test.logs, **test.store())
     if interrupt is not None:
         raise interrupt
-    faults = {} if cluster is None else _count_faults(cluster)
+    faults = {} if test.cluster is None else _count_faults(test.cluster)
     text = json.dumps(results, indent=2)
     written(_core.Router.to_edn(text), folder / "results.edn")
     written(text + "\n", folder / "results.json")  # last, so that it marks a complete folder
     return Outcome(seed, folder, status, results, faults)
 
 
-def _position(settings: Settings, cluster: dl.Processes) -> str:
-    """Describe how far the workload is. Another thread runs the cluster, so the time is that of the log index."""
-    assert cluster._log_index is not None
-    seconds = units.seconds(max(0, cluster._log_index.sampled_ns - cluster._span_ns[0]))
-    limit = settings.options["time_limit"]
-    if seconds < limit:
-        return f"at {seconds:.3f} of {limit:g} s of {settings.clock} time"
-    return f"at {seconds:.3f} s of {settings.clock} time, finishing the requests and checking the history"
+def _new_test(settings: Settings, seed: int, folder: Path) -> ProgramTest | ServerTest:
+    if settings.servers is None:
+        return ProgramTest(settings, seed, folder)
+    from .servers.run import ServerTest  # slow to import
+
+    return ServerTest(settings, settings.servers, seed, folder)
 
 
-def _count_faults(cluster: dl.Processes) -> dict[str, int]:
+class ProgramTest:
+    """A test of ``--bin``. ``cluster`` is None until the nodes have started, and ``logs`` has the file of each."""
+
+    def __init__(self, settings: Settings, seed: int, folder: Path) -> None:
+        self._settings, self._seed, self._folder = settings, seed, folder
+        self.logs = {node: folder / "node-logs" / f"{node}.log" for node in settings.nodes}
+        self.cluster: dl.Processes | None = None
+        self._has_load = False
+
+    def position(self) -> str:
+        """Describe how far the test is. Another thread runs the cluster, so the time is that of the log index."""
+        cluster, clock = self.cluster, self._settings.clock
+        if cluster is None or cluster._log_index is None or not self._has_load:
+            return "starting the nodes"
+        seconds = units.seconds(max(0, cluster._log_index.sampled_ns - cluster._span_ns[0]))
+        limit = self._settings.options["time_limit"]
+        if seconds < limit:
+            return f"at {seconds:.3f} of {limit:g} s of {clock} time"
+        return f"at {seconds:.3f} s of {clock} time, finishing the requests and checking the history"
+
+    def run(self) -> dict[str, Any]:
+        """Run and check the test, and return its results."""
+        with _start(self._settings, self._seed, self._folder) as cluster:
+            self.cluster = cluster
+            cluster._index_logs(self.logs)
+            cluster.workload(self._settings.workload, **self._settings.options)
+            self._has_load = True
+            import_module("distlab.cli.report")  # takes about 0.1 s, during which the real clock runs the test
+            return cluster.results()
+
+    def store(self) -> dict[str, Any]:
+        """Write the history. Returns further arguments for the report."""
+        assert self.cluster is not None
+        written(self.cluster.history_edn() if self._has_load else "", self._folder / "history.edn")
+        return {"log_index": self.cluster._log_index}
+
+
+def _count_faults(cluster: dl.Cluster) -> dict[str, int]:
     """Return the number of planned faults of each kind. A fault of several nodes counts once."""
-    starts = {(begin, next(iter(fault))) for begin, _, fault in cluster._run_record().plan.episodes}
+    starts = {(begin, _kind(fault)) for begin, _, fault in cluster._run_record().plan.episodes}
     return Counter(_FAULT_NAMES.get(kind, "network fault") for _, kind in sorted(starts))
+
+
+def _kind(fault: dict[str, Any]) -> str:
+    return "power" if "crash" in fault and fault["crash"].get("lose_unsynced", True) else next(iter(fault))
 
 
 def _start(settings: Settings, seed: int, folder: Path) -> dl.Processes:
@@ -107,15 +144,11 @@ def _printed_logs(settings: Settings, seed: int, folder: Path, logs: dict[str, P
     return labels
 
 
-def _write_report(
-    cluster: dl.Processes, results: dict[str, Any], folder: Path, command: str, logs: dict[str, Path]
-) -> None:
+def _write_report(cluster: dl.Cluster, results: dict[str, Any], folder: Path, **options: Any) -> None:
     """Write the HTML report. A failure adds a warning to the results, so that the verdict is not lost."""
     from ..report import write_test_report  # slow to import, and not needed for --help
 
     try:
-        write_test_report(
-            cluster, results, folder / store.REPORT, command=command, logs=logs, log_index=cluster._log_index
-        )
+        write_test_report(cluster, results, folder / store.REPORT, **options)
     except Exception as error:
         results.setdefault("warnings", []).append(f"{store.REPORT} could not be written: {error!r}")

@@ -8,7 +8,7 @@ import re
 import sys
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 import distlab as dl
 
@@ -18,6 +18,9 @@ from ...processes.workload import latency_distribution
 from .. import store
 from ..terminal import shell_command
 from . import flags
+
+if TYPE_CHECKING:
+    from .servers.options import ServerOptions
 
 _DEFAULT_NODES = ("n1", "n2", "n3", "n4", "n5")
 _MAX_NODES_FILE_BYTES = 1 << 20
@@ -31,7 +34,9 @@ class Settings:
     given : dict
         The values of the given flags by keyword. All node names are in ``nodes``.
     command : list of str
-        The program and its arguments.
+        The program and its arguments, or the text of ``--server``.
+    servers : ServerOptions or None
+        The further options of a test with ``--server``.
     options : dict
         The keywords for ``Processes.workload``.
     seeds : range
@@ -42,14 +47,13 @@ class Settings:
 
     def __init__(self, words: Sequence[str]) -> None:
         given, arguments = flags.parse(words)
-        if "bin" not in given:
-            raise ParameterError("--bin", problem="name the program to test, as in: distlab test -w echo --bin ./node")
+        _check_combination(given, arguments)
         nodes_flag = next((it for it in ("node_count", "nodes", "nodes_file") if it in given), "node")
         _merge_node_names(given)
         self.given = given
-        self.command: list[str] = [given["bin"], *arguments]
+        self.command: list[str] = [given.get("bin") or given["server"], *arguments]
         self.workload: str = given.get("workload", "lin-kv")
-        self.clock: Literal["real", "virtual"] = given.get("clock", "real")
+        self.clock: Literal["real", "virtual"] = given.get("clock", "virtual" if "server" in given else "real")
         self.store = Path(given.get("store", store.DEFAULT))
         self.options: dict[str, Any] = {"time_limit": 60.0}
         self.options |= {it.keyword: given[it.keyword] for it in flags.WORKLOAD if it.keyword in given}
@@ -61,15 +65,21 @@ class Settings:
             raise ParameterError("--jobs", given["jobs"], "1 without --clock virtual")
         self.jobs: int = min(count, given.get("jobs", cores())) if self.clock == "virtual" else 1
         nodes = given.get("node_count") or given.get("nodes", list(_DEFAULT_NODES))
+        self.servers: ServerOptions | None = None
         self._check(nodes, nodes_flag)
         self.nodes: list[str] = [f"n{i}" for i in range(nodes)] if isinstance(nodes, int) else nodes
 
     def _check(self, nodes: int | list[str], nodes_flag: str) -> None:
-        """Raise the errors that ``Processes`` would raise, with flags in place of its parameters."""
-        from ...processes.checking import check_arguments  # slow to import, and not needed for --help
+        """Raise the errors that ``Processes`` or ``Hosts`` would raise, with flags in place of their parameters."""
+        from ...processes.checking import check_arguments, checked_nodes  # slow to import, and not needed for --help
 
         try:
-            check_arguments(self.command, nodes, self.clock, self.workload, **self.options)
+            if "server" in self.given:
+                from .servers.options import ServerOptions
+
+                self.servers = ServerOptions(self.given, self.workload, self.options, checked_nodes(nodes), self.store)
+            else:
+                check_arguments(self.command, nodes, self.clock, self.workload, **self.options)
         except (ParameterError, ParameterTypeError) as error:
             keyword = error.parameter.partition("[")[0].rpartition(".")[2]
             renamed = {"command": "bin", "name": "workload", "until": "time_limit", "nodes": nodes_flag}
@@ -79,13 +89,33 @@ class Settings:
 
     def network(self) -> dl.Network:
         """Return the network with the given latency distribution."""
-        mean = self.given.get("latency", 0) / 1000
+        mean = self.given.get("latency", 0 if self.servers is None else 1) / 1000
         return dl.Network(latency=latency_distribution(mean, self.given.get("latency_dist", "constant")))
 
     def repeat_command(self, seed: int) -> str:
         """Return the shell command that runs the one test with this seed."""
         values = {key: value for key, value in self.given.items() if key not in ("test_count", "jobs", "seed")}
         return shell_command(["distlab", "test", *flags.unparse({**values, "seed": seed}, self.command[1:])])
+
+
+def _check_combination(given: dict[str, Any], arguments: Sequence[str]) -> None:
+    """Require one of ``--bin`` and ``--server``, and refuse the flags that only the other takes."""
+    if "server" not in given:
+        for flag in flags.SERVERS:
+            if flag.keyword in given:
+                raise ParameterError(flag.name, problem="applies only with --server")
+        if "bin" not in given:
+            problem = "name the program to test, as in: distlab test -w echo --bin ./node, or use --server and --client"
+            raise ParameterError("--bin", problem=problem)
+        return
+    for keyword in flags.NOT_FOR_SERVERS:
+        if keyword in given:
+            raise ParameterError(flags.FLAGS[keyword].name, problem="does not apply with --server")
+    if given.get("clock") == "real":
+        raise ParameterError("--clock", "real", "virtual, the only clock of --server")
+    if arguments:
+        problem = f"{shell_command(arguments)} belongs to no flag: put each command line in quotes, as one word"
+        raise ParameterError("--server", problem=problem)
 
 
 def _merge_node_names(given: dict[str, Any]) -> None:

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from ... import _core, units
+from ...processes.fixed_paths import FixedPaths, package_root
 from ...processes.go_build import Target
 from .folders import private_folder
 from .messages import ran_no_tests
@@ -69,7 +70,7 @@ def run_seed(job: Job, seed: int, monitor: Monitor | None = None) -> SeedRun:
     result = SeedRun(seed, "no tests", "no tests ran")
     for target in job.targets:
         try:
-            run = _Trace(job, seed, monitor).run(target)
+            run = _Trace(job, target, seed, monitor).run()
         finally:
             monitor.times.pop(seed, None)
         if run.outcome == "no tests" and result.outcome == "passed":
@@ -83,19 +84,22 @@ def run_seed(job: Job, seed: int, monitor: Monitor | None = None) -> SeedRun:
 class _Trace:
     """The run of one program."""
 
-    def __init__(self, job: Job, seed: int, monitor: Monitor) -> None:
-        self._job, self._seed, self._monitor = job, seed, monitor
+    def __init__(self, job: Job, target: Target, seed: int, monitor: Monitor) -> None:
+        self._job, self._target, self._seed, self._monitor = job, target, seed, monitor
+        self._paths = FixedPaths(target.command, target.environment, cwd=target.cwd, root=package_root(target.cwd))
+        self._unfinished_path = ""
         self._sees_marker = identity(job.marker.parents[1]) == job.marker_place
         self._decoder = codecs.getincrementaldecoder("utf-8")("backslashreplace")
         self._output = Output()
         self._notices: list[str] = []
         self._now_ns = 0
 
-    def run(self, target: Target) -> SeedRun:
-        job = self._job
-        with private_folder(self._seed) as folder:
-            variables = for_run(target.environment, folder)
-            command = _core.TracedCommand(target.command, str(target.cwd), variables, self._seed, job.cpu_limit_ns)
+    def run(self) -> SeedRun:
+        job, target = self._job, self._target
+        with private_folder(self._seed) as folder, private_folder(("links", self._seed)) as links:
+            variables = for_run(self._paths.environment, folder)
+            words, mounts = self._paths.command(), self._paths.mounts(links)
+            command = _core.TracedCommand(words, str(target.cwd), variables, self._seed, job.cpu_limit_ns, mounts)
             with closing(command):
                 state, detail = self._advance(command, job.limit_ns)
                 time = units.seconds(job.limit_ns if state == "time limit" else self._now_ns)
@@ -105,7 +109,7 @@ class _Trace:
                     self._write(f"\n[distlab: stacks after {request.name}]\n")
                     command.signal(request)
                     self._advance(command, self._now_ns + STACK_DUMP_NS)
-        self._write(self._decoder.decode(b"", final=True))
+        self._write(self._decoder.decode(b"", final=True), final=True)
         outcome, message = self._verdict(state, detail)
         output = "" if outcome == "passed" else self._output.text()
         return SeedRun(self._seed, outcome, message, time, output, threads, notices)
@@ -125,7 +129,10 @@ class _Trace:
         if self._monitor.is_cancelled or (self._sees_marker and not self._job.marker.exists()):
             raise Cancelled
 
-    def _write(self, text: str) -> None:
+    def _write(self, text: str, *, final: bool = False) -> None:
+        text = self._unfinished_path + text
+        text, self._unfinished_path = (text, "") if final else self._paths.split_unfinished(text)
+        text = self._paths.real_text(text)
         self._output.add(text)
         if text and self._monitor.echo:
             self._monitor.echo(text)

@@ -11,9 +11,16 @@ from .delays import is_program_running
 from .streams import Stream
 
 if TYPE_CHECKING:
+    from ..._core import Kernel
     from ..incarnation import Incarnation
 
-__all__ = ["VariedKernel"]
+__all__ = ["VariedKernel", "plain_kernel"]
+
+
+def plain_kernel(incarnation: Incarnation) -> Kernel:
+    """Return the native kernel of an incarnation, also if a proxy has replaced it."""
+    kernel: object = incarnation.kernel
+    return kernel._kernel if isinstance(kernel, VariedKernel) else incarnation.kernel
 
 
 class VariedKernel:

@@ -43,6 +43,7 @@ impl Folder {
             now: 0,
             seed,
             clock_offset: SECOND / 4,
+            mounts: Vec::new(),
             environment: Vec::new(),
         }
     }

@@ -1,4 +1,5 @@
 //! The system calls of a host's sockets, for Python. Their documentation is in `_core.pyi`.
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use distlab_protocols::sockets::{Address, Errno, Handle, MAX_HOSTS, Stack, Transport};
@@ -10,6 +11,7 @@ use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
 use pyo3::types::{PyBytes, PyList};
 
+use super::Commands;
 use super::syncs::Syncs;
 use crate::actor::Actor;
 use crate::context::with_cx;
@@ -27,6 +29,8 @@ pub struct Kernel {
     /// The true time minus the incarnation's time, modulo 2^64. Only logs use it.
     clock_offset: AtomicU64,
     syncs: Mutex<Syncs>,
+    /// Set when the incarnation starts its first command.
+    pub(super) commands: OnceLock<Box<dyn Commands>>,
 }
 
 impl Kernel {
@@ -37,6 +41,7 @@ impl Kernel {
             is_isolated: AtomicBool::new(false),
             clock_offset: AtomicU64::new(0),
             syncs: Mutex::default(),
+            commands: OnceLock::new(),
         }
     }
 

@@ -1,10 +1,12 @@
-//! Hosts: nodes that run unchanged Python programs on a simulated network stack.
+//! Hosts: nodes that run unchanged Python programs and commands on a simulated network stack.
 //!
 //! The node handles packets and TCP's timers by itself. It calls into Python (`distlab.hosts.incarnation`) only
 //! when a socket has become ready, a timer of the program is due, or a request arrives. A running program is
 //! not data: it cannot be copied or saved, and it is compared and hashed by its host alone.
 mod addresses;
 mod kernel;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+pub mod machine;
 mod syncs;
 
 use std::cmp::Ordering;
@@ -16,7 +18,7 @@ use distlab_protocols::sockets::{Packet, Stack};
 use distlab_py_convert::errors::class::{HandlerError, NotSimulated};
 use distlab_py_convert::fault;
 use distlab_py_convert::plain::Plain;
-use distlab_sim::{Crash, Cx, NodeId, OpId, Reading, Span, Time};
+use distlab_sim::{Crash, Cx, NodeId, OpId, Reading, Span, Time, Value};
 pub use kernel::Kernel;
 use parking_lot::Mutex;
 use pyo3::prelude::*;
@@ -50,6 +52,15 @@ struct Life {
     due: Option<Time>,
     /// The deadline of the node's only timer.
     armed: Option<Time>,
+}
+
+/// The commands of an incarnation. They run without Python, and only some platforms have them.
+trait Commands: Send + Sync {
+    /// Lets them run until they wait. Returns `true` if Python must take their events.
+    fn run(&self, cx: &mut Cx<'_, Actor>, kernel: &Kernel, now: Time) -> bool;
+
+    /// Returns the time at which they next have work to do.
+    fn deadline(&self) -> Option<Time>;
 }
 
 /// An input that the program handles.
@@ -97,6 +108,7 @@ impl HostNode {
     pub fn on_message(&mut self, cx: &mut Cx<'_, Actor>, msg: Msg) {
         match (&mut self.life, msg) {
             (Some(life), Msg::Packet(packet)) => life.handle(cx, Some(packet), None),
+            (Some(life), Msg::Python(msg)) if msg == syncs::command_synced() => life.handle(cx, None, None),
             (Some(life), Msg::Python(msg)) => life.handle(cx, None, Some(Input::Message(msg))),
             _ => cx.note("foreign message", 0),
         }
@@ -173,7 +185,7 @@ impl Life {
     }
 
     /// Handles one event: updates the stack, lets the program run if it can, and sends the resulting packets.
-    fn handle(&mut self, cx: &mut Cx<'_, Actor>, packet: Option<Packet>, input: Option<Input>) {
+    fn handle(&mut self, cx: &mut Cx<'_, Actor>, packet: Option<Packet>, mut input: Option<Input>) {
         let (now, kernel) = (self.now(cx), self.kernel.get());
         // While the program's loop is in a sync, the simulator's time seems to stop just before its end.
         let mut horizon = kernel.syncs().advance(cx, now);
@@ -183,21 +195,38 @@ impl Life {
         if let Some(packet) = packet {
             stack.on_packet(packet);
         }
-        let has_work = input.is_some() || stack.has_changed() || self.due.is_some_and(|it| it <= reached);
-        if has_work && !fault::is_pending() {
+        let mut has_work = input.is_some() || stack.has_changed() || self.due.is_some_and(|it| it <= reached);
+        while (has_work || kernel.commands.get().is_some()) && !fault::is_pending() {
             drop(stack);
-            kernel.begin_turn(cx, now);
-            match Python::attach(|py| self.run_program(py, cx, reached, input)) {
-                Ok(due) => self.due = due,
-                Err(error) => fault::store(Some(cx.id), error),
+            if has_work {
+                kernel.begin_turn(cx, now);
+                match Python::attach(|py| self.run_program(py, cx, reached, input.take())) {
+                    Ok(due) => self.due = due,
+                    Err(error) => fault::store(Some(cx.id), error),
+                }
+                horizon = kernel.syncs().advance(cx, now);
             }
-            horizon = kernel.syncs().advance(cx, now);
+            has_work = false;
+            if let Some(commands) = kernel.commands.get() {
+                // A program whose clock is ahead leaves the changes of its sockets for its next turn.
+                let had_changed = kernel.stack().has_changed();
+                input = commands
+                    .run(cx, kernel, now)
+                    .then(|| Input::Message(Plain::tuple(&[Value::from("commands")])));
+                has_work = input.is_some() || (!had_changed && kernel.stack().has_changed());
+            }
             stack = kernel.stack();
+            if !has_work {
+                break;
+            }
         }
         stack.set_horizon(horizon);
         stack.take_packets().for_each(|(to, packet)| cx.send_at_once(to, Msg::Packet(packet)));
         let due = self.due.filter(|it| *it <= horizon).into_iter().chain(kernel.syncs().deadline());
-        let next = due.chain(stack.deadline()).min();
+        let next = due
+            .chain(stack.deadline())
+            .chain(kernel.commands.get().and_then(|commands| commands.deadline()))
+            .min();
         // A timer that fires too early costs one event, which is cheaper than moving it after every packet.
         if let Some(next) = next.filter(|next| self.armed.is_none_or(|it| *next < it)) {
             self.armed = Some(next);

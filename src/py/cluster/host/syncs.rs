@@ -37,12 +37,23 @@ struct Request {
     start: Time,
     /// The expected duration, or `None` if a thread waits for the sync.
     duration: Option<Time>,
+    is_from_python: bool,
+}
+
+/// Returns the message by which a host learns of the end of a sync that Python need not know of.
+pub fn command_synced() -> Plain {
+    Plain::text("synced")
 }
 
 impl Syncs {
     pub fn request(&mut self, number: i64, start: Time, duration: Option<Time>) {
-        self.requested.push_back(Request { number, start, duration });
+        self.requested.push_back(Request { number, start, duration, is_from_python: true });
         self.barriers.extend(duration.map(|it| (number, start.saturating_add(it))));
+    }
+
+    #[allow(dead_code, reason = "only some platforms have commands")]
+    pub fn request_for_command(&mut self, number: i64, start: Time) {
+        self.requested.push_back(Request { number, start, duration: None, is_from_python: false });
     }
 
     /// Starts the syncs that are due. Returns the horizon: the last time whose effects may leave the host.
@@ -75,16 +86,18 @@ impl Syncs {
     /// Makes one write for the syncs of the next instant, and asks for a message if they are waited for.
     fn write(&mut self, cx: &mut Cx<'_, Actor>) {
         let Some(start) = self.requested.front().map(|it| it.start) else { return };
-        let (mut number, mut is_awaited) = (0, false);
+        let (mut number, mut is_awaited, mut is_from_python) = (0, false, false);
         let count = self.requested.partition_point(|it| it.start <= start);
         for request in self.requested.drain(..count) {
-            (number, is_awaited) = (request.number, is_awaited || request.duration.is_none());
+            number = request.number;
+            is_awaited |= request.duration.is_none() && (request.is_from_python || self.waits);
+            is_from_python |= request.is_from_python;
         }
         let tagged = |tag: &str| Plain::tuple(&[Value::from(tag), Value::from(number)]);
         cx.write(Write::Python(tagged("fsync")));
         self.written.push_back(number);
         if is_awaited || !cx.durable() {
-            cx.send(cx.id, Msg::Python(tagged("synced")));
+            cx.send(cx.id, Msg::Python(if is_from_python { tagged("synced") } else { command_synced() }));
         }
     }
 

@@ -1,0 +1,147 @@
+"""Converts the flags of ``distlab test --server`` to the options of hosts, and checks them before anything starts."""
+
+from __future__ import annotations
+
+import inspect
+import os
+import re
+import sys
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+import distlab as dl
+
+from .... import units
+from ...._core import Addresses, History, Router
+from ....errors import HistoryError, ParameterError
+from ....errors.vacuous import quietly
+from ....hosts import arguments as checks
+from ....hosts.commands import checked_command
+from ....hosts.initial_files import checked_files
+from ....hosts.resolver import LOCALHOST, dotted
+from ....hosts.serving import ManagedClient
+from ....processes.workload import Settings as WorkloadSettings
+from ...definitions import load_definition
+from .templates import command_of
+
+WORKLOADS = ("lin-kv", "txn-list-append", "txn-rw-register")
+
+CRASHES = {
+    "kill": {"lose_unsynced": False},
+    "crash": {"lose_unsynced": True},
+    "torn_crash": {"lose_unsynced": True, "torn": True},
+}
+"""The kinds of ``--nemesis`` that stop a server, with the fields of their faults."""
+
+MAX_REQUESTS = 10_000_000
+
+
+class ServerOptions:
+    """The options of a test of servers.
+
+    Attributes
+    ----------
+    programs, client, files, addresses
+        As for :class:`distlab.Hosts`.
+    common : distlab.processes.workload.Settings
+        The options that tests of ``--bin`` have too. Its nemesis has ``kill`` for each of the ``crashes``.
+    operations, models, clients : list of str
+        The kinds of request, the consistency models, and the names of the client hosts.
+    """
+
+    def __init__(
+        self, given: Mapping[str, Any], workload: str, options: Mapping[str, Any], nodes: Sequence[str], store: Path
+    ) -> None:
+        units.choice(workload, "workload", WORKLOADS)
+        if "client" not in given:
+            raise ParameterError("client", problem="--server needs a client: a command line, or FILE.py:CLASS")
+        if problem := Router.virtual_clock_problem():
+            raise ParameterError("server", problem=f"servers run in virtual time, which is not available: {problem}")
+        allowed = list(dict.fromkeys([*Router.fault_kinds(), *CRASHES]))
+        kinds = [units.choice(kind, "nemesis", allowed) for kind in options.get("nemesis", ())]
+        self.crashes = [kind for kind in CRASHES if kind in kinds]
+        shared = {name: value for name, value in options.items() if name != "consistency_models"}
+        shared["nemesis"] = ["kill" if kind in CRASHES else kind for kind in kinds]
+        self.common = WorkloadSettings.of(workload, shared, len(nodes))
+        if (rate := self.common.options["rate"]) * options["time_limit"] > MAX_REQUESTS:
+            raise ParameterError("rate", rate, f"at most {MAX_REQUESTS:,} requests within the time limit")
+        self.operations, self.models = _operations(given, workload), _models(given, workload)
+        checks.check_count(len(nodes) + self.common.options["concurrency"], "concurrency")
+        self.clients = [f"c{index}" for index in range(self.common.options["concurrency"])]
+        for node in nodes:
+            checks.check_name(node, "nodes")
+        checks.check_distinct([*nodes, *self.clients], "nodes")
+        self.files = _files(given.get("files", ()), store)
+        self.addresses = "localhost" if "localhost" in given else None
+        self._read_commands(given, nodes)
+
+    def _read_commands(self, given: Mapping[str, Any], nodes: Sequence[str]) -> None:
+        folder, table = os.getcwd(), Addresses.shared(LOCALHOST) if self.addresses else Addresses.chosen([])
+        addresses = {node: dotted(table.of(index)) for index, node in enumerate(nodes)}
+        files = checked_files(self.files, (), nodes, folder)[None]
+        self.programs = {node: command_of(given["server"], "--server", addresses, node) for node in nodes}
+        for command in self.programs.values():
+            checked_command(command, "server", files, folder)
+        self.client: Callable[[], Any] | list[str]
+        if re.fullmatch(r".+\.py:\w*", given["client"]):
+            self.client = _python_client(given["client"], self.operations)
+        else:
+            self.client = command_of(given["client"], "--client", addresses, None)
+            checked_command(self.client, "client", files, folder)
+
+
+def _operations(given: Mapping[str, Any], workload: str) -> list[str]:
+    unused = "max_txn_length" if workload == "lin-kv" else "operations"
+    if unused in given:
+        raise ParameterError(unused, problem=f"does not apply to the workload {workload}")
+    if workload != "lin-kv":
+        return ["txn"]
+    operations: list[str] = given.get("operations", ["read", "write"])
+    if not {"read", "write"} <= set(operations) <= {"read", "write", "cas"}:
+        raise ParameterError("operations", ",".join(operations), "read and write, and optionally cas")
+    return operations
+
+
+def _models(given: Mapping[str, Any], workload: str) -> list[str]:
+    """Return the standard names of the models, after trying each on a history with the workload's operations."""
+    names = given.get("consistency_models", ["linearizable" if workload == "lin-kv" else "strict-serializable"])
+    if not names:
+        raise ParameterError("consistency_models", "", "at least one model")
+    sample = "C: W(x,1) R(x,1)" if workload == "lin-kv" else "C: [W(x,1) R(x,1)]"
+    sample += " cas(x, 1, 2)=true" if "cas" in given.get("operations", ()) else ""
+    try:
+        models = list(dict.fromkeys(map(History.model_name, names)))
+        with quietly():
+            for model in models:
+                dl.History.parse(sample).check(model)
+    except (ParameterError, HistoryError) as error:
+        raise ParameterError("consistency_models", problem=f"for the workload {workload}, {error}") from None
+    return models
+
+
+def _files(given: Sequence[str], store: Path) -> dict[str, Path] | None:
+    """Return the files and folders to copy, by their last names."""
+    files: dict[str, Path] = {}
+    for text in given:
+        path = Path(os.path.abspath(text))
+        if store.resolve().is_relative_to(path.resolve()):  # each test would start with other files
+            raise ParameterError("files", text, f"files and folders that do not contain the results in {store}")
+        if files.setdefault(path.name, path) != path:
+            raise ParameterError("files", text, "files and folders with distinct names")
+    return files or None
+
+
+def _python_client(given: str, operations: Sequence[str]) -> Callable[[], Any]:
+    """Load ``FILE.py:CLASS``. Its constructor gets those fields of a command's first line that it names."""
+    create = load_definition(given, "client")
+    sys.path.append(str(Path(given.rpartition(":")[0]).absolute().parent))  # its methods may import its neighbours
+    allowed = "a class whose constructor needs no arguments but name, node and nodes"
+    try:
+        signature = inspect.signature(create)
+        client = ManagedClient(create, **dict.fromkeys(signature.parameters.keys() & {"name", "node", "nodes"}))
+        signature.bind(**client.keywords)
+    except (TypeError, ValueError):
+        raise ParameterError("client", given, allowed) from None
+    checks.check_methods(client, operations)
+    return client

@@ -1,0 +1,135 @@
+//! The native `Machine` class, which runs the commands of a host. It is documented in `_core.pyi`.
+use std::ffi::OsString;
+use std::net::SocketAddrV4;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use distlab_live::program::Launch;
+use distlab_live::virtual_time::{Machine, Moment, Request, VirtualLauncher};
+use distlab_protocols::sockets::Address;
+use distlab_sim::{Cx, Time};
+use parking_lot::Mutex;
+use pyo3::prelude::*;
+
+use super::{Commands, Kernel};
+use crate::actor::Actor;
+
+/// The commands of one host.
+#[pyclass(frozen, module = "distlab._core", name = "Machine")]
+pub struct PyMachine {
+    machine: Mutex<Machine>,
+    /// The Unix time at which the host's wall clock reads 0.
+    epoch_ns: Time,
+}
+
+impl Commands for Py<PyMachine> {
+    fn run(&self, cx: &mut Cx<'_, Actor>, kernel: &Kernel, now: Time) -> bool {
+        let (mut machine, mut syncs, mut moment) =
+            (self.get().machine.lock(), kernel.syncs(), Moment::default());
+        (moment.now, moment.true_time) = (now, cx.instant().time().0);
+        moment.unix_time = self.get().epoch_ns.saturating_add_signed(cx.now());
+        loop {
+            (moment.acknowledged, moment.durable) = (syncs.acknowledged, syncs.durable);
+            for (number, start) in machine.turn(&mut kernel.stack(), moment) {
+                syncs.request_for_command(number, start);
+            }
+            syncs.advance(cx, now);
+            if syncs.acknowledged == moment.acknowledged {
+                return machine.take_alert(moment);
+            }
+        }
+    }
+
+    fn deadline(&self) -> Option<Time> {
+        self.get().machine.lock().deadline()
+    }
+}
+
+#[pymethods]
+impl PyMachine {
+    #[new]
+    fn new(
+        name: String,
+        root: PathBuf,
+        disk: Vec<PathBuf>,
+        first_number: i64,
+        epoch_ns: Time,
+        cpu_limit_ns: u64,
+    ) -> Self {
+        let machine = Machine::new(name, root, disk, first_number, Duration::from_nanos(cpu_limit_ns));
+        Self { machine: Mutex::new(machine), epoch_ns }
+    }
+
+    #[staticmethod]
+    fn obstacle() -> Option<String> {
+        VirtualLauncher::new().err()
+    }
+
+    fn next_number(&self) -> i64 {
+        self.machine.lock().next_number()
+    }
+
+    fn set_mounts(&self, mounts: Vec<(PathBuf, PathBuf)>) {
+        self.machine.lock().set_mounts(mounts);
+    }
+
+    #[expect(clippy::too_many_arguments, reason = "they are those of the Python method")]
+    fn spawn(
+        this: &Bound<'_, Self>,
+        kernel: &Kernel,
+        job: u32,
+        command: Vec<OsString>,
+        folder: PathBuf,
+        environment: Vec<(OsString, OsString)>,
+        seed: u64,
+        interactive: bool,
+    ) {
+        kernel.commands.get_or_init(|| Box::new(this.clone().unbind()));
+        let launch = Launch { environment, seed, ..Launch::new(command, folder) };
+        let request = if interactive { Request::StartInteractive(launch) } else { Request::Start(launch) };
+        this.get().machine.lock().request(job, request);
+    }
+
+    fn write_input(&self, job: u32, data: Option<&[u8]>) {
+        self.machine.lock().request(job, data.map_or(Request::EndInput, |data| Request::Input(data.into())));
+    }
+
+    fn kill(&self, job: u32) {
+        self.machine.lock().request(job, Request::Kill);
+    }
+
+    fn take_events(&self, until_ns: Time) -> Vec<(Time, u32, &'static str, Vec<u8>)> {
+        let events = self.machine.lock().take_events(until_ns);
+        events.into_iter().map(|event| (event.time, event.job, event.kind.name(), event.data)).collect()
+    }
+
+    fn stop(&self) -> PyResult<()> {
+        Ok(self.machine.lock().stop()?)
+    }
+
+    fn lose_unsynced(&self, surviving: i64, now_ns: Time, tearing: Option<u64>) -> PyResult<()> {
+        Ok(self.machine.lock().lose_unsynced(surviving, now_ns, tearing)?)
+    }
+
+    fn last_change(&self, device: u64, inode: u64) -> i64 {
+        self.machine.lock().last_change(device, inode)
+    }
+
+    fn forget_files(&self) {
+        self.machine.lock().forget_files();
+    }
+
+    fn sent(&self) -> (u64, u64) {
+        let mut machine = self.machine.lock();
+        (machine.transcript().count, machine.transcript().hash)
+    }
+
+    fn transcript(&self) -> Vec<(Time, String, String, Vec<u8>)> {
+        let text = |address: Address| SocketAddrV4::new(address.ip.into(), address.port).to_string();
+        let mut machine = self.machine.lock();
+        let writes = machine.transcript().writes.iter();
+        writes
+            .map(|(time, route, bytes)| (*time, text(route.source), text(route.destination), bytes.to_vec()))
+            .collect()
+    }
+}
