@@ -661,7 +661,7 @@ class Machine:
     """
 
     def __new__(
-        cls, name: str, root: str, disk: list[str], first_number: int, epoch_ns: int, cpu_limit_ns: int
+        cls, name: str, ip: int, root: str, disk: list[str], first_number: int, epoch_ns: int, cpu_limit_ns: int
     ) -> Machine:
         """Create a machine that owns the real folder ``root``. A crash affects the folders ``disk`` in it.
 
@@ -711,6 +711,8 @@ class Machine:
         """Apply a power loss after ``stop``, in place. ``surviving`` is the number of the last sync on the disk."""
     def last_change(self, device: int, inode: int) -> int:
         """Return the number of the last change or sync of a file by a command, or 0."""
+    def mark_durable(self, device: int, inode: int) -> None:
+        """Let the present contents of a file count as written back."""
     def forget_files(self) -> None:
         """Drop all knowledge of files, for a wipe."""
     def sent(self) -> tuple[int, int]:
@@ -804,6 +806,12 @@ class Router:
     @staticmethod
     def check_faults(kinds: Sequence[str], node_count: int, interval: int, duration: int) -> None:
         """Raise a ``ParameterError`` if ``fault_plan`` needs more nodes, or would return too many faults."""
+
+    @staticmethod
+    def plan_faults(
+        kinds: Sequence[str], nodes: Sequence[str], interval: int, start: int, until: int, seed: int
+    ) -> list[tuple[int, Any]]:
+        """Return the result of ``fault_plan`` for a router with these nodes and this seed."""
 
     @staticmethod
     def fault_kinds() -> list[str]:

@@ -167,15 +167,13 @@ class Host:
         return os.path.join(self.disk.path, name) if self.disk.exists and not name.startswith(("/", "../")) else None
 
     def crash(
-        self, cx: Context, kind: str, torn: bool, corrupt: bool, reached_ns: int | None, time_ns: int = -1
+        self, cx: Context, kind: str, torn: bool, corrupt: bool, reached_ns: int | None, time_ns: int
     ) -> None:
         """End the running incarnation, which had reached the time ``reached_ns``, or None if the host was down.
 
         ``time_ns`` is the time of the cluster.
         """
         self.end_incarnation()
-        if time_ns < 0 and self.incarnations:
-            time_ns = self.incarnations[-1].kernel.true_time(reached_ns or 0)
         if reached_ns is not None:
             if self.machine is None:
                 self.output.undo_after(self.incarnations[-1].kernel.true_time(reached_ns))

@@ -41,7 +41,7 @@ class HostMachine:
         self.mounts = Mounts(disk)
         limit_ns = NEVER if limit is None else min(round(limit * CPU_FACTOR * 1e9), NEVER)
         folders = self.mounts.disk_folders
-        self.native = _core.Machine(host.name, disk.root, folders, disk.next_number(), EPOCH_NS, limit_ns)
+        self.native = _core.Machine(host.name, host.ip, disk.root, folders, disk.next_number(), EPOCH_NS, limit_ns)
         disk.share_with(self.native, folders)
         host.output.drain = self.drain
         self.program: RunningCommand | None = None  # that of the running incarnation

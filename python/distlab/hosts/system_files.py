@@ -59,7 +59,7 @@ def fixed_files() -> dict[str, str]:
     databases = ("passwd", "group", "shadow", "hosts", "networks", "protocols", "services")
     return {
         "/etc/nsswitch.conf": "\n".join(f"{database}: files" for database in databases),
-        "/etc/resolv.conf": "options timeout:1 attempts:1",  # HAProxy would open a UDP socket for a name server
+        "/etc/resolv.conf": "options timeout:1 attempts:1",
         "/proc/cpuinfo": _processors(),
         "/proc/diskstats": f"   8       0 sda{' 0' * 17}",
         "/proc/loadavg": "0.00 0.00 0.00 1/100 100",
@@ -120,6 +120,7 @@ def _process_files() -> dict[str, str]:
     return {
         "cgroup": "0::/",
         "io": "\n".join(f"{name}: 0" for name in counters),
+        "mountinfo": "1 1 8:0 / / rw,relatime - ext4 /dev/sda rw",  # Java compares it with "cgroup"
         "schedstat": "0 0 0",
         "smaps": f"{region}\n{_sizes(Size=_VIRTUAL_KB)}\n{resident}",
         "smaps_rollup": f"{region} [rollup]\n{resident}",

@@ -3,7 +3,7 @@ use distlab_sim::{Purpose, Rng, Time};
 use nix::unistd::Pid;
 
 use super::clock::{MICROSECOND, MILLISECOND};
-use super::scheduler::{State, Thread, URGENT};
+use super::scheduler::{Thread, URGENT};
 
 /// The mean numbers of system calls between two preemptions. A seed picks one, since some races need a thread to
 /// run undisturbed for long, and others need several switches in a row.
@@ -35,7 +35,7 @@ impl Choices {
     /// Returns the thread to run. It draws only if there is a choice, so the schedule does not depend on the
     /// number of calls in a single-threaded start, which varies with caches and paths.
     pub fn next_thread<'a>(&mut self, threads: &'a [Thread]) -> Option<&'a Thread> {
-        let ready = || threads.iter().filter(|thread| thread.state == State::Ready);
+        let ready = || threads.iter().filter(|thread| thread.can_run());
         let first = ready().min_by_key(|thread| thread.ticket)?;
         let count = ready().count() as u64;
         let chosen = match ready().find(|thread| Some(thread.id) == self.current) {

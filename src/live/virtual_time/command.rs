@@ -113,6 +113,7 @@ impl Tracer {
 
 fn activity(thread: &Thread) -> String {
     let text = match thread.state {
+        _ if thread.is_stopped => return "was stopped by SIGSTOP".into(),
         _ if thread.spins => return "spins without a system call".into(),
         State::Ready => "runs".into(),
         State::Sleeping(_) => "sleeps".into(),

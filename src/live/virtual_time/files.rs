@@ -171,7 +171,12 @@ impl Tracer {
             if let Some(inodes) = &mut self.inodes {
                 call.write(address + inode as u64, &inodes.number(file).to_le_bytes())?;
             }
-            let changed = self.file_times.of(file, field(&bytes, mode, 2) as u16);
+            let mode = field(&bytes, mode, 2) as u16;
+            if u32::from(mode) & S_IFMT == S_IFDIR && self.is_shared_memory(file) {
+                let offset = if call.number() == SYS_statx { 136 } else { offset_of!(stat, st_dev) };
+                call.write(address + offset as u64, &[0; 8])?;
+            }
+            let changed = self.file_times.of(file, mode);
             // With another time of its source, Python would compile every module again.
             if let Some(time) = changed.or((!path.ends_with(b".py")).then_some(REALTIME_ORIGIN)) {
                 let timespec = [time / SECOND, time % SECOND].map(u64::to_le_bytes);
@@ -179,6 +184,11 @@ impl Tracer {
             }
         }
         call.finish(result)
+    }
+
+    /// Returns `true` for a mounted `/dev/shm`. It needs its own device: MariaDB never syncs a log on the same one.
+    fn is_shared_memory(&self, folder: Identity) -> bool {
+        self.mounts.real("/dev/shm".as_ref()).and_then(|real| identity_at(&real).ok()) == Some(folder)
     }
 
     /// Handles `statfs` and `fstatfs`.

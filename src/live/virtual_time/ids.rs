@@ -61,6 +61,7 @@ impl Tracer {
         let indices = match call.number() {
             SYS_tgkill | SYS_rt_tgsigqueueinfo | SYS_setpgid => 0..2,
             SYS_waitid | SYS_getpriority | SYS_setpriority => 1..2,
+            SYS_fcntl => 2..3,
             _ => 0..1,
         };
         let real = |index: usize| self.ids.real_id(call.arguments()[index] as i32) as u64;
@@ -77,7 +78,9 @@ impl Tracer {
     pub fn finish_with_ids(&mut self, call: &Call, mut result: i64) -> Result<()> {
         let [_, _, information, usage, waitid_usage, _] = call.arguments();
         match call.number() {
-            SYS_getppid | SYS_getpgid | SYS_getpgrp | SYS_getsid | SYS_setsid | SYS_wait4 if result > 0 => {
+            SYS_getppid | SYS_getpgid | SYS_getpgrp | SYS_getsid | SYS_setsid | SYS_wait4 | SYS_fcntl
+                if result > 0 =>
+            {
                 result = self.ids.virtual_id(Pid::from_raw(result as i32)).into();
                 if call.number() == SYS_wait4 {
                     call.write(usage, &[0; size_of::<rusage>()])?;
@@ -92,10 +95,24 @@ impl Tracer {
         call.finish(result)
     }
 
-    /// Replaces the id in the `siginfo_t` at `address`, if it is that of a process of the program.
+    /// Executes a call that reads or writes an id at `address`.
+    pub fn execute_with_id_at(&mut self, call: &Call, address: u64) -> Result<()> {
+        let id = i32::from_le_bytes(call.read(address)?);
+        if self.ids.real_id(id) != id {
+            call.write(address, &self.ids.real_id(id).to_le_bytes())?;
+        }
+        self.execute(call)?;
+        self.translate_id_at(call, address)
+    }
+
+    /// Replaces the id in the `siginfo_t` at `address`.
     pub fn translate_sender(&self, call: &Call, address: u64) -> Result<()> {
-        let address = address.wrapping_add(SENDER_OFFSET);
-        let sender = Pid::from_raw(i32::from_le_bytes(call.read(address)?));
-        self.ids.by_real.get(&sender).map_or(Ok(()), |id| call.write(address, &id.to_le_bytes()))
+        self.translate_id_at(call, address.wrapping_add(SENDER_OFFSET))
+    }
+
+    /// Replaces the real id at `address`, if it is that of a process of the program.
+    fn translate_id_at(&self, call: &Call, address: u64) -> Result<()> {
+        let real = Pid::from_raw(i32::from_le_bytes(call.read(address)?));
+        self.ids.by_real.get(&real).map_or(Ok(()), |id| call.write(address, &id.to_le_bytes()))
     }
 }

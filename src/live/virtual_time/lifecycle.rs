@@ -16,8 +16,6 @@ use crate::program::Failure;
 /// The code segment of 64-bit programs.
 const CODE_SEGMENT_64: u64 = 0x33;
 
-const STACK_ALIGNMENT: u64 = 1 << 16;
-
 impl Tracer {
     /// Waits for the next stop or death of any thread of the program, and returns it if it is a stop.
     fn next_event(&mut self) -> Result<Option<(Pid, WaitStatus)>> {
@@ -126,7 +124,7 @@ impl Tracer {
         }
     }
 
-    /// Prepares a newly loaded program: replaces the vDSO and the random bytes in its auxiliary vector.
+    /// Prepares a newly loaded program for its first instruction.
     pub fn on_exec(&mut self, process: Pid) -> Result<()> {
         self.threads.retain(|thread| thread.process != process);
         self.threads.push(Thread::new(process, process));
@@ -138,25 +136,8 @@ impl Tracer {
             )));
         }
         self.execute(&call)?; // returns from execve
-        let vdso_entry =
-            self.map_vdso(&call)?.map_or([libc::AT_IGNORE, 0], |image| [libc::AT_SYSINFO_EHDR, image]);
-        // The stack holds argc, the arguments, a null, the environment, a null, and the auxiliary vector.
-        let mut address = call.registers.rsp + 8 * (call.read_word(call.registers.rsp)? + 2);
-        while call.read_word(address)? != 0 {
-            address += 8;
-        }
-        address += 8;
-        loop {
-            match call.read_pair(address)? {
-                (libc::AT_NULL, _) => return align_stack(call, address + 16),
-                (libc::AT_SYSINFO_EHDR, _) => {
-                    call.write(address, vdso_entry.map(u64::to_le_bytes).as_flattened())?
-                }
-                (libc::AT_RANDOM, bytes) => _ = self.write_random(&call, bytes, 16)?,
-                _ => {}
-            }
-            address += 16;
-        }
+        let vdso = self.map_vdso(&call)?;
+        self.prepare_stack(call, vdso)
     }
 
     /// Handles the exit of a single thread, and wakes the thread that joins it.
@@ -177,16 +158,6 @@ impl Tracer {
         self.wake_futex(call.process, Futex::private(address), usize::MAX);
         Ok(())
     }
-}
-
-/// Moves the vectors of a new program, which end at `end`, so that the addresses on its stack do not depend on the
-/// lengths of its path, arguments and environment.
-fn align_stack(mut call: Call, end: u64) -> Result<()> {
-    let mut vectors = vec![0; (end - call.registers.rsp) as usize];
-    call.read_some(call.registers.rsp, &mut vectors)?;
-    call.registers.rsp &= !(STACK_ALIGNMENT - 1);
-    // The kernel has mapped 128 KB below the strings, which only a huge list of arguments exceeds.
-    call.write(call.registers.rsp, &vectors).map_or(Ok(()), |()| call.finish(0))
 }
 
 impl Drop for Tracer {

@@ -19,6 +19,7 @@ mod futex;
 mod handle;
 mod host;
 mod ids;
+mod initial_stack;
 mod lifecycle;
 mod passed;
 mod paths;

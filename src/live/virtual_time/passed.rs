@@ -19,8 +19,8 @@ pub const HARMLESS: &[c_long] = &[
     SYS_personality, SYS_getrlimit, SYS_setrlimit, SYS_rt_sigreturn, SYS_rt_sigpending, SYS_restart_syscall,
     SYS_get_robust_list, SYS_sched_get_priority_min, SYS_sched_get_priority_max, SYS_uname, SYS_clock_getres,
     // users
-    SYS_getuid, SYS_geteuid, SYS_getresuid, SYS_getgid, SYS_getegid, SYS_getresgid, SYS_getgroups, SYS_capget,
-    SYS_setuid, SYS_setreuid, SYS_setresuid, SYS_setgid, SYS_setregid, SYS_setresgid, SYS_setgroups, SYS_capset,
+    SYS_getuid, SYS_geteuid, SYS_getresuid, SYS_getgid, SYS_getegid, SYS_getresgid, SYS_getgroups,
+    SYS_setuid, SYS_setreuid, SYS_setresuid, SYS_setgid, SYS_setregid, SYS_setresgid, SYS_setgroups,
     // memory
     SYS_mlock, SYS_mlock2, SYS_munlock, SYS_mlockall, SYS_munlockall, SYS_membarrier, SYS_memfd_create, SYS_mbind,
     SYS_get_mempolicy, SYS_set_mempolicy, SYS_pkey_alloc, SYS_pkey_free, SYS_pkey_mprotect, SYS_shmat, SYS_shmdt,

@@ -15,6 +15,16 @@ use super::tracee::{Call, Result};
 /// The room for each of the two paths of a call in the argument buffer.
 const PATH_BYTES: u64 = 2048;
 
+/// The paths that lead into the caller's own folder in `/proc`.
+const OWN_PATHS: [(&str, &str); 6] = [
+    ("/proc/self", ""),
+    ("/proc/thread-self", ""),
+    ("/dev/fd", "fd"),
+    ("/dev/stdin", "fd/0"),
+    ("/dev/stdout", "fd/1"),
+    ("/dev/stderr", "fd/2"),
+];
+
 /// Absolute paths that a program sees, each with its real path. The longest match applies.
 #[derive(Clone, Default)]
 pub struct Mounts(pub Vec<(PathBuf, PathBuf)>);
@@ -44,6 +54,21 @@ impl Mounts {
         };
         let applying = self.0.iter().filter(|(seen, real)| path.starts_with(real) && !is_parent(seen, real));
         replace_start(path, applying.map(|(seen, real)| (real, seen))).unwrap_or_else(|| path.into())
+    }
+
+    /// Removes each `..` that follows a folder from an absolute path. The kernel would take it to the real parent.
+    fn without_parents(&self, path: &Path) -> PathBuf {
+        let is_folder = |seen: &Path| {
+            fs::symlink_metadata(self.real(seen).as_deref().unwrap_or(seen)).is_ok_and(|file| file.is_dir())
+        };
+        path.iter().fold(PathBuf::new(), |mut plain, name| {
+            if name == ".." && !plain.ends_with("..") && is_folder(&plain) {
+                plain.pop();
+            } else {
+                plain.push(name);
+            }
+            plain
+        })
     }
 
     /// Returns `true` if a relative path could lead into a mount, as in `mkdir -p`, which goes folder by folder.
@@ -111,6 +136,9 @@ impl PathArgument {
 pub fn last_path(call: &Call) -> PathBuf {
     let Some(argument) = PathArgument::all(call).last() else { return PathBuf::new() };
     let (start, path) = (argument.start(call), argument.read(call));
+    let process = PathBuf::from(format!("/proc/{}", call.thread));
+    let own = OWN_PATHS.map(|(seen, real)| (seen.into(), process.join(real)));
+    let path = Mounts(own.into()).real(&path).unwrap_or(path);
     if path.as_os_str().is_empty() { start } else { start.join(path) }
 }
 
@@ -125,14 +153,21 @@ fn own_process_file(path: &Path) -> Option<PathBuf> {
 impl Tracer {
     fn real_path(&self, call: &Call, argument: PathArgument) -> Option<PathBuf> {
         let path = argument.read(call);
+        let is_target = matches!(argument, PathArgument::Target);
+        let absolute = || Some(self.mounts.seen(&fs::read_link(argument.start(call)).ok()?).join(&path));
+        // Only a host has mounts whose parents are not their real ones.
+        if self.root.is_none() && !is_target && path.iter().any(|name| name == "..") {
+            let plain = self.mounts.without_parents(&absolute()?);
+            return self.mounts.real(&plain).or(Some(plain));
+        }
         if path.is_absolute() {
             let mounted = self.mounts.real(&path).or_else(|| self.mounts.real(&own_process_file(&path)?));
             return mounted.or_else(|| self.ids.real_path(path.as_os_str().as_bytes()).map(PathBuf::from));
         }
-        if matches!(argument, PathArgument::Target) || !self.mounts.may_enter(&path) {
+        if is_target || !self.mounts.may_enter(&path) {
             return None;
         }
-        self.mounts.real(&self.mounts.seen(&fs::read_link(argument.start(call)).ok()?).join(path))
+        self.mounts.real(&absolute()?)
     }
 
     /// Returns a copy of `call` with real paths, if those differ. It is valid until another thread runs.

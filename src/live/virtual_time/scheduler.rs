@@ -71,6 +71,10 @@ pub struct Thread {
     pub deadline: Time,
     /// The position in the queue of ready threads or of a futex. The lowest is first.
     pub ticket: u64,
+    /// Whether its process is between a `SIGSTOP` and a `SIGCONT`.
+    pub is_stopped: bool,
+    /// Whether its last call found nothing to do.
+    pub has_yielded: bool,
     /// Whether the thread was preempted while it spun on memory.
     pub spins: bool,
     /// The signal to deliver when the thread next spins.
@@ -104,6 +108,8 @@ impl Thread {
             state: State::Ready,
             deadline: NEVER,
             ticket: URGENT,
+            is_stopped: false,
+            has_yielded: false,
             spins: false,
             signal_at_spin: None,
             forked: None,
@@ -117,6 +123,10 @@ impl Thread {
             is_reading: false,
             vdso: None,
         }
+    }
+
+    pub fn can_run(&self) -> bool {
+        self.state == State::Ready && !self.is_stopped
     }
 }
 
@@ -242,6 +252,7 @@ impl Tracer {
         self.grant_readings(id, process)?;
         let thread = self.thread(id)?;
         thread.ticket = thread.ticket.max(URGENT + 1);
+        thread.has_yielded = false;
         let forked = thread.forked.take();
         self.retry_blocked |= std::mem::take(&mut thread.may_unblock);
         if let Some(child) = forked {
@@ -306,7 +317,19 @@ impl Tracer {
     /// Charges a call that found nothing to do, and lets the other threads run.
     pub fn yield_after_poll(&mut self, id: Pid) {
         self.clock.charge_poll();
+        self.yield_to_others(id);
+    }
+
+    pub fn yield_to_others(&mut self, id: Pid) {
         self.enqueue(id);
+        if let Ok(thread) = self.thread(id) {
+            thread.has_yielded = true;
+        }
+    }
+
+    /// Returns `true` if a thread other than `id` can run, and is not polling.
+    pub fn has_other_work(&self, id: Pid) -> bool {
+        self.threads.iter().any(|thread| thread.id != id && thread.can_run() && !thread.has_yielded)
     }
 
     /// Charges a reading of `clock`, and returns its value.

@@ -4,7 +4,7 @@ use nix::libc;
 use nix::sys::ptrace;
 use nix::sys::signal::Signal;
 use nix::sys::wait::WaitStatus;
-use nix::unistd::Pid;
+use nix::unistd::{Pid, getpgid};
 
 use super::scheduler::{State, Thread, Tracer, URGENT};
 use super::tracee::{Call, Result, TimeFormat::Timespec};
@@ -90,6 +90,16 @@ impl Tracer {
         call.store().map(|()| true)
     }
 
+    /// Returns the living processes that the first argument of a call such as `kill` names.
+    pub fn signaled_processes(&self, call: &Call) -> Vec<Pid> {
+        let is_meant = |thread: &&Thread| match self.ids.real_id(call.arguments()[0] as i32) {
+            0 => getpgid(Some(thread.id)) == getpgid(Some(call.process)),
+            id @ 1.. => thread.id.as_raw() == id,
+            group => getpgid(Some(thread.id)) == Ok(Pid::from_raw(group.wrapping_neg())),
+        };
+        self.threads.iter().filter(is_meant).map(|thread| thread.process).collect()
+    }
+
     /// Handles a call that sends `signal`.
     pub fn send_signal(&mut self, call: &Call, signal: u64) -> Result<()> {
         let target = Pid::from_raw(self.ids.real_id(call.arguments()[1] as i32));
@@ -99,6 +109,17 @@ impl Tracer {
         {
             thread.signal_at_spin = Some(Signal::SIGURG);
             return call.finish(0);
+        }
+        if matches!(signal as i32, libc::SIGSTOP | libc::SIGCONT)
+            && call.number() != libc::SYS_pidfd_send_signal
+        {
+            let (processes, stops) = (self.signaled_processes(call), signal as i32 == libc::SIGSTOP);
+            for thread in self.threads.iter_mut().filter(|thread| processes.contains(&thread.process)) {
+                thread.is_stopped = stops;
+            }
+            if stops && !processes.is_empty() {
+                return call.finish(0);
+            }
         }
         self.check_signals = true;
         if call.number() == libc::SYS_tgkill && self.send_real_time_signal(call, target, signal as i32)? {

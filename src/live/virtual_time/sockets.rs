@@ -1,4 +1,8 @@
-//! The timeouts of sockets, in virtual time. The sockets themselves are real.
+//! The timeouts and the addresses of real sockets.
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt;
+use std::path::Path;
+
 use distlab_sim::Time;
 use nix::libc;
 
@@ -14,6 +18,21 @@ use super::vdso::ARGUMENT_BUFFER;
 pub struct Timeouts {
     receive: Time,
     send: Time,
+}
+
+/// The start and the size of the address of a Unix socket.
+pub const FAMILY: [u8; 2] = (libc::AF_UNIX as u16).to_le_bytes();
+pub const ADDRESS_BYTES: usize = size_of::<libc::sockaddr_un>();
+
+/// Returns the name in the address of a Unix socket, if it is one and has a name.
+pub fn read_name(call: &Call, address: u64, length: u32) -> Option<Vec<u8>> {
+    let mut bytes = vec![0; (length as usize).min(ADDRESS_BYTES)];
+    call.read_some(address, &mut bytes).ok()?;
+    bytes.strip_prefix(&FAMILY).filter(|name| !name.is_empty()).map(Vec::from)
+}
+
+pub fn as_path(name: &[u8]) -> &Path {
+    OsStr::from_bytes(name.split(|&byte| byte == 0).next().unwrap_or_default()).as_ref()
 }
 
 impl Tracer {
@@ -43,7 +62,16 @@ impl Tracer {
 
     /// Handles `bind` and `connect`.
     pub fn use_address(&mut self, call: &Call) -> Result<()> {
-        if let Ok([low, high, port @ ..]) = call.read::<4>(call.arguments()[1])
+        let [_, address, length, ..] = call.arguments();
+        if let Some(real) =
+            read_name(call, address, length as u32).and_then(|name| self.mounts.real(as_path(&name)))
+        {
+            let real = [&FAMILY, real.as_os_str().as_bytes()].concat();
+            let changed =
+                call.with_argument(1, self.write_argument(call, &real)?).with_argument(2, real.len() as u64);
+            return self.try_in_place(call, &changed).map(drop);
+        }
+        if let Ok([low, high, port @ ..]) = call.read::<4>(address)
             && matches!(u16::from_le_bytes([low, high]).into(), libc::AF_INET | libc::AF_INET6)
         {
             if port != [0; 2] {

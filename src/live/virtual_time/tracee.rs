@@ -167,13 +167,25 @@ impl Call {
     }
 }
 
-/// Returns the addresses and the path of each mapping of a file in the process of `thread`.
-pub fn file_mappings(thread: Pid) -> Vec<(Range<u64>, PathBuf)> {
+/// A part of a file in the memory of a process.
+pub struct Mapping {
+    pub addresses: Range<u64>,
+    pub inode: u64,
+    pub path: PathBuf,
+}
+
+/// Returns the mappings of files in the process of `thread`.
+pub fn file_mappings(thread: Pid) -> Vec<Mapping> {
     let mapping = |line: &[u8]| {
         let (fields, path) = line.split_at(line.iter().position(|&byte| byte == b'/')?);
-        let mut bounds =
-            str::from_utf8(fields).ok()?.split(['-', ' ']).map(|bound| u64::from_str_radix(bound, 16).ok());
-        Some((bounds.next()??..bounds.next()??, OsStr::from_bytes(path).into()))
+        let fields = str::from_utf8(fields).ok()?;
+        let mut bounds = fields.split(['-', ' ']).map(|bound| u64::from_str_radix(bound, 16).ok());
+        let inode = fields.split(' ').nth(4)?.parse().ok()?;
+        Some(Mapping {
+            addresses: bounds.next()??..bounds.next()??,
+            inode,
+            path: OsStr::from_bytes(path).into(),
+        })
     };
     let maps = std::fs::read(format!("/proc/{thread}/maps")).unwrap_or_default();
     maps.split(|&byte| byte == b'\n').filter_map(mapping).collect()

@@ -5,16 +5,13 @@ use std::mem::offset_of;
 
 use nix::errno::Errno;
 use nix::libc::*;
-use nix::unistd::{Pid, getpgid};
 
 use super::super::descriptors::Kind;
 use super::super::passed;
 use super::super::scheduler::Tracer;
 use super::super::tracee::{Call, Result};
+use super::interfaces::INTERFACE_REQUESTS;
 use super::{EventKind, Host};
-
-/// The requests of `ioctl` that read or change network interfaces.
-const INTERFACE_REQUESTS: std::ops::RangeInclusive<u32> = 0x8910..=0x89ff;
 
 impl Host {
     /// Handles a thread at the entry of a system call.
@@ -24,7 +21,7 @@ impl Host {
         match call.number() {
             SYS_socket if first as i32 != AF_UNIX => self.open_socket(tracer, call),
             SYS_ioctl if INTERFACE_REQUESTS.contains(&(second as u32)) => {
-                self.lack(tracer, "network interfaces", Errno::ENODEV)
+                self.describe_interface(tracer, call)
             }
             SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg | SYS_recvmmsg | SYS_write | SYS_writev
             | SYS_sendto | SYS_sendmsg | SYS_sendmmsg | SYS_sendfile | SYS_bind | SYS_listen | SYS_accept
@@ -65,9 +62,14 @@ impl Host {
             }
 
             SYS_kill | SYS_tkill | SYS_tgkill | SYS_rt_sigqueueinfo | SYS_rt_tgsigqueueinfo
-                if !is_on_host(tracer, first as i32) =>
+                if tracer.signaled_processes(call).is_empty() =>
             {
                 call.fail(Errno::ESRCH)
+            }
+            // The schedulers of Erlang yield all the time while one of them works.
+            SYS_sched_yield if tracer.has_other_work(call.thread) => {
+                tracer.yield_to_others(call.thread);
+                call.finish(0)
             }
             SYS_uname => self.uname(tracer, call),
             SYS_signalfd | SYS_signalfd4 => Ok(()),
@@ -82,6 +84,9 @@ impl Host {
         match (tracer.kind(call, index), call.number()) {
             (Kind::Channel(placeholder), _) if self.running.handles.contains_key(&placeholder) => {
                 self.on_socket_call(tracer, call, self.running.handles[&placeholder])
+            }
+            (Kind::Channel(placeholder), _) if self.running.query_sockets.contains_key(&placeholder) => {
+                self.on_query_call(tracer, call, placeholder)
             }
             (Kind::Channel(pipe), SYS_write | SYS_writev) if self.running.jobs.is_output(pipe) => {
                 self.write_output(tracer, call, pipe)
@@ -122,15 +127,5 @@ impl Host {
             0 => call.write(call.arguments()[0] + offset_of!(utsname, nodename) as u64, &name),
             _ => Ok(()),
         }
-    }
-}
-
-/// Returns `true` if the target of a signal is a living thread, process or process group of the host.
-fn is_on_host(tracer: &Tracer, target: i32) -> bool {
-    let mut ids = tracer.threads.iter().map(|thread| thread.id);
-    match tracer.ids.real_id(target) {
-        0 => true,
-        id @ 1.. => ids.any(|own| own.as_raw() == id),
-        group => ids.any(|own| getpgid(Some(own)) == Ok(Pid::from_raw(group.wrapping_neg()))),
     }
 }

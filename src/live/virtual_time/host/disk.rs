@@ -2,6 +2,7 @@
 #![allow(non_upper_case_globals)] // libc's names of system calls, used as patterns
 
 use std::fs;
+use std::ops::Range;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
@@ -55,7 +56,7 @@ impl Host {
         if let (Ok(file), Ok(path)) = (fs::metadata(&link), fs::read_link(&link))
             && file.is_file()
         {
-            if is_new {
+            if is_new && file.len() == 0 {
                 self.undo.forget(identity_of(&file));
                 tracer.on_file_created(identity_of(&file));
             }
@@ -141,12 +142,7 @@ impl Host {
         let files = match call.number() {
             SYS_sync | SYS_syncfs => self.undo.unsynced_files(),
             SYS_msync if flags as i32 & MS_SYNC == 0 => return Ok(()),
-            SYS_msync => {
-                let mappings = file_mappings(call.thread).into_iter();
-                let covered = mappings
-                    .filter(|(range, _)| start < range.end && range.start < start.saturating_add(length));
-                covered.filter_map(|(_, path)| identity_at(&path).ok()).collect()
-            }
+            SYS_msync => self.files_mapped_at(call, start..start.saturating_add(length)),
             _ => match tracer.kind(call, 0) {
                 Kind::File(file) => vec![file],
                 _ if call.descriptor_path(0).is_dir() => Vec::new(),
@@ -154,6 +150,17 @@ impl Host {
             },
         };
         self.await_sync(tracer, call, &files).and_then(|()| call.finish(0))
+    }
+
+    /// Returns the unsynced files with a mapping in `range`. The path of a mapping may have been deleted, and on an
+    /// overlay file system its inode may not be that of `stat`.
+    fn files_mapped_at(&self, call: &Call, range: Range<u64>) -> Vec<Identity> {
+        let mut mappings = file_mappings(call.thread);
+        mappings.retain(|mapping| range.start < mapping.addresses.end && mapping.addresses.start < range.end);
+        let named: Vec<_> = mappings.iter().filter_map(|mapping| identity_at(&mapping.path).ok()).collect();
+        let mut files = self.undo.unsynced_files();
+        files.retain(|file| named.contains(file) || mappings.iter().any(|mapping| mapping.inode == file.1));
+        files
     }
 
     fn await_sync(&mut self, tracer: &mut Tracer, call: &Call, files: &[Identity]) -> Result<()> {

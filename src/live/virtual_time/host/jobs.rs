@@ -9,6 +9,7 @@ use nix::sys::signal::{Signal, killpg};
 use nix::sys::stat::{Mode, fchmod, fstat};
 use nix::unistd::Pid;
 
+use super::super::clock::SECOND;
 use super::super::descriptors::{Identity, feed, poll_now, written_bytes};
 use super::super::scheduler::Tracer;
 use super::super::start::{SCRIPT, shell, start_problem};
@@ -18,6 +19,12 @@ use crate::program::{Failure, Launch};
 
 /// The virtual time in which one byte of output is written, in nanoseconds. It bounds the output of one turn.
 const OUTPUT_BYTE_NS: u64 = 1;
+
+/// The most lines that the commands of a host may write in one second. More is a sign of an endless loop.
+const MAX_LINES_PER_SECOND: usize = 1_000_000;
+
+/// Settings that would otherwise be the owner's. Daemons close every descriptor up to the limit.
+const DEFAULTS: &str = "{ umask 022; ulimit -Sn 1024; ulimit -Hn 65536; } 2>/dev/null";
 
 /// A request of the owner about one command.
 #[non_exhaustive]
@@ -65,9 +72,22 @@ pub struct Jobs {
     running: BTreeMap<u32, Job>,
     /// A daemon may use these after the end of its job.
     outputs: BTreeMap<Identity, Output>,
+    /// The second of the last output, and the number of lines in it.
+    recent_lines: (u64, usize),
 }
 
 impl Jobs {
+    fn count_lines(&mut self, second: u64, output: &[u8]) -> Result<()> {
+        let earlier = if self.recent_lines.0 == second { self.recent_lines.1 } else { 0 };
+        self.recent_lines = (second, earlier + output.iter().filter(|&&byte| byte == b'\n').count());
+        if self.recent_lines.1 > MAX_LINES_PER_SECOND {
+            let problem =
+                format!("printed more than {MAX_LINES_PER_SECOND} lines within one simulated second");
+            return Err(Error::Fatal(Failure::Other(problem)));
+        }
+        Ok(())
+    }
+
     pub fn is_output(&self, pipe: Identity) -> bool {
         self.outputs.contains_key(&pipe)
     }
@@ -83,7 +103,7 @@ impl Jobs {
             fchmod(pipe, Mode::from_bits_truncate(0o666))?; // a server that has left root may open /dev/stderr
         }
         fcntl(&input.1, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
-        let script = format!("umask 022 && {SCRIPT}");
+        let script = format!("{DEFAULTS}; {SCRIPT}");
         let child = shell(launch, &script).stdin(input.0).stdout(output.1).stderr(errors.1).spawn()?;
         output.0.read_exact(&mut [0])?;
         for (pipe, kind) in [(output.0, EventKind::Stdout), (errors.0, EventKind::Stderr)] {
@@ -154,6 +174,7 @@ impl Host {
     pub(super) fn write_output(&mut self, tracer: &mut Tracer, call: &Call, pipe: Identity) -> Result<()> {
         let Output { job, kind, raises_alert, .. } = self.running.jobs.outputs[&pipe];
         let bytes = written_bytes(call)?;
+        self.running.jobs.count_lines(tracer.clock.now / SECOND, &bytes)?;
         let length = bytes.len() as u64;
         let add = if raises_alert { Self::report } else { Self::record };
         add(self, tracer.clock.now, job, kind, bytes);

@@ -10,8 +10,10 @@
 mod calls;
 mod disk;
 mod events;
+mod interfaces;
 mod jobs;
 mod placeholder;
+mod query_sockets;
 mod shared_memory;
 mod socket_options;
 mod sockets;
@@ -65,6 +67,7 @@ pub struct Moment {
 /// The state that a tracer needs to be a host.
 pub(super) struct Host {
     name: String,
+    ip: u32,
     /// The real folder that holds all of the host's files.
     root: PathBuf,
     moment: Moment,
@@ -84,6 +87,8 @@ struct Running {
     sockets: BTreeMap<network::Handle, sockets::Socket>,
     /// The socket for which each placeholder stands.
     handles: BTreeMap<Identity, network::Handle>,
+    /// The UDP and netlink sockets, by their placeholders.
+    query_sockets: BTreeMap<Identity, query_sockets::QuerySocket>,
     rendezvous: Option<placeholder::Rendezvous>,
     segments: Vec<shared_memory::Segment>,
     /// The numbers and the times of the syncs that the simulator has not taken yet.
@@ -100,10 +105,11 @@ fn fatal(action: &str) -> impl FnOnce(io::Error) -> Error {
 }
 
 impl Host {
-    fn new(name: String, root: PathBuf, undo: UndoLog) -> Box<Self> {
+    fn new(name: String, ip: u32, root: PathBuf, undo: UndoLog) -> Box<Self> {
         let (moment, events, transcript, running) = Default::default();
         Box::new(Self {
             name,
+            ip,
             root,
             moment,
             stack: Stack::new(NodeId(0), 0),
@@ -176,6 +182,7 @@ impl Machine {
     /// Creates a machine that owns the folder `root`. A crash affects the files below the folders `disk`.
     pub fn new(
         name: String,
+        ip: u32,
         root: PathBuf,
         disk: Vec<PathBuf>,
         first_number: i64,
@@ -184,13 +191,13 @@ impl Machine {
         if let Ok((soft, hard)) = getrlimit(Resource::RLIMIT_NOFILE) {
             let _ = setrlimit(Resource::RLIMIT_NOFILE, soft.max(OPEN_FILES.min(hard)), hard);
         }
-        let host = Some(Host::new(name, root, UndoLog::new(disk, first_number)));
+        let host = Some(Host::new(name, ip, root, UndoLog::new(disk, first_number)));
         let (mounts, file_times) = Default::default();
         Self { tracer: None, host, mounts, has_new_mounts: false, file_times, cpu_limit, owner: Pid::this() }
     }
 
     fn host(&mut self) -> &mut Host {
-        self.host.get_or_insert_with(|| Host::new(String::new(), PathBuf::new(), UndoLog::default()))
+        self.host.get_or_insert_with(|| Host::new(String::new(), 0, PathBuf::new(), UndoLog::default()))
     }
 
     /// In a forked child, which lacks the tracer's thread, forgets the processes and files without ending them.
@@ -211,8 +218,13 @@ impl Machine {
     }
 
     /// Lets the commands run until all wait, if they have work to do. Returns the syncs that they have started,
-    /// each with its number and its time.
-    pub fn turn(&mut self, stack: &mut Stack, moment: Moment) -> Vec<(i64, Time)> {
+    /// each with its number and its time. `is_cancelled` is called every 10 ms during a long computation.
+    pub fn turn(
+        &mut self,
+        stack: &mut Stack,
+        moment: Moment,
+        is_cancelled: &mut dyn FnMut() -> bool,
+    ) -> Vec<(i64, Time)> {
         let host = self.host();
         let Running { requests, syncing, due, .. } = &host.running;
         let has_work = stack.has_changed_marked()
@@ -225,7 +237,7 @@ impl Machine {
         host.moment = moment;
         let program_time = stack.program_time();
         std::mem::swap(stack, &mut host.stack);
-        let next = self.run();
+        let next = self.run(is_cancelled);
         std::mem::swap(stack, &mut self.host().stack);
         stack.set_program_time(program_time);
         match next {
@@ -244,7 +256,7 @@ impl Machine {
         std::mem::take(&mut self.host().running.new_syncs)
     }
 
-    fn run(&mut self) -> std::result::Result<Option<Time>, Failure> {
+    fn run(&mut self, is_cancelled: &mut dyn FnMut() -> bool) -> std::result::Result<Option<Time>, Failure> {
         if Pid::this() != self.owner {
             return Err(Failure::Other("cannot continue in a forked process".into()));
         }
@@ -270,7 +282,7 @@ impl Machine {
             }
             (host.turn(tracer), host)
         };
-        let (next, host) = handle.call(turn, &mut || false)?;
+        let (next, host) = handle.call(turn, is_cancelled)?;
         self.host = Some(host);
         next
     }
@@ -320,6 +332,11 @@ impl Machine {
     /// Returns the number of the last change or sync of a file, or 0.
     pub fn last_change(&mut self, device: u64, inode: u64) -> i64 {
         self.host().undo.last_change((device, inode))
+    }
+
+    /// Lets the present contents of a file count as written back.
+    pub fn mark_durable(&mut self, device: u64, inode: u64) -> io::Result<()> {
+        self.host().undo.mark_durable((device, inode))
     }
 
     /// Drops all knowledge of files, because they have been deleted.

@@ -26,8 +26,10 @@ pub struct Segment {
 impl Segment {
     fn attachments(&self, tracer: &Tracer) -> u64 {
         let processes = tracer.threads.iter().filter(|thread| thread.id == thread.process);
-        processes.flat_map(|thread| file_mappings(thread.id)).filter(|(_, path)| *path == self.path).count()
-            as u64
+        processes
+            .flat_map(|thread| file_mappings(thread.id))
+            .filter(|mapping| mapping.path == self.path)
+            .count() as u64
     }
 
     /// Creates the file, for the user of `call`.
@@ -77,8 +79,9 @@ impl Host {
             (SYS_shmget, _) => self.find_or_create_segment(call)? as u64,
             (SYS_shmat, _) => self.segment(tracer, first)?.attach(tracer, call)?,
             (SYS_shmdt, _) => {
-                let mapping = file_mappings(call.thread).into_iter().find(|(range, _)| range.start == first);
-                let (_, path) = mapping.ok_or(Errno::EINVAL)?;
+                let mapping =
+                    file_mappings(call.thread).into_iter().find(|mapping| mapping.addresses.start == first);
+                let path = mapping.ok_or(Errno::EINVAL)?.path;
                 let segment = self.running.segments.iter().find(|segment| segment.path == path);
                 tracer.make_call(call, SYS_munmap, &[first, segment.ok_or(Errno::EINVAL)?.size])?
             }

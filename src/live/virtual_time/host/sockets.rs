@@ -13,7 +13,7 @@ use super::Host;
 use super::placeholder::Placeholder;
 use super::socket_options::Options;
 
-const SOCKET_FLAGS: i32 = SOCK_NONBLOCK | SOCK_CLOEXEC;
+pub const SOCKET_FLAGS: i32 = SOCK_NONBLOCK | SOCK_CLOEXEC;
 
 /// Linux's default of `net.core.somaxconn`.
 const MAX_BACKLOG: u32 = 4096;
@@ -56,7 +56,7 @@ impl From<network::Errno> for Error {
 }
 
 /// Reads the address of `bind` or `connect`.
-fn read_address(call: &Call) -> Result<Address> {
+pub fn read_address(call: &Call) -> Result<Address> {
     let [_, address, length, ..] = call.arguments();
     if (length as u32 as usize) < size_of::<sockaddr_in>() {
         return Err(Errno::EINVAL.into());
@@ -70,9 +70,14 @@ fn read_address(call: &Call) -> Result<Address> {
     }
 }
 
+/// Returns a `sockaddr_in`.
+pub fn address_bytes(Address { ip, port }: Address) -> Vec<u8> {
+    [&[AF_INET as u8, 0][..], &port.to_be_bytes(), &ip.to_be_bytes(), &[0; 8]].concat()
+}
+
 /// Writes the address that `accept`, `getsockname` or `getpeername` returns.
-fn write_address(call: &Call, Address { ip, port }: Address) -> Result<()> {
-    call.write_sized(1, &[&[AF_INET as u8, 0][..], &port.to_be_bytes(), &ip.to_be_bytes(), &[0; 8]].concat())
+pub fn write_address(call: &Call, address: Address) -> Result<()> {
+    call.write_sized(1, &address_bytes(address))
 }
 
 impl Host {
@@ -82,8 +87,8 @@ impl Host {
         match (family, kind & !SOCKET_FLAGS, protocol) {
             (AF_INET, SOCK_STREAM, 0 | IPPROTO_TCP) => {}
             (AF_INET, SOCK_STREAM, IPPROTO_MPTCP) => return call.fail(Errno::EPROTONOSUPPORT), // Go tries it first
-            (AF_INET, SOCK_DGRAM, 0 | IPPROTO_UDP) => {
-                return self.refuse(tracer, "UDP", Errno::EPROTONOSUPPORT);
+            (AF_INET, SOCK_DGRAM, 0 | IPPROTO_UDP) | (AF_NETLINK, _, NETLINK_ROUTE) => {
+                return self.open_query_socket(tracer, call);
             }
             (AF_INET, SOCK_RAW, _) | (AF_PACKET, ..) => {
                 return self.refuse(tracer, "raw sockets", Errno::EPERM);
@@ -92,7 +97,9 @@ impl Host {
                 return self.refuse(tracer, &format!("IP protocol {protocol}"), Errno::EPROTONOSUPPORT);
             }
             (AF_INET6, ..) => return self.lack(tracer, "IPv6", Errno::EAFNOSUPPORT),
-            (AF_NETLINK, ..) => return self.lack(tracer, "netlink sockets", Errno::EAFNOSUPPORT),
+            (AF_NETLINK, ..) => {
+                return self.lack(tracer, &format!("netlink protocol {protocol}"), Errno::EPROTONOSUPPORT);
+            }
             _ => return self.refuse(tracer, &format!("sockets of family {family}"), Errno::EAFNOSUPPORT),
         }
         let (descriptor, placeholder) = Placeholder::open(tracer, call, self.rendezvous()?, kind)?;
@@ -159,6 +166,7 @@ impl Host {
                 self.socket(handle)?.is_blocking = third as i32 & O_NONBLOCK == 0;
                 return Ok(());
             }
+            SYS_fcntl if second as i32 == F_SETOWN => return tracer.on_syscall(call),
             _ => return Ok(()),
         }
         call.finish(0)

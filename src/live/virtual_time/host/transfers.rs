@@ -20,7 +20,7 @@ use super::Host;
 const WINDOW_BYTES: u64 = 256 << 10;
 
 /// Returns the `MSG_` flags of a call.
-fn flags(call: &Call) -> i32 {
+pub fn flags(call: &Call) -> i32 {
     match call.number() {
         SYS_sendto | SYS_recvfrom => call.arguments()[3] as i32,
         SYS_sendmsg | SYS_recvmsg => call.arguments()[2] as i32,
@@ -28,13 +28,14 @@ fn flags(call: &Call) -> i32 {
     }
 }
 
-/// Tells the caller of `recvfrom` or `recvmsg` that there is no address and no ancillary data.
-fn clear_sender(call: &Call) -> Result<()> {
-    let [_, header, _, _, address, length] = call.arguments();
+/// Gives the caller of `recvfrom` or `recvmsg` the address of the sender, and no ancillary data.
+pub fn write_sender(call: &Call, sender: &[u8]) -> Result<()> {
+    let header = call.arguments()[1];
     match call.number() {
-        SYS_recvfrom if address != 0 => call.write(length, &[0; 4]),
+        SYS_recvfrom => call.write_sized(4, sender),
         SYS_recvmsg => {
-            call.write(header + offset_of!(msghdr, msg_namelen) as u64, &[0; 4])?;
+            let (name, length) = (call.read_word(header)?, header + offset_of!(msghdr, msg_namelen) as u64);
+            call.with_argument(4, name).with_argument(5, length).write_sized(4, sender)?;
             call.write(header + offset_of!(msghdr, msg_controllen) as u64, &[0; 12]) // and the flags
         }
         _ => Ok(()),
@@ -72,7 +73,7 @@ impl Host {
         if flags & (MSG_OOB | MSG_ERRQUEUE) != 0 {
             return call.fail(if flags & MSG_OOB == 0 { Errno::EAGAIN } else { Errno::EINVAL });
         }
-        clear_sender(call)?;
+        write_sender(call, &[])?;
         let (mut done, peeks) = (earlier.map_or(0, |earlier| earlier.written), flags & MSG_PEEK != 0);
         while done < buffers.length() && !self.ends_before_error(handle, done)? {
             let bytes = match self.stack.receive(handle, (buffers.length() - done) as usize, peeks) {

@@ -281,6 +281,17 @@ impl UndoLog {
         self.unsynced.remove(&file);
     }
 
+    /// Lets the present contents of a file count as written back.
+    pub fn mark_durable(&mut self, file: Identity) -> io::Result<()> {
+        let Some(log) = self.files.get_mut(&file) else { return Ok(()) };
+        log.record_stores(self.now)?;
+        log.epochs.clear();
+        if log.mapped.is_none() {
+            log.last_change = 0; // a mapped file can change again without a call
+        }
+        Ok(())
+    }
+
     pub fn forget_all(&mut self) {
         self.files.clear();
         self.unsynced.clear();

@@ -1,7 +1,6 @@
 //! Confines Unix sockets to their host. They are real, so others could reach a resolver, a proxy or another host.
 #![allow(non_upper_case_globals)] // libc's names of system calls, used as patterns
 
-use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 
@@ -10,22 +9,9 @@ use nix::libc::*;
 
 use super::super::descriptors::identity_at;
 use super::super::scheduler::Tracer;
+use super::super::sockets::{ADDRESS_BYTES, FAMILY, as_path, read_name};
 use super::super::tracee::{Call, Result};
 use super::Host;
-
-const FAMILY: [u8; 2] = (AF_UNIX as u16).to_le_bytes();
-const ADDRESS_BYTES: usize = size_of::<sockaddr_un>();
-
-/// Returns the name in the address of a Unix socket, if it is one and has a name.
-fn read_name(call: &Call, address: u64, length: u32) -> Option<Vec<u8>> {
-    let mut bytes = vec![0; (length as usize).min(ADDRESS_BYTES)];
-    call.read_some(address, &mut bytes).ok()?;
-    bytes.strip_prefix(&FAMILY).filter(|name| !name.is_empty()).map(Vec::from)
-}
-
-fn as_path(name: &[u8]) -> &Path {
-    OsStr::from_bytes(name.split(|&byte| byte == 0).next().unwrap_or_default()).as_ref()
-}
 
 impl Host {
     /// Returns the start of the real names of the host's abstract sockets.

@@ -7,12 +7,17 @@ use std::time::Duration;
 use distlab_live::program::Launch;
 use distlab_live::virtual_time::{Machine, Moment, Request, VirtualLauncher};
 use distlab_protocols::sockets::Address;
+use distlab_py_convert::fault;
 use distlab_sim::{Cx, Time};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 
 use super::{Commands, Kernel};
 use crate::actor::Actor;
+
+/// The number of polls, 10 ms apart, after which Ctrl+C kills a command. A shorter turn ends first, so that the
+/// cluster can continue.
+const POLLS_BEFORE_INTERRUPT: u32 = 200;
 
 /// The commands of one host.
 #[pyclass(frozen, module = "distlab._core", name = "Machine")]
@@ -28,9 +33,15 @@ impl Commands for Py<PyMachine> {
             (self.get().machine.lock(), kernel.syncs(), Moment::default());
         (moment.now, moment.true_time) = (now, cx.instant().time().0);
         moment.unix_time = self.get().epoch_ns.saturating_add_signed(cx.now());
+        let mut polls = 0;
+        let mut is_cancelled = || {
+            polls += 1;
+            polls > POLLS_BEFORE_INTERRUPT
+                && Python::attach(|py| py.check_signals()).map_err(fault::store_and_halt).is_err()
+        };
         loop {
             (moment.acknowledged, moment.durable) = (syncs.acknowledged, syncs.durable);
-            for (number, start) in machine.turn(&mut kernel.stack(), moment) {
+            for (number, start) in machine.turn(&mut kernel.stack(), moment, &mut is_cancelled) {
                 syncs.request_for_command(number, start);
             }
             syncs.advance(cx, now);
@@ -50,13 +61,14 @@ impl PyMachine {
     #[new]
     fn new(
         name: String,
+        ip: u32,
         root: PathBuf,
         disk: Vec<PathBuf>,
         first_number: i64,
         epoch_ns: Time,
         cpu_limit_ns: u64,
     ) -> Self {
-        let machine = Machine::new(name, root, disk, first_number, Duration::from_nanos(cpu_limit_ns));
+        let machine = Machine::new(name, ip, root, disk, first_number, Duration::from_nanos(cpu_limit_ns));
         Self { machine: Mutex::new(machine), epoch_ns }
     }
 
@@ -113,6 +125,10 @@ impl PyMachine {
 
     fn last_change(&self, device: u64, inode: u64) -> i64 {
         self.machine.lock().last_change(device, inode)
+    }
+
+    fn mark_durable(&self, device: u64, inode: u64) -> PyResult<()> {
+        Ok(self.machine.lock().mark_durable(device, inode)?)
     }
 
     fn forget_files(&self) {

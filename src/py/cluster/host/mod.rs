@@ -147,10 +147,12 @@ impl HostNode {
         if let Some(life) = &self.life {
             life.kernel.get().stack().release_ports();
         }
+        let time = cx.instant().time().0;
         let told = Python::attach(|py| {
             let host = self.node.object(py);
             in_context(py, cx, |context| {
-                host.call_method1(intern!(py, "crash"), (context, kind, torn, corrupt, reached)).map(drop)
+                host.call_method1(intern!(py, "crash"), (context, kind, torn, corrupt, reached, time))
+                    .map(drop)
             })
         });
         if let Err(error) = told {

@@ -5,7 +5,7 @@ use distlab_live::pacing::{Error, Waiter};
 use distlab_live::program::Launcher;
 use distlab_live::router::{self, Carrier, Router, Settings};
 use distlab_maelstrom::{Options, check, faults, history};
-use distlab_py_convert::bridge::from_python;
+use distlab_py_convert::bridge::{Names, from_python};
 use distlab_py_convert::errors::class::{HistoryError, LiveError};
 use distlab_py_convert::errors::{bad_value, from_invalid};
 use distlab_py_convert::guard::guarded;
@@ -209,6 +209,23 @@ impl PyRouter {
     ) -> PyResult<()> {
         let nodes: Vec<_> = (0..node_count).map(NodeId).collect();
         faults::plan(&kinds, &nodes, interval, 0, duration, 0).map(drop).map_err(|it| from_invalid(py, &it))
+    }
+
+    #[staticmethod]
+    fn plan_faults(
+        py: Python<'_>,
+        kinds: Vec<String>,
+        nodes: Vec<String>,
+        interval: Time,
+        start: Time,
+        until: Time,
+        seed: u64,
+    ) -> PyResult<Planned<'_>> {
+        let mut names = Names::default();
+        nodes.iter().for_each(|name| names.push(py, name));
+        let ids: Vec<_> = (0..nodes.len() as u32).map(NodeId).collect();
+        let plan = faults::plan(&kinds, &ids, interval, start, until, seed);
+        plans::show(py, &names, &plan.map_err(|error| from_invalid(py, &error))?)
     }
 
     #[staticmethod]

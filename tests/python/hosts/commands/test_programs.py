@@ -10,7 +10,7 @@ import pytest
 
 import distlab as dl
 from distlab.hosts import command_lookup, output
-from support.host_commands import printed, sh
+from support.host_commands import printed, python, sh
 from support.processes import needs_virtual_clock
 
 pytestmark = needs_virtual_clock
@@ -187,3 +187,61 @@ def test_a_system_without_tracing_is_named(monkeypatch):
     monkeypatch.delattr("distlab._core.Machine")
     with pytest.raises(dl.NotSimulated, match="Linux on x86-64, and ptrace"):
         dl.Hosts({"a": ["true"]})
+
+
+def test_a_stopped_process_waits_until_it_is_continued():
+    script = "(for n in 1 2 3; do sleep 1; date +%S; done) & sleep 1.5; kill -STOP $!; sleep 5; kill -CONT $!; wait"
+    with dl.Hosts({"a": None}) as hosts:
+        assert printed(hosts, script).split() == ["01", "06", "07"]
+
+
+def test_owners_and_peers_of_sockets_have_virtual_ids():
+    script = """
+        import fcntl, os, socket
+        first, second = socket.socketpair()
+        fcntl.fcntl(first, fcntl.F_SETOWN, os.getpid())
+        print(os.getpid(), fcntl.fcntl(first, fcntl.F_GETOWN), first.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED))
+    """
+    with dl.Hosts({"a": None}) as hosts:
+        own, owner, peer = printed(hosts, python(script)).split()
+        assert own == owner == peer
+
+
+def test_a_thread_that_yields_does_not_delay_one_that_works():
+    script = """
+        import os, time
+        if (child := os.fork()) == 0:
+            while True:
+                os.sched_yield()
+        start = time.monotonic()
+        for _ in range(10_000):
+            os.getpid()
+        print(time.monotonic() - start)
+        os.kill(child, 9)
+    """
+    with dl.Hosts({"a": None}) as hosts:
+        assert float(printed(hosts, python(script))) < 1e-4
+
+
+def test_a_thread_can_be_cancelled_with_a_real_time_signal():
+    script = """
+        import ctypes, time
+        libc, thread, result = ctypes.CDLL(None), ctypes.c_ulong(), ctypes.c_long()
+        libc.pthread_create(ctypes.byref(thread), None, libc.pause, None)
+        time.sleep(1)
+        print(libc.pthread_cancel(thread), libc.pthread_join(thread, ctypes.byref(result)), result.value)
+    """
+    with dl.Hosts({"a": None}) as hosts:
+        assert printed(hosts, python(script)) == "0 0 -1\n"
+
+
+def test_limits_and_devices_are_those_of_a_usual_machine():
+    with dl.Hosts({"a": None}) as hosts:
+        assert printed(hosts, "ulimit -n") == "1024\n"
+        assert len(set(printed(hosts, "stat -c %d . /dev/shm").split())) == 2
+
+
+@pytest.mark.thorough
+def test_endless_output_is_stopped_and_named():
+    with pytest.raises(dl.LiveError, match="host 'a' printed more than 1000000 lines"):
+        dl.Hosts({"a": ["yes"]}, handler_time_limit="60s").run_for("1s")
