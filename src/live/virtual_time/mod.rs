@@ -13,6 +13,7 @@ mod buffers;
 mod choices;
 mod clock;
 mod command;
+mod cpuid;
 mod descriptors;
 mod files;
 mod futex;

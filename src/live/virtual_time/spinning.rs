@@ -14,6 +14,7 @@ use nix::sys::wait::WaitStatus;
 use nix::unistd::Pid;
 
 use super::clock::HORIZON;
+use super::cpuid::emulate_cpuid;
 use super::scheduler::{State, Tracer};
 use super::start::SHELL;
 use super::tracee::{Call, Result};
@@ -95,6 +96,7 @@ impl Tracer {
             may_spin = self.interruptible.take().is_none();
             match status? {
                 WaitStatus::PtraceEvent(_, _, libc::PTRACE_EVENT_STOP) => {}
+                status if emulate_cpuid(status, process)? => {}
                 status => return Ok(Some(status)),
             }
         }
@@ -124,6 +126,7 @@ impl Tracer {
             ptrace::step(start.thread, None)?;
             match self.wait_for(start.thread)? {
                 WaitStatus::Stopped(_, Signal::SIGTRAP) => {}
+                status if emulate_cpuid(status, start.process)? => {}
                 status => return Ok(Probe::Stopped(status)),
             }
             let call = Call::of(start.thread, start.process)?;

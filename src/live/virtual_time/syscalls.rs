@@ -81,7 +81,10 @@ impl Tracer {
             SYS_getsockopt if (second as i32, third as i32) == (SOL_SOCKET, SO_PEERCRED) => {
                 self.execute_with_id_at(call, fourth)
             }
-            SYS_set_tid_address => self.thread(call.thread).map(|thread| thread.exit_futex = first),
+            SYS_set_tid_address => {
+                self.thread(call.thread)?.exit_futex = first;
+                self.trap_cpuid(call) // before this call, glibc executes the instruction hundreds of times
+            }
             SYS_clone if first as i32 & CLONE_UNTRACED != 0 => Err(Error::Fatal(needs_real_clock(
                 "starts a process that cannot be traced, as LeakSanitizer does without LSAN_OPTIONS=detect_leaks=0",
             ))),

@@ -84,8 +84,10 @@ impl Placeholder {
         ))
     }
 
-    /// Adds the bits of `readiness`. Each call with `READABLE` is a new edge for `epoll`.
-    pub fn raise(&mut self, readiness: u16) {
+    /// Adds the bits of `readiness`. Each call with `READABLE` is a new edge for `epoll`. Returns `true` if a
+    /// blocked poll may now complete.
+    pub fn raise(&mut self, readiness: u16) -> bool {
+        let is_news = readiness & (READABLE | !self.shown) != 0;
         // An error means that the program has closed its end, or has hundreds of unread tokens.
         if readiness & READABLE != 0 && !self.has_hung_up() {
             let _ = self.far_end.write(&[0]);
@@ -102,6 +104,7 @@ impl Placeholder {
             });
             self.shown |= readiness & (READ_HANG_UP | HANG_UP);
         }
+        is_news
     }
 
     /// Removes the bits that `readiness` lacks. The first argument of `call` is a descriptor of this placeholder.

@@ -94,8 +94,7 @@ impl Host {
                     );
                 };
                 socket.answer = answer;
-                socket.placeholder.raise(READABLE);
-                tracer.retry_blocked = true;
+                tracer.retry_blocked |= socket.placeholder.raise(READABLE);
                 return call.finish(buffers.length() as i64);
             }
             (true, _) => return call.fail(Errno::EOPNOTSUPP),
@@ -106,7 +105,11 @@ impl Host {
             (false, SYS_getpeername) => write_address(call, socket.peer.ok_or(Errno::ENOTCONN)?)?,
             (false, SYS_getsockname) => {
                 let source = |peer: Address| Address {
-                    ip: if peer.ip & NETMASK == INADDR_LOOPBACK & NETMASK { INADDR_LOOPBACK } else { self.ip },
+                    ip: if peer.ip & NETMASK == INADDR_LOOPBACK & NETMASK {
+                        INADDR_LOOPBACK
+                    } else {
+                        self.ip
+                    },
                     port: UDP_PORT,
                 };
                 write_address(call, socket.peer.map(source).unwrap_or_default())?;

@@ -254,10 +254,10 @@ impl Host {
     pub(super) fn announce_changes(&mut self, tracer: &mut Tracer) {
         for handle in self.stack.take_changed_marked() {
             if let (Ok(readiness), Ok(socket)) = (self.stack.readiness(handle), self.socket(handle)) {
-                socket.placeholder.raise(readiness);
-                tracer.retry_blocked = true;
+                tracer.retry_blocked |= socket.placeholder.raise(readiness);
                 for thread in &mut tracer.threads {
-                    thread.awaited_socket.take_if(|awaited| *awaited == handle);
+                    tracer.retry_blocked |=
+                        thread.awaited_socket.take_if(|awaited| *awaited == handle).is_some();
                 }
             }
         }
