@@ -166,9 +166,7 @@ class Host:
         name = self.disk.initial_files.name_of(path)
         return os.path.join(self.disk.path, name) if self.disk.exists and not name.startswith(("/", "../")) else None
 
-    def crash(
-        self, cx: Context, kind: str, torn: bool, corrupt: bool, reached_ns: int | None, time_ns: int
-    ) -> None:
+    def crash(self, cx: Context, kind: str, torn: bool, corrupt: bool, reached_ns: int | None, time_ns: int) -> None:
         """End the running incarnation, which had reached the time ``reached_ns``, or None if the host was down.
 
         ``time_ns`` is the time of the cluster.

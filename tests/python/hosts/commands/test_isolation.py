@@ -242,3 +242,21 @@ def test_commands_outlive_a_forked_child_and_the_thread_that_started_them(tmp_pa
         assert hosts.run_for("2s").log("a") == "alive\\n"
     """
     run_script(tmp_path, script, seconds=60)
+
+
+@pytest.mark.thorough
+def test_a_second_interrupt_ends_an_endless_computation(tmp_path):
+    script = """
+        import signal
+        import distlab as dl
+        with dl.Hosts({"a": ["sh", "-c", "while :; do n=$((n+1)); done"]}, handler_time_limit=None) as hosts:
+            signal.signal(signal.SIGINT, signal.default_int_handler)
+            signal.signal(signal.SIGALRM, lambda *_: signal.raise_signal(signal.SIGINT))
+            signal.setitimer(signal.ITIMER_REAL, 2, 1)
+            try:
+                hosts.run_for("1s")
+            except KeyboardInterrupt:
+                signal.alarm(0)
+                print("interrupted")
+    """
+    assert run_script(tmp_path, script, seconds=60).strip() == "interrupted"

@@ -5,11 +5,12 @@ import socket
 import subprocess
 import sys
 import time
+from pathlib import Path
 
 import pytest
 
 import distlab as dl
-from support.host_commands import compiled, python, sh
+from support.host_commands import compiled, printed, python, sh
 from support.inner_pytest import runner
 from support.processes import needs_virtual_clock
 from support.scripts import run_script
@@ -156,3 +157,10 @@ def test_the_report_of_a_test_has_output_that_nothing_has_read(pytester, monkeyp
                 assert not hosts.run_for("1s").up("a")
     """)
     runner(pytester, monkeypatch)(apart=True).stdout.fnmatch_lines(["Last output of a:", "* s  42 clients"])
+
+
+def test_the_random_number_generator_of_the_processor_is_hidden(tmp_path):
+    if "cpuid_fault" not in Path("/proc/cpuinfo").read_text():
+        pytest.skip("needs a processor that can trap cpuid")
+    with dl.Hosts({"a": None}) as hosts:
+        assert printed(hosts, [compiled("processor", tmp_path)]) == "sse2=1 rdrand=0 rdseed=0\n"
