@@ -87,6 +87,10 @@ def test_every_claim_of_a_reason_is_true_of_the_whole_history(model, family):
     assert violations >= 8
 
 
+def test_a_set_is_shown_with_all_its_elements_if_another_set_is_read():
+    assert check_claims(draw("linearizable", "set", 789))
+
+
 @pytest.mark.parametrize(
     ("model", "spec", "text", "words"),
     [

@@ -108,14 +108,16 @@ impl<O: Object> Failed<'_, O> {
     fn object_name(&self, row: usize) -> String {
         let (history, mut rows) = (self.history, self.rows.iter().map(|row| *row as usize));
         let key = history.key[row];
-        let name = match key != NULL && rows.clone().all(|other| history.key[other] == key) {
+        let name = match key != NULL && rows.all(|other| history.key[other] == key) {
             true => history.show(key),
             false => String::from("the object"),
         };
+        let is_whole_read =
+            |row: usize| history.kind[row] == Kind::READ && history.status[row] == Outcome::Ok;
         match self.built_in {
             Some((Spec::Bank(_), _)) => String::from("the balances"),
-            // Without reads of the whole set, each element is an object of its own.
-            Some((Spec::Set, _)) if rows.all(|other| history.kind[other] != Kind::READ) => {
+            // Without a read of any whole set, each element is an object of its own.
+            Some((Spec::Set, _)) if !(0..history.len()).any(is_whole_read) => {
                 format!("{name}, without its other elements,")
             }
             _ => name,

@@ -293,7 +293,12 @@ def out_of_order(case, first, second, take, late=None):
     "not last in, first out",
 )
 def not_nested(case, text):
-    puts = [put for item in text.split(", ") for put in sources(case, case.offender.key, int(item))]
+    items = [int(item) for item in text.removesuffix(", …").split(", ")]
+    if text.endswith("…"):
+        pushed = [op.argument for op in case.ops if op.kind == "push" and op.row in case.verdict.culprits]
+        assert set(items) < set(pushed)
+        items = pushed
+    puts = [put for item in items for put in sources(case, case.offender.key, item)]
 
     def is_above(put, other):
         is_pushed_later = any(op.precedes(put) for op in [other, *takers(case, other)])
