@@ -6,12 +6,16 @@ import ast
 import os
 from dataclasses import dataclass
 from pathlib import Path
+from threading import Lock
 
 from .. import units
 from .._saved import write_whole
 
 HANDOUTS = Path(__file__).resolve().with_name("handouts")
 SOLUTION, TESTS, CONFIGURATION = "solution.py", "test_solution.py", "pytest.ini"
+
+_PARSING = Lock()
+"""The grader has several threads, and ``ast.parse`` of Python 3.11 is not thread-safe."""
 
 
 @dataclass(frozen=True)
@@ -30,7 +34,8 @@ def names() -> list[str]:
 
 def criteria(name: str) -> list[Criterion]:
     """Return the tests of an assignment in order. Their file is only parsed, since importing it needs a solution."""
-    functions = [it for it in ast.parse(_read(name, TESTS)).body if isinstance(it, ast.FunctionDef)]
+    with _PARSING:
+        functions = [it for it in ast.parse(_read(name, TESTS)).body if isinstance(it, ast.FunctionDef)]
     return [
         Criterion(it.name, ast.literal_eval(call.args[0]), (ast.get_docstring(it) or "").partition("\n")[0])
         for it in functions

@@ -1,5 +1,6 @@
 """Tests of Raft: simple runs, scripted message orders, random faults and model checking."""
 
+import warnings
 from copy import deepcopy
 from itertools import combinations, permutations
 
@@ -166,6 +167,10 @@ def commit(cluster, leader, peers, call):
     require(cluster, has_outcome, op.number, ["ok"], f"the leader can reach {peers}")
 
 
+def copy_log(cluster, leader, peers):
+    drive(cluster, leader, peers, until=lambda own: all(own["log"] == cluster.status(peer)["log"] for peer in peers))
+
+
 def append_locally(cluster, leader, *calls):
     for call in calls:
         cluster.call(leader, call)
@@ -248,12 +253,13 @@ def repair_a_long_log(seed):
     elect(cluster, "n0", ["n1"])
     for value in range(40):
         commit(cluster, "n0", ["n1", "n2"], ("write", "x", value))
+        copy_log(cluster, "n0", ["n1", "n2"])  # a commit needs only one of them
     append_locally(cluster, "n0", ("write", "lost", 0))
     cluster.crash("n0").recover("n0")
     for value in (40, 41):
         elect(cluster.crash("n1").recover("n1"), "n1", ["n2"])
         commit(cluster, "n1", ["n2"], ("write", "x", value))
-    drive(cluster, "n1", ["n0"], until=lambda status: status["log"] == cluster.status("n0")["log"])
+    copy_log(cluster, "n1", ["n0"])
 
 
 @points(10, runs=1)
@@ -361,7 +367,12 @@ def test_random_faults(dl_seed):
         consistent="linearizable",
         alike=("term", "commit_index"),
     )
-    dl.endure(cluster, until="4s", invariants={**SAFETY, "history": SAFETY_OVER_TIME})
+    with warnings.catch_warnings(
+        action="ignore", category=dl.VacuousWarning
+    ):  # few requests may succeed in a run
+        dl.endure(cluster, until="4s", invariants={**SAFETY, "history": SAFETY_OVER_TIME})
+    for call in ("write", "last", 1), ("read", "last"):
+        execute(cluster, await_leader(cluster, cluster.nodes), call)
 
 
 @points(10, runs=1)
