@@ -217,5 +217,9 @@ class OutOfMemory(DistlabError, MemoryError):
         super().__init__(what)
         self.what = what
 
+    def __reduce__(self) -> tuple[Any, ...]:
+        # Without this, the pickler that Dask installs would call MemoryError.__new__, which refuses this class.
+        return type(self), (self.what,), vars(self)
+
     def __str__(self) -> str:
         return f"out of {self.what}"

@@ -373,7 +373,7 @@ def _draw_lanes(ax: Axes, rows: Trace, lanes: list[int], begin: float, end: floa
             stretches[state].append((lane, max(start, since), stop))
             since = max(since, stop)
         stretches["up"].append((lane, since, end))
-    width = min(1.2, 0.2 * style.height(ax) / max(len(lanes), 1))  # thinner when the lanes are close
+    width = min(1.2, 0.13 * style.height(ax) / max(len(lanes), 1))  # thinner when the lanes are close
     for state, line in (("up", "-"), ("paused", (0, (1, 2)))):
         drawn = [it for it in stretches[state] if it[2] > it[1]]
         look: dict[str, Any] = {"color": "0.55", "linewidth": width, "linestyle": line, "zorder": 1}

@@ -4,6 +4,7 @@ import csv
 import gzip
 import io
 import random
+import warnings
 from datetime import UTC, datetime, timedelta
 
 import numpy as np
@@ -184,7 +185,9 @@ def test_random_files_are_read_exactly_and_damaged_ones_are_read_or_refused():
             )
             damaged[at : at + rng.choice([0, 1, 12])] = rng.choice(junk)
         try:
-            times = read(bytes(damaged)).times
+            with warnings.catch_warnings():
+                warnings.filterwarnings("ignore", "the file has no column with a usual name")  # its header is damaged
+                times = read(bytes(damaged)).times
         except dl.ParameterError:
             refused += 1
         else:

@@ -32,7 +32,7 @@ def test_a_run_does_not_depend_on_the_number_of_runs():
 
 @pytest.mark.slow
 def test_a_failure_shrinks_and_its_replay_reproduces_it():
-    found = dl.swarm(careless, runs=300, until="5s", enough=1)
+    found = dl.swarm(careless, runs=300, until="5s", enough=1, strategies=["random", "dense"])
     first = found.failures[0]
     least = first.shrink()
     assert least.broken == first.broken and 0 < len(least.plan.episodes) <= 5 < len(first.plan.episodes)

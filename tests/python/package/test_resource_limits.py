@@ -69,7 +69,7 @@ TOO_LARGE = {
     'go("c := make(chan int, 2000000000); for { c <- 1 }").run()': OVER_BUDGET,
     'go("s := make([][1000000]int, 1000000); s[0][0] = 1").run()': OVER_BUDGET,
     'go("s := make([]int, 50000000); go func() {}(); s[0] = 1").run()': OVER_BUDGET,
-    'go("s := make([]any, 2); s[0] = s; s[1] = s; fmt.Println(s)").run()': OVER_BUDGET,
+    'go("s := make([]any, 2); s[0] = s; s[1] = s; fmt.Println(s)").run()': "BudgetExceeded: more than 250 levels",
     'go("a[0].Lock()", "var a [4000000]sync.Mutex")': "ParameterError: program",
     'go("var a any; for i := 0; i < 200000; i++ { a = N{a} }; fmt.Print(N{a} == N{a})", "type N struct { v any }")'
     ".run().output": "true",

@@ -1,6 +1,7 @@
 """Every picklable exported class uses the versioned format with a checksum, so that no corrupt pickle loads."""
 
 import copy
+import copyreg
 import doctest
 import importlib
 import inspect
@@ -94,12 +95,14 @@ RELEASED_ONES = instances()
 
 
 @pytest.mark.parametrize("kind", EXPORTED, ids=EXPORTED.get)
-def test_no_flipped_bit_of_a_pickle_loads(kind):
+def test_no_flipped_bit_of_a_pickle_loads(kind, monkeypatch):
     if kind in TO_DERIVE_FROM or is_of_a_run(kind):
         return
     value = RELEASED_ONES.get(kind)
     value = made(kind) if value is None else value
     assert value is not None, "no instance was created: add an example to the documentation of this class"
+    if isinstance(value, BaseException):  # an import of Dask replaces the picklers of all exceptions
+        monkeypatch.delitem(copyreg.dispatch_table, type(value), raising=False)
     try:
         whole = pickle.dumps(value)
     except dl.SerializationError:

@@ -370,7 +370,8 @@ def test_data_and_selection_are_synchronized_with_the_model(browser, trace):
 
 
 def test_a_trace_without_messages_says_so_above_the_picture(opened):
-    driven = opened(dl.spacetime(dl.Raft(3, seed=1).run_for("1s")))
+    with pytest.warns(dl.VacuousWarning, match="Messages were not recorded"):
+        driven = opened(dl.spacetime(dl.Raft(3, seed=1).run_for("1s")))
     notice = driven.page.locator(".dlst-notice")
     assert "Messages were not recorded" in notice.inner_text()
     assert 'trace="full"' in notice.inner_text()

@@ -58,6 +58,7 @@ def drawn_pool(seed):
     return pool
 
 
+@pytest.mark.filterwarnings("ignore:without timeout=, a request is sent again:RuntimeWarning")
 def test_a_pool_survives_with_drawn_options():
     survives(drawn_pool, scaled(100, 1_000), until="2s")
 
