@@ -42,6 +42,8 @@ test: export DISTLAB_TESTS := quick
 test: test-rust test-python ## test every area, in Rust and Python, with few seeds and options
 
 test-all: export DISTLAB_TESTS := all
+# Slow tests are neighbours, so an idle worker takes some from the queue of a busy one.
+test-all: PYTEST_FLAGS := --dist=worksteal --durations=30
 test-all: .venv/extra-dev .venv/extra-test-all .venv/native-packages servers test-rust test-python docs ## add thousands of seeds, all notebooks, real servers, editors, and the lowest and newest versions
 	$(BIN)/python .ci/versions
 
@@ -50,7 +52,7 @@ test-rust: $(CORE)
 
 test-python: $(CORE) .venv/extra-suite
 	.ci/browser
-	$(BIN)/python -m pytest
+	$(BIN)/python -m pytest $(PYTEST_FLAGS)
 
 lint: lint-python lint-rust ## run every linter and type checker
 
