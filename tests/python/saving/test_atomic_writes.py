@@ -200,4 +200,5 @@ def test_rust_writes_only_to_drafts_and_to_the_files_of_processes():
     found = {path.relative_to(SOURCES).as_posix() for path, text in code.items() if writing.search(text)}
     drafts = {"memory/reference/stream.rs", "py/tools/memory/reference.rs", "live/cluster/owner/boots.rs"}
     logs = {"live/cluster/node/mod.rs", "live/router/network.rs", "live/storage/log.rs", "live/virtual_time/start.rs"}
-    assert {it for it in found if "/tests" not in it} == drafts | logs
+    of_commands = {"live/virtual_time/host/shared_memory.rs", "live/virtual_time/host/undo.rs"}
+    assert {it for it in found if "/tests" not in it} == drafts | logs | of_commands
