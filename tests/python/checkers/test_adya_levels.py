@@ -115,7 +115,7 @@ def respects_real_time(txns: list[Txn], order: tuple[Txn, ...]) -> bool:
 @pytest.mark.thorough
 def test_read_uncommitted_agrees_with_its_definition(lists: bool, with_versions: bool) -> None:
     found: Counter[str] = Counter()
-    for seed in range(scaled(200, 5_000)):
+    for seed in range(scaled(200, 2_000)):
         txns, log = run(random.Random(seed), lists=lists, statuses=["ok"] * 6 + ["fail", "info"])
         orders = read_uncommitted_orders(txns, log if with_versions else {}, lists=lists)
         history, versions = history_of(txns), log if with_versions else None

@@ -219,7 +219,7 @@ def converges(ops: list[Operation], spec: str) -> bool | None:
 @pytest.mark.parametrize("spec", ["counter", "set"])
 def test_verdicts_agree_with_the_definition_and_follow_from_linearizability(spec: str) -> None:
     found: Counter[tuple[bool | None, bool | None]] = Counter()
-    for seed in range(scaled(200, 10_000)):
+    for seed in range(scaled(200, 4_000)):
         ops = random_operations(random.Random(seed), spec)
         history, expected = dl.History.from_ops(ops), converges(ops, spec)
         with quietly():

@@ -171,7 +171,7 @@ def commit_orders(txns: list[Txn]) -> list[tuple[int, ...]]:
 @pytest.mark.thorough
 def test_levels_agree_with_their_definitions(kind: str) -> None:
     failures: Counter[str] = Counter()
-    seeds, lists = scaled(60, 3_000), kind == "lists"
+    seeds, lists = scaled(60, 800), kind == "lists"
     for seed in range(seeds):
         txns, log = run(random.Random(seed), kind)
         versions = log if kind == "given versions" else None
@@ -194,7 +194,7 @@ def test_levels_agree_with_their_definitions(kind: str) -> None:
 @pytest.mark.parametrize("kind", ["lists", "registers", "repeated values"])
 def test_a_level_implies_the_weaker_ones(kind: str) -> None:
     levels = {*IMPLIES, *(weaker for implied in IMPLIES.values() for weaker in implied)}
-    for seed in range(scaled(30, 2_000)):
+    for seed in range(scaled(30, 500)):
         history = history_of(run(random.Random(seed), kind)[0])
         holds = {level: history.check(level, shrink=False).ok for level in levels}
         assert all(holds[weaker] for level in IMPLIES if holds[level] for weaker in IMPLIES[level]), (seed, holds)

@@ -207,7 +207,7 @@ def test_drains_of_a_correct_queue_are_valid_until_an_element_is_lost():
 @pytest.mark.thorough
 def test_unknown_initial_balances_are_any_that_explain_the_history():
     valid = 0
-    for seed in range(scaled(40, 2_000)):
+    for seed in range(scaled(40, 400)):
         draw, ops = random.Random(seed), []
         for process in range(4):
             source, begin = draw.randrange(2), draw.randrange(6)

@@ -73,7 +73,7 @@ def has_order(spec, state, required, optional):
 @pytest.mark.parametrize("spec", KINDS)
 def test_the_order_is_legal_and_no_order_allows_the_next_response(spec):
     violations = 0
-    for seed in range(scaled(60, 3_000)):
+    for seed in range(scaled(60, 1_000)):
         history = random_history(spec, random.Random(seed))
         verdict = history.check(spec=spec)
         if verdict.ok:

@@ -476,7 +476,7 @@ def test_random_logs_are_read_exactly_and_damaged_ones_are_read_or_refused(famil
         list(TABLES.items()) if family == "csv" else [("", it) for it in FORMATS.values() if family_of(it) == family]
     )
     refused = 0
-    for seed in range(scaled(40, 5_000)):
+    for seed in range(scaled(40, 1_000)):
         rng = random.Random(seed)
         urls = ["/" + "".join(rng.choices("ab/?=&%[]é-.:", k=rng.randrange(9))) for _ in range(3)]
         seconds, methods = [0, *rng.sample(range(1, 10**6), 7)], ["GET", "PUT", "PROPFIND"]

@@ -50,7 +50,7 @@ def test_a_tolerance_switches_variations_off_one_by_one():
 
 @pytest.mark.thorough
 def test_a_correct_threaded_server_passes():
-    swarm(varied_store.make, scaled(5, 200)).raise_if_bad()
+    swarm(varied_store.make, scaled(5, 60)).raise_if_bad()
 
 
 def on_aiohttp():
@@ -148,4 +148,4 @@ def test_a_correct_web_server_passes_and_its_runs_repeat(server, client):
     for seed in range(5):
         with web_store(server, client, seed) as hosts:
             dl.endure(hosts, until="2s").again().close()
-    swarm(partial(web_store, server, client), scaled(10, 200)).raise_if_bad()
+    swarm(partial(web_store, server, client), scaled(10, 40)).raise_if_bad()

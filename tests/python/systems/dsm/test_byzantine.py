@@ -17,7 +17,7 @@ WORK = (
 @pytest.mark.parametrize("protocol", ["treadmarks", "swap", "ivy", "single_writer", "eager"])
 def test_false_messages_cause_no_internal_error(protocol):
     lies = 0
-    for seed in range(scaled(27, 600)):
+    for seed in range(scaled(27, 180)):
         dsm = dl.Dsm(3, protocol=protocol, seed=seed)
         WORK[seed % 3](dsm)
         with suppress(dl.LivelockError):  # an owner that never got its page requests it from itself

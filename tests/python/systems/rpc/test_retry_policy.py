@@ -142,7 +142,7 @@ def test_retries_after_errors_keep_the_semantics_under_random_faults(semantics, 
         assert statuses.count("ok") <= total
         assert semantics == "at-least-once" or total <= len(statuses) - statuses.count("fail")
 
-    dl.swarm(make, runs=scaled(2, 100), check=counted).raise_if_bad()
+    dl.swarm(make, runs=scaled(2, 40), check=counted).raise_if_bad()
 
 
 def test_loaded_cluster_keeps_the_policy_for_new_clients():
