@@ -170,6 +170,8 @@ impl Call {
 /// A part of a file in the memory of a process.
 pub struct Mapping {
     pub addresses: Range<u64>,
+    /// The position in the file of the first address.
+    pub offset: u64,
     pub inode: u64,
     pub path: PathBuf,
 }
@@ -180,9 +182,11 @@ pub fn file_mappings(thread: Pid) -> Vec<Mapping> {
         let (fields, path) = line.split_at(line.iter().position(|&byte| byte == b'/')?);
         let fields = str::from_utf8(fields).ok()?;
         let mut bounds = fields.split(['-', ' ']).map(|bound| u64::from_str_radix(bound, 16).ok());
+        let offset = u64::from_str_radix(fields.split(' ').nth(2)?, 16).ok()?;
         let inode = fields.split(' ').nth(4)?.parse().ok()?;
         Some(Mapping {
             addresses: bounds.next()??..bounds.next()??,
+            offset,
             inode,
             path: OsStr::from_bytes(path).into(),
         })

@@ -14,8 +14,8 @@ use super::super::clock::{MICROSECOND, NEVER};
 use super::super::descriptors::{Identity, Kind, identity_at, identity_of, position_and_flags};
 use super::super::paths::last_path;
 use super::super::scheduler::{State, Tracer};
-use super::super::tracee::{Call, Result, file_mappings};
-use super::undo::Change;
+use super::super::tracee::{Call, Mapping, Result, file_mappings};
+use super::undo::{Change, SyncTarget, WHOLE_FILE};
 use super::{EventKind, Host, fatal};
 
 const SAVING: &str = "saving the old contents of a file";
@@ -93,10 +93,15 @@ impl Host {
     ) -> Result<()> {
         let (position, flags) = position_and_flags(call, index)?;
         let change = change_of(call, position, flags)?;
-        self.undo.before_change(file, &call.descriptor_path(index), change).map_err(fatal(SAVING))?;
+        let range = if let Change::Write(range) = &change { range.clone() } else { WHOLE_FILE };
+        let path = call.descriptor_path(index);
+        self.undo.before_change(file, &path, change).map_err(fatal(SAVING))?;
         let result = tracer.execute(call)?;
         tracer.on_file_written(call, file);
-        if result > 0 && flags & O_DSYNC != 0 { self.await_sync(tracer, call, &[file]) } else { Ok(()) }
+        if result > 0 && flags & O_DSYNC != 0 {
+            self.await_sync(tracer, call, &[SyncTarget { file, range, path: Some(path) }])?;
+        }
+        Ok(())
     }
 
     /// Handles `sendfile` to anything but a simulated socket.
@@ -139,32 +144,41 @@ impl Host {
 
     pub(super) fn sync(&mut self, tracer: &mut Tracer, call: &Call) -> Result<()> {
         let [start, length, flags, ..] = call.arguments();
-        let files = match call.number() {
-            SYS_sync | SYS_syncfs => self.undo.unsynced_files(),
+        let targets = match call.number() {
+            SYS_sync | SYS_syncfs => self.undo.unsynced_files().into_iter().map(SyncTarget::whole).collect(),
             SYS_msync if flags as i32 & MS_SYNC == 0 => return Ok(()),
             SYS_msync => self.files_mapped_at(call, start..start.saturating_add(length)),
             _ => match tracer.kind(call, 0) {
-                Kind::File(file) => vec![file],
+                Kind::File(file) => vec![SyncTarget::whole(file)],
                 _ if call.descriptor_path(0).is_dir() => Vec::new(),
                 _ => return Ok(()), // the kernel reports the error
             },
         };
-        self.await_sync(tracer, call, &files).and_then(|()| call.finish(0))
+        self.await_sync(tracer, call, &targets).and_then(|()| call.finish(0))
     }
 
-    /// Returns the unsynced files with a mapping in `range`. The path of a mapping may have been deleted, and on an
+    /// Returns the parts of unsynced files that `range` maps. The path of a mapping may have been deleted, and on an
     /// overlay file system its inode may not be that of `stat`.
-    fn files_mapped_at(&self, call: &Call, range: Range<u64>) -> Vec<Identity> {
-        let mut mappings = file_mappings(call.thread);
-        mappings.retain(|mapping| range.start < mapping.addresses.end && mapping.addresses.start < range.end);
-        let named: Vec<_> = mappings.iter().filter_map(|mapping| identity_at(&mapping.path).ok()).collect();
-        let mut files = self.undo.unsynced_files();
-        files.retain(|file| named.contains(file) || mappings.iter().any(|mapping| mapping.inode == file.1));
-        files
+    fn files_mapped_at(&self, call: &Call, range: Range<u64>) -> Vec<SyncTarget> {
+        let mut targets = Vec::new();
+        for Mapping { addresses, offset, inode, path } in file_mappings(call.thread) {
+            let (start, end) = (range.start.max(addresses.start), range.end.min(addresses.end));
+            if start < end {
+                let named = identity_at(&path).ok();
+                let files = self
+                    .undo
+                    .unsynced_files()
+                    .into_iter()
+                    .filter(|&file| Some(file) == named || file.1 == inode);
+                let [start, end] = [start, end].map(|address| address - addresses.start + offset);
+                targets.extend(files.map(|file| SyncTarget { file, range: start..end, path: None }));
+            }
+        }
+        targets
     }
 
-    fn await_sync(&mut self, tracer: &mut Tracer, call: &Call, files: &[Identity]) -> Result<()> {
-        let number = self.undo.sync(files).map_err(fatal(SAVING))?;
+    fn await_sync(&mut self, tracer: &mut Tracer, call: &Call, targets: &[SyncTarget]) -> Result<()> {
+        let number = self.undo.sync(targets).map_err(fatal(SAVING))?;
         tracer.clock.spend(MICROSECOND); // time must pass in a loop of syncs, even if the disk takes none
         self.running.new_syncs.push((number, tracer.clock.now));
         self.running.syncing.push_back((number, call.thread));

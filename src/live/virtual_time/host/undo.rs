@@ -32,6 +32,9 @@ const SWEEP_PERIOD: Time = 5 * SECOND;
 /// Whole pages by their offsets. Beyond the end of their file they hold zeros.
 type Pages = BTreeMap<u64, Vec<u8>>;
 
+/// The range of a sync that covers all of its file.
+pub const WHOLE_FILE: Range<u64> = 0..u64::MAX;
+
 pub enum Change {
     /// Bytes are added at the end.
     Append,
@@ -40,7 +43,22 @@ pub enum Change {
     Cut(u64),
 }
 
+/// A part of a file that a sync covers.
+pub struct SyncTarget {
+    pub file: Identity,
+    pub range: Range<u64>,
+    /// A path to the file, which a range needs unless the file is mapped.
+    pub path: Option<PathBuf>,
+}
+
+impl SyncTarget {
+    pub fn whole(file: Identity) -> Self {
+        Self { file, range: WHOLE_FILE, path: None }
+    }
+}
+
 /// Changes of one file that become durable together.
+#[derive(Default)]
 struct Epoch {
     /// The times of the first and the last change.
     times: Range<Time>,
@@ -50,6 +68,8 @@ struct Epoch {
     /// The least size that the file has had. From there on, a page that is not among `old_pages` held zeros.
     least_size: u64,
     old_pages: Pages,
+    /// The numbers of the syncs that covered only some changed pages, with the contents of those.
+    partial_syncs: Vec<(i64, Pages)>,
 }
 
 /// A mapped file, with its size and its pages other than zeros when it was last read.
@@ -170,7 +190,13 @@ impl Mapped {
         old_pages.retain(|offset, page| self.pages.get(offset) != Some(page));
         let (has_changed, least_size) =
             (old_size != self.size || !old_pages.is_empty(), old_size.min(self.size));
-        Ok(has_changed.then_some(Epoch { times: now..now, sync: None, old_size, least_size, old_pages }))
+        Ok(has_changed.then_some(Epoch {
+            times: now..now,
+            old_size,
+            least_size,
+            old_pages,
+            ..Epoch::default()
+        }))
     }
 }
 
@@ -188,9 +214,38 @@ impl FileLog {
         Ok(())
     }
 
+    /// Returns the offsets of the changed pages in `range`, unless a sync of it covers all changes. It does so if the
+    /// size has changed, since the file system then commits its journal.
+    fn changed_part(&self, range: &Range<u64>, size: u64) -> Option<BTreeSet<u64>> {
+        let changed = self.epochs.iter().flat_map(|epoch| epoch.old_pages.keys().copied());
+        let (inside, outside): (BTreeSet<_>, BTreeSet<_>) =
+            changed.partition(|&offset| offset < range.end && range.start < offset + PAGE);
+        let has_same_size =
+            self.epochs.iter().all(|epoch| (epoch.old_size, epoch.least_size) == (size, size));
+        (has_same_size && !outside.is_empty()).then_some(inside)
+    }
+
+    fn sync(&mut self, number: i64, target: &SyncTarget) -> io::Result<()> {
+        let file = match (&self.mapped, &target.path) {
+            _ if target.range == WHOLE_FILE => None,
+            (Some(mapped), _) => Some(mapped.file.try_clone()?),
+            (None, path) => path.as_ref().map(|path| open(path, File::options().read(true))).transpose()?,
+        };
+        if let Some(file) = file
+            && let Some(offsets) = self.changed_part(&target.range, file.metadata()?.size())
+            && let Some(last) = self.epochs.back_mut()
+        {
+            let pages = offsets.into_iter().map(|offset| Ok((offset, read_page(&file, offset)?)));
+            last.partial_syncs.push((number, pages.collect::<io::Result<_>>()?));
+        } else if let Some(last) = self.epochs.back_mut() {
+            last.sync.get_or_insert(number);
+        }
+        Ok(())
+    }
+
     /// Takes the file back to its durable contents. With `tearing`, each overwritten page and a prefix of the
     /// appended bytes may stay, unless the file was shortened.
-    fn roll_back(&mut self, file: &File, tearing: Option<&mut Rng>) -> io::Result<()> {
+    fn roll_back(&mut self, file: &File, surviving: i64, tearing: Option<&mut Rng>) -> io::Result<()> {
         let epochs = std::mem::take(&mut self.epochs);
         let Some(old_size) = epochs.front().map(|first| first.old_size) else { return Ok(()) };
         let (mut size, mut kept, mut appended) = (old_size, Pages::new(), Pages::new());
@@ -204,6 +259,11 @@ impl FileLog {
             }
         }
         epochs.iter().rev().try_for_each(|epoch| epoch.undo(file))?;
+        for (_, pages) in
+            epochs.iter().flat_map(|epoch| &epoch.partial_syncs).filter(|sync| sync.0 <= surviving)
+        {
+            write_pages(file, pages)?;
+        }
         kept.append(&mut appended);
         write_pages(file, &kept).and_then(|()| file.set_len(size))
     }
@@ -313,13 +373,12 @@ impl UndoLog {
         let is_open =
             |last: &Epoch| last.sync.is_none() && now.saturating_sub(last.times.start) < EPOCH_LENGTH;
         if !log.epochs.back().is_some_and(is_open) {
-            let (size, old_pages) = (fs::metadata(path)?.size(), Pages::new());
+            let size = fs::metadata(path)?.size();
             log.epochs.push_back(Epoch {
                 times: now..now,
-                sync: None,
                 old_size: size,
                 least_size: size,
-                old_pages,
+                ..Epoch::default()
             });
         }
         log.epochs.back_mut().map_or(Ok(()), |epoch| {
@@ -342,16 +401,14 @@ impl UndoLog {
         Ok(())
     }
 
-    /// Starts a sync that covers the changes of `files` so far, and returns its number.
-    pub fn sync(&mut self, files: &[Identity]) -> io::Result<i64> {
+    /// Starts a sync that covers the changes of `targets` so far, and returns its number.
+    pub fn sync(&mut self, targets: &[SyncTarget]) -> io::Result<i64> {
         let number = self.next_number();
-        for file in files {
-            let Some(log) = self.files.get_mut(file) else { continue };
+        for target in targets {
+            let Some(log) = self.files.get_mut(&target.file) else { continue };
             log.record_stores(self.now)?;
             log.drop_durable(self.durable, self.now);
-            if let Some(last) = log.epochs.back_mut() {
-                last.sync.get_or_insert(number);
-            }
+            log.sync(number, target)?;
             if log.last_change == 0 {
                 log.last_change = number;
             }
@@ -370,7 +427,7 @@ impl UndoLog {
             if !log.epochs.is_empty() && log.birth == metadata.created().ok() {
                 let file =
                     open(&path, File::options().read(true).write(true).custom_flags(nix::libc::O_NOFOLLOW))?;
-                log.roll_back(&file, tearing.as_mut())?;
+                log.roll_back(&file, surviving, tearing.as_mut())?;
             }
         }
         self.files.values_mut().for_each(|log| log.epochs.clear());

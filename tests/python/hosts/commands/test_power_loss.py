@@ -197,3 +197,27 @@ def test_python_and_commands_keep_each_others_synced_data():
                 if rng.random() < 0.2:
                     assert len(after_crash(hosts, lose_unsynced=False)["file"]) == written, steps
             assert synced <= len(after_crash(hosts)["file"]) < written, steps
+
+
+@pytest.mark.parametrize("mapped", [False, True])
+def test_a_sync_of_a_range_saves_only_its_pages(mapped):
+    start = """
+        import mmap, os
+        file, synced = os.open("file", os.O_RDWR), os.open("file", os.O_RDWR | os.O_DSYNC)
+        def write(page, byte, syncs):
+            if memory is None:
+                return os.pwrite(synced if syncs else file, bytes([byte]), 4096 * page)
+            memory[4096 * (page - 1)] = byte
+            if syncs:
+                memory.flush(4096 * (page - 1), 1)
+    """
+    mapping = "memory = mmap.mmap(file, 0, offset=4096)" if mapped else "memory = None"
+    rng, durable = random.Random(1), bytearray(4 * 4096 + 9)
+    with dl.Hosts({"a": None}, files={"file": bytes(durable)}, disk=dl.Disk(sync="1ms")) as hosts:
+        for _ in range(scaled(5, 50)):
+            steps = [(rng.randint(1, 4), rng.randrange(256), rng.random() < 0.4) for _ in range(8)]
+            printed(hosts, python(start, mapping, *(f"write{step}" for step in steps)))
+            for page, byte, syncs in steps:
+                if syncs:
+                    durable[4096 * page] = byte
+            assert after_crash(hosts) == {"file": durable}, steps
