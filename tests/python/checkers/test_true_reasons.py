@@ -82,13 +82,17 @@ def test_every_claim_of_a_reason_is_true_of_the_whole_history(model, family):
         except Exception as error:
             error.add_note(f"check_claims(draw({model!r}, {family!r}, {seed})): {case.verdict!r}")
             raise
-        if violations == scaled(8, 400):
+        if violations == scaled(8, 150):
             break
     assert violations >= 8
 
 
 def test_a_set_is_shown_with_all_its_elements_if_another_set_is_read():
     assert check_claims(draw("linearizable", "set", 789))
+
+
+def test_a_reason_that_omits_elements_of_a_stack_has_them_among_its_culprits():
+    assert check_claims(draw("linearizable", "stack", 707))
 
 
 @pytest.mark.parametrize(

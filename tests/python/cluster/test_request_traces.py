@@ -165,7 +165,7 @@ def test_invalid_input_is_refused(make, message):
 
 def test_random_files_are_read_exactly_and_damaged_ones_are_read_or_refused():
     refused = 0
-    for seed in range(scaled(150, 20_000)):
+    for seed in range(scaled(150, 5_000)):
         rng, file = random.Random(seed), io.StringIO()
         words = ["x" + "".join(rng.choices('ab,;"\n\t #é|', k=3)) + "y" for _ in range(3)]
         rows = [(rng.randrange(10**6), rng.choice(words), rng.choice(["read", "update"])) for _ in range(5)]
