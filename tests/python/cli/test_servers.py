@@ -2,6 +2,7 @@
 
 import json
 import random
+import re
 import shlex
 import shutil
 from pathlib import Path
@@ -42,6 +43,8 @@ class Dying(Memory):
     async def read(self, key):
         if time.monotonic() > self.began + 5: raise OSError("gone")
         return self.data.get(key)
+class Fading(Dying):
+    def __init__(self, node): self.began = time.monotonic() + (99 if node == "n1" else 0)
 class Needy(Memory):
     def __init__(self, port): pass
 """
@@ -225,3 +228,25 @@ def test_a_test_without_evidence_does_not_pass_and_says_why(flags, status, text,
     assert text in output
     assert "could not be written" not in output
     assert "internal error" not in output
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize(
+    ("flags", "expected"),
+    [
+        ("--nemesis partition", "--nemesis injected no fault"),
+        ("--nodes n1,n2,n3 --concurrency 1", "No client was assigned to n2, n3"),
+        ("--nodes n1,n2 --server 'kv.py serve 8{index}'", "No request of the clients of n2 succeeded.*refused"),
+        ("--nodes n1,n2 --server true --client classes.py:Fading", "The final reads of c1 .*--recovery"),
+    ],
+)
+def test_a_pass_names_what_it_did_not_test(flags, expected):
+    assert run(f"--time-limit 1 {flags}") == 0
+    [warning] = json.loads(stored("results.json"))["warnings"]
+    assert re.match(expected, warning, re.DOTALL)
+
+
+@pytest.mark.thorough
+def test_a_pass_under_faults_has_no_warning():
+    assert run("--nemesis pause --nemesis-interval 1") == 0
+    assert json.loads(stored("results.json"))["warnings"] == []

@@ -35,13 +35,13 @@ def check(hosts: dl.Hosts, options: ServerOptions, unread: Sequence[str]) -> tup
     gaps = list(_missing_successes(stats))
     if not gaps and len(unread) == min(len(options.clients), len(options.programs)):
         gaps.append("No client completed its final reads, so lost updates cannot be detected.")
-    gaps += list(_last_errors(hosts, options)) if gaps else []
+    gaps += list(_last_errors(hosts, options.clients)) if gaps else []
     gaps = gaps or [_explained(verdict) for verdict in verdicts if outcome_of(verdict) == "unknown"]
     holds = f"The history of {stats['count']:,} requests satisfies: {', '.join(options.models)}."
     results = {
         "valid": False if violations else "unknown" if gaps else True,
         "reason": "\n".join(violations or gaps) or holds,
-        "warnings": list(_warnings(hosts, operations, () if gaps else unread)),
+        "warnings": [*_warnings(hosts, operations), *(() if gaps else _untested(hosts, options, operations, unread))],
         "blamed": sorted({int(row) for verdict in failed for row in verdict.culprits or verdict.rows}),
         "stats": stats,
         "availability": {"ok-fraction": share},
@@ -74,21 +74,38 @@ def _missing_successes(stats: dict[str, Any]) -> Iterator[str]:
             yield f"No {kind} request succeeded, out of {counts['count']:,}."
 
 
-def _last_errors(hosts: dl.Hosts, options: ServerOptions) -> Iterator[str]:
+def _last_errors(hosts: dl.Hosts, names: Sequence[str]) -> Iterator[str]:
     clients: dict[str, str] = {}
-    for name in options.clients:
+    for name in names:
         if (server := hosts._host(name).incarnations[-1].client) is not None and server.last_error:
             clients.setdefault(server.last_error, name)
     for error, name in list(clients.items())[:_MAX_ERRORS]:
         yield f"The last error of the client {name}: {shorten(error, _MAX_ERROR_LENGTH)}"
 
 
-def _warnings(hosts: dl.Hosts, operations: Sequence[dl.Operation], unread: Sequence[str]) -> Iterator[str]:
+def _untested(
+    hosts: dl.Hosts, options: ServerOptions, operations: Sequence[dl.Operation], unread: Sequence[str]
+) -> Iterator[str]:
+    """Yield a warning for each part of the test that the verdict does not cover."""
+    if options.common.nemesis and not hosts._run_record().plan.episodes:
+        yield "--nemesis injected no fault. A partition needs two nodes, and faults must fit into --time-limit."
+    nodes = list(options.programs)
+    if unused := nodes[len(options.clients) :]:
+        yield f"No client was assigned to {', '.join(unused)}. Raise --concurrency to {len(nodes)}."
+    served = {str(op.process).partition("/")[0] for op in operations if op.status == "ok"}
+    for index, node in enumerate(nodes):
+        clients = options.clients[index :: len(nodes)]
+        if clients and clients[0] in unread and served.isdisjoint(clients):
+            yield "\n".join([f"No request of the clients of {node} succeeded.", *_last_errors(hosts, clients)])
+            unread = [client for client in unread if client not in clients]
+    if unread:
+        yield f"The final reads of {', '.join(unread)} did not succeed. If the servers need longer, raise --recovery."
+
+
+def _warnings(hosts: dl.Hosts, operations: Sequence[dl.Operation]) -> Iterator[str]:
     errors = Counter(f"{host}: {type(error).__name__}: {error}" for host, error in hosts.errors)
     for text, count in errors.most_common(_MAX_ERRORS):
         yield shorten(text, _MAX_ERROR_LENGTH) + (f" ({count:,} times)" if count > 1 else "")
-    if unread:
-        yield f"The final reads of {', '.join(unread)} did not succeed. If the servers need longer, raise --recovery."
     for op in operations:
         if op.kind == "read" and op.result is not None and (not isinstance(op.result, int | float) or not op.result):
             yield (
