@@ -43,6 +43,12 @@ class Command:
         text = repr([word if len(word) <= 60 else f"{word[:57]}..." for word in self.words[:4]])
         return text if len(self.words) <= 4 else f"{text[:-1]}, ...]"
 
+    def resolved_arguments(self) -> Iterator[tuple[str, str]]:
+        """Yield each argument that was taken as a relative path of the caller, with the absolute path."""
+        for word, resolved in zip(reversed(self.words[1:]), reversed(self.resolved), strict=False):
+            if word != resolved:
+                yield word, resolved if os.path.isabs(resolved) else resolved.partition("=")[2]
+
 
 def is_command(value: Any) -> bool:
     """Return whether a program is given as a command, valid or not."""
@@ -137,6 +143,7 @@ class _Lookup:
             return ["/bin/sh", "-c", 'exec "$0" "$@"', path] if os.path.isabs(path) else [path]
         if not os.path.isfile(path := self._absolute(word)):
             advice = ". Give each argument as a string of its own" if " " in word else ""
+            advice += ". To set a variable, start the command with 'env'" if re.match(r"\w+=", word) else ""
             raise ValueError(f"there is no such program on the PATH, in files= or in {self._folder}{advice}")
         if os.access(path, os.X_OK) and (not path.endswith((".py", ".js")) or start_of(path).startswith(b"#!")):
             return [path]

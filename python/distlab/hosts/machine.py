@@ -7,6 +7,7 @@ Output stays in the native module until the log is read, which may happen at any
 from __future__ import annotations
 
 import itertools
+import os
 import warnings
 from collections import deque
 from typing import TYPE_CHECKING
@@ -117,15 +118,28 @@ class HostMachine:
         if self._host.site.has_warned_of_files:
             return
         self._host.site.has_warned_of_files = True
+        with outside_hosts():
+            advice = self._advice_for_file(text)
         message = (
             f"a command on host {self._host.name!r} {text}. All hosts and runs share that file, and crashes have no "
-            "effect on it. Use a relative path, or name its folder in volumes= of dl.Hosts"
+            f"effect on it. {advice}"
         )
         try:
             with outside_hosts(), incarnation.process.suspended():
                 warnings.warn(message, NoEffectWarning, stacklevel=1)
         except NoEffectWarning as error:  # a filter has made it an error
             incarnation.fail(error)
+
+    def _advice_for_file(self, text: str) -> str:
+        """Return the remedy for the write to a real file that ``text`` reports."""
+        for job in self._jobs.values():
+            for word, path in job.command.resolved_arguments():
+                if f" {os.path.realpath(path)}," in text:
+                    return (
+                        f"The argument {word!r} names that file, since it exists relative to your working directory. "
+                        "Move it away, or give each host a copy with files= of dl.Hosts"
+                    )
+        return "Use a relative path, or name its folder in volumes= of dl.Hosts"
 
     def error(self, summary: str) -> LiveError:
         """Return an error with the calls that were not simulated, and the end of the log."""
