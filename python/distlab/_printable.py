@@ -25,10 +25,16 @@ def shell_command(words: Iterable[str]) -> str:
 
     Examples
     --------
-    >>> print(shell_command(["ls", "my node", "\n"]))
-    ls 'my node' $'\x0a'
+    >>> print(shell_command(["ls", "my node", "it's\nlong"]))
+    ls 'my node' $'it\'s\nlong'
     """
-    return " ".join(
-        shlex.quote(word) if word.isprintable() else "$'" + "".join(rf"\x{it:02x}" for it in os.fsencode(word)) + "'"
-        for word in words
-    )
+    return " ".join(shlex.quote(word) if word.isprintable() else f"$'{''.join(map(_escaped, word))}'" for word in words)
+
+
+def _escaped(character: str) -> str:
+    """Return a character as it is written within a shell's ``$'...'``."""
+    if short := {"\n": r"\n", "\t": r"\t", "'": r"\'", "\\": r"\\"}.get(character):
+        return short
+    if character.isprintable() and character != "!":  # which could start a history expansion
+        return character
+    return "".join(rf"\{byte:03o}" for byte in os.fsencode(character))
