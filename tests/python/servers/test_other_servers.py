@@ -20,6 +20,7 @@ daemon off; pid nginx.pid; worker_processes 2;
 events {}
 http {
     access_log off;
+    keepalive_timeout 0;  # on a kept connection, the proxy would wait for its read timeout
     client_body_temp_path body; proxy_temp_path proxy; fastcgi_temp_path fastcgi;
     uwsgi_temp_path uwsgi; scgi_temp_path scgi;
     upstream backends { server a:81; server b:81 backup; }

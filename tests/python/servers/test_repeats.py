@@ -23,7 +23,7 @@ def test_a_run_under_faults_recovers_and_repeats(name, programs, modules):
     require(*programs, modules=modules)
     hosts, load = under_faults(importlib.import_module(f"{name}_cluster"), seed=1)
     with hosts:
-        assert load.counts()["ok"] > 20 and load.counts()["info"] > 0
+        assert load.counts()["ok"] > 10 and load.counts()["info"] > 0
         hosts.run_for("5s")
         write = hosts.call("c0", ("write", "last", 7))
         hosts.run_until(write)

@@ -10,6 +10,9 @@ def under_faults(example, seed):
     """Run a module of ``examples/servers`` for 40 s with an isolation and two power losses. Return hosts and load."""
     hosts = dl.Hosts(example.programs(), client=example.Client, timeout="3s", seed=seed, network=LAN)
     load = hosts.run(until="12s").workload(clients=2, keys=1, think="400ms", until="40s")
+    hosts.run(until="14.5s")
+    for name in "n1", "n2":
+        hosts.execute(name, ["sync"])  # NATS does not sync the description of a new stream
     hosts.at("15s").isolate("n1").at("21s").heal()
     hosts.at("25s").crash("n2").at("27s").recover("n2").at("30s").crash("n1").at("31s").recover("n1")
     return hosts.run(until="40s"), load

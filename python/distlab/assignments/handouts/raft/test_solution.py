@@ -367,9 +367,7 @@ def test_random_faults(dl_seed):
         consistent="linearizable",
         alike=("term", "commit_index"),
     )
-    with warnings.catch_warnings(
-        action="ignore", category=dl.VacuousWarning
-    ):  # few requests may succeed in a run
+    with warnings.catch_warnings(action="ignore", category=dl.VacuousWarning):  # few requests may succeed in a run
         dl.endure(cluster, until="4s", invariants={**SAFETY, "history": SAFETY_OVER_TIME})
     for call in ("write", "last", 1), ("read", "last"):
         execute(cluster, await_leader(cluster, cluster.nodes), call)
