@@ -150,3 +150,14 @@ def test_a_false_or_unknown_reason_is_rejected(anomaly, reason):
     case.verdict = dl.Verdict(False, case.model, "", 0, 0, case.verdict.history, reason, anomaly, culprits=(3,))
     with pytest.raises(AssertionError):
         verify(case, with_rows(case, reason))
+
+
+def test_a_counterexample_has_one_key_if_several_are_not_linearizable():
+    pieces = [f"{number}," for number in range(20)]
+    calls = [("append", key, piece, None) for piece in pieces for key in "abc"]
+    calls += [("read", key, None, "".join([pieces[1], pieces[0], *pieces[2:]])) for key in "abc"]
+    events = []
+    for number, (*call, result) in enumerate(calls):
+        events += [("call", number, "c0", *call), ("return", number, result)]
+    verdict = dl.History.from_events(events, initial="").check("linearizable")
+    assert {op.key for op in verdict.counterexample} == {"a"}

@@ -80,7 +80,7 @@ pub(super) fn smallest_within(
         Some(still_fails)
     };
     let of_rows = |rows| Cut::of(history, rows).with_sources(writes.as_deref());
-    let start = starts(history, flaw, limits.required).map(&of_rows).find(|cut| try_part(cut) == Some(true));
+    let start = starts(history, flaw, limits).map(&of_rows).find(|cut| try_part(cut) == Some(true));
     let mut cut = start.unwrap_or_else(|| of_rows((0..history.len() as u32).collect()));
     // Reads can be removed in large chunks even where the updates between them must stay.
     let reads = cut.reads();
@@ -109,20 +109,33 @@ pub(super) fn without_each(history: &History) -> Vec<(Vec<u32>, History)> {
 }
 
 /// Returns the rows from which shrinking may start, fewest first: the culprits of the violation, and the
-/// prefix of the history up to the completion of the offending operation and the `required` ones.
+/// prefix of the history up to the completion of the offending operation and the required ones.
+///
+/// Linearizability is local, so for it the operations on the offender's key come before that prefix. The updates of
+/// another key may be removable only all at once, which chunks of rows never achieve.
 fn starts<'a>(
     history: &'a History,
     flaw: &'a Flaw,
-    required: &[u32],
+    limits: &Limits<'_>,
 ) -> impl Iterator<Item = Vec<u32>> + use<'a> {
     let end = flaw.culprits.first().map(|row| history.completed[*row as usize]);
-    let end = end.map(|end| required.iter().map(|row| history.invoked[*row as usize]).fold(end, u32::max));
+    let end =
+        end.map(|end| limits.required.iter().map(|row| history.invoked[*row as usize]).fold(end, u32::max));
     let culprits = end.into_iter().map(move |_| cut::with_dependencies(history, &flaw.culprits));
     let prefix = end.into_iter().map(move |end| {
         let before = (0..history.len() as u32).filter(|row| history.invoked[*row as usize] <= end).collect();
         cut::without_dangling_reads(history, before)
     });
-    culprits.chain(prefix)
+    let key = flaw.culprits.first().filter(|_| limits.keeps_sources).map(|row| history.key[*row as usize]);
+    let of_key = key.into_iter().flat_map({
+        let prefix = prefix.clone();
+        move |key| {
+            let candidates = prefix.clone().chain([(0..history.len() as u32).collect()]);
+            candidates
+                .map(move |rows| rows.into_iter().filter(|row| history.key[*row as usize] == key).collect())
+        }
+    });
+    culprits.chain(of_key).chain(prefix)
 }
 
 /// Removes units (operations or accesses) as long as the rest still fails. Stops early when `fails` returns
