@@ -130,6 +130,7 @@ class Cluster(
     _forks_by_replay: ClassVar[bool] = False  # whether a fork costs as much as the run so far
     _has_long_faults: ClassVar[bool] = False  # whether some random faults must outlast timeouts of several seconds
     _runs_live = True
+    _writes_replays = True  # whether invariant violations get replay code, which for a schedule costs more than the run
     _world_settings: Mapping[str, Any] = {}  # the settings that the world was created with; empty if it was loaded
     _loaded: int = 0  # number of workloads started
     _value_offset: int = 0  # added to the values that workloads write, so that those of earlier live runs do not recur
@@ -709,7 +710,7 @@ class Cluster(
         except InvariantViolation as violation:
             if violation.trace is None:
                 violation.trace = self.trace
-            if violation.replay is None:
+            if violation.replay is None and self._writes_replays:
                 diary = self._run_record()
                 violation.plan, violation.replay = diary.plan, diary.replay
             raise

@@ -132,6 +132,7 @@ class Shrinker:
         self._check_time()
         run = run or self.run
         cluster = run.make(self._seed)
+        cluster._writes_replays = run.check is not None and stop_ns is None  # only the caller's check could read one
         try:
             if traced:
                 cluster._world.set_trace("full")
