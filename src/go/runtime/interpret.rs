@@ -252,7 +252,7 @@ impl Machine {
                     frame.pc += 1;
                     self.heap.spend(enter(program, stack, frames, called(function)));
                 }
-                FrameExit::Flow(flow @ (Flow::Enter(function, at) | Flow::EnterAgain(function, at))) => {
+                FrameExit::Flow(ref flow @ (Flow::Enter(function, at) | Flow::EnterAgain(function, at))) => {
                     frame.pc += u32::from(matches!(flow, Flow::Enter(..)));
                     self.enter_with_handed(cx, stack, frames, called(function), at);
                 }

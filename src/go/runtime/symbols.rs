@@ -151,18 +151,16 @@ impl Symbols {
             Node::Binary(Binary::Multiply | Binary::Divide, a, 1) | Node::Sum(a, 0) | Node::Sum(0, a) => a,
             Node::Binary(Binary::Subtract | Binary::Differ | Binary::Less, a, b) if a == b => 0,
             Node::Binary(Binary::Equal | Binary::LessOrEqual, a, b) if a == b => 1,
-            Node::Binary(
-                op @ (Binary::Less | Binary::LessOrEqual | Binary::Equal | Binary::Differ),
-                a,
-                b,
-            ) if is_symbol(a)
-                && is_symbol(b)
-                && let Some(difference) = self.as_elapsed(Node::Binary(Binary::Subtract, a, b)) =>
-            {
-                let difference = self.add(difference);
-                self.add(Node::Binary(op, difference, 0))
-            }
             _ => {
+                if let Node::Binary(op, a, b) = node
+                    && matches!(op, Binary::Less | Binary::LessOrEqual | Binary::Equal | Binary::Differ)
+                    && is_symbol(a)
+                    && is_symbol(b)
+                    && let Some(difference) = self.as_elapsed(Node::Binary(Binary::Subtract, a, b))
+                {
+                    let difference = self.add(difference);
+                    return self.add(Node::Binary(op, difference, 0));
+                }
                 self.nodes.push(node);
                 PREFIX << INDEX_BITS | (self.nodes.len() - 1) as Word
             }

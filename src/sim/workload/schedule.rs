@@ -59,7 +59,7 @@ impl RateCurve {
     fn check(&self) -> Result<(), Invalid> {
         let Self { times, rates, repeats } = self;
         if times.first() != Some(&0) || !times.is_sorted() || times.len() != rates.len() {
-            let points = format_args!("{} times and {} rates", times.len(), rates.len());
+            let points = format!("{} times and {} rates", times.len(), rates.len());
             return Err(Invalid::new("rate", points, "one rate for each time, in ascending order from 0"));
         }
         if let Some(rate) = rates.iter().find(|rate| !(0.0..=1e9).contains(*rate)) {
@@ -117,7 +117,7 @@ impl RateCurve {
 impl RequestTrace {
     fn check(&self, workload: &Workload) -> Result<(), Invalid> {
         if self.times.is_empty() || !self.times.is_sorted() {
-            let times = format_args!("{} times", self.times.len());
+            let times = format!("{} times", self.times.len());
             return Err(Invalid::new("trace", times, "one time or more, in ascending order"));
         }
         for (name, column, distinct) in [
@@ -127,7 +127,7 @@ impl RequestTrace {
         ] {
             let has_length = column.is_empty() || column.len() == self.times.len();
             if !has_length || column.iter().any(|&index| index as usize >= distinct) {
-                let indices = format_args!("{} indices", column.len());
+                let indices = format!("{} indices", column.len());
                 return Err(Invalid::new(name, indices, "none, or a valid index for each time"));
             }
         }
