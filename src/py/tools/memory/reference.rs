@@ -313,7 +313,12 @@ fn os_error(error: io::Error, path: &std::path::Path) -> PyErr {
         Some(number) => {
             let text = error.to_string();
             let text = text.split(" (os error").next().unwrap_or_default().to_owned();
-            PyOSError::new_err((number, text, path.to_path_buf()))
+            if cfg!(windows) {
+                // Python derives the errno, and so the class, from a Windows code in the fourth argument.
+                PyOSError::new_err((0, text, path.to_path_buf(), number))
+            } else {
+                PyOSError::new_err((number, text, path.to_path_buf()))
+            }
         }
         None => error.into(),
     }
