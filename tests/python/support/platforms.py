@@ -1,0 +1,40 @@
+"""The only two reasons for which a test may skip itself on a platform.
+
+Either distlab refuses the feature there, or the test is about a part of Python that does not exist there. A test that
+merely uses a tool of one platform is rewritten instead. ``package/test_platforms.py`` checks the refusals.
+"""
+
+import pkgutil
+import platform
+import sys
+
+import pytest
+
+WINDOWS = sys.platform == "win32"
+
+SUPPORTED = {
+    "live clusters": not WINDOWS,
+    "processes": not WINDOWS,
+    "grading": not WINDOWS,
+    "the tracer": (sys.platform, platform.machine()) == ("linux", "x86_64"),
+}
+"""The features that distlab refuses on some platform, and whether this platform has them."""
+
+
+def needs(feature):
+    """Return a mark that skips a test where distlab refuses a feature."""
+    return pytest.mark.skipif(not SUPPORTED[feature], reason=f"distlab refuses {feature} on this platform")
+
+
+def exists(name):
+    """Return whether Python has a module or attribute on this platform, such as ``"os.fork"``."""
+    try:
+        pkgutil.resolve_name(name)
+    except (ImportError, AttributeError):
+        return False
+    return True
+
+
+def about(name):
+    """Return a mark for a test of users' code that uses ``name``. It is skipped where no such code can run."""
+    return pytest.mark.skipif(not exists(name), reason=f"Python has no {name} on this platform")
