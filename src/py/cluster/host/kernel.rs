@@ -208,13 +208,20 @@ fn to_pair(address: Address) -> Pair {
     (address.ip, address.port)
 }
 
+/// Returns the number that a real socket of this platform has for an error.
 fn error_number(py: Python<'_>, errno: Errno) -> PyResult<i32> {
     static MODULE: PyOnceLock<Py<PyModule>> = PyOnceLock::new();
-    MODULE
-        .get_or_try_init(py, || py.import("errno").map(Bound::unbind))?
-        .bind(py)
-        .getattr(errno.name())?
-        .extract()
+    let module = MODULE.get_or_try_init(py, || py.import("errno").map(Bound::unbind))?.bind(py);
+    if !cfg!(windows) {
+        return module.getattr(errno.name())?.extract();
+    }
+    let name = match errno {
+        Errno::WouldBlock | Errno::InProgress => "EWOULDBLOCK",
+        Errno::BrokenPipe => "ESHUTDOWN",
+        Errno::BadDescriptor => "ENOTSOCK",
+        _ => errno.name(),
+    };
+    module.getattr(format!("WSA{name}"))?.extract()
 }
 
 /// Returns the exception for an error, of the subclass of `OSError` that Python chooses for its number.
@@ -222,6 +229,9 @@ fn os_error(errno: Errno) -> PyErr {
     static STRERROR: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
     let error = Python::attach(|py| -> PyResult<_> {
         let number = error_number(py, errno)?;
+        if cfg!(windows) {
+            return Ok(PyErr::from_value(py.import("ctypes")?.call_method1("WinError", (number,))?));
+        }
         let text = STRERROR.import(py, "os", "strerror")?.call1((number,))?;
         Ok(PyErr::from_value(py.get_type::<PyOSError>().call1((number, text))?))
     });
