@@ -58,7 +58,10 @@ def collected(values: Iterable[_T], parameter: str) -> list[_T]:
 def _memory_limit() -> int:
     """Return the minimum of the physical memory, the container's limit and the unused address space, in bytes."""
     if sys.platform == "win32":
-        return 1 << 40  # Windows does not overcommit, so an allocation that does not fit raises MemoryError
+        import ctypes
+
+        status = (ctypes.c_uint64 * 8)(64)  # MEMORYSTATUSEX, which starts with its size; ullTotalPhys is the next word
+        return int(status[1]) if ctypes.windll.kernel32.GlobalMemoryStatusEx(status) else sys.maxsize
     import resource
 
     page, address_space = os.sysconf("SC_PAGE_SIZE"), resource.getrlimit(resource.RLIMIT_AS)[0]

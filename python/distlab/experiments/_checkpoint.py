@@ -7,7 +7,9 @@ import json
 import math
 import os
 import re
+import stat
 import sys
+import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -21,7 +23,9 @@ from ..errors.vacuous import warn_at_caller
 from ._keys import is_told_by_text, keys_of, text_key
 from ._rows import Row
 
-if sys.platform != "win32":
+if sys.platform == "win32":
+    import msvcrt
+else:
     import fcntl
 
 FORMAT = "distlab sweep 1"
@@ -237,16 +241,29 @@ def _end_last_line(file: IO[bytes]) -> bytes:
 @contextmanager
 def _locked(file: IO[bytes]) -> Iterator[None]:
     """Keep other sweeps from changing the file, where the file system has locks."""
-    if sys.platform == "win32":
+    with suppress(OSError):
+        _set_lock(file, held=True)
+    try:
         yield
-    else:
+    finally:
         with suppress(OSError):
-            fcntl.flock(file, fcntl.LOCK_EX)
-        try:
-            yield
-        finally:
-            with suppress(OSError):
-                fcntl.flock(file, fcntl.LOCK_UN)
+            _set_lock(file, held=False)
+
+
+def _set_lock(file: IO[bytes], *, held: bool) -> None:
+    """Wait for the exclusive lock of a file that is open for appending, or release it."""
+    if sys.platform != "win32":
+        fcntl.flock(file, fcntl.LOCK_EX if held else fcntl.LOCK_UN)
+    elif stat.S_ISREG(os.fstat(file.fileno()).st_mode):
+        file.seek(1 << 40)  # a lock also blocks readers there, so it covers a byte far beyond the rows
+        while True:
+            try:
+                msvcrt.locking(file.fileno(), msvcrt.LK_NBLCK if held else msvcrt.LK_UNLCK, 1)
+                return
+            except PermissionError:
+                if not held:
+                    raise
+                time.sleep(0.01)  # the blocking mode gives up after ten seconds
 
 
 def _sync_folder(path: Path) -> None:

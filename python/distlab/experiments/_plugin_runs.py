@@ -6,7 +6,6 @@ are of the old style (``hookwrapper=True``), which every version of pluggy suppo
 
 from __future__ import annotations
 
-import signal
 import threading
 import time
 import traceback
@@ -21,6 +20,7 @@ import pytest
 
 from ..cluster.watching import Watcher, watching
 from ..errors import VacuousWarning
+from ._alarm import alarm
 from .fault_run import violated
 
 if TYPE_CHECKING:
@@ -240,8 +240,8 @@ def _kind(error: BaseException) -> tuple[str, str]:
 
 
 def can_interrupt() -> bool:
-    """Return whether a time limit can be applied here. It needs ``SIGALRM``, which only the main thread receives."""
-    return hasattr(signal, "SIGALRM") and threading.current_thread() is threading.main_thread()
+    """Return whether a time limit can be applied here. It needs a signal, which only the main thread receives."""
+    return threading.current_thread() is threading.main_thread()
 
 
 @contextmanager
@@ -251,14 +251,9 @@ def _time_limit(run: Run | None) -> Iterator[None]:
         yield
         return
 
-    def interrupt(*_: object) -> None:
+    def interrupt() -> None:
         run.was_interrupted = True
         pytest.fail("the run with a smaller fault plan did not end", pytrace=False)
 
-    handler = signal.signal(signal.SIGALRM, interrupt)
-    timer = signal.setitimer(signal.ITIMER_REAL, run.limit_seconds, 0.2)  # repeats, because a subtest catches it
-    try:
+    with alarm(interrupt, run.limit_seconds, every_seconds=0.2):  # repeats, because a subtest catches it
         yield
-    finally:
-        signal.setitimer(signal.ITIMER_REAL, *timer)
-        signal.signal(signal.SIGALRM, signal.SIG_DFL if handler is None else handler)
