@@ -14,13 +14,13 @@ class MissingExtra(DistlabError, ImportError):
     Attributes
     ----------
     extra : str
-        The extra of distlab that installs it: ``pip install 'distlab[extra]'``.
+        The extra of distlab that installs it: ``pip install "distlab[extra]"``.
 
     Examples
     --------
     >>> import distlab as dl
     >>> str(dl.plot.MissingExtra("matplotlib", "plot"))
-    "this needs matplotlib: pip install 'distlab[plot]'"
+    'this needs matplotlib: pip install "distlab[plot]"'
     """
 
     __module__ = "distlab.plot"
@@ -31,7 +31,7 @@ class MissingExtra(DistlabError, ImportError):
         self.extra = extra
 
     def __str__(self) -> str:
-        return f"this needs {self.package}: pip install 'distlab[{self.extra}]'"
+        return f'this needs {self.package}: pip install "distlab[{self.extra}]"'
 
 
 def optional(module: str, extra: str) -> Any:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shlex
 from collections.abc import Iterable
 
@@ -20,15 +21,29 @@ def printable(text: str) -> str:
     return text.translate({ord(it): ascii(it)[1:-1] for it in set(text) if not it.isprintable() and it not in "\n\t"})
 
 
-def shell_command(words: Iterable[str]) -> str:
-    r"""Join words into one printable line that a shell splits into the same words.
+def shell_command(words: Iterable[str], *, windows: bool = os.name == "nt") -> str:
+    r"""Join words into one printable line that a shell splits into the same words. On Windows, that is cmd.exe.
 
     Examples
     --------
-    >>> print(shell_command(["ls", "my node", "it's\nlong"]))
+    >>> print(shell_command(["ls", "my node", "it's\nlong"], windows=False))
     ls 'my node' $'it\'s\nlong'
+    >>> print(shell_command(["pytest", "-x", "test.py::test[R+W>N]"], windows=True))
+    pytest -x "test.py::test[R+W>N]"
     """
+    if windows:
+        return " ".join(map(_quoted_for_cmd, words))
     return " ".join(shlex.quote(word) if word.isprintable() else f"$'{''.join(map(_escaped, word))}'" for word in words)
+
+
+def _quoted_for_cmd(word: str) -> str:
+    """Quote a word for cmd.exe, which has no single quotes, and for the C runtime, which splits the line."""
+    if re.fullmatch(r"[\w+=:./\\-]+", word):
+        return word
+    word = printable(word).replace("\n", r"\n")  # cmd.exe has no way to write a control character
+    # %NAME% is expanded even within quotes, where ^ escapes nothing.
+    parts = word.split("%") if word.count("%") > 1 else [word]
+    return "^%".join('"' + re.sub(r'(\\+)(?="|$)', r"\1\1", part).replace('"', '""') + '"' for part in parts)
 
 
 def _escaped(character: str) -> str:

@@ -256,7 +256,7 @@ def plain_numbers(values: Any) -> Any:
 
 
 def moments(value: Any, parameter: str) -> tuple[float, float]:
-    """Return the mean (s) and the mean square (s²) of a distribution or a duration. Both can be infinite."""
+    """Return the mean (s) and the mean square (s^2) of a distribution or a duration. Both can be infinite."""
     mean, square = _moments_ns(distribution(value, parameter))
     return mean / units.SECOND, square / units.SECOND**2
 

@@ -65,7 +65,7 @@ def seconds(nanos: int) -> float:
 
 
 def duration_text(time: float) -> str:
-    """Format a duration in seconds with three significant digits and no exponent, in s, ms, µs or ns.
+    """Format a duration in seconds with three significant digits and no exponent, in s, ms, us or ns.
 
     Examples
     --------
@@ -74,7 +74,7 @@ def duration_text(time: float) -> str:
     """
     if time >= 999.5:
         return f"{time:,.0f} s"
-    for unit, scale in (("s", 1.0), ("ms", 1e-3), ("µs", 1e-6), ("ns", 1e-9)):
+    for unit, scale in (("s", 1.0), ("ms", 1e-3), ("us", 1e-6), ("ns", 1e-9)):
         if abs(time) >= 0.9995 * scale:
             return f"{time / scale:.3g} {unit}"
     return f"{time:.0f} s"

@@ -733,7 +733,7 @@ class History(Savable):
         HistoryError
             If a read returned a value that no write explains, so that the writes it saw are not known.
         OutOfMemory
-            If a key has too many operations: n of them take about n² bits.
+            If a key has too many operations: n of them take about n^2 bits.
 
         Examples
         --------

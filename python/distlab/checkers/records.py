@@ -36,7 +36,7 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
 
     An unanswered request of a cluster takes at least as long as it has waited. If counting those waits gives a higher
     quantile, median, mean or maximum, that lower bound is the result, also through numpy, and ``repr`` marks it with
-    ``≥``. So an outage is not hidden. ``min``, ``sum``, ``std`` and ``var`` count only responses.
+    ``>=``. So an outage is not hidden. ``min``, ``sum``, ``std`` and ``var`` count only responses.
 
     Attributes
     ----------
@@ -228,7 +228,7 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
         waiting = f", {self.unanswered} unanswered" if self.unanswered else ""
         found, of_responses = self.quantile([0.5, 0.99]), Latency(self.values).quantile([0.5, 0.99])
         shown = [
-            f"{name} {'' if value == plain else '≥ '}{units.duration_text(value)}"
+            f"{name} {'' if value == plain else '>= '}{units.duration_text(value)}"
             for name, value, plain in zip(("p50", "p99"), found, of_responses, strict=True)
             if not np.isnan(value)
         ]

@@ -25,5 +25,5 @@ def main(arguments: Sequence[str]) -> int:
     for name in kept:
         show(f"kept {options.folder / name}, which differs from the handout; move it away to get the original")
     show(f"read {options.folder / 'README.md'}, and edit {catalog.SOLUTION}")
-    show("to test it: pip install 'distlab[assignments]', then run pytest in that folder")
+    show('to test it: pip install "distlab[assignments]", then run pytest in that folder')
     return 0

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import codecs
+import io
 import os
 import signal
 import sys
@@ -11,7 +13,7 @@ from importlib import import_module
 
 import distlab
 
-from ..errors import ParameterError, ParameterTypeError
+from ..errors import LiveError, ParameterError, ParameterTypeError
 from .status import Interrupted, Status, interrupt_on_signals
 from .terminal import show, show_error
 
@@ -29,8 +31,10 @@ COMMANDS = {
 
 
 def script() -> int:
-    """Run the command line of this process. Unlike :func:`main`, this sets signal handlers and the environment."""
+    """Run the command line of this process. Unlike :func:`main`, this sets up signals, output and the environment."""
     interrupt_on_signals()
+    if isinstance(sys.stdout, io.TextIOWrapper) and codecs.lookup(sys.stdout.encoding).name != "utf-8":
+        sys.stdout.reconfigure(errors="backslashreplace")  # a path may have characters that the encoding lacks
     arguments = _with_command(sys.argv[1:])
     if arguments[0] == "demo":
         os.environ.setdefault("MPLBACKEND", "agg")  # plots go to files, so no window is needed
@@ -50,7 +54,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         return 128 + (interrupt.number if isinstance(interrupt, Interrupted) else signal.SIGINT)
     except SystemExit:
         raise
-    except OSError as error:
+    except (OSError, LiveError) as error:
         show_error(f"distlab: {error}")
         return Status.ERROR
     except BaseException:  # Python would exit with 1, which means "invalid". A Rust panic is no Exception.

@@ -5,12 +5,13 @@ from __future__ import annotations
 import hashlib
 import itertools
 import os
-import shlex
 from collections.abc import Iterator, Sequence
 from numbers import Integral
 from pathlib import Path
 
 import pytest
+
+from .._printable import shell_command
 
 PROJECT_FILES = (
     "pytest.toml",
@@ -97,11 +98,4 @@ def _stable_name(item: pytest.Item) -> str:
 def command(item: pytest.Item, seed: int) -> str:
     """Return the report line with the command that runs a test with this seed."""
     name = name_from(item.config.invocation_params.dir, item)
-    return f"reproduce: pytest {quoted(name, windows=os.name == 'nt')} --dl-seed={seed:#x}"
-
-
-def quoted(argument: str, *, windows: bool) -> str:
-    """Quote an argument for a shell. ``cmd.exe`` has no single quotes, and reads ``""`` as a quote within quotes."""
-    if not windows:
-        return shlex.quote(argument)
-    return '"' + argument.replace('"', '""') + '"'
+    return "reproduce: " + shell_command(["pytest", name, f"--dl-seed={seed:#x}"])

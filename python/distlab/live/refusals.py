@@ -29,7 +29,7 @@ def require_startable(cluster: Cluster) -> None:
     """Raise :class:`LiveError` unless a live cluster can continue everything that was done to a simulation."""
     world, calls = cluster._world, [it.name for it in cluster._recorded_calls]
     if sys.platform == "win32":
-        raise LiveError("live clusters need Linux or macOS")
+        raise LiveError("live clusters need Linux or macOS; on Windows, use WSL")
     system = next(it for it in type(cluster).__mro__ if it.__module__.partition(".")[0] == "distlab")
     if not vars(system).get("_runs_live"):
         supported = "Raft, Paxos, Chain, PrimaryBackup, Dynamo, Pbft and Cluster.of"

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import argparse
-import shlex
 from collections.abc import Sequence
 from pathlib import Path
 
+from .._printable import shell_command
 from .._saved import write_whole
 
 __all__ = ["copy"]
@@ -70,5 +70,6 @@ def main(arguments: Sequence[str] | None = None) -> int:
     print(f"{len(copied)} notebooks are in {options.folder}")
     for path in kept:
         print(f"  {path.name} was changed there and is kept; --force overwrites it")
-    print(f"to open them: pip install 'distlab[lab]', then jupyter lab {shlex.quote(str(options.folder))}")
+    jupyter = shell_command(["jupyter", "lab", str(options.folder)])
+    print(f'to open them: pip install "distlab[lab]", then {jupyter}')
     return 0

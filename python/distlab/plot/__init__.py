@@ -7,7 +7,7 @@ distinguishable for colour-blind readers and in print.
 A function that takes a trace, a history or a workload also takes the cluster. A plot that has nothing to draw raises an
 error, or writes the reason on its axes and issues a :class:`distlab.VacuousWarning`.
 
-matplotlib is imported by the first call that draws. Install it with ``pip install 'distlab[plot]'``.
+matplotlib is imported by the first call that draws. Install it with ``pip install "distlab[plot]"``.
 
 - :func:`latency_cdf`, :func:`latency_steps`, :func:`latency_series`, :func:`throughput`: latency and throughput of
   client operations;

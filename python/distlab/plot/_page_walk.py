@@ -35,7 +35,7 @@ def page_walk(translation: Any, ax: Axes | None = None) -> Axes:
     >>> table.map(0x00401000, frame=0x345)
     >>> ax = table.translate(0x00401678).plot()
     >>> ax.get_title(loc="left")
-    'read 0x401678 → 0x345678'
+    'read 0x401678 ... 0x345678'
     """
     from ..memory import Translation
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import sys
 from collections.abc import Mapping, Sequence
 from numbers import Integral
 from pathlib import Path
@@ -14,7 +15,7 @@ import numpy as np
 
 from .. import units
 from .._core import Router
-from ..errors import ParameterError, ParameterTypeError
+from ..errors import LiveError, ParameterError, ParameterTypeError
 from .command import Command, resolve_command
 from .workload import Settings
 
@@ -27,8 +28,8 @@ SERVICES = ("lin-kv", "lin-tso", "seq-kv", "lww-kv")
 def check_arguments(command: Command, nodes: int | Sequence[str], clock: str, workload_name: str, **flags: Any) -> None:
     """Raise the error that ``Processes`` or its ``workload`` would raise for these arguments, but start nothing."""
     Settings.of(workload_name, flags, len(checked_nodes(nodes)))
-    resolve_command(command)
     checked_clock(clock)
+    resolve_command(command)
 
 
 def checked_nodes(nodes: int | Sequence[str]) -> list[str]:
@@ -48,6 +49,8 @@ def checked_nodes(nodes: int | Sequence[str]) -> list[str]:
 
 def checked_clock(clock: str) -> str:
     """Return the name of a clock that works on this machine."""
+    if sys.platform == "win32":
+        raise LiveError("processes need Linux or macOS; on Windows, use WSL")
     if units.choice(clock, "clock", ("real", "virtual")) == "virtual" and (problem := Router.virtual_clock_problem()):
         raise ParameterError("clock", clock, "'real'", f"'virtual' is not available here: {problem}")
     return clock

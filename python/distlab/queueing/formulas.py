@@ -68,7 +68,7 @@ def mmc(rate: ArrayLike, work: Duration | Exponential, servers: ArrayLike) -> Pr
 def mg1(rate: ArrayLike, work: Any, discipline: str = "fifo") -> Prediction:
     """Return the prediction for one server with any distribution of work (M/G/1).
 
-    The mean wait is ``rate * E[work²] / (2 * (1 - utilization))``, the Pollaczek-Khinchine formula. Under processor
+    The mean wait is ``rate * E[work^2] / (2 * (1 - utilization))``, the Pollaczek-Khinchine formula. Under processor
     sharing, the mean latency is that of :func:`mm1` for every distribution.
 
     Parameters

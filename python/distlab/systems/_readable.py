@@ -20,7 +20,7 @@ MAX_LINES = 60
 def short(value: Any, limit: int = MAX_TEXT) -> str:
     """Return a value as text of limited length. A text that is cut ends in a checksum, to tell it from others."""
     text = "{" + ", ".join(sorted(map(repr, value))) + "}" if isinstance(value, Set) else repr(value)
-    return text if len(text) <= limit else f"{text[: limit - 6]}…#{zlib.crc32(text.encode()) % 2**16:04x}"
+    return text if len(text) <= limit else f"{text[: limit - 8]}...#{zlib.crc32(text.encode()) % 2**16:04x}"
 
 
 def ballot_text(ballot: tuple[int, str | None] | None) -> str:

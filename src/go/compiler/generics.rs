@@ -148,7 +148,7 @@ impl<'a> Compiler<'a> {
             return error(
                 at,
                 format!(
-                    "in call to {callee}, inferring {name} is not supported here; write the type arguments: {callee}[…]"
+                    "in call to {callee}, inferring {name} is not supported here; write the type arguments: {callee}[...]"
                 ),
             );
         }

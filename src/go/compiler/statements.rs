@@ -332,8 +332,10 @@ impl Compiler<'_> {
         let place = self.target(target)?;
         let old = self.read(&place)?;
         let given = value.map_or(Ok(Value::constant(UNTYPED_INT, Constant::int(1))), |it| self.expr(it))?;
-        let (of, whole) =
-            (old.of, Expr { kind: Kind::Name(format!("{} {operator}= …", show(target)).into()), ..*target });
+        let (of, whole) = (
+            old.of,
+            Expr { kind: Kind::Name(format!("{} {operator}= ...", show(target)).into()), ..*target },
+        );
         let new = self.apply_binary(operator, (old, target), (given, value.unwrap_or(target)), &whole)?;
         let new = self.coerce(new, of, target, "assignment")?;
         self.write(&place, &new)

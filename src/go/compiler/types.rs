@@ -240,7 +240,7 @@ impl Types {
     /// Declares a named type. [`Self::define`] sets its underlying type later.
     pub(crate) fn declare(&mut self, name: String, full: String) -> Ty {
         let [name, full] = [name, full].map(|it| match it.char_indices().nth(MAX_NAME_LENGTH) {
-            Some((end, _)) => format!("{}…", &it[..end]),
+            Some((end, _)) => format!("{}...", &it[..end]),
             None => it,
         });
         self.entries.push(TypeInfo { name, full, form: Form::Unknown, named: true, size: None });

@@ -98,7 +98,7 @@ def test_statistics_count_the_waits_of_unanswered_requests():
     assert [latency.mean(), np.mean(latency), latency.max(), np.max(latency)] == pytest.approx(
         [waited.mean()] * 2 + [5] * 2
     )
-    assert repr(latency) == "<Latency of 100 responses to 400 requests, 300 unanswered: p50 ≥ 3 s, p99 ≥ 4.96 s>"
+    assert repr(latency) == "<Latency of 100 responses to 400 requests, 300 unanswered: p50 >= 3 s, p99 >= 4.96 s>"
     assert repr(load.history.latency) == repr(pickle.loads(pickle.dumps(latency))) == repr(latency)
     assert latency.only("ok").p99 < 0.01 and latency.only("info").p50 > 3
 
@@ -107,7 +107,7 @@ def test_requests_that_were_just_sent_lower_no_statistic():
     raft = dl.Raft(3, seed=1)
     load = raft.workload(rate=2_000, start="1s")
     latency = raft.run(until="1.05s") and load.latency
-    assert latency.unanswered > 3 and "≥" not in repr(latency)
+    assert latency.unanswered > 3 and ">=" not in repr(latency)
     assert (latency.p50, latency.mean()) == (latency.only("ok").p50, latency.only("ok").mean())
 
 
@@ -116,7 +116,7 @@ def test_a_cluster_that_never_answered_has_a_lower_bound():
     load = raft.workload(limit=1)
     assert repr(load.latency) == "<Latency of 0 responses to 0 requests>" and math.isnan(load.latency.p99)
     raft.run(until="2s")
-    assert repr(load.latency) == "<Latency of 0 responses to 1 requests, 1 unanswered: p50 ≥ 2 s, p99 ≥ 2 s>"
+    assert repr(load.latency) == "<Latency of 0 responses to 1 requests, 1 unanswered: p50 >= 2 s, p99 >= 2 s>"
 
 
 def summary_of_outage(down, seed):
@@ -131,7 +131,7 @@ def test_a_sweep_shows_the_dead_cluster():
 
 @pytest.mark.parametrize(
     ("seconds", "text"),
-    [(9.514, "9.51 s"), (0.9996, "1 s"), (2e-5, "20 µs"), (3e-9, "3 ns"), (7_200, "7,200 s"), (0, "0 s")],
+    [(9.514, "9.51 s"), (0.9996, "1 s"), (2e-5, "20 us"), (3e-9, "3 ns"), (7_200, "7,200 s"), (0, "0 s")],
 )
 def test_a_latency_is_shown_in_a_fitting_unit(seconds, text):
     assert repr(dl.Latency(np.array([seconds]))).endswith(f"p50 {text}, p99 {text}>")

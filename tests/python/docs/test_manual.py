@@ -70,7 +70,7 @@ def test_no_guide_has_more_than_2500_words():
 
 
 def test_only_the_installation_page_names_distlab_to_pip():
-    """No package index has distlab, so ``pip install 'distlab[plot]'`` needs the explanation that is given there."""
+    """No package index has distlab, so ``pip install "distlab[plot]"`` needs the explanation that is given there."""
     naming = [it.name for it in PAGES if re.search(r"pip install ['\"]?distlab", it.read_text(encoding="utf-8"))]
     assert naming == ["installation.md"]
 

@@ -28,5 +28,5 @@ def test_without_matplotlib_the_report_names_the_missing_extra(tmp_path, capsys,
     assert demo.main(["--out", str(tmp_path / "out")]) == 0
     report = capsys.readouterr().out
     assert "the history is linearizable" in report
-    assert report.endswith("plots:\n  this needs matplotlib: pip install 'distlab[plot]'\n")
+    assert report.endswith('plots:\n  this needs matplotlib: pip install "distlab[plot]"\n')
     assert not (tmp_path / "out").exists()

@@ -32,5 +32,5 @@ def test_a_missing_package_names_its_extra(package, extra, use, monkeypatch):
     monkeypatch.setitem(sys.modules, package, None)
     with pytest.raises(dl.plot.MissingExtra) as missing:
         use()
-    assert str(missing.value) == f"this needs {package}: pip install 'distlab[{extra}]'"
+    assert str(missing.value) == f'this needs {package}: pip install "distlab[{extra}]"'
     assert [it for it in EXTRAS[extra] if it.startswith(package)]

@@ -399,7 +399,7 @@ except dl.DistlabError as error:
     print(error)
 """
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
-    assert done.stdout.strip() == "this needs matplotlib: pip install 'distlab[plot]'"
+    assert done.stdout.strip() == 'this needs matplotlib: pip install "distlab[plot]"'
 
 
 def test_columns_may_be_those_of_an_object():

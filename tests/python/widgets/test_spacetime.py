@@ -253,7 +253,7 @@ def test_cuts_and_chains_are_those_of_the_core():
 def test_without_anywidget_it_is_a_page_in_a_frame(monkeypatch):
     monkeypatch.setitem(sys.modules, "anywidget", None)
     found = dl.spacetime(raft(), height=300)
-    with pytest.raises(dl.plot.MissingExtra, match=re.escape("pip install 'distlab[widgets]'")):
+    with pytest.raises(dl.plot.MissingExtra, match=re.escape('pip install "distlab[widgets]"')):
         found.widget()
     shown = found._repr_mimebundle_()
     assert shown["text/plain"] == repr(found)

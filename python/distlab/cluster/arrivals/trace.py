@@ -43,7 +43,7 @@ class RequestTrace(Savable):
     times : array_like
         The arrival times: numbers, durations such as ``"150ms"``, timedeltas, dates (objects, text in ISO 8601, or
         ``"17/May/2015:10:05:03 +0000"``), or times of day such as ``"12:00:00.250"``. Dates in text and Unix timestamps
-        in floats are exact to 1 µs.
+        in floats are exact to a microsecond.
     keys : array_like, optional
         The key of each request. Integers become text.
     kinds : array_like, optional

@@ -113,7 +113,7 @@ impl<'a> Tally<'a> {
             match values.len() {
                 0 => format!("0 {outcome}"),
                 count @ ..=MAX_LISTED => format!("{count} {outcome} ({})", listed.join(", ")),
-                count => format!("{count} {outcome} ({}, …)", listed.join(", ")),
+                count => format!("{count} {outcome} ({}, ...)", listed.join(", ")),
             }
         };
         format!(

@@ -205,5 +205,5 @@ fn truncate(text: String) -> String {
         return text;
     }
     let end: String = text.chars().skip(length - MAX_STATE_CHARS).collect();
-    format!("…{end}")
+    format!("...{end}")
 }

@@ -160,7 +160,7 @@ fn not_nested(history: &History, elements: &[Element], group: &[u32]) -> Flaw {
         .max_by_key(|at| (is_pop(culprits[*at]), history.completed[culprits[*at] as usize]));
     culprits[..=offender.unwrap_or(0)].rotate_right(1);
     let some = names.iter().take(6).cloned().collect::<Vec<_>>().join(", ");
-    let more = if names.len() > 6 { ", …" } else { "" };
+    let more = if names.len() > 6 { ", ..." } else { "" };
     Flaw {
         anomaly: String::from("not last in, first out"),
         reason: format!(

@@ -41,7 +41,7 @@ pub fn cycle(history: &History, sessions: &Sessions, cycle: &[(u32, u32, Reason)
     });
     let order: Vec<_> = edges.iter().take(MAX_LISTED).map(|edge| with_process(history, edge.from)).collect();
     let back = edges.first().map(|edge| with_process(history, edge.from)).unwrap_or_default();
-    let gap = if edges.len() > MAX_LISTED { " … before " } else { " before " };
+    let gap = if edges.len() > MAX_LISTED { " ... before " } else { " before " };
     Flaw {
         anomaly: String::from("cycle"),
         reason: format!(

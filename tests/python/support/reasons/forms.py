@@ -74,7 +74,7 @@ def _parse(case, slot, text):
     if slot == "&":
         return cited(case, text)
     if slot == "$":
-        return json.loads(text.replace("…", '"…"'))
+        return json.loads(text.replace("...", '"..."'))
     return case.ops[int(text)] if slot == "@" else text
 
 

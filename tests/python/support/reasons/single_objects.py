@@ -164,7 +164,7 @@ def states(case, op, name, text):
         ops = [other for other in ops if not is_unobserved(case, other)]
     match = re.fullmatch(r"only have been (.*)|have been (.*), among others", text)
     possible = {with_rows(case, show(case, state, op.key)) for state in states_before(case, ops, op)}
-    listed = [state.removeprefix("…") for state in (match[1] or match[2]).split(" or ")]
+    listed = [state.removeprefix("...") for state in (match[1] or match[2]).split(" or ")]
     if case.spec == "set":
         listed = [json.dumps(sorted(json.loads(state))) for state in listed]
     assert match[2] or all(state.endswith(tuple(listed)) for state in possible), possible
@@ -293,8 +293,8 @@ def out_of_order(case, first, second, take, late=None):
     "not last in, first out",
 )
 def not_nested(case, text):
-    items = [int(item) for item in text.removesuffix(", …").split(", ")]
-    if text.endswith("…"):
+    items = [int(item) for item in text.removesuffix(", ...").split(", ")]
+    if text.endswith("..."):
         pushed = [op.argument for op in case.ops if op.kind == "push" and op.row in case.verdict.culprits]
         assert set(items) < set(pushed)
         items = pushed

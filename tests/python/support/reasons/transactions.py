@@ -23,7 +23,7 @@ def read_of(txn, key, shown):
     """Return the values that a transaction read and that are shown in this way. There must be some."""
 
     def matches(value):
-        if isinstance(shown, list) and shown[:1] == ["…"]:
+        if isinstance(shown, list) and shown[:1] == ["..."]:
             return len(value) >= len(shown) and value[1 - len(shown) :] == shown[1:]
         return value == shown
 

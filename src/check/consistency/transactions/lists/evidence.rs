@@ -53,5 +53,5 @@ pub(super) fn show_list(history: &History, list: &[u32]) -> String {
     const SHOWN: usize = 4;
     let skipped = list.len().saturating_sub(SHOWN);
     let shown: Vec<String> = list[skipped..].iter().map(|it| history.show(*it)).collect();
-    format!("[{}{}]", if skipped > 0 { "…, " } else { "" }, shown.join(", "))
+    format!("[{}{}]", if skipped > 0 { "..., " } else { "" }, shown.join(", "))
 }

@@ -353,7 +353,7 @@ pub(super) fn refuted(
     let some: Vec<String> = culprits.iter().take(8).map(|row| history.transaction_name(*row)).collect();
     // The violation is complete when the last of them commits.
     culprits.sort_by_key(|row| Reverse(history.completed[*row as usize].wrapping_add(1)));
-    let more = if culprits.len() > some.len() { ", …" } else { "" };
+    let more = if culprits.len() > some.len() { ", ..." } else { "" };
     let reason = format!(
         "No order of the writes of {}{more} explains the reads: every order leads to a cycle that \
          {model} forbids.",
