@@ -1,7 +1,7 @@
 # `make help` lists the targets. Python packages are installed into .venv, and Rust builds into target/.
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help demo test test-all test-rust test-python lint lint-rust lint-python verify ci fix lab servers notebooks pictures site docs api wheel bench clean
+.PHONY: help demo test test-all test-rust test-python lint lint-rust lint-python verify verify-rest platforms fix lab servers notebooks pictures site docs api wheel bench clean
 
 PYTHON ?= python3
 # The Cargo profile of the native module and of the Rust tests. After an edit, PROFILE=dev rebuilds fastest.
@@ -44,7 +44,7 @@ test: test-rust test-python ## test every area, in Rust and Python, with few see
 test-all: export DISTLAB_TESTS := all
 # Slow tests are neighbours, so an idle worker takes some from the queue of a busy one.
 test-all: PYTEST_FLAGS := --dist=worksteal --durations=30
-test-all: .venv/extra-dev .venv/extra-test-all .venv/native-packages servers test-rust test-python docs ## add thousands of seeds, all notebooks, real servers, editors, and the lowest and newest versions
+test-all: .venv/extra-dev .venv/extra-test-all .venv/native-packages servers test-rust test-python docs platforms ## add thousands of seeds, all notebooks, real servers, editors, other platforms, and the lowest and newest versions
 	$(BIN)/python .ci/versions
 
 test-rust: $(CORE)
@@ -68,16 +68,19 @@ lint-rust: $(CORE)
 	$(FORMAT_RUST) --check
 	$(RUSTC_MEMORY) cargo clippy $(CARGO_FLAGS) --workspace --all-targets --features python -- -D warnings
 
+# Some tests of `make test` skip themselves without the extra `dev`.
+verify: .venv/extra-dev test verify-rest ## run make test, the tests that it leaves out, the linters, and a test of the wheel, as CI does
+
 # The wheel comes first, because after clippy Cargo would compile the bindings again. The checks of Python code use one
 # core, so they run beside those of Rust code.
-verify: $(CORE) ## run make test with all options, the linters, and a test of the wheel; changes no tracked file
+verify-rest: export DISTLAB_TESTS := rest
+verify-rest: $(CORE) .venv/extra-dev
 	.ci/wheel --quick $(PROFILE)
-	{ $(MAKE) lint-python api && .ci/browser; } & $(MAKE) lint-rust test-rust; status=$$?; wait $$! && exit $$status
+	$(MAKE) lint-python api & $(MAKE) lint-rust test-rust; status=$$?; wait $$! && exit $$status
 	$(MAKE) test-python
 
-ci: ## run the checks of CI: make test, the linters, a test of the wheel, and all tests of compatibility
-	DISTLAB_TESTS=quick $(MAKE) verify
-	$(BIN)/python -m pytest tests/python/package/test_released.py tests/python/saving/test_resaving.py
+platforms: $(CORE) ## check the oldest Rust, macOS and Linux on arm64, build for Windows, and run tests under Wine
+	$(RUSTC_MEMORY) .ci/platforms
 
 fix: $(CORE) .venv/extra-dev ## format the code, and apply the linters' fixes
 	$(FORMAT_RUST)
@@ -112,7 +115,7 @@ bench: $(CORE) .venv/extra-dev servers wheel ## run all benchmarks; those in Pyt
 	PYTHONPATH=.venv/measured $(BIN)/python benches/servers.py
 
 clean: ## remove everything that was built or installed
-	rm -rf .venv target out dist LICENSE-THIRD-PARTY python/distlab/_core.*.so
+	rm -rf .venv target out dist LICENSE-THIRD-PARTY python/distlab/_core.*.so python/distlab/_core.pyd
 
 $(BIN)/maturin:
 	@echo '==> distlab is compiled from source, which takes a few minutes the first time.'

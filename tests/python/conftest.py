@@ -8,7 +8,7 @@ import hypothesis
 import pytest
 
 from support import servers
-from support.tiers import FULL, QUICK, TIER, sample
+from support.tiers import FULL, QUICK, REST, TIER, sample
 
 LEFT_OUT = pytest.StashKey[int]()
 
@@ -30,8 +30,8 @@ hypothesis.settings.load_profile("untimed")
 
 
 def pytest_configure():
-    if TIER and not (FULL or QUICK):
-        raise pytest.UsageError(f"DISTLAB_TESTS={TIER!r}: expected 'quick', 'all', or no value for the default tier")
+    if TIER and not (FULL or QUICK or REST):
+        raise pytest.UsageError(f"DISTLAB_TESTS={TIER!r}: expected 'quick', 'rest', 'all', or no value")
 
 
 @pytest.hookimpl(wrapper=True)
@@ -70,8 +70,10 @@ def pytest_collection_modifyitems(config, items):
     if FULL or "slow" in config.option.markexpr:
         return
     left_out = {it: None for it in items if it.get_closest_marker("slow") and not is_named(it)}
-    if QUICK:
-        left_out |= dict.fromkeys(repetitions([it for it in items if it not in left_out]))
+    if QUICK or REST:
+        default = [it for it in items if it not in left_out]
+        rest = set(repetitions(default))
+        left_out |= {it: None for it in default if (it in rest) != REST}
     items[:] = [it for it in items if it not in left_out]
     config.hook.pytest_deselected(items=list(left_out))
     config.stash[LEFT_OUT] = len(left_out)
@@ -85,6 +87,6 @@ def pytest_testnodedown(node):
 
 
 def pytest_terminal_summary(terminalreporter, config):
-    if count := config.stash.get(LEFT_OUT, 0):
+    if not REST and (count := config.stash.get(LEFT_OUT, 0)):
         advice = "`make verify` runs most of them" if QUICK else "DISTLAB_TESTS=all runs them, and more seeds"
         terminalreporter.write_line(f"slow or repeated tests left out: {count}; {advice}")

@@ -102,6 +102,21 @@ def test_forks_and_saves_continue_identically(program, tmp_path):
     assert pickle.loads(pickle.dumps(run)).output == run.output
 
 
+def test_a_save_keeps_every_kind_of_value_that_a_function_has_received():
+    values = [None, -1, 2**62 - 1, -(2**62), "x" * 300, (1, 2)]
+
+    def program(go):
+        channel, received = go.channel(1), []
+        for value in values:
+            yield channel.send(value)
+            received.append((yield channel.recv()))
+        yield go.sleep("2s")
+        yield go.print(repr(received))
+
+    saved = dl.Goroutines(program).run("1s").save()
+    assert dl.Goroutines.load_from(saved, program).run().output == f"{values}\n"
+
+
 def test_a_loaded_program_still_has_its_warnings():
     program = "func main() { x := 1 }"
     run = dl.Goroutines(program).run()

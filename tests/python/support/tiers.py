@@ -1,4 +1,7 @@
-"""The test tiers, which ``DISTLAB_TESTS`` selects: ``quick`` (make test), the default (make verify) and ``all``."""
+"""The test tiers, which ``DISTLAB_TESTS`` selects: ``quick`` (make test), the default (make verify) and ``all``.
+
+``rest`` is the default tier without the tests of ``quick``.
+"""
 
 import math
 import os
@@ -8,6 +11,7 @@ import pytest
 TIER = os.environ.get("DISTLAB_TESTS", "")
 FULL = TIER == "all"
 QUICK = TIER == "quick"
+REST = TIER == "rest"
 
 
 def sample(cases):

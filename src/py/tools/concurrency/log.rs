@@ -102,30 +102,3 @@ fn chunk<const N: usize>(rest: &mut &[u8]) -> Option<[u8; N]> {
     *rest = others;
     Some(*first)
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn entries_round_trip() {
-        let values = [
-            HostValue::Nothing,
-            HostValue::Int(-1),
-            HostValue::Int(i64::MAX >> 1),
-            HostValue::Data([1, 2, 3].as_slice().into()),
-        ];
-        let mut log = Log::default();
-        for (at, value) in values.iter().enumerate() {
-            let answer = Response { value: value.clone(), number: at as i64 * 100 };
-            log.push(at as u32 * 1_000, (at == 0).then_some(7), &answer, at as u8);
-        }
-        let found: Vec<Entry> = log.entries().collect();
-        assert_eq!(found.len(), values.len());
-        for (at, entry) in found.iter().enumerate() {
-            assert_eq!((entry.number, entry.check), (at as u32 * 1_000, at as u8));
-            assert_eq!(entry.key, (at == 0).then_some(7));
-            assert_eq!(entry.answer, Response { value: values[at].clone(), number: at as i64 * 100 });
-        }
-    }
-}
