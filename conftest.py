@@ -2,7 +2,7 @@
 
 An example may omit a result that only leads to further calls, such as the cluster that ``raft.crash("n0")`` returns,
 and the ``True`` of ``run_until``. Any other value must be shown, and an output that is shown is compared as usual.
-The pages that run real servers are slow tests.
+The pages that run real servers are slow tests, and tests of features that a platform refuses are left out.
 """
 
 from __future__ import annotations
@@ -12,15 +12,33 @@ import doctest
 import re
 import sys
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
+
+from support.platforms import NEEDED_BY, SUPPORTED, needs
 
 SERVER_PAGES = {"real-servers.md": (["redis-server", "redis-cli"], ["redis"])}
 """The pages that run real servers, each with the programs and the modules that it needs."""
 
 
+REFUSED = {Path(__file__).parent / name for name, feature in NEEDED_BY.items() if not SUPPORTED[feature]}
+
+
+def pytest_report_header() -> list[str]:
+    """Name the features whose tests are left out."""
+    return [f"not tested, since refused on this platform: {name}" for name in SUPPORTED if not SUPPORTED[name]]
+
+
+def pytest_ignore_collect(collection_path: Path) -> bool | None:
+    """Leave out a folder or file that needs a feature which this platform refuses."""
+    return collection_path in REFUSED or None
+
+
 def pytest_itemcollected(item: pytest.Item) -> None:
-    """Mark a page that runs real servers, since it cannot carry a mark itself."""
+    """Mark a page or a docstring, since it cannot carry a mark itself."""
+    if item.name in NEEDED_BY:
+        item.add_marker(needs(NEEDED_BY[item.name]))
     if item.path.name in SERVER_PAGES:
         item.add_marker(pytest.mark.slow)
 

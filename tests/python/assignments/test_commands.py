@@ -13,14 +13,13 @@ import pytest
 from distlab.assignments import catalog, grading
 from distlab.cli.commands import main
 from support.assignments import source, submit
+from support.platforms import needs
 from support.process_table import eventually, has_ended
-
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs the memory limit and the process table")
 
 NO_RETRY = ('cx.arm(op, "100ms")', "pass")
 SPAWN = """
-import os, pathlib, subprocess, time
-child = subprocess.Popen(["sleep", "120"], start_new_session=True)
+import os, pathlib, subprocess, sys, time
+child = subprocess.Popen(["sleep", "120"], start_new_session=sys.platform == "linux")  # only Linux can follow it
 pathlib.Path("draft").write_text(f"{os.getpid()} {child.pid}")
 os.rename("draft", "pids")
 """
@@ -78,6 +77,7 @@ def test_a_handout_restores_missing_files_and_overwrites_none(capsys):
         ("grade rpc ann --seed -1", "--seed"),
     ],
 )
+@needs("grading")
 def test_a_bad_argument_is_refused_before_anything_is_written(command, named, capsys):
     folder = submit("rpc", "", Path("ann"))
     assert main(command.split()) == 254
@@ -85,6 +85,7 @@ def test_a_bad_argument_is_refused_before_anything_is_written(command, named, ca
     assert list(Path().iterdir()) == [folder]
 
 
+@needs("grading")
 def test_names_stay_text_and_have_separate_reports():
     converted, plain = ["=1+1", "+1+1", "@a", "007", "TRUE", "mar-1", "<img>"], ['a,"b"', "a/hw", "b/hw", "Zoë", "zoë"]
     for name in converted + plain:
@@ -96,12 +97,14 @@ def test_names_stay_text_and_have_separate_reports():
     assert grade(*converted, *plain) == rows
 
 
+@needs("grading")
 def test_an_oversized_submission_is_not_run(monkeypatch):
     monkeypatch.setattr(grading, "MAX_BYTES", 10)
     assert "at most" in grade(submit("rpc", source("rpc"), Path("ann")))[0]["remark"]
 
 
 @pytest.mark.thorough
+@needs("grading")
 def test_only_the_pristine_tests_count_and_no_process_survives(three_tests, monkeypatch):
     monkeypatch.setenv("PYTEST_ADDOPTS", "--collect-only")
     folder = submit("rpc", SPAWN + "from parts.nodes import *", Path("ann"))
@@ -133,6 +136,7 @@ def test_only_the_pristine_tests_count_and_no_process_survives(three_tests, monk
         ("time.sleep(600)", "in on_call"),
     ],
 )
+@needs("grading")
 def test_an_accident_costs_only_its_own_test(three_tests, statement, shown):
     (row,) = grade(submit("rpc", in_first_test(statement), Path("ann")), "--time-limit=15")
     assert (row["score"], row["test_calls_without_faults"]) == ("20", "0")
@@ -140,12 +144,14 @@ def test_an_accident_costs_only_its_own_test(three_tests, statement, shown):
 
 
 @pytest.mark.slow
+@needs("grading")
 def test_a_skip_with_only_some_seeds_earns_no_points(three_tests):
     text = in_first_test("pytest.skip()").replace("call[1] == 'y'", "op == 9 and cx.chance(0.5)")
     assert grade(submit("rpc", text, Path("ann")))[0]["test_concurrent_calls"] == "0"
 
 
 @pytest.mark.slow
+@needs("grading")
 def test_a_failed_import_costs_only_its_own_submission(three_tests):
     skip = "import pytest; pytest.skip(allow_module_level=True)"
     texts = ["def (", "exit(0)", skip, "import time; time.sleep(600)", in_first_test("print('x' * 10**7)")]
@@ -156,6 +162,7 @@ def test_a_failed_import_costs_only_its_own_submission(three_tests):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["SIGINT", "SIGKILL"])
+@needs("grading")
 def test_no_process_survives_the_grader(name):
     submit("rpc", SPAWN + "time.sleep(120)", Path("ann"))
     pids = Path("grades/ann/pids")
@@ -173,6 +180,7 @@ def test_no_process_survives_the_grader(name):
         (("pop(op, None)", "pop(op)"), "KeyError"),
     ],
 )
+@needs("grading")
 def test_each_failure_has_a_picture_and_a_replay_that_fails_in_the_same_way(edit, error):
     (row,) = grade(submit("rpc", source("rpc", "reference", edit), Path("ann")), "--seed=5")
     assert row["test_model_checking"] == row["test_random_faults"] == "0"
@@ -183,6 +191,7 @@ def test_each_failure_has_a_picture_and_a_replay_that_fails_in_the_same_way(edit
 
 
 @pytest.mark.parametrize("failing", ["pathlib.Path.touch", "distlab.assignments.grading.write_whole", "shutil.rmtree"])
+@needs("grading")
 def test_grading_works_again_after_a_full_disk(failing, monkeypatch):
     def full(*_):
         raise OSError(errno.ENOSPC, "No space left on device")

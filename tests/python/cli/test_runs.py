@@ -132,7 +132,6 @@ def test_a_series_stops_at_its_first_failure_which_the_printed_command_repeats()
     assert found == [results(), results()]
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="finds processes in /proc")
 @pytest.mark.parametrize("flags", ["", slow("--clock virtual"), slow("--clock virtual --test-count 9 --jobs 3")])
 @pytest.mark.parametrize(("name", "status"), [slow("SIGINT", 130), ("SIGTERM", 143), slow("SIGKILL", -9)])
 def test_a_signal_leaves_no_process_and_no_verdict(flags, name, status, tmp_path):

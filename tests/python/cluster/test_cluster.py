@@ -11,6 +11,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
+from support.system import peak_memory_kb
 
 
 class Probe(dl.Node):
@@ -461,14 +462,13 @@ def _by_process(history):
 
 @pytest.mark.thorough
 def test_memory_stays_bounded_with_tracing_off():
-    import resource
 
     cluster = dl.Cluster.of({"a": {"echo": {}}, "b": {"echo": {}}}, trace="off", network=dl.Network(latency="1ms"))
     cluster.inject("a", "b", {"echo": {"ping": 4_000_000_000}}).run_for("100s")
-    before = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+    before = peak_memory_kb()
     cluster.run_for("2000s")
     assert cluster.metrics["events"] > 2_000_000
-    assert resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before < 8_000, "kilobytes"
+    assert peak_memory_kb() - before < 8_000, "kilobytes"
 
 
 def test_the_trace_is_a_ring_of_bounded_size():

@@ -6,7 +6,6 @@ import json
 import math
 import os
 import random
-import sys
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
@@ -14,7 +13,9 @@ import numpy as np
 import pytest
 
 import distlab as dl
+from support.platforms import WINDOWS
 from support.scripts import run_script
+from support.system import disk_full_at
 
 CALLS = []
 
@@ -192,22 +193,14 @@ def test_all_rows_are_synced_to_disk(kept, monkeypatch):
     assert sizes[-1] == kept.path.stat().st_size and len(sizes) < 100
 
 
-@pytest.mark.skipif(sys.platform == "win32", reason="resource limits")
 def test_a_disk_that_is_still_full_costs_no_finished_row(kept):
-    import resource
-
     kept(1, seeds=200)
     kept.path.write_bytes(kept.path.read_bytes()[:-5])
-    before = resource.getrlimit(resource.RLIMIT_FSIZE)
-    resource.setrlimit(resource.RLIMIT_FSIZE, (1_024, before[1]))
-    try:
-        with pytest.raises(OSError, match="runs.jsonl"):
-            kept(1, seeds=200)
-    finally:
-        resource.setrlimit(resource.RLIMIT_FSIZE, before)
+    with pytest.raises(OSError, match="runs.jsonl"), disk_full_at(1_024):
+        kept(1, seeds=200)
     CALLS.clear()
     kept(1, seeds=200)
-    assert len(CALLS) == 1
+    assert len(CALLS) == (0 if WINDOWS else 1)  # there the row is written, and its sync fails
 
 
 @pytest.mark.parametrize(

@@ -1,6 +1,5 @@
 """Sweeps and swarms in other processes: the user's code gets there, and a dead worker costs only its own run."""
 
-import os
 import pickle
 from concurrent.futures import BrokenExecutor, Future, ThreadPoolExecutor
 
@@ -9,6 +8,7 @@ import pytest
 import distlab as dl
 from distlab.experiments import _pool
 from support import sweeps
+from support.platforms import about
 from support.scripts import run_script
 from support.tiers import slow
 
@@ -41,7 +41,7 @@ POOLS = """
                 yield client
 """
 
-FORK = pytest.param("fork", marks=pytest.mark.skipif(not hasattr(os, "fork"), reason="needs fork"))
+FORK = pytest.param("fork", marks=about("os.fork"))
 
 
 def run_on(pool, folder, script):
@@ -249,7 +249,7 @@ def test_code_that_the_default_workers_cannot_load_runs_in_threads():
 # --- workers ------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.skipif(not hasattr(os, "sched_setaffinity"), reason="needs CPU affinity")
+@about("os.sched_setaffinity")
 @pytest.mark.thorough
 def test_default_workers_keep_to_the_allowed_cores_and_have_no_input(tmp_path):
     script = """
@@ -298,7 +298,7 @@ def test_only_the_runs_that_end_their_worker_are_errors(pool, tmp_path):
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not hasattr(os, "fork"), reason="needs fork")
+@about("os.fork")
 def test_a_dead_worker_is_noticed_while_its_child_lives(tmp_path):
     script = """
         import os, time

@@ -1,15 +1,15 @@
 """A process that was created by ``fork`` can use everything that its parent has used."""
 
-import os
 import re
 
 import pytest
 
 from support.paths import ROOT
+from support.platforms import about
 from support.scripts import run_script
 from support.tiers import slow
 
-pytestmark = pytest.mark.skipif(not hasattr(os, "fork"), reason="needs fork")
+pytestmark = about("os.fork")
 
 IN_CHILD = """
     import os, signal, threading, traceback

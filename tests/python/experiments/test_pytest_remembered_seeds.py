@@ -3,7 +3,6 @@
 import errno
 import os
 import shutil
-import sys
 from functools import partial
 from pathlib import Path
 from threading import Event
@@ -15,6 +14,7 @@ from distlab.experiments import _plugin_cache, _plugin_seeds
 from distlab.experiments.plugin import seed_of
 from support.assignments import submit
 from support.inner_pytest import printed, replay_of, runner
+from support.platforms import needs
 
 pytest_plugins = ["pytester"]
 
@@ -274,7 +274,7 @@ shutil.copytree("../ann/.pytest_cache", ".pytest_cache")
 """The grader copies only Python files, so this solution puts its cache beside the tests when it is imported."""
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="the grader is tested only on Linux")
+@needs("grading")
 @pytest.mark.thorough
 def test_the_grader_runs_no_seed_from_a_submitted_cache(pytester, run, monkeypatch):
     test = catalog.criteria("rpc")[0]

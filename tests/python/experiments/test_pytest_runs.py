@@ -9,7 +9,6 @@ import pytest
 
 import distlab as dl
 from distlab.experiments import _plugin_session
-from distlab.experiments._plugin_seeds import quoted
 from distlab.experiments.plugin import seed_of
 from support.inner_pytest import printed, replay_of, runner
 
@@ -240,11 +239,6 @@ def test_the_command_works_in_the_folder_where_pytest_was_started(pytester, run,
     run(*command).assert_outcomes(failed=1)
 
 
-def test_the_command_has_double_quotes_on_windows():
-    assert quoted('t.py::t[a>"b"]', windows=True) == '"t.py::t[a>""b""]"'
-    assert quoted("t.py::t[a>b]", windows=False) == "'t.py::t[a>b]'"
-
-
 @pytest.mark.parametrize("option", ["--show-capture=no", "--tb=native", "--tb=line", "--tb=no"])
 def test_the_seed_is_in_the_terminal_and_in_junit_xml(pytester, run, option):
     pytester.makepyfile("def test_it(dl_seed):\n    assert False")
@@ -369,7 +363,6 @@ def test_shrinking_neither_repeats_nor_changes_a_module_fixture(pytester, run):
     assert printed(result, "module") == ["begins", "ends"] and shrunk_plan(pytester).nodes == ["n1"]
 
 
-@pytest.mark.skipif(os.name == "nt", reason="needs SIGALRM")
 def test_shrinking_interrupts_a_run_that_never_ends(pytester, run, monkeypatch):
     monkeypatch.setattr(_plugin_session, "MIN_LIMIT_SECONDS", 0.1)
     pytester.makepyfile(

@@ -3,13 +3,13 @@
 import csv
 import itertools
 import pickle
-import sys
 from pathlib import Path
 
 import pytest
 
 import distlab as dl
 from distlab.cli.commands import main
+from support.platforms import needs
 
 STRATEGIES = ["random", "dense", "late", "triggered", "untimed"]
 HAZARDS = dl.Raft.tolerance.hazards
@@ -543,7 +543,7 @@ class Server(dl.Node):
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(sys.platform != "linux", reason="the grader needs the memory limit")
+@needs("grading")
 def test_the_grader_takes_points_from_a_raft_that_commits_unverified_entries(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     solutions = {

@@ -1,6 +1,5 @@
 """A swarm, ``endure``, a scorecard or a test that has checked nothing is reported as vacuous."""
 
-import os
 import pickle
 import signal
 import subprocess
@@ -10,6 +9,7 @@ from dataclasses import replace
 import pytest
 
 import distlab as dl
+from support.platforms import WINDOWS
 from support.tiers import scaled
 
 pytest_plugins = ["pytester"]
@@ -258,10 +258,9 @@ found.raise_if_bad()
 """
 
 
-@pytest.mark.skipif(os.name != "posix", reason="the exit status is that of a signal")
 def test_ctrl_c_during_the_set_up_of_a_run_ends_the_swarm():
     ran = subprocess.run([sys.executable, "-c", INTERRUPTED], capture_output=True, timeout=60, check=False)
-    assert ran.returncode == -signal.SIGINT, ran.stderr
+    assert ran.returncode == (0xC000013A if WINDOWS else -signal.SIGINT), ran.stderr  # as after Ctrl+C
 
 
 def test_pytest_shows_a_test_as_vacuous_if_every_seed_was(pytester):

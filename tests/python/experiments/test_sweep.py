@@ -5,11 +5,9 @@ import inspect
 import json
 import os
 import pickle
-import signal
 import subprocess
 import sys
 import textwrap
-import time
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from hashlib import sha256
@@ -258,21 +256,25 @@ def test_the_file_of_another_experiment_is_rejected(tmp_path):
         dl.sweep(sweeps.square, {"x": [1]}, keep=path)
 
 
-@pytest.mark.skipif(sys.platform == "win32", reason="signals")
 @pytest.mark.thorough
 def test_a_sweep_resumes_after_ctrl_c(tmp_path):
     path = tmp_path / "runs.jsonl"
     script = textwrap.dedent(f"""
+        import pathlib, signal, threading, time
         import distlab as dl
         from support import sweeps
+
+        def press_ctrl_c(path):
+            while not (path.exists() and len(path.read_text().splitlines()) > 6):
+                time.sleep(0.01)
+            signal.raise_signal(signal.SIGINT)
+
         if __name__ == "__main__":
+            threading.Thread(target=press_ctrl_c, args=[pathlib.Path({str(path)!r})], daemon=True).start()
             dl.sweep(sweeps.slow, {{"seconds": [0.05]}}, seeds=2_000, keep={str(path)!r})
     """)
     environment = {**os.environ, "PYTHONPATH": os.pathsep.join([str(PYTHON_TESTS), os.environ.get("PYTHONPATH", "")])}
     process = subprocess.Popen([sys.executable, "-c", script], env=environment, stderr=subprocess.PIPE, text=True)
-    while process.poll() is None and not (path.exists() and path.read_text().count("\n") > 5):
-        time.sleep(0.01)
-    process.send_signal(signal.SIGINT)
     _, said = process.communicate(timeout=60)
     assert "KeyboardInterrupt" in said
     done = path.read_text().count("\n") - 1

@@ -1,15 +1,13 @@
 """Arguments of dl.hashing that must not be silently ignored, copies of forests, and Ctrl-C."""
 
 import copy
-import os
 import pickle
-import signal
-import threading
 
 import numpy as np
 import pytest
 
 import distlab as dl
+from support.system import ctrl_c_after
 
 H = dl.hashing
 DATA = {f"key{i}": i for i in range(400)}
@@ -124,7 +122,6 @@ def test_results_are_columns():
     assert found.columns()["keys"] == [0] * len(found.ranges)
 
 
-@pytest.mark.skipif(os.name == "nt", reason="signals of another kind")
 @pytest.mark.parametrize(
     "build",
     [
@@ -135,10 +132,7 @@ def test_results_are_columns():
     ids=["maglev", "ring", "table"],
 )
 def test_ctrl_c_interrupts_building_a_large_placement(build):
-    timer = threading.Timer(0.1, lambda: os.kill(os.getpid(), signal.SIGINT))
-    with pytest.raises(KeyboardInterrupt):
-        timer.start()
+    with pytest.raises(KeyboardInterrupt), ctrl_c_after(0.1):
         while True:
             build()
-    timer.join()
     assert len(H.Maglev(3, size=524_287).table) == 524_287

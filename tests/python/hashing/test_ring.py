@@ -10,7 +10,6 @@ import copy
 import hashlib
 import math
 import pickle
-import signal
 import threading
 import time
 import uuid
@@ -20,6 +19,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
+from support.system import ctrl_c_after
 from support.tiers import slow
 
 H = dl.hashing
@@ -864,26 +864,15 @@ def test_concurrent_changes_are_not_lost():
     assert bounded.loads.counts.sum() == 4 * 20 * 4
 
 
-@pytest.mark.skipif(not hasattr(signal, "setitimer"), reason="needs a timer that interrupts")
 def test_ctrl_c_interrupts_the_call():
     scheme = H.Rendezvous(1000)
     keys = np.zeros(20_000_000, np.uint64)
     start = time.process_time()
     scheme.lookup_many(keys[:20_000])
     uninterrupted = 1000 * (time.process_time() - start)
-
-    def interrupt(*_):
-        raise KeyboardInterrupt
-
-    old = signal.signal(signal.SIGALRM, interrupt)
-    signal.setitimer(signal.ITIMER_REAL, 0.05)
     start = time.process_time()
-    try:
-        with pytest.raises(KeyboardInterrupt):
-            scheme.lookup_many(keys)
-    finally:
-        signal.setitimer(signal.ITIMER_REAL, 0)
-        signal.signal(signal.SIGALRM, old)
+    with pytest.raises(KeyboardInterrupt), ctrl_c_after(0.05):
+        scheme.lookup_many(keys)
     assert time.process_time() - start < uninterrupted / 4
 
 

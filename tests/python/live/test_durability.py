@@ -3,6 +3,7 @@
 import os
 import random
 import re
+import resource
 import shutil
 import signal
 import subprocess
@@ -13,11 +14,10 @@ from pathlib import Path
 import pytest
 
 import distlab as dl
+from support.platforms import about
 from support.tiers import scaled, slow
 
-resource = pytest.importorskip("resource", reason="live clusters need Linux or macOS")
 pytestmark = pytest.mark.filterwarnings("ignore:.*is in memory:RuntimeWarning")
-needs_prlimit = pytest.mark.skipif(sys.platform != "linux", reason="limits the file size of a running process")
 
 SYSTEMS = {
     "raft": partial(dl.Raft, 3),
@@ -292,7 +292,7 @@ def fill_disk(cluster, node):
 
 
 @pytest.mark.slow
-@needs_prlimit
+@about("resource.prlimit")
 @pytest.mark.parametrize("nodes", [1, 3])
 def test_a_full_disk_ends_the_node_and_loses_nothing(nodes):
     with dl.Raft(nodes).live() as raft:

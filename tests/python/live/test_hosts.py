@@ -15,9 +15,7 @@ import distlab as dl
 from support import mock_ssh
 from support.live_probes import probes, request, result
 from support.paths import ROOT
-from support.process_table import eventually, has_ended, linux_only, listening_addresses, status
-
-pytestmark = linux_only
+from support.process_table import eventually, has_ended, listening_addresses, status
 
 # The owner has a namespace too, so the machine's network is never changed. Namespaces end with their processes.
 ISOLATED = ["unshare", "--map-root-user", "--net"]
@@ -26,14 +24,15 @@ ISOLATED = ["unshare", "--map-root-user", "--net"]
 @pytest.mark.thorough
 def test_faults_reach_a_node_through_a_command_that_joins_its_arguments(tmp_path):
     folder = tmp_path / "it's a $folder; really"
-    with probes().live(folder, hosts={"a": mock_ssh.host(tmp_path / "home", "127.0.0.2")}) as cluster:
+    address = "127.0.0.1" if sys.platform == "darwin" else "127.0.0.2"  # macOS has one loopback address
+    with probes().live(folder, hosts={"a": mock_ssh.host(tmp_path / "home", address)}) as cluster:
         first = cluster.process("a")
-        assert listening_addresses(first["pid"]) == {("127.0.0.2", first["address"][1])}
+        assert listening_addresses(first["pid"]) == {(address, first["address"][1])}
         assert (folder / "a").stat().st_mode & 0o777 == 0o700
         request(cluster, "a", "write", "b", 7)
         eventually(lambda: ("durable", 7) in request(cluster, "b", "received"))
         cluster.pause("a")
-        assert status(first["pid"])[0] == "T"
+        assert status(first["pid"])[0] == "stopped"
         cluster.crash("a")
         assert has_ended(first["pid"])
         cluster.recover("a")

@@ -2,7 +2,6 @@
 
 import os
 import signal
-import sys
 
 import numpy as np
 import pytest
@@ -10,7 +9,6 @@ import pytest
 import distlab as dl
 
 pytestmark = [
-    pytest.mark.skipif(sys.platform == "win32", reason="live clusters need Linux or macOS"),
     pytest.mark.filterwarnings("ignore:.*in memory"),
 ]
 

@@ -1,16 +1,16 @@
 """The user's classes reach the nodes of a live cluster, and their exceptions come back."""
 
-import sys
 import threading
 import traceback
 from dataclasses import dataclass
-from pathlib import Path
 
+import psutil
 import pytest
 
 import distlab as dl
 from distlab.live import shipping
 from support.live_probes import probes, request, result
+from support.platforms import about
 from support.scripts import run_script
 
 
@@ -127,7 +127,7 @@ def test_a_class_that_cannot_be_sent_is_refused_before_anything_starts(tmp_path)
     assert not (tmp_path / "data").exists()
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
+@about("psutil.Process.memory_maps")
 def test_a_built_in_node_does_not_load_numpy():
     with dl.Raft(1).live() as raft:
-        assert b"multiarray" not in Path(f"/proc/{raft.process('n0')['pid']}/maps").read_bytes()
+        assert "multiarray" not in str(psutil.Process(raft.process("n0")["pid"]).memory_maps())

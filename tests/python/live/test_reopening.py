@@ -178,7 +178,6 @@ def test_a_write_in_flight_at_the_end_may_or_may_not_have_happened(is_executed, 
 
 
 @pytest.mark.thorough
-@pytest.mark.skipif(sys.platform != "linux", reason="only Linux tells that the machine has not restarted")
 def test_the_history_survives_a_kill_of_the_owner(tmp_path):
     statements = """
 result(cluster, cluster.client("ann").put("x", 1))
@@ -188,6 +187,9 @@ assert cluster.run_until(lambda: len(load) > 20, timeout="60s")
     run_and_kill_owner(tmp_path, "dl.Raft(1)", statements)
     with dl.Raft(1).live(tmp_path) as raft:
         complete_workload(raft, clients=3, keys=2)
+        if sys.platform != "linux":  # only Linux tells that the machine has not restarted, so a new history begins
+            assert raft.history.check("linearizable").ok is not False
+            return
         assert raft.history.check("linearizable").ok
         result(raft, raft.wipe("n0").recover("n0").client("ann").get("x"))
     assert raft.history.check("linearizable").ok is False

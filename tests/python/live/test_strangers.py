@@ -10,15 +10,14 @@ import subprocess
 import sys
 from pathlib import Path
 
+import psutil
 import pytest
 
 import distlab as dl
 from support import mock_ssh
 from support.live_probes import result
-from support.process_table import eventually, has_ended, linux_only, listening_addresses, status
+from support.process_table import eventually, has_ended, listening_addresses, status
 from support.tiers import scaled, slow
-
-pytestmark = linux_only
 
 OWNER = """
 import os, sys, distlab as dl
@@ -79,12 +78,16 @@ def test_the_key_is_new_in_each_run_and_in_no_argument_environment_or_file(tmp_p
             result(raft, raft.client(home.name).put("x", "a stored value"))
             key, serialized = recorded_key(home)
             paths = [path for path in (tmp_path / "data").rglob("*") if path.is_file()]
+            contents = {path: path.read_bytes() for path in paths}
             for name in raft.nodes:
                 pid = raft.process(name)["pid"]
                 while pid != os.getpid():
-                    paths += [Path(f"/proc/{pid}/cmdline"), Path(f"/proc/{pid}/environ")]
-                    pid = status(pid)[1]
-            contents = {path: path.read_bytes() for path in paths}
+                    process = psutil.Process(pid)
+                    contents[Path(str(pid), "cmdline")] = os.fsencode(" ".join(process.cmdline()))
+                    contents[Path(str(pid), "environ")] = os.fsencode(
+                        " ".join(map("=".join, process.environ().items()))
+                    )
+                    pid = process.ppid()
 
         def containing(*needles, contents=contents):
             return [path.name for path, data in contents.items() if any(it in data for it in needles)]
@@ -103,7 +106,7 @@ def test_no_process_outlives_its_owner_even_if_paused_or_remote(tmp_path, end):
     streams = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
     with subprocess.Popen([sys.executable, "-c", script], cwd=tmp_path, start_new_session=True, **streams) as owner:
         nodes = [int(word) for word in owner.stdout.readline().split()]
-        assert [status(pid)[0] == "T" for pid in nodes] == [True, True, False]
+        assert [status(pid)[0] == "stopped" for pid in nodes] == [True, True, False]
         pids = nodes + [status(pid)[1] for pid in nodes]
         if end == "exit":
             owner.stdin.close()

@@ -1,12 +1,10 @@
 """Checks that compare_tlbs and compare_geometries give the same results as separate replays."""
 
-import os
-import signal
-import threading
-
 import matplotlib as mpl
 import numpy as np
 import pytest
+
+from support.system import ctrl_c_after
 
 mpl.use("Agg")
 
@@ -114,12 +112,8 @@ def test_bad_comparisons_are_refused_by_name(call, error, text):
     assert text in str(caught.value)
 
 
-@pytest.mark.skipif(os.name == "nt", reason="signals of another kind")
 def test_ctrl_c_interrupts_the_call():
     refs = memory.generators.uniform(4_000_000, pages=100_000, seed=1) << 12
-    timer = threading.Timer(0.1, lambda: os.kill(os.getpid(), signal.SIGINT))
-    with pytest.raises(KeyboardInterrupt):
-        timer.start()
+    with pytest.raises(KeyboardInterrupt), ctrl_c_after(0.1):
         while True:
             memory.compare_tlbs(refs, [16, 64, 256], [1, 4])
-    timer.join()

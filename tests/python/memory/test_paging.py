@@ -1,8 +1,6 @@
 """Page replacement policies on reference strings: counts, outcomes, miss ratio curves and invalid input."""
 
-import os
 import pickle
-import signal
 import threading
 import time
 
@@ -14,6 +12,7 @@ from hypothesis import strategies as st
 import distlab as dl
 from distlab.memory import paging
 from distlab.memory.paging import OUTCOMES, POLICIES, compare, miss_ratio_curve, simulate, stack_distances
+from support.system import ctrl_c_after
 from support.tiers import scaled
 
 BELADY = [1, 2, 3, 4, 1, 2, 5, 1, 2, 3, 4, 5]
@@ -555,7 +554,6 @@ def test_compare_rejects_invalid_arguments():
 # --- long calls -----------------------------------------------------------------------------------------
 
 
-@pytest.mark.skipif(os.name == "nt", reason="needs POSIX signals")
 @pytest.mark.parametrize(
     "work",
     [
@@ -572,12 +570,9 @@ def test_compare_rejects_invalid_arguments():
 def test_ctrl_c_interrupts_the_call(work):
     """The work is repeated until the signal arrives during one of the calls."""
     refs = mixed(3_000_000, 4) % np.uint64(300_000) * FAR
-    timer = threading.Timer(0.05, lambda: os.kill(os.getpid(), signal.SIGINT))
-    with pytest.raises(KeyboardInterrupt):
-        timer.start()
+    with pytest.raises(KeyboardInterrupt), ctrl_c_after(0.05):
         while True:
             work(refs)
-    timer.join()
     assert simulate(BELADY, 3).faults == 10
 
 

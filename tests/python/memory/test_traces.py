@@ -18,6 +18,7 @@ import pytest
 
 import distlab as dl
 from distlab.memory import MemoryTrace, RequestTrace, generators
+from support.system import peak_memory_kb
 from support.tiers import slow
 
 SMALL = b"""==7== Lackey, an example Valgrind tool
@@ -123,14 +124,13 @@ def test_chunks_concatenate_to_the_whole_trace(source: str, tmp_path: Path) -> N
 
 
 def test_chunks_take_bounded_memory(tmp_path: Path) -> None:
-    resource = pytest.importorskip("resource")
     path = tmp_path / "long"
     line = b" L 1fff000758,8\n I"[:-2]
     path.write_bytes(gzip.compress(line * 4_000_000, 1))
-    before = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+    before = peak_memory_kb()
     assert sum(len(piece) for piece in dl.memory.iter_lackey(path, chunk=10_000)) == 4_000_000
     # The loop streamed 64 MB of text and 52 MB of columns.
-    assert resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before < 24_000
+    assert peak_memory_kb() - before < 24_000
 
 
 def test_closing_early_stops_the_read_ahead_thread(tmp_path: Path) -> None:

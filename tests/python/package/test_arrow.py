@@ -2,7 +2,6 @@
 
 import gc
 import json
-import resource
 import subprocess
 import sys
 import threading
@@ -12,6 +11,7 @@ import pytest
 
 import distlab as dl
 from distlab.arrow import Coded, stream
+from support.system import peak_memory_kb
 
 pl = pytest.importorskip("polars")
 pa = pytest.importorskip("pyarrow")
@@ -212,7 +212,7 @@ def test_memory_is_freed_however_a_stream_is_consumed():
 
     def used():
         gc.collect()
-        return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
+        return peak_memory_kb()
 
     def take():
         big.__arrow_c_stream__()  # never read

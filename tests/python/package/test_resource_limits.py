@@ -1,6 +1,7 @@
 """Input that would exhaust memory gets a typed error, and Ctrl+C stops long calls.
 
-Each case runs in a forked process with limits on memory and CPU time, so that a regression cannot take the machine down.
+On Linux, each case runs in a forked process with limits on memory and CPU time, so that a regression cannot take the
+machine down.
 """
 
 import json
@@ -10,15 +11,15 @@ import sys
 
 import pytest
 
+from support.paths import PYTHON_TESTS
 from support.tiers import slow
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="needs fork and RLIMIT_AS")
-
 RUNNER = """
-import itertools, json, os, resource, signal, sys
+import contextlib, itertools, json, os, sys
 import numpy as np
 import distlab as dl
 from distlab import _room, clocks, hashing, memory
+from support.system import ctrl_c_after, limit_process
 
 B = 10**9
 _room.MAX_YIELDED = 100_000
@@ -29,23 +30,20 @@ def go(body, before="", **options):
 def load():
     return {"invoked": [0, 1], "completed": [1, 2], "latency": [1, 1], "status": [0, 0]}
 
-def interrupt(*_):
-    raise KeyboardInterrupt
-
 def outcome(code, interrupts):
-    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
-    resource.setrlimit(resource.RLIMIT_AS, (2000 << 20,) * 2)
-    resource.setrlimit(resource.RLIMIT_CPU, (4 if interrupts else 30,) * 2)
+    limit_process(2000 << 20, cpu_seconds=4 if interrupts else 30)
     *setup, call = code.split(" ;; ")
     try:
         exec("".join(setup), globals())
-        signal.signal(signal.SIGPROF, interrupt)
-        signal.setitimer(signal.ITIMER_PROF, 0.1 if interrupts else 0)
-        return str(eval(call))
+        with ctrl_c_after(0.1) if interrupts else contextlib.nullcontext():
+            return str(eval(call))
     except BaseException as error:
         return f"{type(error).__name__}: {error}"
 
 for code, interrupts in json.load(sys.stdin):
+    if sys.platform != "linux":
+        print(json.dumps(outcome(code, interrupts)), flush=True)
+        continue
     if not (child := os.fork()):
         print(json.dumps(outcome(code, interrupts)), flush=True)
         os._exit(0)
@@ -118,7 +116,9 @@ def outcomes(codes, *, interrupts):
     cases = [(code, interrupts) for code in codes]
     environment = os.environ | {"OPENBLAS_NUM_THREADS": "1", "RAYON_NUM_THREADS": "2", "MPLBACKEND": "agg"}
     command = [sys.executable, "-c", RUNNER]
-    ran = subprocess.run(command, input=json.dumps(cases), capture_output=True, text=True, env=environment, check=True)
+    ran = subprocess.run(
+        command, input=json.dumps(cases), capture_output=True, text=True, cwd=PYTHON_TESTS, env=environment, check=True
+    )
     return dict(zip(codes, map(json.loads, ran.stdout.splitlines()), strict=True))
 
 

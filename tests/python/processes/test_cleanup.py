@@ -14,7 +14,7 @@ import pytest
 
 import distlab as dl
 from support.node_programs import both_clocks, call, program, source
-from support.process_table import eventually, linux_only, status
+from support.process_table import eventually, status
 from support.tiers import slow
 
 PER_NODE = 3 if sys.platform == "linux" else 2
@@ -196,16 +196,14 @@ def test_nothing_outlives_the_command(folder, clock, count, number, behavior):
         eventually(lambda: not alive(folder))
 
 
-@linux_only
 def test_a_pause_stops_all_processes_of_a_node(folder):
     with dl.Processes(program(STUBBORN), 1, folder=folder) as cluster:
         cluster.pause("n0")
-        eventually(lambda: [status(pid)[0] for pid in alive(folder)] == ["T"] * PER_NODE)
+        eventually(lambda: [status(pid)[0] for pid in alive(folder)] == ["stopped"] * PER_NODE)
         cluster.resume("n0")
-        eventually(lambda: [status(pid)[0] for pid in alive(folder)] == ["S"] * PER_NODE)
+        eventually(lambda: [status(pid)[0] != "stopped" for pid in alive(folder)] == [True] * PER_NODE)
 
 
-@linux_only
 def test_the_process_group_of_a_node_ends_with_its_keeper(folder):
     with dl.Processes(program(STUBBORN), 1, folder=folder) as cluster:
         node = cluster.process("n0")["pid"]
@@ -219,14 +217,13 @@ def test_the_process_group_of_a_node_ends_with_its_keeper(folder):
     eventually(lambda: not alive(folder) & group)
 
 
-@linux_only
 @both_clocks
 @pytest.mark.slow
 def test_restarts_leave_no_descriptors_and_no_zombies(folder, clock):
     script = """
         for _ in range(3):
             cluster.crash("n0").recover("n0").run_for("1ms")
-            print(len(os.listdir("/proc/self/fd")))
+            print(len(os.listdir("/dev/fd")))
         cluster.close()
         try:
             print(os.waitpid(-1, os.WNOHANG))

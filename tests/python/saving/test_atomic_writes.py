@@ -3,10 +3,8 @@
 import ast
 import os
 import re
-import signal
 import stat
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
 from functools import cache
 from pathlib import Path
 
@@ -15,23 +13,10 @@ import pytest
 import distlab as dl
 from distlab import _saved, notebooks
 from support.paths import ROOT
-
-resource = pytest.importorskip("resource")
+from support.system import disk_full_at
 
 PACKAGE = Path(dl.__file__).parent
 SOURCES = ROOT / "src"
-
-
-@contextmanager
-def disk_full_at(size):
-    handler = signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
-    before = resource.getrlimit(resource.RLIMIT_FSIZE)
-    resource.setrlimit(resource.RLIMIT_FSIZE, (size, before[1]))
-    try:
-        yield
-    finally:
-        resource.setrlimit(resource.RLIMIT_FSIZE, before)
-        signal.signal(signal.SIGXFSZ, handler)
 
 
 @cache

@@ -12,6 +12,7 @@ import pytest
 import distlab as dl
 from distlab._saved import sealed
 from support.paths import RELEASES
+from support.system import disk_full_at
 
 RELEASED = sorted(RELEASES.glob("*/files/saves/*.distlab"))
 
@@ -84,22 +85,11 @@ def test_attributes_that_are_not_fields_are_saved():
 
 
 def test_a_save_that_fails_leaves_the_earlier_file(tmp_path):
-    script = """
-import resource, signal, sys
-import distlab as dl
-path = sys.argv[1]
-before = dl.Raft(3, seed=1).run_for("1s").save(path)
-signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
-resource.setrlimit(resource.RLIMIT_FSIZE, (2000, resource.RLIM_INFINITY))  # as if the disk were full
-try:
-    dl.load(path).run_for("1s").save(path)
-except OSError as error:
-    assert path in str(error), error
-else:
-    raise AssertionError
-assert open(path, "rb").read() == before
-"""
-    subprocess.run([sys.executable, "-c", script, tmp_path / "kept.distlab"], check=True)
+    path = tmp_path / "kept.distlab"
+    before = dl.Raft(3, seed=1).run_for("1s").save(path)
+    with pytest.raises(OSError, match=path.name), disk_full_at(2_000):
+        dl.load(path).run_for("1s").save(path)
+    assert path.read_bytes() == before
     assert [it.name for it in tmp_path.iterdir()] == ["kept.distlab"]
 
 

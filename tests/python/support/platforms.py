@@ -20,6 +20,18 @@ SUPPORTED = {
 }
 """The features that distlab refuses on some platform, and whether this platform has them."""
 
+NEEDED_BY = {
+    "tests/python/live": "live clusters",
+    "docs/guide/live-clusters.md": "live clusters",
+    "tests/python/processes": "processes",
+    "tests/python/cli/test_cases.py": "processes",
+    "tests/python/cli/test_runs.py": "processes",
+    "tests/python/cli/test_run_command.py": "the tracer",
+    "tests/python/hosts/commands": "the tracer",
+    "tests/python/servers": "the tracer",
+}
+"""The folders, files and doctests that need a feature. Folders and files are not even imported without it."""
+
 
 def needs(feature):
     """Return a mark that skips a test where distlab refuses a feature."""

@@ -7,6 +7,7 @@ import time
 import pytest
 
 import distlab as dl
+from support.paths import PYTHON_TESTS
 
 TOO_LARGE = [
     ("files", 'dl.Gfs(chunk_size=16).install({"/f": dl.Generated("1GB")})'),
@@ -30,10 +31,9 @@ TOO_LARGE = [
 ]
 
 PROBE = """
-import os, resource, sys
-os.environ["OPENBLAS_NUM_THREADS"] = "1"
-for limit, most in (resource.RLIMIT_CORE, 0), (resource.RLIMIT_CPU, 30), (resource.RLIMIT_AS, 1000 << 20):
-    resource.setrlimit(limit, (most, most))
+import sys
+from support.system import limit_process
+limit_process(1000 << 20, cpu_seconds=30)
 import distlab as dl
 for code in sys.argv[1:]:
     try:
@@ -43,10 +43,11 @@ for code in sys.argv[1:]:
 """
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="needs a limit on the address space")
 def test_input_that_would_exhaust_memory_is_refused_by_name():
     codes = [code for _, code in TOO_LARGE]
-    ran = subprocess.run([sys.executable, "-c", PROBE, *codes], capture_output=True, text=True, check=False)
+    ran = subprocess.run(
+        [sys.executable, "-c", PROBE, *codes], cwd=PYTHON_TESTS, capture_output=True, text=True, check=False
+    )
     assert (ran.stdout.split(), ran.returncode) == ([name for name, _ in TOO_LARGE], 0), ran.stderr
 
 

@@ -1,0 +1,78 @@
+"""Ctrl+C, a full disk and limits of memory for the test's own process, on every platform."""
+
+import ctypes
+import errno
+import os
+import signal
+import sys
+from contextlib import contextmanager
+from unittest import mock
+
+from distlab import _room
+
+if sys.platform != "win32":
+    import resource
+
+
+@contextmanager
+def ctrl_c_after(seconds):
+    """Send this process a signal that raises ``KeyboardInterrupt``, even while native code holds the GIL."""
+    if sys.platform == "win32":
+        kernel, timer, send = ctypes.windll.kernel32, ctypes.c_void_p(), ctypes.cdll.ucrtbase["raise"]
+        assert kernel.CreateTimerQueueTimer(ctypes.byref(timer), None, send, signal.SIGINT, int(1000 * seconds), 0, 0)
+        try:
+            yield
+        finally:
+            kernel.DeleteTimerQueueTimer(None, timer, None)
+        return
+    handler = signal.signal(signal.SIGPROF, signal.default_int_handler)
+    signal.setitimer(signal.ITIMER_PROF, seconds)
+    try:
+        yield
+    finally:
+        signal.setitimer(signal.ITIMER_PROF, 0)
+        signal.signal(signal.SIGPROF, handler)
+
+
+@contextmanager
+def disk_full_at(size):
+    """Fail writes beyond ``size`` bytes of a file. Windows has no such limit, so there the next sync fails."""
+    if sys.platform == "win32":
+
+        def sync(descriptor):
+            if os.fstat(descriptor).st_size > size:
+                raise OSError(errno.EFBIG, os.strerror(errno.EFBIG))
+
+        with mock.patch("os.fsync", sync):
+            yield
+        return
+    handler = signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
+    before = resource.getrlimit(resource.RLIMIT_FSIZE)
+    resource.setrlimit(resource.RLIMIT_FSIZE, (size, before[1]))
+    try:
+        yield
+    finally:
+        resource.setrlimit(resource.RLIMIT_FSIZE, before)
+        signal.signal(signal.SIGXFSZ, handler)
+
+
+def limit_process(memory_bytes, cpu_seconds):
+    """Limit this process until it ends. Only Linux enforces the limits; elsewhere distlab is told that of memory."""
+    if sys.platform != "linux":
+        _room._memory_limit = lambda: memory_bytes
+        return
+    for limit, most in (
+        (resource.RLIMIT_CORE, 0),
+        (resource.RLIMIT_CPU, cpu_seconds),
+        (resource.RLIMIT_AS, memory_bytes),
+    ):
+        resource.setrlimit(limit, (most, most))
+
+
+def peak_memory_kb():
+    """Return the peak resident memory of this process."""
+    if sys.platform == "win32":
+        import psutil
+
+        return psutil.Process().memory_info().peak_wset // 1024
+    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss // (1024 if sys.platform == "darwin" else 1)
