@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 import sys
 from _thread import RLock
-from collections.abc import Iterator
+from collections.abc import Iterator, MutableMapping
 from contextlib import contextmanager
 from typing import Any
 
@@ -71,7 +71,7 @@ class Process:
         self.working_directory = WorkingDirectory(directory)
         self.last_reading_ns = -self.tick_ns
         self.starts_on_disk = directory is not None
-        self.environment: dict[Any, Any] | None = None  # the data of os.environ, once it differs from the caller's
+        self.environment: MutableMapping[Any, Any] | None = None  # the data of os.environ, once it has its own
         self.default_timeout: tuple[float | None] | None = None  # of sockets, once it differs from the caller's
         self.remains: list[object] = []  # the state of the scripts that have exited
         self._own: tuple[Any, Any, list[str]] | None = None  # stdout, stderr and argv, between turns

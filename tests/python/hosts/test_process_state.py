@@ -26,7 +26,7 @@ def state():
 def change_state():
     sys.argv.append("a")
     os.environ["NODE"] = "a"
-    del os.environb[b"PATH"]
+    del getattr(os, "environb", os.environ)[b"PATH" if os.supports_bytes_environ else "PATH"]
     socket.setdefaulttimeout(5)
 
 
@@ -36,6 +36,42 @@ def test_changes_of_the_process_reach_no_other_host_or_incarnation_nor_the_calle
         hosts.execute("a", change_state)
         assert hosts.execute("a", state) == ([*before[0], "a"], "a", False, 5.0)
         assert hosts.execute("b", state) == hosts.crash("a").recover("a").execute("a", state) == state() == before
+
+
+def shop_variables():
+    assert len(os.environ) == len(os.environ.copy())
+    return {name.removeprefix("SHOP_"): value for name, value in os.environ.items() if name.startswith("SHOP_")}
+
+
+def test_a_function_sees_the_callers_later_changes_of_the_variables_that_it_has_not_changed(monkeypatch):
+    def program():
+        os.environ.setdefault("SHOP_FLAG", "default")
+        os.environ.pop("SHOP_NEW", None)
+        os.environ["SHOP_OWN"] = "own"
+        del os.environ["SHOP_HIDDEN"]
+
+    for name in ("FLAG", "OWN", "HIDDEN", "GONE"):
+        monkeypatch.setenv(f"SHOP_{name}", "early")
+    with dl.Hosts({"a": program}) as hosts:
+        for name in ("FLAG", "OWN", "HIDDEN", "NEW"):
+            monkeypatch.setenv(f"SHOP_{name}", "late")
+        monkeypatch.delenv("SHOP_GONE")
+        assert hosts.execute("a", shop_variables) == {"FLAG": "late", "OWN": "own", "NEW": "late"}
+        with pytest.raises(KeyError, match="SHOP_HIDDEN"):
+            hosts.execute("a", os.environ.__delitem__, "SHOP_HIDDEN")
+
+
+def test_a_shared_module_sets_a_variable_for_all_hosts_also_if_its_importer_has_set_one(tmp_path, monkeypatch):
+    def program():
+        os.environ["SHOP_FLAG"] = "own"
+        __import__("sets_a_variable")
+
+    (tmp_path / "sets_a_variable.py").write_text("import os\nos.environ['SHOP_FLAG'] = 'imported'")
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setenv("SHOP_FLAG", "early")
+    with dl.Hosts({"a": program, "b": None}) as hosts:
+        assert [hosts.execute(name, shop_variables) for name in "ab"] == [{"FLAG": "imported"}] * 2
+    del sys.modules["sets_a_variable"]
 
 
 def test_a_redirection_of_output_stays_on_its_host(capsys):

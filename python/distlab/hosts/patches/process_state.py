@@ -1,5 +1,6 @@
 """Gives each incarnation its own ``os.environ`` and default timeout of sockets. Both start as the caller's.
 
+A function follows the caller's changes of each variable until it changes that variable. A script has a copy.
 The real environment, which C code reads, does not change. In a script, ``os._exit`` ends only that script.
 """
 
@@ -10,6 +11,7 @@ import math
 import operator
 import os
 import sys
+from collections.abc import Iterator, MutableMapping
 from typing import TYPE_CHECKING, Any, cast
 
 from ..current import running
@@ -43,6 +45,44 @@ def _set_default_timeout(incarnation: Incarnation, timeout: Any, /) -> None:
     incarnation.process.default_timeout = (None if timeout is None else float(timeout),)
 
 
+class _ChangedEnvironment(MutableMapping[Any, Any]):
+    """The caller's current variables, with the changes of an incarnation on top."""
+
+    def __init__(self, shared: dict[Any, Any]) -> None:
+        self._shared = shared
+        self._changes: dict[Any, Any] = {}  # None for a variable that is deleted
+
+    def __getitem__(self, name: Any) -> Any:
+        if (value := self._changes.get(name, self._shared.get(name))) is None:
+            raise KeyError(name)
+        return value
+
+    def __setitem__(self, name: Any, value: Any) -> None:
+        if running.incarnation is not None:
+            self._changes[name] = value
+            return
+        self._changes.pop(name, None)  # a shared module is being imported, once for all hosts
+        if value is None:
+            self._shared.pop(name, None)
+        else:
+            self._shared[name] = value
+
+    def __delitem__(self, name: Any) -> None:
+        if name not in self:
+            raise KeyError(name)
+        self[name] = None
+
+    def __iter__(self) -> Iterator[Any]:
+        return iter(self.copy())
+
+    def __len__(self) -> int:
+        return len(self.copy())
+
+    def copy(self) -> dict[Any, Any]:
+        """Return the current variables."""
+        return {name: value for name, value in (self._shared | self._changes).items() if value is not None}
+
+
 def _separate_environments() -> None:
     state, environ = running, getattr(os, "environb", os.environ)
     shared = vars(environ)["_data"]
@@ -52,13 +92,11 @@ def _separate_environments() -> None:
         own = None if incarnation is None or real is not shared else incarnation.process.environment
         return real if own is None else own
 
-    def copy_before_change(
-        incarnation: Incarnation, /, *_: Any
-    ) -> None:  # os.environ calls this, then changes its data
+    def before_change(incarnation: Incarnation, /, *_: Any) -> None:  # os.environ calls this, then changes its data
         if incarnation.process.environment is None:
-            incarnation.process.environment = dict(shared)
+            incarnation.process.environment = _ChangedEnvironment(shared)
 
     for function in (os.putenv, os.unsetenv):
-        redirect_builtin(function, copy_before_change)
+        redirect_builtin(function, before_change)
     cls: Any = type(environ)
     cls._data = property(data, lambda mapping, value: vars(mapping).update(_data=value))
