@@ -12,6 +12,7 @@ from typing import Literal, NamedTuple
 
 from ..errors import ParameterError
 from .initial_files import InitialFiles, start_of
+from .interpreter import WINDOWS
 
 __all__ = ["CommandLine", "parse_command_line"]
 
@@ -20,10 +21,14 @@ MAX_LENGTH = 131_072
 
 _ALLOWED = "a command line such as 'server.py 0 peers.txt' or 'PORT=80 python -m shop'"
 _OTHER_PROGRAMS = "Give any other program as a list, such as ['redis-server', '--port', '7000'] or ['sh', '-c', '...']"
-_OTHER_LANGUAGE = re.compile(rb"\x7fELF|#!.*\b((ba|da|z)?sh|node|perl|ruby)\b(?!.*\n('{3}|\"))")  # sh may start Python
+_OTHER_LANGUAGE = re.compile(
+    rb"\x7fELF|MZ.\0|#!.*\b((ba|da|z)?sh|node|perl|ruby)\b(?!.*\n('{3}|\"))"  # sh may start Python
+)
 _ASSIGNMENT = re.compile(r"([A-Za-z_]\w*)=(.*)", re.DOTALL)
-_INTERPRETER = re.compile(r"python[\d.]*")
+_INTERPRETER = re.compile(r"(?i)(py|pythonw?[\d.]*)(\.exe)?" if WINDOWS else r"python[\d.]*")
 _TOKEN = re.compile(r"""(?:[^\s'"\\<>|&;]|\\.|'[^']*'|"(?:[^"\\]|\\.)*+")++|[<>|&;]+|\S""", re.DOTALL | re.ASCII)
+_QUOTED_OR_NOT = re.compile(r"""('[^']*')|((?:"(?:[^"\\]|\\.)*+"|\\[\\"]|[^'"])++)""", re.DOTALL)
+_LITERAL_BACKSLASHES = re.compile(r'(?<!\\)\\++(?!")')
 _HARMLESS_OPTIONS = ("-u", "-B")  # a host buffers no output, and writes no bytecode
 
 
@@ -97,6 +102,8 @@ def _split(text: str) -> tuple[list[str], str | None]:
     """Split a line as a POSIX shell does, without expansions. Returns the words, and the file after ``<``."""
     if len(text) > MAX_LENGTH or "\0" in text:
         raise ValueError(f"it must have at most {MAX_LENGTH:,} characters, and no null character")
+    if WINDOWS:  # backslashes separate folders, and escape only before a double quote
+        text = _QUOTED_OR_NOT.sub(lambda part: part[1] or _LITERAL_BACKSLASHES.sub(r"\g<0>\g<0>", part[2]), text)
     words, stdin = [], None
     tokens = (match[0] for match in _TOKEN.finditer(text))
     for token in tokens:

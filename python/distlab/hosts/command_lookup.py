@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import platform
 import re
 import shutil
 import site
@@ -82,7 +83,10 @@ def checked_command(
 
 @cache
 def _obstacle() -> str | None:
-    return _core.Machine.obstacle() if hasattr(_core, "Machine") else "this is another platform"
+    if hasattr(_core, "Machine"):
+        return _core.Machine.obstacle()
+    name = {"win32": "Windows", "darwin": "macOS"}.get(sys.platform) or f"{platform.system()} on {platform.machine()}"
+    return f"this is {name}"
 
 
 def _checked_words(value: Any, parameter: str) -> tuple[str, ...]:

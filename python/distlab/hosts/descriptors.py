@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import ctypes
 import errno
 import operator
 import os
+import sys
 from asyncio import Handle
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -30,10 +32,12 @@ __all__ = [
     "OpenSocket",
     "Watch",
     "descriptor_of",
+    "error_code",
     "find_socket",
     "next_descriptor",
     "os_error",
     "refuse_foreign",
+    "socket_error",
 ]
 
 FIRST_DESCRIPTOR = 10**9
@@ -46,10 +50,32 @@ WRITE_EVENTS = WRITABLE | ERROR | HANG_UP
 Address = tuple[int, int]
 """The kernel's form of a socket address: an IPv4 address as a number, and a port."""
 
+_WINSOCK_BASE = 10_000  # the module errno has Winsock's numbers only for the errors that are specific to sockets
+_WINSOCK_NAMES = {
+    errno.EAGAIN: errno.EWOULDBLOCK,
+    errno.EINPROGRESS: errno.EWOULDBLOCK,
+    errno.EPIPE: errno.ESHUTDOWN,
+    errno.EBADF: errno.ENOTSOCK,
+}
+
 
 def os_error(number: int) -> OSError:
     """Return the exception for an error number."""
     return OSError(number, os.strerror(number))
+
+
+def socket_error(number: int) -> OSError:
+    """Return the exception that a real socket of this platform raises for an error number."""
+    if sys.platform == "win32":
+        code = _WINSOCK_BASE + _WINSOCK_NAMES.get(number, number) % _WINSOCK_BASE
+        text = ctypes.FormatError(code).rstrip(". \r\n")
+        return OSError(0, f"Windows Error {code:#x}" if text == "<no description>" else text, None, code)
+    return os_error(number)
+
+
+def error_code(error: OSError) -> int:
+    """Return the number of a socket's error as ``connect_ex`` does, or 0 if it has none."""
+    return getattr(error, "winerror", None) or error.errno or 0
 
 
 def next_descriptor(incarnation: Incarnation) -> int:
@@ -101,7 +127,7 @@ class OpenSocket:
     def close(self, descriptor: int) -> None:
         """Release a descriptor. The socket is closed with its last one."""
         if self.incarnation.descriptors.pop(descriptor, None) is None:
-            raise os_error(errno.EBADF)
+            raise socket_error(errno.EBADF)
         self._descriptors -= 1
         if not self._descriptors:
             self.release()
@@ -181,4 +207,4 @@ def find_socket(incarnation: Incarnation, file: Any) -> OpenSocket:
         return socket
     if 0 <= descriptor < FIRST_DESCRIPTOR:
         refuse("a real socket or descriptor", "Create sockets inside the program, not before the cluster")
-    raise os_error(errno.EBADF)
+    raise socket_error(errno.EBADF)

@@ -24,13 +24,16 @@ from .current import outside_hosts, running
 from .file_handles import FileHandles, Inode, inode_of, stat_or_none
 from .file_versions import HEAD_BYTES, PAST, FileVersions
 from .initial_files import InitialFiles
+from .interpreter import WINDOWS
+from .paths import is_within
 from .threads import Waiters, sleep, wait_until, wake_all
+from .windows_files import read_unlocked
 
 if TYPE_CHECKING:
     from .._core import Machine
     from .incarnation import Incarnation
 
-__all__ = ["Crash", "HostDisk", "empty_folder", "in_any_folder", "is_any_hosts_file", "is_within"]
+__all__ = ["Crash", "HostDisk", "delete_file", "empty_folder", "in_any_folder", "is_any_hosts_file"]
 
 _disks: dict[str, HostDisk] = {}  # all that have a folder, by its path
 
@@ -59,11 +62,6 @@ def in_any_folder(path: str) -> bool:
 def is_any_hosts_file(inode: Inode) -> bool:
     """Return whether any host has opened a file for writing in its folder."""
     return any(inode in it.files for it in tuple(_disks.values()))
-
-
-def is_within(path: str, folder: str) -> bool:
-    """Return whether a normalized path is a folder, or is below it."""
-    return path == folder or path.startswith(folder + os.sep)
 
 
 class HostDisk:
@@ -164,7 +162,8 @@ class HostDisk:
     def after_change(self, incarnation: Incarnation, status: os.stat_result, start: int) -> None:
         """Note the result of a change that :meth:`before_change` has announced, and give the file the host's time."""
         if (path := self._find(inode_of(status))) is not None:
-            os.utime(path, ns=(status.st_atime_ns, incarnation.now_ns + incarnation.wall_offset_ns))
+            with suppress(PermissionError):  # Wine denies this while the file is mapped
+                os.utime(path, ns=(status.st_atime_ns, incarnation.now_ns + incarnation.wall_offset_ns))
         if min(start, status.st_size) < HEAD_BYTES:
             self.files[inode_of(status)].head = self.read(inode_of(status), 0, HEAD_BYTES)
 
@@ -180,6 +179,8 @@ class HostDisk:
         if (path := self._find(inode)) is None:
             return b""
         with suppress(PermissionError), open(path, "rb") as file:
+            if WINDOWS:
+                return read_unlocked(file.fileno(), offset, size)
             file.seek(offset)
             return file.read(size)
         return b""
@@ -246,7 +247,7 @@ class HostDisk:
             change()
         except BaseException:
             if removed is not None:
-                os.unlink(removed[1])
+                _drop_spare(removed[1])
             raise
         if removes is not None and status is not None and removed is None:
             changes.append(
@@ -257,7 +258,7 @@ class HostDisk:
     def _confirm(self, change: _NameChange) -> None:
         if change.removed is not None:
             self._forget_if_last(stat_or_none(change.removed[1]))
-            os.unlink(change.removed[1])
+            _drop_spare(change.removed[1])
 
     def _forget_if_last(self, status: os.stat_result | None) -> None:
         """Forget a file that loses a name, if that was its only one."""
@@ -300,7 +301,8 @@ class HostDisk:
             return
         tearing = random.Random(draw()) if crash.torn else None
         changed = self._changed_files() if crash.corrupt and crash.reached_ns is not None else []
-        self._renew_files(reached_ns, None if crash.kind == "kill" else surviving, tearing)
+        restore = self._restore_in_place if WINDOWS else self._renew_files
+        restore(reached_ns, None if crash.kind == "kill" else surviving, tearing)
         if machine is not None and crash.kind != "kill":
             machine.lose_unsynced(surviving, crash.time_ns, None if tearing is None else tearing.getrandbits(64))
         if (path := next(filter(os.path.getsize, changed), None)) is not None:
@@ -330,6 +332,18 @@ class HostDisk:
                 os.chmod(copy, stat.S_IMODE(status.st_mode))
             os.replace(copy, path)
             renewed[inode] = path
+
+    def _restore_in_place(self, reached_ns: int, surviving: int | None, tearing: random.Random | None) -> None:
+        """Apply a crash to the files of Python on Windows, which replaces no file that any process has open."""
+        found = {inode_of(status): status for _, status in _walk(self.path)}
+        self.files = {inode: self.files[inode] for inode in found if inode in self.files}
+        for inode, file in self.files.items():
+            if (path := self._find(inode)) is not None:
+                status = found[inode]
+                os.chmod(path, status.st_mode | stat.S_IWUSR)
+                _roll_back(file, path, reached_ns, surviving, tearing)
+                os.utime(path, ns=(status.st_atime_ns, status.st_mtime_ns))
+                os.chmod(path, stat.S_IMODE(status.st_mode))
 
     def _changed_files(self) -> list[str]:
         """Return the paths of the files that Python or a command has changed, the latest first."""
@@ -385,7 +399,7 @@ def _roll_back(
 def _walk(folder: str) -> Iterator[tuple[str, os.stat_result]]:
     """Yield the regular files below a folder with their status, in the order of their names."""
     for parent, folders, names in os.walk(folder):
-        folders.sort()
+        folders[:] = sorted(name for name in folders if not _is_link(os.path.join(parent, name)))
         for path in sorted(os.path.join(parent, it) for it in names):
             if (status := stat_or_none(path)) is not None and stat.S_ISREG(status.st_mode):
                 yield path, status
@@ -393,18 +407,38 @@ def _walk(folder: str) -> Iterator[tuple[str, os.stat_result]]:
 
 def empty_folder(folder: str) -> None:
     """Delete all that is in a folder, or create it. A link in its place is not followed."""
-    if os.path.islink(folder) or os.path.isfile(folder):
+    if _is_link(folder) or os.path.isfile(folder):
         os.unlink(folder)
     os.makedirs(folder, exist_ok=True)
     _make_writable(folder)
     for path in [os.path.join(folder, name) for name in os.listdir(folder)]:
-        (shutil.rmtree if stat.S_ISDIR(os.lstat(path).st_mode) else os.unlink)(path)
+        (shutil.rmtree if os.path.isdir(path) and not _is_link(path) else os.unlink)(path)
 
 
 def _make_writable(folder: str) -> None:
     """Allow the deletion of all that is below a folder."""
-    for parent, folders, _ in os.walk(folder):
-        for path in (os.path.join(parent, it) for it in folders):
+    for parent, folders, names in os.walk(folder):
+        folders[:] = [name for name in folders if not _is_link(os.path.join(parent, name))]
+        for path in (os.path.join(parent, name) for name in (folders + names if WINDOWS else folders)):
             if not os.path.islink(path):
                 with suppress(OSError):
                     os.chmod(path, stat.S_IRWXU)
+
+
+def _is_link(path: str) -> bool:
+    """Return whether a path is a symbolic link, or a junction of Windows, which ``os.walk`` would follow."""
+    if sys.platform == "win32" and (status := stat_or_none(path)) is not None:
+        return status.st_reparse_tag in (stat.IO_REPARSE_TAG_MOUNT_POINT, stat.IO_REPARSE_TAG_SYMLINK)
+    return os.path.islink(path)
+
+
+def delete_file(path: str) -> None:
+    """Delete a file, even if it is read-only."""
+    if WINDOWS:
+        os.chmod(path, stat.S_IWUSR)
+    os.unlink(path)
+
+
+def _drop_spare(path: str) -> None:
+    with suppress(PermissionError):  # on Windows, the link to an open or read-only file stays until the disk is closed
+        os.unlink(path)

@@ -2,19 +2,24 @@
 
 from __future__ import annotations
 
+import itertools
 import os
+import stat
 import sys
 import weakref
 from collections import deque
 from contextlib import suppress
 from functools import partial
 from io import FileIO
+from mmap import mmap
 from typing import Any, NamedTuple
+
+from .windows_files import close_databases, detach_mapping, unlock
 
 if sys.platform != "win32":
     import fcntl
 
-__all__ = ["FileHandles", "Inode", "inode_of", "revoked", "stat_or_none"]
+__all__ = ["FileHandles", "Inode", "database_owners", "inode_of", "revoked", "stat_or_none"]
 
 MAX_RESERVED = 16
 """Number of descriptors of a host's crashed incarnations that stay open on the null device. Older ones are closed."""
@@ -25,6 +30,9 @@ Inode = tuple[int, int]
 revoked: set[int] = set()
 """The descriptors that were closed for an ended incarnation. It must not touch their numbers, which may be reused."""
 
+database_owners: dict[int, tuple[FileHandles, int]] = {}
+"""On Windows, the owner and the serial number of each connection of ``sqlite3`` to a host's file, by its id."""
+
 
 def inode_of(status: os.stat_result) -> Inode:
     """Return the identity of a file."""
@@ -34,7 +42,14 @@ def inode_of(status: os.stat_result) -> Inode:
 def stat_or_none(file: int | str) -> os.stat_result | None:
     """Return the status of a descriptor, or of a path without following a link. Returns None if there is none."""
     try:
-        return os.fstat(file) if isinstance(file, int) else os.lstat(file)
+        if isinstance(file, int):
+            return os.fstat(file)
+        status = os.lstat(file)
+        if sys.platform == "win32" and not status.st_ino and stat.S_ISREG(status.st_mode):
+            # After a sharing violation, Python reads the folder's entry, which lacks the identity.
+            with suppress(OSError), FileIO(file) as opened:
+                return os.fstat(opened.fileno())
+        return status
     except (OSError, OverflowError, ValueError):
         return None
 
@@ -42,6 +57,7 @@ def stat_or_none(file: int | str) -> os.stat_result | None:
 class _Handle(NamedTuple):
     descriptor: int
     inode: Inode
+    serial: int
     owner: weakref.ref[FileIO] | None = None  # the object that closes the descriptor
 
     def is_open(self) -> bool:
@@ -61,20 +77,38 @@ class FileHandles:
     def __init__(self) -> None:
         self._open: dict[int, _Handle] = {}
         self._locked: dict[int, _Handle] = {}  # also outside of the folder
+        self._locked_ranges: dict[int, set[tuple[int, int]]] = {}  # offsets and sizes, on Windows
+        self._mappings: weakref.WeakKeyDictionary[mmap, int] = weakref.WeakKeyDictionary()  # on Windows
         self._reserved: deque[_Handle] = deque()
+        self.next_serial = itertools.count().__next__  # orders all that is recorded
 
     def add(self, descriptor: int, inode: Inode) -> None:
         """Record a new descriptor."""
-        self._open[descriptor] = _Handle(descriptor, inode)
+        self._open[descriptor] = _Handle(descriptor, inode, self.next_serial())
+
+    def add_duplicate(self, descriptor: int, duplicate: int) -> None:
+        """Record the duplicate of a descriptor, if that one is recorded."""
+        if (handle := self._open.get(descriptor)) is not None and duplicate != descriptor:
+            self.add(duplicate, handle.inode)
+
+    def add_mapping(self, descriptor: int, memory: mmap) -> None:
+        """Record the mapping of a descriptor on Windows, if that one is recorded."""
+        if (handle := self._open.get(descriptor)) is not None and handle.is_open():
+            self._mappings[memory] = self.next_serial()
+
+    def add_database(self, connection: object) -> None:
+        """Record a connection of ``sqlite3`` on Windows."""
+        database_owners[id(connection)] = self, self.next_serial()
 
     def set_owner(self, file: FileIO) -> None:
         """Record that a file object closes its descriptor."""
         if (handle := self._open.get(file.fileno())) is not None:
             self._open[handle.descriptor] = handle._replace(owner=weakref.ref(file))
 
-    def add_lock(self, descriptor: int) -> None:
-        """Record that ``flock`` was called on a descriptor."""
-        self._locked[descriptor] = _Handle(descriptor, inode_of(os.fstat(descriptor)))
+    def add_lock(self, descriptor: int, *ranges: tuple[int, int]) -> None:
+        """Record that a descriptor was locked: by ``flock``, or on Windows for an offset and a size."""
+        self._locked[descriptor] = _Handle(descriptor, inode_of(os.fstat(descriptor)), self.next_serial())
+        self._locked_ranges.setdefault(descriptor, set()).update(ranges)
 
     def discard(self, descriptor: int) -> None:
         """Forget a descriptor that is being closed."""
@@ -86,12 +120,25 @@ class FileHandles:
     def release_locks(self) -> None:
         """Release the locks, as the end of a process does."""
         while self._locked:
-            if (handle := self._locked.popitem()[1]).is_open() and sys.platform != "win32":
-                fcntl.flock(handle.descriptor, fcntl.LOCK_UN)
+            descriptor, handle = self._locked.popitem()
+            if not handle.is_open():
+                continue
+            if sys.platform != "win32":
+                fcntl.flock(descriptor, fcntl.LOCK_UN)
+            for offset, size in self._locked_ranges.pop(descriptor):
+                unlock(descriptor, offset, size)
 
-    def cut_off(self) -> None:
-        """Point all open descriptors at the null device."""
-        handles, self._open = [it for it in self._open.values() if it.is_open()], {}
+    def cut_off(self, since: int = 0) -> None:
+        """Point the open descriptors at the null device, and detach the rest. ``since`` is the first serial number."""
+        for memory in [memory for memory, serial in self._mappings.items() if serial >= since]:
+            del self._mappings[memory]
+            detach_mapping(memory)
+        if ids := {key for key, (owner, serial) in database_owners.copy().items() if owner is self and serial >= since}:
+            for key in ids:
+                database_owners.pop(key, None)
+            close_databases(ids)
+        handles = [handle for handle in self._open.values() if handle.serial >= since and handle.is_open()]
+        self._open = {descriptor: handle for descriptor, handle in self._open.items() if handle.serial < since}
         if not handles:
             return
         with FileIO(os.devnull, "r+") as null:

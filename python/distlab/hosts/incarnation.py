@@ -15,18 +15,20 @@ from asyncio.events import _get_running_loop, _set_running_loop
 from collections import deque
 from collections.abc import Callable, Mapping
 from heapq import heappop, heappush
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from .._core import Context, Kernel
 from .clock import EPOCH_NS, NEVER
 from .current import refuse, running
 from .generator_hooks import with_generator_hooks
+from .interpreter import WINDOWS
 from .loop import BUSY_NS, BUSY_TURNS, Loop, OwnLoop
 from .modules import PrivateModules
 from .process import Process
 from .tasks import swap_current_task
 from .threads import HostThread, ThreadTable, let_others_run
 from .variations import ActiveVariations
+from .winsock import WinsockKernel
 from .working_directory import WorkingDirectory
 
 if TYPE_CHECKING:
@@ -70,6 +72,8 @@ class Incarnation:
         self.signals: dict[tuple[str, int], Any] = {}  # the handlers, timers and mask that the program has set
         self.client: Any = None  # the object that serves this incarnation's requests
         self.sockets: dict[int, OpenSocket] = {}  # by the kernel's handle
+        if WINDOWS:
+            self.kernel = cast(Kernel, WinsockKernel(kernel, self.sockets))
         self.descriptors: dict[int, OpenSocket] = {}
         self.threads: list[HostThread] = []
         self.threading = ThreadTable(self)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 from typing import Any, TypeAlias
@@ -10,8 +11,10 @@ from typing import Any, TypeAlias
 from .. import units
 from ..errors import ParameterError, ParameterTypeError
 from .clock import EPOCH_NS
+from .interpreter import WINDOWS
+from .paths import as_seen_by, is_rooted, is_within, name_in_volumes
 
-__all__ = ["EXECUTABLE_STARTS", "VOLUMES", "Files", "InitialFiles", "checked_files", "start_of"]
+__all__ = ["EXECUTABLE_STARTS", "Files", "InitialFiles", "checked_files", "start_of"]
 
 _Contents: TypeAlias = Mapping[str, str | bytes | os.PathLike[str]]
 Files: TypeAlias = str | os.PathLike[str] | Mapping[str, str | bytes | os.PathLike[str] | _Contents]
@@ -19,13 +22,11 @@ Files: TypeAlias = str | os.PathLike[str] | Mapping[str, str | bytes | os.PathLi
 MAX_FILES, MAX_BYTES = 10_000, 256_000_000
 """The limits for the initial files and folders of one host."""
 
-VOLUMES = ".volumes"
-"""The folder of a disk that holds its volumes."""
-
 EXECUTABLE_STARTS = (b"#!", b"\x7fELF")
 """The first bytes of the files that are created as executable."""
 
 _SKIPPED = frozenset({".git", ".hg", ".mypy_cache", ".pytest_cache", ".ruff_cache", "__pycache__", "node_modules"})
+_RESERVED = re.compile(r'.*[<>:"|?*].*|.+[. ]| |(?i:(CON|PRN|AUX|NUL|COM[1-9]|LPT[1-9])(\..*)?)')  # names on Windows
 _ALLOWED = "a folder, or a mapping of relative paths to text, bytes or a pathlib.Path to copy"
 
 
@@ -36,21 +37,29 @@ class InitialFiles:
         self.volumes = volumes  # the absolute paths of the folders that are on the disk
         self.contents: dict[str, bytes | None] = {}  # None for a folder, which comes before its files
         self.origins: dict[str, str] = {}  # the real paths of copied files
+        self._spellings: dict[str, str] = {}  # the keys of the contents, by their normalized case
         self._bytes = 0
         for volume in volumes:
-            self._add(VOLUMES + volume, None)
+            self._add(name_in_volumes(volume), None)
 
     def __contains__(self, path: str) -> bool:
-        return os.path.normpath(path) in self.contents
+        return self._key(path) in self.contents
 
     def is_file(self, path: str) -> bool:
         """Return whether a path is that of a file."""
-        return self.contents.get(os.path.normpath(path)) is not None
+        return self.contents.get(self._key(path)) is not None
 
     def name_of(self, path: str) -> str:
         """Return the key in ``contents`` for a path that is relative, or in a volume."""
         name = os.path.normpath(path)
-        return VOLUMES + name if any(f"{name}{os.sep}".startswith(volume + os.sep) for volume in self.volumes) else name
+        for volume in self.volumes if is_rooted(name) else ():
+            if is_within(seen := as_seen_by(volume, name), volume):
+                return self._key(name_in_volumes(seen))
+        return self._key(name)
+
+    def _key(self, path: str) -> str:
+        name = os.path.normpath(path)
+        return self._spellings.get(os.path.normcase(name), name)
 
     def write_to(self, folder: str) -> None:
         """Create the files in an empty folder."""
@@ -69,6 +78,7 @@ class InitialFiles:
         """Return a copy with more files. Real paths are relative to ``folder``."""
         copy = InitialFiles(self.volumes)
         copy.contents, copy.origins, copy._bytes = dict(self.contents), dict(self.origins), self._bytes
+        copy._spellings = dict(self._spellings)
         copy._add(os.curdir, None)
         for key, value in files.items():
             name = _checked_name(key, self)
@@ -101,6 +111,7 @@ class InitialFiles:
     def _add(self, name: str, content: bytes | None) -> None:
         if parent := os.path.dirname(name):
             self._add(parent, None)
+        name = self._spellings.setdefault(os.path.normcase(name), name)
         if (self.contents.get(name, content) is None) != (content is None):
             raise ParameterError("files", name, "paths that are not both a file and a folder")
         self.contents[name] = content
@@ -145,8 +156,9 @@ def _checked_volumes(volumes: Any) -> tuple[str, ...]:
         if not isinstance(volume, str | os.PathLike):
             raise ParameterTypeError("volumes", volume, allowed)
         paths.append(path := os.path.normpath(os.fsdecode(volume)))
-        if not (os.path.isabs(path) and os.path.basename(path) and _is_portable(path)):
+        if not (is_rooted(path) and os.path.basename(path) and _is_portable(path)):
             raise ParameterError("volumes", volume, allowed)
+        _refuse_reserved("volumes", volume, os.path.splitdrive(path)[1])
     return tuple(paths)
 
 
@@ -159,7 +171,14 @@ def _checked_name(key: Any, files: InitialFiles) -> str:
     if not isinstance(key, str | os.PathLike):
         raise ParameterTypeError("files", key, allowed)
     name = files.name_of(os.fsdecode(key))
-    is_outside = os.path.isabs(name) or name.split(os.sep)[0] == os.pardir
+    is_outside = is_rooted(name) or name.split(os.sep)[0] == os.pardir
     if is_outside or not _is_portable(name):
         raise ParameterError("files", key, allowed)
+    _refuse_reserved("files", key, name)
     return name
+
+
+def _refuse_reserved(parameter: str, given: Any, path: str) -> None:
+    if WINDOWS and any(map(_RESERVED.fullmatch, path.split(os.sep))):
+        allowed = 'names that Windows allows: without <>:"|?* or a final dot or space, and no device such as NUL'
+        raise ParameterError(parameter, given, allowed)

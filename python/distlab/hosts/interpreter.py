@@ -8,7 +8,9 @@ import sysconfig
 
 from ..errors import NotSimulated, ParameterError
 
-__all__ = ["NEWEST_TESTED", "OVERRIDE", "require_tested_python"]
+__all__ = ["NEWEST_TESTED", "OVERRIDE", "WINDOWS", "require_tested_python"]
+
+WINDOWS = sys.platform == "win32"
 
 NEWEST_TESTED = (3, 15)
 """The newest version in the package's classifiers. ``.ci/versions`` runs the tests of hosts on each of them."""

@@ -7,8 +7,8 @@ import stat
 from collections.abc import Iterable, Mapping
 from pathlib import PurePath
 
-from .disk import HostDisk, empty_folder, is_within
-from .initial_files import VOLUMES
+from .disk import HostDisk, empty_folder
+from .paths import VOLUMES, is_within
 from .system_files import REPLACED_FOLDERS, fixed_files
 
 __all__ = ["HOME", "Mounts"]

@@ -175,7 +175,7 @@ class CapturedStream(io.BufferedIOBase):
     def write(self, data: Any) -> int:
         """Write bytes."""
         data = memoryview(data).tobytes()
-        text = data.decode(errors="replace")
+        text = data.decode(errors="replace").replace(os.linesep, "\n")
         if (incarnation := running.incarnation) is None:
             self._echoed.write(text)
         else:

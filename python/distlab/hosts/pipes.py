@@ -9,11 +9,13 @@ import contextlib
 import errno
 import socket
 import sys
-from typing import TypeVar
+from collections.abc import Callable
+from typing import Any, TypeVar
 
 from .current import refuse
 from .descriptors import ERROR, HANG_UP, READABLE, WRITABLE, Address, OpenSocket, os_error
 from .incarnation import Incarnation
+from .interpreter import WINDOWS
 
 __all__ = ["UNIX", "EventCounter", "PipeEnd", "open_pipe", "open_socket_pair"]
 
@@ -22,6 +24,8 @@ UNIX = getattr(socket, "AF_UNIX", 1)
 _ANY_PORT = (0x7FFF_FFFE, 0)  # 127.255.255.254, where programs are unlikely to listen
 _BUFFER_SIZE, _DATAGRAM_OVERHEAD = 256 * 1024, 64  # as in the kernel
 _MAX_COUNT = 2**64 - 2
+
+_R = TypeVar("_R")
 
 
 class _StreamEnd(OpenSocket):
@@ -65,18 +69,28 @@ class PipeEnd(_StreamEnd):
     def send(self, data: bytes, address: Address | None) -> int:
         if not self.writes:
             raise os_error(errno.EBADF)
-        return super().send(data, None) if data else 0
+        return _as_pipe(super().send, data, None) if data else 0
 
     def receive(self, size: int, peek: bool) -> tuple[bytes, Address | None]:
         if self.writes:
             raise os_error(errno.EBADF)
-        return super().receive(size, peek)
+        return _as_pipe(super().receive, size, peek)
 
     def readiness(self) -> int:
         events = super().readiness()
         if self.writes:
             return events & WRITABLE | (ERROR if events & HANG_UP else 0)
         return events & HANG_UP | (READABLE if self.unread() else 0)
+
+
+def _as_pipe(call: Callable[..., _R], *arguments: Any) -> _R:
+    """Make a call of a socket. On Windows, a pipe has the errors of the C library instead of those of Winsock."""
+    try:
+        return call(*arguments)
+    except OSError as error:
+        if not WINDOWS:
+            raise
+        raise os_error(errno.EAGAIN if isinstance(error, BlockingIOError) else errno.EINVAL) from None
 
 
 class _DatagramEnd(OpenSocket):

@@ -7,7 +7,7 @@ import math
 import operator
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any, Self
+from typing import Any, Self, cast
 
 from .current import running
 from .descriptors import (
@@ -24,13 +24,15 @@ from .descriptors import (
     os_error,
 )
 from .incarnation import Incarnation
+from .interpreter import WINDOWS
 from .threads import Waiters, wait_until, wake_all
 from .transfers import is_dropped, require_alive
+from .winsock import WinsockKernel
 
-__all__ = ["Epoll", "Poll", "Poller", "select"]
+__all__ = ["ONE_SHOT", "Epoll", "Poll", "Poller", "select"]
 
 _PRIORITY, _INVALID, _READ_NORMAL, _WRITE_NORMAL = 0x2, 0x20, 0x40, 0x100
-_ONE_SHOT, _EDGE_TRIGGERED = 1 << 30, 1 << 31
+ONE_SHOT, _EDGE_TRIGGERED = 1 << 30, 1 << 31
 _DEFAULT_EVENTS = READABLE | _PRIORITY | WRITABLE
 
 
@@ -50,12 +52,19 @@ def select(
     def find_ready() -> bool:
         masks = READ_EVENTS, WRITABLE | ERROR, _PRIORITY
         ready[:] = [
-            [it for it, target in group if target.readiness() & mask] for group, mask in zip(groups, masks, strict=True)
+            [it for it, target in group if _selected(target) & mask] for group, mask in zip(groups, masks, strict=True)
         ]
         return any(ready)
 
     _wait(incarnation, find_ready, [target.waiters for group in groups for _, target in group], timeout, "select")
     return tuple(ready)
+
+
+def _selected(target: OpenSocket) -> int:
+    """Return the events of a socket for ``select``."""
+    if WINDOWS and cast(WinsockKernel, target.incarnation.kernel).has_failed_to_connect(target.handle):
+        return _PRIORITY
+    return target.readiness()
 
 
 def _checked_timeout(timeout: Any) -> float:
@@ -237,7 +246,7 @@ class Epoll(Poller):
             registration = self._registered[descriptor]
             events = registration.events or 0
             del self._maybe_ready[descriptor]
-            if events & _ONE_SHOT:
+            if events & ONE_SHOT:
                 registration.events = None
             elif not events & _EDGE_TRIGGERED:
                 self._maybe_ready[descriptor] = None  # behind those that were not reported

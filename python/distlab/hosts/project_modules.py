@@ -89,7 +89,9 @@ class ProjectLoader(SourceFileLoader):
     def get_code(self, fullname: str | None) -> CodeType:
         """Return the compiled module."""
         with outside_hosts():
-            name, files = os.path.relpath(self.path, self._disk.path), self._disk.initial_files
+            files, path = self._disk.initial_files, os.path.abspath(self.path)
+            # On Windows, no relative path leads to another drive.
+            name = files.name_of(os.path.relpath(path, self._disk.path)) if self._disk.contains(path) else path
             source = self.get_data(self.path)
             origin = self.path
             if files.contents.get(name) == source:

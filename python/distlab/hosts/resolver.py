@@ -6,6 +6,8 @@ import operator
 import socket
 from typing import TYPE_CHECKING, Any
 
+from .interpreter import WINDOWS
+
 if TYPE_CHECKING:
     from .descriptors import Address
     from .incarnation import Incarnation
@@ -14,6 +16,7 @@ __all__ = [
     "LOCALHOST",
     "dotted",
     "host_text",
+    "lookup_error",
     "name_of",
     "numeric_address",
     "parse_address",
@@ -32,9 +35,14 @@ def dotted(ip: int) -> str:
     return socket.inet_ntoa(ip.to_bytes(4))
 
 
+def lookup_error(number: int, text: str) -> socket.gaierror:
+    """Return an error of ``getaddrinfo``. Python on Windows has one text for all of them."""
+    return socket.gaierror(number, "getaddrinfo failed" if WINDOWS else text)
+
+
 def unknown_name() -> socket.gaierror:
     """Return the error for a name that does not resolve."""
-    return socket.gaierror(socket.EAI_NONAME, "Name or service not known")
+    return lookup_error(socket.EAI_NONAME, "Name or service not known")
 
 
 def host_text(name: Any) -> str:

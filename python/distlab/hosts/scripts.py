@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from .command_line import CommandLine
 from .current import Killed, outside_hosts, running
+from .interpreter import WINDOWS
 from .process import between_turns
 from .project_modules import ProjectLoader, ProjectModules
 from .script_process import ScriptProcess
@@ -35,6 +36,7 @@ class Script:
         self._outer = incarnation.process, incarnation.modules
         self._outer_descriptors = set(incarnation.descriptors)
         host = incarnation.host
+        self._first_handle = host.disk.handles.next_serial()
 
         def create() -> None:
             host.site.prepare_for_scripts()
@@ -107,6 +109,9 @@ class Script:
         for descriptor, socket in list(incarnation.descriptors.items()):
             if descriptor not in self._outer_descriptors and socket.handle in incarnation.sockets:
                 socket.close(descriptor)
+        if WINDOWS:  # the next script could not replace or delete the files that this one has left open
+            with outside_hosts():
+                incarnation.host.disk.handles.cut_off(self._first_handle)
         self._outer[0].remains.append((incarnation.process, incarnation.modules))  # no finalizer runs after an exit
 
         def restore() -> None:

@@ -14,18 +14,21 @@ import struct
 import sys
 from typing import Any
 
-from .descriptors import READ_EVENTS, WRITE_EVENTS, OpenSocket, os_error
+from .descriptors import READ_EVENTS, WRITE_EVENTS, OpenSocket, socket_error
+from .interpreter import WINDOWS
 from .transfers import byte_view, require_alive
 
-__all__ = ["get_option", "set_option"]
+__all__ = ["control", "get_option", "set_option"]
 
 _SOCKET, _IP, _TCP = socket.SOL_SOCKET, socket.IPPROTO_IP, socket.IPPROTO_TCP
 _MAX_INT = 2**31 - 1
 _BUFFER_SIZE = 256 * 1024
-_TIMEVAL, _LINGER = struct.Struct("ll"), struct.Struct("ii")
+_TIMEVAL = struct.Struct("I" if WINDOWS else "ll")  # milliseconds, or seconds and microseconds
+_LINGER = struct.Struct("HH" if WINDOWS else "ii")
+_SIO_KEEPALIVE_VALS, _SIO_LOOPBACK_FAST_PATH = 0x98000004, 0x98000010
 
 _FLAGS = {
-    _SOCKET: "SO_REUSEADDR SO_REUSEPORT SO_KEEPALIVE SO_BROADCAST SO_OOBINLINE SO_DONTROUTE",
+    _SOCKET: "SO_REUSEADDR SO_REUSEPORT SO_KEEPALIVE SO_BROADCAST SO_OOBINLINE SO_DONTROUTE SO_EXCLUSIVEADDRUSE",
     _IP: "IP_MULTICAST_LOOP IP_BIND_ADDRESS_NO_PORT",
     _TCP: "TCP_NODELAY TCP_CORK TCP_QUICKACK",
 }
@@ -69,6 +72,8 @@ _NAMES = {
     for name in (*_FLAGS[level].split(), *_DEFAULTS[level], *(_READ_ONLY.split() if level == _SOCKET else ()))
     if hasattr(socket, name)
 }
+if sys.platform == "darwin":
+    _NAMES[_TCP, socket.TCP_KEEPALIVE] = "TCP_KEEPIDLE"
 
 
 def set_option(target: OpenSocket, level: int, option: int, value: Any) -> None:
@@ -78,11 +83,11 @@ def set_option(target: OpenSocket, level: int, option: int, value: Any) -> None:
     raw = struct.pack("i", value) if is_int else byte_view(value).tobytes()
     name = _find(target, level, option, errno.ENOPROTOOPT)
     if name not in _INITIAL:
-        raise os_error(errno.ENOPROTOOPT)
+        raise socket_error(errno.ENOPROTOOPT)
     initial = _INITIAL[name]
-    size = len(initial) if isinstance(initial, bytes) else 1 if level == _IP else 4
+    size = len(initial) if isinstance(initial, bytes) else 1 if level == _IP or WINDOWS else 4
     if len(raw) < size:
-        raise os_error(errno.EINVAL)
+        raise socket_error(errno.EFAULT if WINDOWS else errno.EINVAL)
     if isinstance(initial, bytes):
         target.options[name] = _set_structure(target, name, raw[:size])
     else:
@@ -112,25 +117,36 @@ def get_option(target: OpenSocket, level: int, option: int, size: int) -> int | 
     return raw[:size] if size else int.from_bytes(raw[:4], sys.byteorder, signed=True)
 
 
+def control(target: OpenSocket, code: int, option: Any) -> None:
+    """Do what ``socket.ioctl`` does on Windows."""
+    if code == _SIO_KEEPALIVE_VALS:
+        enabled, idle_ms, interval_ms = map(operator.index, option)
+        settings = max(idle_ms, 1) * 10**6, max(interval_ms, 1) * 10**6, int(target.options.get("TCP_KEEPCNT", 10))
+        target.options["SO_KEEPALIVE"] = int(enabled != 0)
+        target.incarnation.kernel.set_keep_alive(target.handle, settings if enabled else None)
+    elif code != _SIO_LOOPBACK_FAST_PATH:
+        raise ValueError(f"invalid ioctl command {code}")
+
+
 def _find(target: OpenSocket, level: int, option: int, wrong_level: int) -> str:
     """Return the name of an option. ``wrong_level`` is the error for a protocol that the socket does not use."""
     if level != _SOCKET and target.family != socket.AF_INET:
-        raise os_error(errno.EOPNOTSUPP)
+        raise socket_error(errno.EOPNOTSUPP)
     if level not in _FLAGS or (level == _TCP and target.kind != socket.SOCK_STREAM):
-        raise os_error(wrong_level)
+        raise socket_error(wrong_level)
     if (name := _NAMES.get((level, option))) is None:
-        raise os_error(errno.ENOPROTOOPT)
+        raise socket_error(errno.ENOPROTOOPT)
     return name
 
 
 def _checked(level: int, name: str, value: int) -> int:
-    """Return the value that Linux stores for an integer option."""
+    """Return the value that the system stores for an integer option."""
     if name in _FLAGS[level].split():
         return int(value != 0)
     if name in ("SO_RCVBUF", "SO_SNDBUF"):
-        return max(2 * min(value % 2**32, _BUFFER_SIZE), 2304 if name == "SO_RCVBUF" else 4608)
+        return value if WINDOWS else max(2 * min(value % 2**32, _BUFFER_SIZE), 2304 if name == "SO_RCVBUF" else 4608)
     if name in _RANGES and not _RANGES[name][0] <= value <= _RANGES[name][1]:
-        raise os_error(errno.EINVAL)
+        raise socket_error(errno.EINVAL)
     return value
 
 
@@ -140,9 +156,9 @@ def _set_structure(target: OpenSocket, name: str, raw: bytes) -> bytes:
         enabled, seconds = _LINGER.unpack(raw)
         target.aborts = enabled != 0 and seconds == 0
         return _LINGER.pack(enabled != 0, seconds)
-    seconds, microseconds = _TIMEVAL.unpack(raw)
+    seconds, microseconds = divmod(_TIMEVAL.unpack(raw)[0] * 1000, 10**6) if WINDOWS else _TIMEVAL.unpack(raw)
     if not 0 <= microseconds < 10**6:
-        raise os_error(errno.EDOM)
+        raise socket_error(errno.EDOM)
     target.timeouts[READ_EVENTS if name == "SO_RCVTIMEO" else WRITE_EVENTS] = seconds + microseconds / 1e6 or None
     return raw
 

@@ -7,16 +7,18 @@ import errno
 import math
 import operator
 import socket
+import sys
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
 from . import transfers
 from .current import current_incarnation, refuse, running
-from .descriptors import READ_EVENTS, Address, OpenSocket, find_socket, os_error
+from .descriptors import READ_EVENTS, Address, OpenSocket, error_code, find_socket, socket_error
 from .incarnation import Incarnation
+from .interpreter import WINDOWS
 from .pipes import UNIX
 from .resolver import parse_address, show_address
-from .socket_options import get_option, set_option
+from .socket_options import control, get_option, set_option
 from .transfers import MAX_WRITE, Call, byte_view, is_dropped, require_alive
 
 __all__ = ["NON_BLOCKING", "SimulatedSocket", "socket_kind"]
@@ -39,7 +41,7 @@ def socket_kind(kind: int) -> int:
     kind = operator.index(kind) & ~_TYPE_FLAGS
     if kind not in _PROTOCOLS:
         if kind not in list(socket.SocketKind):
-            raise os_error(errno.EINVAL)
+            raise socket_error(errno.EINVAL)
         name = "raw" if kind == socket.SOCK_RAW else socket.SocketKind(kind).name
         refuse(f"a {name} socket", "Hosts have stream and datagram sockets")
     return kind
@@ -50,12 +52,12 @@ def _open_socket(incarnation: Incarnation, family: int, kind: int, protocol: int
     if family == UNIX:
         refuse("a Unix socket with a path", "Use TCP on localhost, or socket.socketpair")
     if family in (socket.AF_INET6, socket.AF_UNSPEC) or family not in list(socket.AddressFamily):
-        raise os_error(errno.EAFNOSUPPORT)
+        raise socket_error(errno.EAFNOSUPPORT)
     kind = socket_kind(kind)
     if family != socket.AF_INET:
         refuse(f"a socket of the family {socket.AddressFamily(family).name}", "Hosts have IPv4")
     if protocol not in (0, _PROTOCOLS[kind]):
-        raise os_error(errno.EPROTONOSUPPORT)
+        raise socket_error(errno.EPROTONOSUPPORT)
     return OpenSocket(incarnation, incarnation.kernel.open(kind == socket.SOCK_DGRAM), family, kind)
 
 
@@ -87,7 +89,7 @@ class SimulatedSocket(_Socket):
             raise ValueError("negative file descriptor")
         target = find_socket(incarnation, fileno)
         if target.family == socket.AF_UNSPEC:
-            raise os_error(errno.ENOTSOCK)
+            raise socket_error(errno.ENOTSOCK)
         self._open_socket, self._descriptor, self._hash = target, fileno, next(incarnation.serials)
         self._protocol = proto if proto != -1 else 0 if target.family == UNIX else _PROTOCOLS[target.kind]
         self._fast_incarnation = target.is_plain and incarnation
@@ -160,11 +162,23 @@ class SimulatedSocket(_Socket):
 
     def getsockname(self) -> Any:
         target = self._target()
+        if WINDOWS and not target.incarnation.kernel.local(target.handle)[1]:
+            raise socket_error(errno.EINVAL)
         return "" if target.family == UNIX else show_address(target.incarnation.kernel.local(target.handle))
 
     def getpeername(self) -> Any:
         target = self._target()
         return "" if target.family == UNIX else show_address(target.incarnation.kernel.peer(target.handle))
+
+    if sys.platform == "win32":
+
+        def ioctl(self, code: int, option: Any, /) -> Any:
+            if not is_dropped(self._open_socket.incarnation):
+                control(self._target(), code, option)
+            return 0
+
+        def share(self, process_id: int, /) -> bytes:
+            refuse("sharing a socket with another process", "Use socket.dup")
 
     # -- connections ----------------------------------------------------------------------------------
 
@@ -200,7 +214,7 @@ class SimulatedSocket(_Socket):
         try:
             transfers.connect(self._live_target(), parsed, self._wait_limit)
         except OSError as error:
-            return error.errno or errno.EAGAIN  # the end of the timeout has no number
+            return error_code(error) or errno.EWOULDBLOCK  # the end of the timeout has no number
         return 0
 
     def shutdown(self, how: int, /) -> None:
@@ -208,7 +222,7 @@ class SimulatedSocket(_Socket):
         if not is_dropped(self._open_socket.incarnation):
             target = self._target()
             if how not in (socket.SHUT_RD, socket.SHUT_WR, socket.SHUT_RDWR):
-                raise os_error(errno.EINVAL)
+                raise socket_error(errno.EINVAL)
             target.shutdown(how != socket.SHUT_WR, how != socket.SHUT_RD)
 
     def close(self) -> None:
@@ -323,7 +337,7 @@ class SimulatedSocket(_Socket):
     def _receive_into(self, views: list[memoryview], flags: int) -> tuple[int, list[Any], int, Any]:
         """Fill buffers in order, and return what ``recvmsg_into`` does."""
         target, room = self._target(), sum(map(len, views))
-        size = _MAX_DATAGRAM if target.kind == socket.SOCK_DGRAM else room
+        size = _MAX_DATAGRAM if target.kind == socket.SOCK_DGRAM and not WINDOWS else room
         data, sender = transfers.receive(target, size, self._wait_limit, operator.index(flags))
         stored = transfers.scatter(data, views)
         count = len(data) if flags & socket.MSG_TRUNC else stored
@@ -337,7 +351,7 @@ class SimulatedSocket(_Socket):
     def _target(self) -> OpenSocket:
         """Return the open socket, or raise ``EBADF`` if the descriptor is closed."""
         if self._descriptor not in self._open_socket.incarnation.descriptors:
-            raise os_error(errno.EBADF)
+            raise socket_error(errno.EBADF)
         return self._open_socket
 
     def _live_target(self) -> OpenSocket:
@@ -349,6 +363,10 @@ class SimulatedSocket(_Socket):
         if self._open_socket.family == UNIX:
             refuse("a Unix socket with a path", "Use TCP on localhost")
         return parse_address(self._open_socket.incarnation, address, caller)
+
+
+if WINDOWS:  # programs test for these methods
+    del SimulatedSocket.sendmsg, SimulatedSocket.recvmsg, SimulatedSocket.recvmsg_into
 
 
 def _first_bytes(data: Any) -> bytes:

@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import Any
 
 from .clock import after
-from .descriptors import READ_EVENTS, WRITE_EVENTS, os_error
+from .descriptors import READ_EVENTS, WRITE_EVENTS, socket_error
 from .sockets import SimulatedSocket
 from .transfers import MAX_WRITE, Call, byte_view, is_dropped
 
@@ -105,7 +105,7 @@ class TlsConnection:
 
     def _socket(self) -> SimulatedSocket:
         if (sock := self._reference()) is None:
-            raise os_error(errno.EBADF)
+            raise socket_error(errno.EBADF)
         return sock
 
     def _complete(self, operation: _Operation, step: Callable[..., Any], *arguments: Any) -> Any:

@@ -14,8 +14,9 @@ from typing import Any, TypeVar
 
 from .clock import after
 from .current import current_incarnation, in_finalizer, running
-from .descriptors import READ_EVENTS, READ_HANG_UP, WRITE_EVENTS, Address, OpenSocket, os_error, refuse_foreign
+from .descriptors import READ_EVENTS, READ_HANG_UP, WRITE_EVENTS, Address, OpenSocket, refuse_foreign, socket_error
 from .incarnation import Incarnation
+from .interpreter import WINDOWS
 from .threads import wait_until
 
 __all__ = ["MAX_WRITE", "Call", "byte_view", "connect", "is_dropped", "receive", "require_alive", "scatter", "send"]
@@ -27,6 +28,9 @@ MAX_DROPPED_SENDS = 1_000
 """Number of sends of an ended incarnation that are dropped silently. Further ones unwind the caller."""
 
 DONT_WAIT = getattr(socket, "MSG_DONTWAIT", 0x40)
+
+_IN_PROGRESS = errno.EWOULDBLOCK if WINDOWS else errno.EINPROGRESS
+_EXPIRED = errno.ETIMEDOUT if WINDOWS else errno.EAGAIN  # at the end of SO_RCVTIMEO or SO_SNDTIMEO
 
 _R = TypeVar("_R")
 
@@ -51,7 +55,7 @@ def require_alive(owner: Incarnation, what: str = "a socket") -> None:
     if is_dropped(owner, what):
         if running.incarnation is not None and running.incarnation.ended and not running.collecting:
             wait_until(bool, [], None, what)
-        raise os_error(errno.EBADF)
+        raise socket_error(errno.EBADF)
 
 
 def byte_view(data: Any) -> memoryview:
@@ -99,7 +103,7 @@ class Call:
         """Block until a condition on the socket holds, or raise the error for the end of the deadline."""
         seconds = None if self._end_ns is None else (self._end_ns - self.target.incarnation.now_ns) / 1e9
         if not wait_until(condition, [self.target.waiters], seconds, what):
-            raise TimeoutError("timed out") if self._has_timeout else os_error(errno.EAGAIN)
+            raise TimeoutError("timed out") if self._has_timeout else socket_error(_EXPIRED)
 
 
 def connect(target: OpenSocket, address: Address, timeout: float | None) -> None:
@@ -108,18 +112,20 @@ def connect(target: OpenSocket, address: Address, timeout: float | None) -> None
     try:
         kernel.connect(target.handle, address)
     except BlockingIOError as error:
-        if not (target.blocking or (timeout and error.errno == errno.EINPROGRESS)):
+        if not (target.blocking or (timeout and error.errno == _IN_PROGRESS)):
             raise
     else:
+        if WINDOWS and target.kind == socket.SOCK_STREAM:  # an earlier call has begun the handshake
+            raise socket_error(errno.EISCONN)
         return
     try:
         Call(target, WRITE_EVENTS, timeout).wait("connect", lambda: target.readiness() & WRITE_EVENTS)
     except BlockingIOError:
-        raise os_error(errno.EINPROGRESS) from None
+        raise socket_error(errno.EINPROGRESS) from None
     if not timeout:
         kernel.connect(target.handle, address)
     elif number := kernel.take_error(target.handle):
-        raise os_error(number)
+        raise socket_error(number)
 
 
 def send(
@@ -139,7 +145,7 @@ def send(
                 require_alive(target.incarnation)
             return len(view)
         if flags & socket.MSG_OOB:
-            raise os_error(errno.EOPNOTSUPP)
+            raise socket_error(errno.EOPNOTSUPP)
         if not target.is_plain and (switches := target.incarnation.variations.thread_switches) is not None:
             switches.at_system_call("socket")
         call, sent = Call(target, WRITE_EVENTS, timeout, flags), 0
@@ -169,7 +175,7 @@ def receive(
     if target.kind == socket.SOCK_DGRAM:
         return call.repeat("recv", lambda: _receive_datagram(target, size, peek, call.blocks or bool(timeout)))
     if flags & socket.MSG_OOB:
-        raise os_error(errno.EINVAL)  # there is never urgent data
+        raise socket_error(errno.EINVAL)  # there is never urgent data
     data = call.repeat("recv", lambda: target.receive(size, peek))[0]
     if flags & socket.MSG_WAITALL and call.blocks and 0 < len(data) < size:
         data = _receive_rest(call, data, size, peek)

@@ -50,6 +50,8 @@ def install() -> None:
         "set_blocking": _set_blocking,
         "get_inheritable": lambda target, descriptor: descriptor in target.inheritable,
         "set_inheritable": _set_inheritable,
+        "get_handle_inheritable": lambda target, descriptor: descriptor in target.inheritable,
+        "set_handle_inheritable": _set_inheritable,
     }
     for name, simulated in calls.items():
         if hasattr(os, name):
@@ -62,6 +64,8 @@ def install() -> None:
         fcntl = importlib.import_module("fcntl")
         _redirect(fcntl.fcntl, _fcntl)
         _redirect(fcntl.ioctl, _ioctl)
+    if sys.platform == "win32":
+        _redirect(importlib.import_module("msvcrt").setmode, lambda target, _, mode, /: os.O_BINARY)
     creators: dict[str, Callable[..., Any]] = {
         "pipe": lambda incarnation: _pipe(incarnation, 0),
         "pipe2": _pipe,
@@ -84,6 +88,8 @@ def _redirect(function: Any, simulated: Callable[..., Any]) -> None:
         if simulated is _close and is_dropped(incarnation):
             return None  # the descriptor may be one of another host
         descriptor = descriptor_of(incarnation, file)
+        if descriptor not in incarnation.descriptors and function not in (_socket.close, _socket.dup):
+            raise os_error(errno.EBADF)  # on Windows, sockets have another error
         return simulated(find_socket(incarnation, descriptor), descriptor, *arguments[1:], **options)
 
     real = redirect_builtin(function, dispatch)

@@ -1,4 +1,4 @@
-"""Replaces asyncio's event loop policy and the creation of selector event loops.
+"""Replaces asyncio's event loop policy and the creation of its event loops.
 
 Each incarnation has a policy of its own, so ``asyncio.run`` in a host's thread gets a simulated loop whatever policy
 the outside has set, and a policy or loop that a program sets stays on its host.
@@ -10,9 +10,9 @@ import asyncio
 import sys
 from asyncio.selector_events import BaseSelectorEventLoop
 from functools import cache
-from typing import Any
+from typing import Any, NoReturn
 
-from ..current import running
+from ..current import refuse, running
 from ..incarnation import Incarnation
 from ..loop import Loop
 from .python_functions import redirect_function
@@ -29,6 +29,8 @@ _DefaultPolicy: Any = getattr(
 def install() -> None:
     """Install the patch."""
     BaseSelectorEventLoop.__new__ = staticmethod(_new_loop)  # type: ignore[method-assign]
+    if sys.platform == "win32":
+        asyncio.ProactorEventLoop.__new__ = staticmethod(_new_loop)
     redirect_function(getattr(_events, f"{_PRIVATE}get_event_loop_policy"), _get_policy)
     redirect_function(getattr(_events, f"{_PRIVATE}set_event_loop_policy"), _set_policy)
 
@@ -37,6 +39,26 @@ class _HostPolicy(_DefaultPolicy):  # type: ignore[misc]
     """The default policy, with the same kind of loop on every platform."""
 
     _loop_factory = Loop
+
+
+if sys.platform == "win32":
+
+    class _ProactorLoop(Loop, asyncio.ProactorEventLoop):
+        """A host's loop in place of the default loop of Windows. It uses no completion port."""
+
+        def __init__(self, proactor: Any = None) -> None:
+            if proactor is not None:
+                proactor.close()
+            super().__init__()
+
+        if sys.version_info >= (3, 13):
+            _run_forever_setup = asyncio.BaseEventLoop._run_forever_setup
+            _run_forever_cleanup = asyncio.BaseEventLoop._run_forever_cleanup
+
+        async def create_pipe_connection(self, *arguments: Any, **options: Any) -> NoReturn:
+            refuse("a named pipe", "Use TCP on localhost")
+
+        start_serving_pipe = create_pipe_connection
 
 
 def _get_policy(incarnation: Incarnation) -> Any:
@@ -59,4 +81,7 @@ def _new_loop(cls: Any, *arguments: Any, **options: Any) -> Any:
 @cache
 def _simulated_class(cls: type) -> type:
     """Return the class of a host's loop that keeps the methods of a program's own subclass."""
-    return Loop if issubclass(Loop, cls) else type(cls.__name__, (cls, Loop), {"__module__": cls.__module__})
+    base = Loop
+    if sys.platform == "win32" and issubclass(cls, asyncio.ProactorEventLoop):
+        base = _ProactorLoop
+    return base if issubclass(base, cls) else type(cls.__name__, (cls, base), {"__module__": cls.__module__})

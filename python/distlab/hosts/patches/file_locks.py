@@ -1,21 +1,26 @@
-"""Wraps ``fcntl.flock``, so that a wait for a lock takes simulated time, and a crash releases the host's locks.
+"""Wraps ``fcntl.flock`` and ``msvcrt.locking``, so that a wait takes simulated time, and a crash releases the locks.
 
 ``fcntl.lockf`` stays as it is: its locks belong to the process, so they never make a host wait for another.
 """
 
 from __future__ import annotations
 
+import errno
+import os
 import sys
 from collections.abc import Callable
 from operator import index
 from typing import Any
 
+from ..descriptors import os_error
 from ..incarnation import Incarnation
-from ..threads import wait_until
+from ..threads import sleep, wait_until
 from .file_names import wrap
 from .files import descriptor_of
 
-if sys.platform != "win32":
+if sys.platform == "win32":
+    import msvcrt
+else:
     import fcntl
 
 __all__ = ["install"]
@@ -23,10 +28,15 @@ __all__ = ["install"]
 RETRY_SECONDS = 0.01
 """The time after which a waiting thread tries again. Closing a descriptor releases a lock without notice."""
 
+_UNLOCK, _NON_BLOCKING, _BLOCKING = 0, 2, (1, 3)  # LK_UNLCK, LK_NBLCK, and LK_LOCK with LK_RLCK
+_ATTEMPTS = 10  # of msvcrt.locking, one second apart
+
 
 def install() -> None:
     """Install the patch."""
-    if sys.platform != "win32":
+    if sys.platform == "win32":
+        wrap(msvcrt.locking, _lock_range)
+    else:
         wrap(fcntl.flock, _flock)
 
 
@@ -49,3 +59,22 @@ def _flock(real: Callable[[int, int], None], incarnation: Incarnation, file: Any
     while not wait_until(lambda: is_held or attempt(), [], RETRY_SECONDS, "fcntl.flock"):
         pass
     incarnation.host.disk.handles.add_lock(descriptor)
+
+
+def _lock_range(real: Callable[..., None], incarnation: Incarnation, descriptor: int, mode: int, size: int, /) -> None:
+    if incarnation.ended:
+        return
+    waits = index(mode) in _BLOCKING
+    for attempt in range(_ATTEMPTS):
+        if attempt:
+            sleep(1)
+        try:
+            real(descriptor, _NON_BLOCKING if waits else mode, size)
+        except PermissionError:
+            if waits:
+                continue
+            raise
+        if mode != _UNLOCK:
+            incarnation.host.disk.handles.add_lock(descriptor, (os.lseek(descriptor, 0, os.SEEK_CUR), size))
+        return
+    raise os_error(errno.EDEADLK)

@@ -7,6 +7,7 @@ It undoes only the changes that were made ahead of the simulator's time. An ende
 from __future__ import annotations
 
 import os
+import re
 import sys
 from collections.abc import Callable
 from functools import partial
@@ -63,10 +64,15 @@ def resolve(path: Any, folder: Any = None, *, follow: bool = False) -> str:
             name = os.path.join(_path_of(folder), name)
         parent, last = os.path.split(name.rstrip(os.sep))
         if follow or last in ("", os.curdir, os.pardir):
-            return os.path.realpath(name)
-        return os.path.join(os.path.realpath(parent), last)
+            return _real_path(name)
+        return os.path.join(_real_path(parent), last)
     except (OSError, TypeError, ValueError):
         return ""  # the real function reports the error
+
+
+def _real_path(path: str) -> str:
+    real = os.path.realpath(path)
+    return re.sub(r"^\\\\\?\\(?=\w:)", "", real) if sys.platform == "win32" else real  # the prefix of long paths
 
 
 def _path_of(descriptor: int) -> str:

@@ -20,10 +20,13 @@ from typing import Any, TypeVar
 
 from ...errors import NoEffectWarning
 from ..current import callers, outside_hosts, running
-from ..disk import in_any_folder, is_any_hosts_file
+from ..disk import delete_file, in_any_folder, is_any_hosts_file
 from ..file_handles import inode_of, revoked, stat_or_none
 from ..incarnation import Incarnation
+from ..interpreter import WINDOWS
+from ..paths import is_rooted
 from ..script_process import ScriptProcess
+from ..windows_files import keep_write_time
 from .builtin_classes import set_class_attribute
 from .file_names import resolve, wrap
 
@@ -42,6 +45,10 @@ _SYNCHRONOUS = getattr(os, "O_SYNC", 0) | getattr(os, "O_DSYNC", 0)
 def _length(data: Any) -> int:
     with memoryview(data) as view:
         return view.nbytes
+
+
+def _describe_copy(source: int, target: int, flags: int, /) -> tuple[int, int | None, int]:
+    return target, None, os.fstat(source).st_size
 
 
 # For each function that writes: its descriptor, its offset or None for the file position, and its greatest length.
@@ -75,6 +82,9 @@ def install() -> None:
     for name, wrapper in wrappers.items():
         if hasattr(os, name):
             wrap(getattr(os, name), wrapper)
+    if sys.platform == "darwin":
+        wrap(sys.modules["posix"]._fcopyfile, partial(_write_descriptor, _describe_copy))  # behind shutil.copyfile
+        wrap(fcntl.fcntl, _control)
     real, state = FileIO.__init__, running  # local references outlive the module's globals at exit
 
     @wraps(real)
@@ -142,15 +152,19 @@ def _open(
 
     with outside_hosts():
         if is_new := bool(flags & os.O_CREAT) and stat_or_none(name) is None:
-            disk.change_name(incarnation, call, partial(os.unlink, name))
+            disk.change_name(incarnation, call, partial(delete_file, name))
+        elif (before := _loses_last_byte(incarnation, name, flags)) is not None:
+            _change(incarnation, before, before.st_size - 1, None, call)
         else:
             call()
         descriptor, status = opened[0], os.fstat(opened[0])
         disk.handles.add(descriptor, inode_of(status))
         if flags & _WRITING and stat.S_ISREG(status.st_mode) and status.st_nlink:
             disk.track(name, status, is_new)
+            if WINDOWS:
+                keep_write_time(descriptor)
             if is_new:
-                os.utime(descriptor, ns=(incarnation.now_ns + incarnation.wall_offset_ns,) * 2)
+                os.utime(name if WINDOWS else descriptor, ns=(incarnation.now_ns + incarnation.wall_offset_ns,) * 2)
             elif flags & os.O_TRUNC:
                 _change(incarnation, status, 0, None, partial(os.ftruncate, descriptor, 0))
         elif is_new or not status.st_nlink:
@@ -158,12 +172,22 @@ def _open(
     return descriptor
 
 
+def _loses_last_byte(incarnation: Incarnation, name: str, flags: int) -> os.stat_result | None:
+    """Return the status of a file if opening it cuts off a final Ctrl+Z, as the text mode of Windows does."""
+    if sys.platform == "win32" and flags & os.O_RDWR and not flags & os.O_BINARY:
+        disk, status = incarnation.host.disk, stat_or_none(name)
+        if status is not None and stat.S_ISREG(status.st_mode) and status.st_size:
+            disk.track(name, status, is_new=False)
+            return status if disk.read(inode_of(status), status.st_size - 1, 1) == b"\x1a" else None
+    return None
+
+
 def _warn_of_real_file(incarnation: Incarnation, path: Any, descriptor: int) -> None:
     """Warn once for a cluster if a program opens a file outside its disk for writing, probably without intent."""
     host, is_script = incarnation.host, isinstance(incarnation.process, ScriptProcess)
     if host.site.has_warned_of_files or incarnation.ended or isinstance(path, int):
         return
-    if (os.path.isabs(path) and not is_script) or not stat.S_ISREG(os.fstat(descriptor).st_mode):
+    if (is_rooted(os.fsdecode(path)) and not is_script) or not stat.S_ISREG(os.fstat(descriptor).st_mode):
         return
     if any(frame.f_globals.get("__name__") in _TEMPORARY_WRITERS for frame in callers()):
         return
@@ -239,10 +263,14 @@ def _change(
 
 
 def _write(incarnation: Incarnation, descriptor: int, offset: int | None, length: int, call: Callable[[], _R]) -> _R:
-    if (status := _tracked(incarnation, descriptor)) is None or sys.platform == "win32":
+    if (status := _tracked(incarnation, descriptor)) is None:
         return call()
     with outside_hosts():
-        flags = fcntl.fcntl(descriptor, fcntl.F_GETFL)
+        if sys.platform == "win32":
+            # The flags cannot be read, but saving too much is harmless. Text mode writes two bytes for a newline.
+            flags, length = 0, 2 * length
+        else:
+            flags = fcntl.fcntl(descriptor, fcntl.F_GETFL)
         if flags & os.O_APPEND:
             offset = status.st_size
         elif offset is None or offset < 0:
@@ -320,3 +348,11 @@ def _fsync(real: Callable[..., None], incarnation: Incarnation, /, fd: Any) -> N
         incarnation.host.disk.sync(incarnation, [inode_of(status)])
     else:
         real(descriptor)
+
+
+def _control(real: Callable[..., Any], incarnation: Incarnation, fd: Any, command: int, /, *arguments: Any) -> Any:
+    """Treat ``F_FULLFSYNC``, which programs on macOS use in place of ``os.fsync``, as a sync."""
+    if command != getattr(fcntl, "F_FULLFSYNC", None):
+        return real(fd, command, *arguments)
+    _fsync(lambda descriptor: real(descriptor, command), incarnation, fd)
+    return 0

@@ -44,6 +44,7 @@ from . import (
     thread_locals,
     transports,
     uuids,
+    windows_calls,
 )
 from .libraries import pytest_socket
 from .redirect import undone_on_error
@@ -78,6 +79,7 @@ _PATCHES = [
     file_names,
     file_locks,
     memory_maps,
+    windows_calls,
     lock_classes,
     simple_queues,
     thread_class,

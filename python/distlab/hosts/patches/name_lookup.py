@@ -10,7 +10,8 @@ import types
 from typing import Any
 
 from ..incarnation import Incarnation
-from ..resolver import LOCALHOST, dotted, host_text, name_of, numeric_address, resolve, unknown_name
+from ..interpreter import WINDOWS
+from ..resolver import LOCALHOST, dotted, host_text, lookup_error, name_of, numeric_address, resolve, unknown_name
 from ..threads import sleep
 from .redirect import redirect_builtin
 
@@ -73,10 +74,10 @@ def _getaddrinfo(
     if host is None and port is None:
         raise unknown_name()
     if family not in (socket.AF_UNSPEC, socket.AF_INET, socket.AF_INET6):
-        raise socket.gaierror(socket.EAI_FAMILY, "ai_family not supported")
+        raise lookup_error(socket.EAI_FAMILY, "ai_family not supported")
     kinds = [(it, number) for it, number in _PROTOCOLS if kind in (0, it) and proto in (0, number)]
     if not kinds:
-        raise socket.gaierror(socket.EAI_SOCKTYPE, "ai_socktype not supported")
+        raise lookup_error(socket.EAI_SOCKTYPE, "ai_socktype not supported")
     number, name = _port_number(port, flags), None if host is None else host_text(host)
     family, address = _address(incarnation, name, family, flags)
     canonical = (name or "") if flags & socket.AI_CANONNAME else ""
@@ -91,7 +92,7 @@ def _port_number(port: int | str | bytes | None, flags: int) -> int:
     if flags & socket.AI_NUMERICSERV:
         raise unknown_name()
     if text not in _SERVICES:
-        raise socket.gaierror(socket.EAI_SERVICE, "Servname not supported for ai_socktype")
+        raise lookup_error(socket.EAI_SERVICE, "Servname not supported for ai_socktype")
     return _SERVICES[text]
 
 
@@ -108,7 +109,7 @@ def _address(incarnation: Incarnation, name: str | None, family: int, flags: int
     else:
         found = socket.AF_INET, dotted(resolve(incarnation, name))
     if family not in (socket.AF_UNSPEC, found[0]):
-        raise socket.gaierror(_NO_ADDRESS, "Address family for hostname not supported")
+        raise lookup_error(_NO_ADDRESS, "Address family for hostname not supported")
     return found
 
 
@@ -148,8 +149,12 @@ def _gethostbyaddr(incarnation: Incarnation, address: Any, /) -> tuple[str, list
         _ipv6_text(text := host_text(address))
         or (name := name_of(incarnation, ip := resolve(incarnation, text))) is None
     ):
-        raise socket.herror(1, "Unknown host")
+        raise _host_error(1, "Unknown host")
     if (lookups := incarnation.variations.failed_lookups) is not None and lookups.fails(name):
         sleep(lookups.failure_seconds())
-        raise socket.herror(2, "Host name lookup failure")
+        raise _host_error(2, "Host name lookup failure")
     return name, [], [dotted(ip)]
+
+
+def _host_error(number: int, text: str) -> socket.herror:
+    return socket.herror(11_000 + number, "host not found") if WINDOWS else socket.herror(number, text)

@@ -26,10 +26,13 @@ _EXIT = "It would end the process that runs the cluster. Return from the program
 _FUNCTIONS = (
     ("os", "execv execve fork forkpty posix_spawn posix_spawnp spawnv spawnve startfile system", _START),
     ("_posixsubprocess", "fork_exec", _START),
+    ("_winapi", "CreateProcess", _START),
     ("os", "kill killpg", _SIGNAL),
+    ("_winapi", "TerminateProcess", _SIGNAL),
     ("signal", "pidfd_send_signal pthread_kill raise_signal", _SIGNAL),
     ("_thread", "interrupt_main", _SIGNAL),
     ("os", "_exit abort", _EXIT),
+    ("_winapi", "ExitProcess", _EXIT),
 )
 """A module, its functions (not all exist on every system), and the advice."""
 

@@ -23,9 +23,10 @@ from functools import partial, wraps
 from types import BuiltinMethodType, ModuleType
 from typing import Any, NoReturn
 
-from ..current import in_finalizer, refuse, running
-from ..descriptors import os_error
+from ..current import callers, in_finalizer, refuse, running
+from ..descriptors import socket_error
 from ..finalizers import finalizers
+from ..interpreter import WINDOWS
 from ..sockets import SimulatedSocket
 from .builtin_classes import set_class_attribute
 from .redirect import builtin_functions, redirect_attribute, redirect_builtin
@@ -34,11 +35,11 @@ from .standard_input import refuse_input
 _TRANSFERS = (
     *("_accept", "bind", "connect", "connect_ex", "listen"),
     *("recv", "recv_into", "recvfrom", "recvfrom_into", "recvmsg", "recvmsg_into"),
-    *("send", "sendall", "sendmsg", "sendmsg_afalg", "sendto"),
+    *("send", "sendall", "sendmsg", "sendmsg_afalg", "sendto", "share"),
 )
 _ADDRESSING = ("bind", "connect", "connect_ex", "sendmsg", "sendto")
 _RELEASES = ("close", "detach", "shutdown")
-_SETTINGS = ("setblocking", "setsockopt", "settimeout")
+_SETTINGS = ("ioctl", "setblocking", "setsockopt", "settimeout")
 _LOOKUPS = ("getaddrinfo", "gethostbyaddr", "gethostbyname", "gethostbyname_ex", "getnameinfo")
 _TLS_TRANSFERS = ("do_handshake", "read", "send", "unwrap", "verify_client_post_handshake", "write")
 
@@ -53,6 +54,13 @@ _DESCRIPTOR_FUNCTIONS = {
     "close": ("fd",),
 }
 """The functions of ``os`` that work on a socket, with the names of their leading parameters that are descriptors."""
+
+_LOOPBACK_PAIRS = {
+    ("socket", "socketpair"),
+    ("socket", "_fallback_socketpair"),
+    ("twisted.internet._signals", "_SocketWaker.__init__"),
+}
+"""The functions that connect two sockets of their own on Windows, which has no system call for that."""
 
 _LAST_STANDARD_STREAM = 2  # a service manager may connect these to sockets
 
@@ -108,7 +116,9 @@ def _stays_local(method: str, arguments: tuple[Any, ...]) -> bool:
     """Return whether a call of a socket's method has no effect on the network."""
     address = arguments[0] if method == "bind" and arguments else None
     is_probe = isinstance(address, tuple) and address[:2] in (("127.0.0.1", 0), ("::1", 0))
-    return is_probe or method in _SETTINGS or method in _RELEASES
+    functions = ((frame.f_globals.get("__name__"), frame.f_code.co_qualname) for frame in callers())
+    is_pair = WINDOWS and not _LOOPBACK_PAIRS.isdisjoint(functions)
+    return is_probe or is_pair or method in _SETTINGS or method in _RELEASES
 
 
 def _guard_creation(real: Callable[..., None]) -> Callable[..., None]:
@@ -136,7 +146,7 @@ def _guard_method(real: Callable[..., Any], *, releases: bool) -> Callable[..., 
             if is_open and not (releases and in_finalizer()):
                 _refuse_socket(real.__name__.lstrip("_"))
             if not is_open and not releases:  # connect and sendto would ask the resolver before they notice
-                raise os_error(errno.EBADF)
+                raise socket_error(errno.EBADF)
         elif state.importer is not None and not state.collecting and not _stays_local(real.__name__, arguments):
             _refuse_socket(real.__name__.lstrip("_"))
         elif check_address is not None:
@@ -181,7 +191,8 @@ def _guard_function(module: ModuleType, name: str, parameters: tuple[str, ...]) 
         descriptors = (*arguments[: len(parameters)], *map(options.get, parameters))
         if name.startswith("read") and descriptors[0] == 0:
             refuse_input()
-        if any(map(_is_real_socket, descriptors)) and not (
+        takes_handle = WINDOWS and module is _socket  # there, a socket is not a descriptor
+        if (takes_handle or any(map(_is_real_socket, descriptors))) and not (
             name == "close" and (running.incarnation is None or in_finalizer())
         ):
             _refuse_socket(f"os.{name}" if module is _SYSTEM else name)

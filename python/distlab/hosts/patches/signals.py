@@ -20,6 +20,7 @@ from typing import Any
 from ..current import running
 from ..descriptors import os_error
 from ..incarnation import Incarnation
+from ..interpreter import WINDOWS
 from ..threads import wait_until
 from .redirect import redirect_attribute, redirect_builtin
 
@@ -105,6 +106,8 @@ def _get_handler(incarnation: Incarnation, number: int, /) -> Any:
 
 
 def _set_handler(incarnation: Incarnation, number: int, handler: Any, /) -> Any:
+    if WINDOWS and operator.index(number) not in signal.valid_signals():
+        raise ValueError("invalid signal value")
     key = ("handler", _checked(number))
     if not callable(handler) and handler not in (_signal.SIG_DFL, _signal.SIG_IGN):
         raise TypeError("signal handler must be signal.SIG_IGN, signal.SIG_DFL, or a callable object")

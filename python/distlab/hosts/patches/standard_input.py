@@ -26,6 +26,12 @@ def install() -> None:
         for name in ("read", "readall", "readinto"):
             _guard(file, name)
     after_import("getpass", _guard_getpass)
+    if sys.platform == "win32":
+        import msvcrt
+
+        for name in ("getch", "getche", "getwch", "getwche"):
+            _guard(msvcrt, name)
+        redirect_builtin(msvcrt.kbhit, lambda _: 0)
 
 
 def _guard_getpass(module: ModuleType) -> None:

@@ -6,14 +6,15 @@ This slows down the functions of ``os`` that take paths, so it is installed only
 from __future__ import annotations
 
 import os
+import sys
 from collections.abc import Callable
 from functools import cache, partial
 from typing import Any
 
 from ..current import outside_hosts
-from ..disk import is_within
 from ..incarnation import Incarnation
-from ..initial_files import VOLUMES
+from ..interpreter import WINDOWS
+from ..paths import as_seen_by, is_rooted, is_within, name_in_volumes
 from .after_import import after_import
 from .file_names import wrap
 
@@ -22,6 +23,7 @@ __all__ = ["map_volumes"]
 _ONE_PATH = "access chdir chmod chown listdir lstat mkdir open readlink remove rmdir scandir stat statvfs truncate "
 _ONE_PATH += "unlink utime getxattr listxattr setxattr"
 _TWO_PATHS = "link rename replace symlink"
+_WINDOWS_QUERIES = "_path_exists _path_lexists _path_isdir _path_isfile _path_islink _path_isjunction _getdiskusage"
 _KEYWORDS = ("path", "src", "dst", "database")
 
 
@@ -32,6 +34,18 @@ def map_volumes() -> None:
         for name in filter(partial(hasattr, os), names.split()):
             wrap(getattr(os, name), partial(_call, count))
     after_import("_sqlite3", lambda module: wrap(module.connect, partial(_call, 1)))
+    if WINDOWS:  # where os.path is not built on os.stat
+        system = sys.modules[os.name]
+        for name in filter(partial(hasattr, system), _WINDOWS_QUERIES.split()):
+            wrap(getattr(system, name), partial(_call, 1))
+        wrap(system._getfinalpathname, _final_path)
+
+
+def _final_path(real: Callable[..., Any], incarnation: Incarnation, path: Any, /) -> Any:
+    """Let ``os.path.realpath`` find a file in a volume, without showing the host's folder."""
+    mapped = _mapped(incarnation, path) if incarnation.host.site.volumes else path
+    final = real(mapped)
+    return final if mapped is path else os.path.abspath(path)
 
 
 def _call(count: int, real: Callable[..., Any], incarnation: Incarnation, /, *arguments: Any, **options: Any) -> Any:
@@ -42,17 +56,15 @@ def _call(count: int, real: Callable[..., Any], incarnation: Incarnation, /, *ar
 
 
 def _mapped(incarnation: Incarnation, path: Any) -> Any:
-    if not isinstance(path, str | bytes | os.PathLike) or not os.path.isabs(path):
+    if not isinstance(path, str | bytes | os.PathLike) or not is_rooted(os.fsdecode(path)):
         return path
     name, folder = os.path.normpath(os.fsdecode(path)), incarnation.host.disk.path
     if is_within(name, os.path.dirname(folder)):  # a volume may be the temporary folder, which holds the disk
         return path
     with outside_hosts():
-        is_mapped = any(
-            is_within(name, volume) or (is_within(volume, name) and not os.path.exists(name))
-            for volume in incarnation.host.site.volumes
-        )
-    if not is_mapped:
-        return path
-    mapped = os.path.join(folder, VOLUMES + name)
-    return os.fsencode(mapped) if isinstance(os.fspath(path), bytes) else mapped
+        for volume in incarnation.host.site.volumes:
+            seen = as_seen_by(volume, name)
+            if is_within(seen, volume) or (is_within(volume, seen) and not os.path.exists(name)):
+                mapped = os.path.join(folder, name_in_volumes(seen))
+                return os.fsencode(mapped) if isinstance(os.fspath(path), bytes) else mapped
+    return path

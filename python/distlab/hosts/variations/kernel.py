@@ -6,7 +6,7 @@ import errno
 from socket import SOCK_STREAM
 from typing import TYPE_CHECKING, Any
 
-from ..descriptors import ERROR, HANG_UP, READ_HANG_UP, READABLE, WRITABLE, Address, os_error
+from ..descriptors import ERROR, HANG_UP, READ_HANG_UP, READABLE, WRITABLE, Address, socket_error
 from .delays import is_program_running
 from .streams import Stream
 
@@ -78,7 +78,7 @@ class VariedKernel:
             return self._kernel.receive_from(handle, size, peek)
         if self._has_hidden_bytes(stream):
             if not stream.arrived:
-                raise os_error(errno.EAGAIN)
+                raise socket_error(errno.EAGAIN)
             size = min(size, stream.arrived)
         data, sender = self._kernel.receive_from(handle, size, peek)
         stream.arrived -= 0 if peek else min(len(data), stream.arrived)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import socket
 from typing import TYPE_CHECKING
 
-from ..resolver import numeric_address
+from ..resolver import lookup_error, numeric_address
 from ..threads import sleep
 from .delays import MILLISECOND, Choices, Delays, is_program_running
 
@@ -42,7 +42,7 @@ class FailedLookups:
     @staticmethod
     def error() -> socket.gaierror:
         """Return the error of a failing lookup."""
-        return socket.gaierror(socket.EAI_AGAIN, "Temporary failure in name resolution")
+        return lookup_error(socket.EAI_AGAIN, "Temporary failure in name resolution")
 
     def check(self, name: str) -> None:
         """Block for a while and raise ``gaierror``, if the lookup of a name fails now."""

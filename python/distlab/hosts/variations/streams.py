@@ -10,7 +10,7 @@ import errno
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from ..descriptors import os_error
+from ..descriptors import socket_error
 from .callers import is_atomic
 from .delays import MILLISECOND, Choices, Delays
 
@@ -89,7 +89,7 @@ class ShortWrites:
     def room(self, stream: Stream, size: int) -> int:
         """Return how many bytes of a write the send buffer takes. Raises ``BlockingIOError`` if it is full."""
         if stream.is_full and not is_atomic():
-            raise os_error(errno.EAGAIN)
+            raise socket_error(errno.EAGAIN)
         choices, now_ns = self._choices, self._incarnation.now_ns
         if now_ns > stream.written_ns + ACKNOWLEDGED_NS:
             stream.unacknowledged = 0

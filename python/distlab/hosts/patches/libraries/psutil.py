@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from typing import Any
 
+from ...current import refuse
 from ...incarnation import Incarnation
+from ...interpreter import WINDOWS
 from ..after_import import after_import
 from ..own_process import real_pid, simulated_pid
 from ..python_functions import redirect_function
+from ..redirect import redirect_attribute
 
 
 def install() -> None:
@@ -24,3 +27,9 @@ def _adapt(psutil: Any) -> None:
 
     real_initialize = redirect_function(psutil._psplatform.Process.__init__, initialize)
     real_exists = redirect_function(psutil.pid_exists, exists)
+    for name in ("kill", "resume", "send_signal", "suspend") if WINDOWS else ():  # elsewhere they call os.kill
+        redirect_attribute(psutil._psplatform.Process, name, _refuse_signal)
+
+
+def _refuse_signal(*_: Any) -> None:
+    refuse("a signal through psutil", "Hosts share one real process. To stop a host, call crash() on the cluster")

@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+import importlib
 import random
+import select
 import socket
-from types import FunctionType, MethodDescriptorType
+from types import FunctionType, MethodDescriptorType, SimpleNamespace
 from typing import Any
 
+from ...current import current_incarnation
+from ...descriptors import READABLE, WRITABLE
+from ...polling import ONE_SHOT, Epoll
 from ...sockets import SimulatedSocket
 from ..after_import import after_import
 from ..object_order import hash_by_number
@@ -17,7 +22,7 @@ from .host_globals import HostGlobal
 def install() -> None:
     """Install the patch."""
     after_import("trio._socket", _accept_simulated_sockets)
-    after_import("trio._core._run", _seed_scheduler)
+    after_import("trio._core._run", _adapt_scheduler)
     after_import("trio._core._thread_cache", _separate_worker_threads)
 
 
@@ -35,6 +40,18 @@ def _accept_simulated_sockets(module: Any) -> None:
         for cell in getattr(method, "__closure__", None) or ():
             if isinstance(cell.cell_contents, MethodDescriptorType):
                 cell.cell_contents = getattr(socket.socket, cell.cell_contents.__name__)
+
+
+def _adapt_scheduler(module: Any) -> None:
+    _seed_scheduler(module)
+    if hasattr(select, "epoll"):
+        return
+    # Completion ports and kqueue need real sockets, so hosts use trio's code for Linux on all platforms.
+    linux: Any = importlib.import_module("trio._core._io_epoll")
+    linux.select = SimpleNamespace(
+        epoll=lambda: Epoll(current_incarnation()), EPOLLIN=READABLE, EPOLLOUT=WRITABLE, EPOLLONESHOT=ONE_SHOT
+    )
+    module.TheIOManager = switch(module.TheIOManager, lambda _: linux.EpollIOManager())
 
 
 def _seed_scheduler(module: Any) -> None:
