@@ -22,7 +22,7 @@ def ask(address):
         with socket.create_connection(address, timeout=1) as connection:
             return connection.recv(100).decode()
     except OSError as error:
-        return errno.errorcode.get(error.errno, "timeout")
+        return errno.errorcode.get(error.errno, "timeout").removeprefix("WSA")
 
 
 def shared(addresses="localhost", **binds):
@@ -63,7 +63,7 @@ def test_a_shared_port_is_taken_until_it_is_closed_or_its_host_crashes():
         socket.create_server(("", 81)).close()
 
     with shared(a=("localhost", 81)) as hosts:
-        with pytest.raises(OSError, match="in use"):
+        with pytest.raises(OSError, match=f"Errno {errno.EADDRINUSE}"):
             hosts.execute("ann", bind)
         hosts.crash("a").execute("ann", bind)
         assert hosts.recover("a").run_for("1s").execute("bob", ask, ("localhost", 81)) == "a sees 127.0.0.1"

@@ -16,6 +16,7 @@ from uuid import uuid1
 import pytest
 
 import distlab as dl
+from support.platforms import about, exists
 
 EPOCH = dt.datetime(2026, 1, 1, tzinfo=dt.UTC).timestamp()
 
@@ -44,8 +45,6 @@ WALL = [
     functools.partial(time.time),
     lambda: Stamped().clock(),
     lambda: time.time_ns() / 1e9,
-    lambda: time.clock_gettime(time.CLOCK_REALTIME),
-    lambda: time.clock_gettime_ns(time.CLOCK_REALTIME) / 1e9,
     lambda: dt.datetime.now().timestamp(),
     lambda: dt.datetime.now(tz=dt.timezone(dt.timedelta(hours=5))).timestamp(),
     lambda: dt.datetime.today().timestamp(),
@@ -60,10 +59,17 @@ STEADY = [
     time.perf_counter,
     lambda: time.monotonic_ns() / 1e9,
     lambda: time.perf_counter_ns() / 1e9,
-    lambda: time.clock_gettime(time.CLOCK_MONOTONIC),
-    lambda: time.clock_gettime_ns(time.CLOCK_MONOTONIC_RAW) / 1e9,
     lambda: 1000 + logging.makeLogRecord({}).relativeCreated / 1000,
 ]
+if exists("time.clock_gettime"):
+    WALL += [
+        lambda: time.clock_gettime(time.CLOCK_REALTIME),
+        lambda: time.clock_gettime_ns(time.CLOCK_REALTIME) / 1e9,
+    ]
+    STEADY += [
+        lambda: time.clock_gettime(time.CLOCK_MONOTONIC),
+        lambda: time.clock_gettime_ns(time.CLOCK_MONOTONIC_RAW) / 1e9,
+    ]
 
 
 def clocks():
@@ -126,8 +132,8 @@ def test_functions_that_default_to_the_current_time_use_the_hosts(hosts):
         (time.gmtime, ("now",)),
         (time.strftime, (5,)),
         (time.asctime, (None,)),
-        (time.clock_gettime, (12345,)),
-        (time.clock_gettime, (0.0,)),
+        pytest.param(lambda: time.clock_gettime(12345), (), marks=about("time.clock_gettime")),
+        pytest.param(lambda: time.clock_gettime(0.0), (), marks=about("time.clock_gettime")),
         (dt.datetime.now, ("UTC",)),
         (dt.date.today, (1,)),
     ],
@@ -141,7 +147,9 @@ def test_bad_arguments_raise_what_they_raise_outside(hosts, function, arguments)
 
 def test_cpu_time_stays_real(hosts):
     before = time.process_time()
-    read = hosts.execute("a", lambda: (time.process_time(), time.clock_gettime(time.CLOCK_PROCESS_CPUTIME_ID)))
+    read = [hosts.execute("a", time.process_time)]
+    if exists("time.clock_gettime"):
+        read.append(hosts.execute("a", time.clock_gettime, time.CLOCK_PROCESS_CPUTIME_ID))
     assert before <= min(read) <= max(read) <= time.process_time()
 
 

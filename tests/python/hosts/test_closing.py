@@ -19,6 +19,8 @@ import weakref
 import pytest
 
 import distlab as dl
+from support.paths import PYTHON_TESTS
+from support.platforms import about
 from support.tiers import scaled
 
 
@@ -327,7 +329,7 @@ def test_closing_ends_code_that_catches_everything_and_the_exit_is_quiet(tmp_pat
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not hasattr(os, "fork"), reason="needs fork")
+@about("os.fork")
 def test_a_forked_child_leaves_the_folders_of_its_parent(tmp_path):
     code = """
         import warnings
@@ -341,10 +343,13 @@ def test_a_forked_child_leaves_the_folders_of_its_parent(tmp_path):
     run_script(code, tmp_path)
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="counts in /proc")
 @pytest.mark.thorough
 def test_many_clusters_in_a_row_leak_nothing(tmp_path):
     code = f"""
+        import psutil
+        sys.path.append({str(PYTHON_TESTS)!r})
+        from support.descriptors import open_descriptors
+
         async def program():
             file = open(dl.here().directory + "/f", "w")
             await asyncio.start_server(lambda reader, writer: asyncio.sleep(1e6, writer), port=80)
@@ -355,7 +360,7 @@ def test_many_clusters_in_a_row_leak_nothing(tmp_path):
             for _ in range(count):
                 dl.Hosts({{"a": program}}).run_for("1s").crash("a").recover("a").run_for("1s")
             gc.collect()
-            return len(os.listdir("/proc/self/task")), len(os.listdir("/proc/self/fd")), len(gc.get_objects())
+            return psutil.Process().num_threads(), open_descriptors(), len(gc.get_objects())
 
         before, after = usage(3), usage({scaled(15, 1000)})
         assert all(new - old <= most for old, new, most in zip(before, after, (3, 0, 500))), (before, after)

@@ -16,6 +16,7 @@ import time
 import pytest
 
 import distlab as dl
+from support.platforms import WINDOWS, about
 from support.tiers import scaled
 
 
@@ -189,12 +190,13 @@ BAD_CALLS = {
 }
 
 
-@pytest.mark.skipif(sys.platform == "win32", reason="compares with the loop of Unix")
 @on_both_loops
 def test_bad_calls_raise_what_asyncio_raises(run):
     async def main():
         errors = {}
         for name, call in BAD_CALLS.items():
+            if WINDOWS and name.startswith(("signal", "reader", "negative")):  # its default loop lacks these methods
+                continue
             with pytest.raises((TypeError, ValueError, RuntimeError)) as caught:
                 call(asyncio.get_running_loop())
             errors[name] = caught.type, str(caught.value).split(" at 0x")[0]
@@ -608,6 +610,7 @@ def test_the_collector_cannot_close_a_transport():
     assert on_own_loop(main)[0] == b"still open\n"
 
 
+@about("socket.AF_UNIX")
 def test_a_unix_server_is_refused_before_it_touches_the_path(tmp_path):
     with pytest.raises(dl.NotSimulated, match="Unix socket"):
         on_own_loop(asyncio.start_unix_server, print, tmp_path / "socket")

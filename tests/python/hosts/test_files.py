@@ -9,17 +9,19 @@ import random
 import shutil
 import socket
 import sqlite3
+import tempfile
 import threading
 import time
 from contextlib import closing
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 import distlab as dl
+from support.descriptors import open_descriptors
+from support.platforms import WINDOWS, about
 from support.tiers import scaled
-
-fcntl = pytest.importorskip("fcntl")
 
 
 def home():
@@ -27,7 +29,7 @@ def home():
 
 
 def contents():
-    return {str(it.relative_to(home())): it.read_bytes() for it in home().rglob("*") if it.is_file()}
+    return {it.relative_to(home()).as_posix(): it.read_bytes() for it in home().rglob("*") if it.is_file()}
 
 
 def put(name, data, mode="wb", sync=True):
@@ -58,6 +60,17 @@ def after_crash(program, seed=0, **crash):
         return restarted(hosts.run_for("1s"), **crash)
 
 
+def lock(file):
+    if WINDOWS:
+        import msvcrt
+
+        msvcrt.locking(file.fileno(), msvcrt.LK_LOCK, 1)
+    else:
+        import fcntl
+
+        fcntl.flock(file, fcntl.LOCK_EX)
+
+
 def half_synced():
     put("log", b"synced ")
     put("log", b"flushed", "ab", sync=False)
@@ -68,8 +81,59 @@ def half_synced():
 
 def with_descriptors():
     descriptor = os.open(home() / "f", os.O_CREAT | os.O_WRONLY)
+    os.write(descriptor, b"old")
+    os.fsync(descriptor)
+    os.lseek(descriptor, 1, os.SEEK_SET)
+    os.write(os.dup(descriptor), b"more")
+
+
+def with_an_appending_descriptor():
+    put("f", b"old")
+    os.write(os.open(home() / "f", os.O_APPEND | os.O_WRONLY), b"more")
+
+
+def with_a_temporary_file():
+    with tempfile.TemporaryFile(dir=home()) as scratch, tempfile.NamedTemporaryFile(dir=home(), delete=False) as file:
+        scratch.write(b"scratch")
+        file.write(b"old")
+        file.flush()
+        os.fsync(file)
+        file.write(b"new")
+    shutil.move(file.name, home() / "f")
+
+
+def with_a_copy_of_metadata():
+    put("f", b"old")
+    shutil.copy2(__file__, home() / "f")
+
+
+def with_a_read_only_file():
+    put("f", b"old")
+    put("f", b"new", sync=False)
+    os.chmod(home() / "f", 0o444)
+
+
+def with_a_lock():
+    put("f", b"old")
+    with open(home() / "f", "r+b", buffering=0) as file:
+        lock(file)
+        file.write(b"new")
+        time.sleep(100)
+
+
+def with_a_full_sync():
+    import fcntl
+
+    with open(home() / "f", "wb", buffering=0) as file:
+        file.write(b"old")
+        fcntl.fcntl(file, fcntl.F_FULLFSYNC)
+        file.write(b"new")
+
+
+def with_vectors_and_offsets():
+    descriptor = os.open(home() / "f", os.O_CREAT | os.O_WRONLY)
     os.writev(descriptor, [b"o", b"ld"])
-    os.fdatasync(descriptor)
+    getattr(os, "fdatasync", os.fsync)(descriptor)
     os.pwrite(descriptor, b"NE", 1)
     os.write(os.dup(descriptor), b"more")
 
@@ -85,6 +149,7 @@ def with_a_folders_descriptor():
 
 def with_a_relative_path():
     put("f", b"old")
+    os.chdir(home().parent)
     Path(os.path.relpath(home() / "f")).write_text("new")
 
 
@@ -110,9 +175,13 @@ def with_a_copy():
 def with_a_moved_folder():
     (home() / "sub").mkdir()
     put("sub/f", b"old")
-    with open(home() / "sub/f", "r+b", buffering=0) as file:
+    if WINDOWS:  # which moves no folder with an open file
         os.rename(home() / "sub", home() / "moved")
-        file.write(b"new")
+        put("moved/f", b"new", "r+b", sync=False)
+    else:
+        with open(home() / "sub/f", "r+b", buffering=0) as file:
+            os.rename(home() / "sub", home() / "moved")
+            file.write(b"new")
     os.rename(home() / "moved/f", home() / "f")
 
 
@@ -122,6 +191,7 @@ def with_a_mapping():
         memory[:] = b"old"
         memory.flush()
         memory[:] = b"new"
+        os.write(file.fileno(), b"N")
 
 
 def with_synchronous_writes():
@@ -140,20 +210,108 @@ def with_a_sync_by_a_reader():
     "program",
     [
         with_descriptors,
-        with_a_folders_descriptor,
+        with_an_appending_descriptor,
+        with_a_temporary_file,
+        with_a_copy_of_metadata,
+        with_a_read_only_file,
+        with_a_lock,
+        pytest.param(with_a_full_sync, marks=about("fcntl.F_FULLFSYNC")),
+        pytest.param(with_vectors_and_offsets, marks=about("os.pwrite")),
+        pytest.param(with_a_folders_descriptor, marks=about("os.O_DIRECTORY")),
         with_a_relative_path,
         with_a_raw_file,
         with_truncation,
         with_a_copy,
         with_a_moved_folder,
         with_a_mapping,
-        with_synchronous_writes,
+        pytest.param(with_synchronous_writes, marks=about("os.O_SYNC")),
         with_a_sync_by_a_reader,
     ],
 )
 def test_a_power_loss_takes_a_file_back_to_its_last_sync(program):
     assert after_crash(program) == {"f": b"old"}
     assert after_crash(program, lose_unsynced=False) != {"f": b"old"}
+
+
+def test_a_power_loss_undoes_what_the_text_mode_of_a_descriptor_has_changed():
+    old = bytes(9000) + b"\x1a"
+
+    def program():
+        put("f", old)
+        os.write(os.open(home() / "f", os.O_RDWR), b"\n" * 3000)
+
+    assert after_crash(program) == {"f": old}
+
+
+def holding_a_duplicate(path):
+    with open(path, "rb") as file:
+        return os.dup(file.fileno())
+
+
+def holding_a_view(path):
+    with open(path, "rb") as file:
+        return memoryview(mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ))
+
+
+def holding_a_query(path):
+    path.unlink()
+    database = sqlite3.connect(path.as_uri(), uri=True)
+    database.executescript("create table t(x); insert into t values ('a'), ('b'), ('c')")
+    return database.execute("select x from t"), database.blobopen("t", "x", 1)
+
+
+@pytest.mark.filterwarnings("ignore:unclosed database")
+@pytest.mark.parametrize("hold", [open, holding_a_duplicate, holding_a_view, holding_a_query, np.memmap])
+def test_a_file_that_an_ended_incarnation_holds_can_be_deleted(hold):
+    def program():
+        (home() / "f").unlink(missing_ok=True)
+        put("f", b"old")
+        _held = hold(home() / "f")
+        time.sleep(100)
+
+    with dl.Hosts({"a": program}) as hosts:
+        folder = hosts.crash("a").recover("a").wipe("a").recover("a").execute("a", home)
+    assert not folder.parent.exists()
+
+
+def test_a_mapped_array_outlives_a_crash_and_no_longer_writes_to_its_file():
+    def program():
+        put("f", b"old")
+        put("f", b"er", "ab", sync=False)
+        return np.memmap(home() / "f")
+
+    with dl.Hosts({"a": None}) as hosts:
+        array = hosts.execute("a", program)
+        hosts.crash("a")
+        array[0] = ord("O")
+        assert hosts.recover("a").execute("a", contents) == {"f": b"old"}
+    assert bytes(array) == b"Older"
+
+
+def test_a_script_deletes_a_file_that_an_earlier_one_has_left_open():
+    with dl.Hosts({"a": None}) as hosts:
+        hosts.execute("a", """-c 'file = open("f", "w")'""")
+        hosts.execute("a", """-c 'import os; os.remove("f")'""")
+        assert hosts.execute("a", contents) == {}
+
+
+def test_read_only_files_are_undone_wiped_and_deleted():
+    async def program():
+        with_a_read_only_file()
+        time.sleep(10)
+        os.open(home() / "ahead", os.O_CREAT | os.O_WRONLY, 0o444)
+
+    with dl.Hosts({"a": once(program)}) as hosts:
+        assert restarted(hosts.run_for("1s")) == {"f": b"old"}
+        assert hosts.wipe("a").recover("a").execute("a", contents) == {}
+        hosts.execute("a", with_a_read_only_file)
+        folder = hosts.execute("a", home)
+    assert not folder.parent.exists()
+
+
+def test_a_power_loss_reaches_a_file_that_the_caller_has_open():
+    with dl.Hosts({"a": once(half_synced)}) as hosts, open(hosts.execute("a", home) / "log", "rb"):
+        assert restarted(hosts) == {"log": b"synced "}
 
 
 def test_files_get_the_time_of_their_host():
@@ -202,7 +360,9 @@ def test_random_changes_and_crashes_match_a_model_that_copies_the_file(seed):
     rng, current, synced = random.Random(seed), bytearray(), bytearray()
 
     def change():
-        with open(os.open(home() / "f", os.O_CREAT | os.O_RDWR), "r+b", buffering=0) as file:
+        with open(
+            os.open(home() / "f", os.O_CREAT | os.O_RDWR | getattr(os, "O_BINARY", 0)), "r+b", buffering=0
+        ) as file:
             for _ in range(rng.randrange(12)):
                 offset, data = rng.randrange(12_000), rng.randbytes(rng.randrange(1, 6_000))
                 current.extend(bytes(max(offset - len(current), 0)))
@@ -304,8 +464,8 @@ def test_a_database_loses_nothing_and_is_not_locked_by_the_crashed_incarnation()
 @pytest.mark.parametrize("is_shared", [False, True])
 def test_a_crash_releases_a_lock_and_a_thread_waits_for_one_in_simulated_time(tmp_path, is_shared):
     def hold(seconds):
-        with open((tmp_path if is_shared else home()) / "lock", "w") as file:
-            fcntl.flock(file, fcntl.LOCK_EX)
+        with open((tmp_path if is_shared else home()) / "lock", "a") as file:
+            lock(file)
             time.sleep(seconds)
 
     with dl.Hosts({"a": lambda: hold(100 if dl.here().incarnation == 1 else 2)}) as hosts:
@@ -321,12 +481,11 @@ def test_a_handler_of_a_crashed_incarnation_in_a_shared_logger_writes_nowhere():
         logger.warning("incarnation %d", dl.here().incarnation)
 
     with dl.Hosts({"a": program}) as hosts:
-        assert restarted(hosts, lose_unsynced=False) == {"log": b"incarnation 1\nincarnation 2\n"}
+        assert restarted(hosts, lose_unsynced=False)["log"].splitlines() == [b"incarnation 1", b"incarnation 2"]
     for handler in logger.handlers:
         handler.close()
 
 
-@pytest.mark.skipif(not os.path.exists("/proc/self/fd"), reason="counts descriptors in /proc")
 def test_crashed_incarnations_keep_few_descriptors_open():
     def program():
         os.open(home() / "raw", os.O_CREAT | os.O_WRONLY)
@@ -334,13 +493,13 @@ def test_crashed_incarnations_keep_few_descriptors_open():
             file.write(b"only in a buffer")
             time.sleep(100)
 
-    before = len(os.listdir("/proc/self/fd"))
+    before = open_descriptors()
     with dl.Hosts({"a": program}) as hosts:
         for _ in range(40):
             hosts.crash("a", lose_unsynced=False).recover("a")
-        assert len(os.listdir("/proc/self/fd")) < before + 25
+        assert open_descriptors() < before + 25
         assert hosts.execute("a", contents) == {"raw": b"", "buffered": b""}
-    assert len(os.listdir("/proc/self/fd")) <= before
+    assert open_descriptors() <= before
 
 
 # -- syncs ------------------------------------------------------------------------------------------------

@@ -129,6 +129,7 @@ print(int(hosts.now))
 
 
 @pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:Proactor event loop does not implement:RuntimeWarning")  # from pyzmq on Windows
 def test_hosts_run_and_print_in_a_notebook():
     nbclient, nbformat = pytest.importorskip("nbclient"), pytest.importorskip("nbformat")
     cells = [CELL, "hosts.execute('ann', client); hosts.close(); print(int(hosts.now))"]

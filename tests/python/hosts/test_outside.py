@@ -67,7 +67,7 @@ def test_another_thread_sees_no_change_while_a_host_is_running(in_thread):
     def spin():
         entered.append(True)
         while not outcome:
-            os.sched_yield()
+            os.stat(os.curdir)  # releases the GIL
         return time.monotonic()
 
     async def spin_on_the_loop():
@@ -129,7 +129,7 @@ def test_nothing_has_changed_after_ctrl_c_at_any_moment(tmp_path):
 
         for attempt in range(100):
             with dl.Hosts(dict.fromkeys("ab", busy)).run_for("1ms") as hosts:
-                timer = threading.Timer(0.002 + attempt / 10_000, os.kill, (os.getpid(), signal.SIGINT))
+                timer = threading.Timer(0.002 + attempt / 10_000, signal.raise_signal, [signal.SIGINT])
                 try:
                     timer.start()
                     hosts.run_for("1000h")

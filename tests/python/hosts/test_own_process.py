@@ -13,12 +13,11 @@ import psutil
 import pytest
 
 import distlab as dl
+from support.platforms import WINDOWS, about
 from support.refusals import refusal
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")
-
 QUERIES = {
-    "name": lambda: psutil.Process().name(),
+    "arguments": lambda: psutil.Process().cmdline(),
     "pid": lambda: psutil.Process(os.getpid()).pid == os.getpid(),
     "memory": lambda: psutil.Process().memory_info().rss > 0,
     "running": lambda: (psutil.Process().is_running(), psutil.pid_exists(os.getpid())),
@@ -30,10 +29,11 @@ QUERIES = {
     "architecture": platform.architecture,
     "library": lambda: ctypes.util.find_library("c"),
 }
+MARKS = {"affinity": about("os.sched_getaffinity"), "group": about("os.getpgid"), "proc": about("psutil.PROCFS_PATH")}
 
 
 @pytest.mark.parametrize("in_thread", [False, True])
-@pytest.mark.parametrize("name", QUERIES)
+@pytest.mark.parametrize("name", [pytest.param(name, marks=MARKS.get(name, ())) for name in QUERIES])
 def test_a_query_has_the_same_result_as_outside(name, in_thread):
     async def on_the_loop():
         return QUERIES[name]()
@@ -43,7 +43,7 @@ def test_a_query_has_the_same_result_as_outside(name, in_thread):
 
 
 def test_psutil_cannot_signal_the_real_process():
-    assert refusal(lambda: psutil.Process().send_signal(0)).what == "os.kill"
+    assert refusal(lambda: psutil.Process().resume()).what == ("a signal through psutil" if WINDOWS else "os.kill")
 
 
 def test_a_program_finds_the_frames_of_its_own_threads():

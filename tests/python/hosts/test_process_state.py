@@ -5,6 +5,7 @@ import contextlib
 import io
 import logging
 import os
+import shutil
 import socket
 import sqlite3
 import sys
@@ -137,6 +138,18 @@ def test_a_volume_is_on_each_hosts_disk(tmp_path):
         dl.Hosts({"a": None}, volumes=["data"])
 
 
+def test_a_volume_without_a_drive_works_with_all_queries_of_paths():
+    def program():
+        given = Path("/distlab-volume/given").resolve(strict=True)
+        shutil.copy2(given, "/distlab-volume/copy")
+        assert os.path.isdir("/distlab-volume") and os.path.isfile(given) and os.path.exists(os.fsencode(given))
+        return given.parts[1:], sorted(os.listdir(given.parent)), os.listdir(dl.here().directory)
+
+    with dl.Hosts({"a": None}, volumes=["/distlab-volume"], files={"/distlab-volume/given": "x"}) as hosts:
+        assert hosts.execute("a", program) == (("distlab-volume", "given"), ["copy", "given"], [".volumes"])
+        assert hosts.crash("a").recover("a").execute("a", os.path.getsize, "/distlab-volume/copy") == 0
+
+
 def test_a_fork_starts_with_the_files_as_they_were(tmp_path):
     (tmp_path / "boots.log").write_text("old")
     with dl.Hosts({"a": count_boots}, files=tmp_path) as hosts:
@@ -147,7 +160,7 @@ def test_a_fork_starts_with_the_files_as_they_were(tmp_path):
 
 def test_writing_a_real_file_warns_once_and_reading_one_does_not(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    script = f'-c \'open("{tmp_path}/boots.log", "a").close()\''
+    script = f'-c \'open("{tmp_path.as_posix()}/boots.log", "a").close()\''
     for program in (count_boots, script):
         with pytest.warns(dl.NoEffectWarning, match=r"boots\.log.*files=") as caught:
             dl.Hosts({"a": program, "b": program}).close()
@@ -194,6 +207,7 @@ def test_wrong_files_are_explained(files, expected, monkeypatch):
 
 
 @pytest.mark.thorough
+@pytest.mark.filterwarnings("ignore:Proactor event loop does not implement:RuntimeWarning")  # from pyzmq on Windows
 def test_programs_print_and_log_in_cells_without_await():
     import nbclient
     import nbformat

@@ -8,7 +8,6 @@ import os
 import select
 import socket
 import ssl
-import syslog
 import weakref
 from concurrent.futures import ThreadPoolExecutor
 from multiprocessing.pool import ThreadPool
@@ -17,6 +16,7 @@ from types import SimpleNamespace
 import pytest
 
 import distlab as dl
+from support.platforms import about
 from support.refusals import refusal
 from support.scripts import run_script
 from support.tripwire import tripwire  # noqa: F401
@@ -83,12 +83,18 @@ ROUTES = {
     "os.sendfile": send_file,
     "open": lambda it: open(it.near.fileno(), "wb", 0, closefd=False).write(b"x"),  # noqa: SIM115
     "os.fdopen": lambda it: os.fdopen(it.near.fileno(), "wb", 0, closefd=False).write(b"x"),
-    "syslog": lambda it: syslog.syslog(),  # without a message, the real one would send nothing
+    "syslog": lambda it: __import__("syslog").syslog(),  # without a message, the real one would send nothing
     "select": lambda it: select.select([it.near], [], [], 0),
+    "ioctl": lambda it: it.near.ioctl(socket.SIO_KEEPALIVE_VALS, (1, 1000, 1000)),
+    "socket.close": lambda it: socket.close(it.near.fileno()),
 }
+MARKS = {name: about(name) for name in ("os.writev", "os.sendfile", "syslog")}
+MARKS |= {name: about(f"socket.socket.{name}") for name in ("ioctl", "sendmsg")}
+# Only POSIX lets the functions of files take a socket.
+MARKS |= dict.fromkeys(("os.write", "os.read", "os.close", "open", "os.fdopen"), about("posix"))
 
 
-@pytest.mark.parametrize("route", ROUTES)
+@pytest.mark.parametrize("route", [pytest.param(name, marks=MARKS.get(name, ())) for name in ROUTES])
 def test_a_real_socket_is_refused(route, real):
     assert "real" in refusal(lambda: ROUTES[route](real)).what
     assert_untouched(real)
@@ -223,3 +229,10 @@ def test_a_host_reads_and_writes_descriptors_of_files(tmp_path):
 
     with dl.Hosts({"a": None}) as hosts:
         assert hosts.execute("a", copy) == (b"da", b"ta")
+
+
+def test_a_shared_module_may_create_a_socket_pair(tmp_path, monkeypatch):
+    (tmp_path / "makes_a_pair.py").write_text("import socket\nfor end in socket.socketpair(): end.close()")
+    monkeypatch.syspath_prepend(tmp_path)
+    with dl.Hosts({"a": None}) as hosts:
+        assert hosts.execute("a", lambda: type(__import__("makes_a_pair").end)) is socket.socket

@@ -50,7 +50,7 @@ def test_code_that_the_interpreter_has_specialized_is_redirected(create, argumen
 
 def test_redirected_functions_stay_in_sets_and_pickle_by_name():
     on_host(int)
-    assert os.open in os.supports_dir_fd and os.execve in os.supports_fd
+    assert os.stat in os.supports_follow_symlinks and os.truncate in os.supports_fd
     for function in time.time, time.sleep, os.urandom:
         assert type(function) is not BuiltinFunctionType and pickle.loads(pickle.dumps(function)) is function
 

@@ -15,6 +15,7 @@ from concurrent.futures import ProcessPoolExecutor
 import pytest
 
 import distlab as dl
+from support.platforms import about
 from support.refusals import refusal
 from support.scripts import run_script
 from support.tripwire import tripwire  # noqa: F401
@@ -40,14 +41,14 @@ PROCESSES = {
 }
 
 
-@pytest.mark.parametrize("form", PROCESSES)
+@pytest.mark.parametrize("form", [pytest.param(form, marks=about(form) if "." in form else ()) for form in PROCESSES])
 def test_a_subprocess_is_refused(form):
     assert "thread" in refusal(PROCESSES[form]).advice.lower()
 
 
 def test_signalling_a_process_is_refused():
     assert refusal(lambda: os.kill(os.getpid(), 0)).what == "os.kill"
-    assert refusal(lambda: signal.raise_signal(signal.SIGWINCH)).what == "signal.raise_signal"
+    assert refusal(lambda: signal.raise_signal(0)).what == "signal.raise_signal"
 
 
 def test_a_host_cannot_end_replace_or_block_the_real_process(tmp_path):
@@ -56,13 +57,14 @@ def test_a_host_cannot_end_replace_or_block_the_real_process(tmp_path):
         from os import _exit
         from support.refusals import refusal
 
-        for call in os.fork, lambda: _exit(0), os.abort, lambda: os.execl(sys.executable, "python", "-c", "pass"):
+        for call in lambda: _exit(0), os.abort, lambda: os.execl(sys.executable, "python", "-c", "pass"):
             print(refusal(call).what)
+        assert not hasattr(os, "fork") or refusal(os.fork).what == "os.fork"
         reads = input, getpass.getpass, sys.stdin.readline, sys.stdin.buffer.read, lambda: list(sys.stdin)
         print(*{refusal(it, in_thread=True).what for it in (*reads, lambda: os.read(0, 1))}, repr(sys.stdin.read()))
     """
     printed = run_script(tmp_path, script, seconds=60).splitlines()
-    assert printed == ["os.fork", "os._exit", "os.abort", "os.execv", "reading standard input ''"]
+    assert printed == ["os._exit", "os.abort", "os.execv", "reading standard input ''"]
 
 
 @pytest.mark.slow
@@ -103,7 +105,12 @@ def write_module(tmp_path, monkeypatch):
         ("multiprocessing.Process(target=int).start()", "multiprocessing"),
         ("input()", "standard input"),
         ("pycares.Channel()", "pycares"),
-        ("near, far = socket.socketpair()\nwith near, far: os.write(near.fileno(), b'x')", "real socket"),
+        ("near, far = socket.socketpair()\nwith near, far: near.send(b'x')", "real socket"),
+        pytest.param(
+            "near, far = socket.socketpair()\nwith near, far: os.write(near.fileno(), b'x')",
+            "real socket",
+            marks=about("posix"),
+        ),
     ],
 )
 def test_a_module_that_is_first_imported_on_a_host_is_refused_too(statement, what, write_module):

@@ -13,6 +13,7 @@ import pytest
 import distlab as dl
 from distlab.hosts.command_line import parse_command_line
 from distlab.hosts.initial_files import InitialFiles
+from support.platforms import WINDOWS
 from support.tiers import scaled
 
 REPORT = """
@@ -71,8 +72,16 @@ def running(source, names="a", **options):
 
 @pytest.mark.parametrize("command", COMMANDS)
 def test_a_command_gives_the_output_and_status_of_a_real_process(project, command):
-    line = command.replace("python", f"{shlex.quote(sys.executable)} -X utf8", 1)
-    real = subprocess.run(line, shell=True, cwd=project, capture_output=True, encoding="utf-8")
+    variables, _, rest = command.partition("python ")
+    arguments, _, stdin = rest.partition(" < ")
+    real = subprocess.run(
+        [sys.executable, "-X", "utf8", *shlex.split(arguments)],
+        env=os.environ | dict(word.split("=") for word in shlex.split(variables)),
+        input=PROJECT.get(stdin, ""),
+        cwd=project,
+        capture_output=True,
+        encoding="utf-8",
+    )
     assert "Traceback" not in real.stderr
     with dl.Hosts({"a": None, "b": None}, files=project) as hosts:
         for name in "aba":
@@ -219,5 +228,7 @@ def test_random_lines_are_split_as_by_shlex_or_refused(tmp_path):
         except dl.ParameterError:
             continue
         accepted += 1
+        if WINDOWS and "\\" in rest:  # see test_windows.py
+            continue
         assert [command.kind, command.target, *command.arguments] == shlex.split(start + rest), rest
     assert accepted > 200

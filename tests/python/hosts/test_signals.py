@@ -7,6 +7,7 @@ import time
 import pytest
 
 import distlab as dl
+from support.platforms import about
 from support.scripts import run_script
 
 
@@ -28,6 +29,7 @@ def test_each_incarnation_has_its_own_handlers_which_any_thread_may_set():
     assert signal.getsignal(signal.SIGTERM) is outside
 
 
+@about("signal.setitimer")
 def test_timers_count_down_in_simulated_time_and_never_fire():
     fired = []
 
@@ -42,19 +44,32 @@ def test_timers_count_down_in_simulated_time_and_never_fire():
     assert execute(main) == ((7, 0), (3, 4), 3, 0) and not fired
 
 
-def test_the_mask_and_the_wakeup_descriptor_of_the_outside_stay():
+@about("signal.pthread_sigmask")
+def test_the_mask_of_the_outside_stays():
     async def main():
         signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGUSR1})
-        asyncio.get_running_loop().add_signal_handler(signal.SIGUSR1, print)
-        return signal.pthread_sigmask(signal.SIG_BLOCK, ()), signal.set_wakeup_fd(1), signal.set_wakeup_fd(1)
+        return signal.pthread_sigmask(signal.SIG_BLOCK, ())
 
-    assert execute(main) == ({signal.SIGUSR1}, -1, 1)
-    assert signal.SIGUSR1 not in signal.pthread_sigmask(signal.SIG_BLOCK, ()) and signal.set_wakeup_fd(-1) == -1
+    assert execute(main) == {signal.SIGUSR1}
+    assert signal.SIGUSR1 not in signal.pthread_sigmask(signal.SIG_BLOCK, ())
 
 
+def test_the_wakeup_descriptor_of_the_outside_stays():
+    async def main():
+        asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, print)
+        return signal.set_wakeup_fd(1), signal.set_wakeup_fd(1)
+
+    assert execute(main) == (-1, 1) and signal.set_wakeup_fd(-1) == -1
+
+
+@about("signal.pause")
 def test_waiting_for_a_signal_lasts_for_ever():
     with pytest.raises(TimeoutError):
         execute(signal.pause)
+
+
+@about("signal.sigtimedwait")
+def test_waiting_for_a_signal_lasts_until_the_timeout():
     assert execute(lambda: (signal.sigtimedwait({signal.SIGUSR1}, 5), time.monotonic())) == (None, 1005)
 
 
@@ -63,11 +78,11 @@ def test_waiting_for_a_signal_lasts_for_ever():
     [
         lambda: signal.signal(0, print),
         lambda: signal.signal(signal.SIGTERM, "handler"),
-        lambda: signal.signal(signal.SIGKILL, print),
+        lambda: signal.signal(9, print),  # SIGKILL, which Windows lacks
         lambda: signal.getsignal(10**4),
-        lambda: signal.setitimer(99, 1),
-        lambda: signal.alarm(0.5),
-        lambda: signal.pthread_sigmask(99, {signal.SIGUSR1}),
+        pytest.param(lambda: signal.setitimer(99, 1), marks=about("signal.setitimer")),
+        pytest.param(lambda: signal.alarm(0.5), marks=about("signal.alarm")),
+        pytest.param(lambda: signal.pthread_sigmask(99, {signal.SIGUSR1}), marks=about("signal.pthread_sigmask")),
     ],
 )
 def test_a_bad_argument_gets_the_same_error_as_outside(call):
@@ -78,6 +93,7 @@ def test_a_bad_argument_gets_the_same_error_as_outside(call):
 
 
 @pytest.mark.slow
+@about("signal.SIGUSR1")
 def test_real_signals_and_the_real_exit_reach_only_the_handlers_of_the_outside(tmp_path):
     (tmp_path / "shared.py").write_text(
         "import atexit, signal\natexit.register(print, 'exit of a shared module')\nsignal.signal(signal.SIGUSR1, print)"

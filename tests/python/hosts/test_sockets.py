@@ -12,7 +12,6 @@ import select
 import selectors
 import socket
 import struct
-import sys
 import time
 from selectors import DefaultSelector
 from threading import Thread, Timer
@@ -20,8 +19,7 @@ from threading import Thread, Timer
 import pytest
 
 import distlab as dl
-
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="uses constants and modules of Linux")
+from support.platforms import WINDOWS, about
 
 epoll = getattr(select, "epoll", None)  # bound before any patch
 
@@ -84,9 +82,15 @@ def test_timeout_bounds_a_whole_sendall_and_each_receive():
             call(argument)
         assert elapsed() == end
     sock.settimeout(None)
-    sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("ll", 1, 0))
-    assert (error_of(sock.recv, 1), elapsed()) == (errno.EAGAIN, 7.02)
-    assert (error_of(sock.recv, 1, socket.MSG_DONTWAIT), elapsed()) == (errno.EAGAIN, 7.02)
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, 1000 if WINDOWS else struct.pack("ll", 1, 0))
+    assert (error_of(sock.recv, 1), elapsed()) == (errno.ETIMEDOUT if WINDOWS else errno.EAGAIN, 7.02)
+
+
+@about("socket.MSG_DONTWAIT")
+@on_host
+def test_a_flag_makes_one_call_non_blocking():
+    sock = socket.create_connection(("server", 9))
+    assert (error_of(sock.recv, 1, socket.MSG_DONTWAIT), elapsed()) == (errno.EAGAIN, 0.02)
 
 
 @on_host
@@ -135,6 +139,7 @@ def test_shutdown_wakes_a_thread_in_accept():
     assert (error_of(listener.accept), elapsed()) == (errno.EINVAL, 2)
 
 
+@about("socket.SO_REUSEPORT")
 @on_host
 def test_only_sockets_that_agree_share_a_port():
     first, second = (socket.create_server(("", 80), reuse_port=True) for _ in range(2))
@@ -143,18 +148,64 @@ def test_only_sockets_that_agree_share_a_port():
     assert {it.accept()[1] for it in (first, second)} == {it.getsockname() for it in clients}
 
 
-@pytest.mark.parametrize(("options", "end"), [({"TCP_KEEPCNT": 3}, 16.02), ({"TCP_USER_TIMEOUT": 12_000}, 12.02)])
+@pytest.mark.parametrize(
+    ("options", "end"),
+    [
+        ({"TCP_KEEPCNT": 3}, 16.02),
+        pytest.param({"TCP_USER_TIMEOUT": 12_000}, 12.02, marks=about("socket.TCP_USER_TIMEOUT")),
+    ],
+)
 def test_keep_alive_notices_a_partition(options, end):
     def wait():
         sock = socket.create_connection(("server", 7))
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-        for name, value in {"TCP_KEEPIDLE": 10, "TCP_KEEPINTVL": 2, **options}.items():
+        idle = "TCP_KEEPIDLE" if hasattr(socket, "TCP_KEEPIDLE") else "TCP_KEEPALIVE"
+        for name, value in {idle: 10, "TCP_KEEPINTVL": 2, **options}.items():
             sock.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
         return error_of(sock.recv, 1), elapsed()
 
     with cluster(echo) as hosts:
         hosts.at("1s").isolate("server")
         assert hosts.execute("client", wait) == (errno.ETIMEDOUT, end)
+
+
+@on_host
+def test_a_server_listens_again_on_the_port_of_its_old_connections():
+    with socket.create_server(("", 80)) as listener:
+        _ends = socket.create_connection(("localhost", 80)), listener.accept()
+        assert error_of(socket.create_server, ("", 80)) == errno.EADDRINUSE
+    socket.create_server(("", 80)).close()
+
+
+def failures():
+    """Return the errors of some calls on loopback sockets of this function."""
+    ours, theirs = socket.socketpair()
+    with ours, theirs, socket.socket() as bound, socket.socket() as idle, socket.socket() as closed:
+        closed.close()
+        bound.bind(("127.0.0.1", 0))
+        ours.setblocking(False)
+        ours.shutdown(socket.SHUT_WR)
+        calls = {
+            "empty": lambda: ours.recv(1),
+            "shut down": lambda: ours.send(b"x"),
+            "closed": lambda: closed.recv(1),
+            "no peer": idle.getpeername,
+            "not connected": lambda: idle.recv(1),
+            "not listening": bound.accept,
+            "in use": lambda: idle.bind(bound.getsockname()),
+            "bound twice": lambda: bound.bind(("127.0.0.1", 0)),
+        }
+        found = {}
+        for name, call in calls.items():
+            with pytest.raises(OSError, match=r"\d") as caught:
+                call()
+            found[name] = caught.type, caught.value.errno, getattr(caught.value, "winerror", None), str(caught.value)
+    return found
+
+
+def test_errors_have_the_class_numbers_and_text_of_real_sockets():
+    with cluster() as hosts:
+        assert hosts.execute("client", failures) == failures()
 
 
 BAD_OR_ODD_CALLS = """
@@ -177,6 +228,7 @@ select.poll().modify(s, 1)
 """
 
 
+@about("select.epoll")
 @pytest.mark.filterwarnings("ignore::ResourceWarning")
 def test_arguments_and_options_are_treated_as_on_linux():
     def outcomes():
@@ -193,25 +245,36 @@ def test_arguments_and_options_are_treated_as_on_linux():
         assert hosts.execute("client", outcomes) == outcomes()
 
 
-@pytest.mark.parametrize("selector", [DefaultSelector, selectors.SelectSelector, vars(selectors).get("PollSelector")])
+@pytest.mark.parametrize(
+    "selector",
+    [
+        DefaultSelector,
+        selectors.SelectSelector,
+        pytest.param(vars(selectors).get("PollSelector"), marks=about("select.poll")),
+    ],
+)
 @on_host
 def test_selectors_wait_for_sockets_pairs_pipes_and_counters(selector):
-    sock, (ours, theirs) = socket.create_connection(("server", 7)), socket.socketpair(type=socket.SOCK_DGRAM)
-    (reader, writer), counter = os.pipe(), os.eventfd(0)
+    sock, (reader, writer) = socket.create_connection(("server", 7)), os.pipe()
+    ours, theirs = socket.socketpair(type=socket.SOCK_STREAM if WINDOWS else socket.SOCK_DGRAM)
+    expected = {sock: (1.04, b"a"), ours: (2.02, b"b"), reader: (3.02, b"")}
     Timer(1, sock.send, [b"a"]).start()
     Timer(2, theirs.send, [b"b"]).start()
     Timer(3, os.close, [writer]).start()
-    Timer(4, os.eventfd_write, [counter, 3]).start()
+    if hasattr(os, "eventfd"):
+        expected[counter := os.eventfd(0)] = 4.02, struct.pack("Q", 3)
+        Timer(4, os.eventfd_write, [counter, 3]).start()
     with selector() as waiting:
-        for file in sock, ours, reader, counter:
+        for file in expected:
             waiting.register(file, selectors.EVENT_READ)
         assert (waiting.select(0.5), elapsed()) == ([], 0.52)
-        for end, data in (1.04, b"a"), (2.02, b"b"), (3.02, b""), (4.02, struct.pack("Q", 3)):
+        for end, data in expected.values():
             [(key, _)] = waiting.select()
             assert (elapsed(), os.read(key.fd, 8)) == (end, data)
             waiting.unregister(key.fileobj)
 
 
+@about("select.epoll")
 @on_host
 def test_epoll_reports_edges_and_one_shots_once():
     for mode, after_more_data in (select.EPOLLET, 1), (select.EPOLLONESHOT, 0):
@@ -284,9 +347,9 @@ def test_event_loop_uses_sockets_directly():
     ("program", "thing"),
     [
         (lambda: socket.socket(type=socket.SOCK_RAW), "raw socket"),
-        (lambda: socket.socket(socket.AF_UNIX), "Unix socket"),
+        pytest.param(lambda: socket.socket(socket.AF_UNIX), "Unix socket", marks=about("socket.AF_UNIX")),
         (lambda: select.select([2], [], [], 0), "real socket or descriptor"),
-        (lambda: select.poll().register(2), "real socket or descriptor"),
+        pytest.param(lambda: select.poll().register(2), "real socket or descriptor", marks=about("select.poll")),
         (lambda: os.fdopen(os.pipe()[0]), "of a socket or pipe"),
         (lambda: socket.socket(fileno=2), "real socket or descriptor"),
     ],
@@ -327,6 +390,7 @@ def test_collector_has_no_effect_but_dropping_the_last_reference_closes():
     cycle.sock, cycle.cycle = theirs, cycle
     del cycle
     gc.collect()
-    assert error_of(ours.recv, 9, socket.MSG_DONTWAIT) == errno.EAGAIN
+    ours.setblocking(False)
+    assert error_of(ours.recv, 9) == errno.EWOULDBLOCK
     del theirs
     assert ours.recv(9) == b""

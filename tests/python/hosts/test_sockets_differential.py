@@ -4,14 +4,14 @@ The real sockets are on loopback, and send only to sockets that this test holds 
 """
 
 import random
-import sys
 
 import pytest
 
 import distlab as dl
+from support.platforms import about
 from support.socket_steps import Sockets, datagram_steps, on_linux, pair_steps, stream_steps
 
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="the reference is Linux")
+pytestmark = about("select.POLLRDHUP")
 
 
 def on_one_host(hosts, steps):

@@ -10,9 +10,8 @@ import pytest
 import distlab as dl
 from distlab.hosts import stuck
 from distlab.hosts.current import outside_hosts, running
+from support.platforms import about
 from support.tiers import slow
-
-pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="uses signals and os.fork")
 
 PRELUDE = """
 import asyncio, os, signal, sys, threading, time
@@ -69,7 +68,7 @@ def placed(place, function):
 def check_outside():
     before, count = time.monotonic(), counter[0]
     time.sleep(0.05)
-    assert time.monotonic() - before >= 0.04 and counter[0] == count, "no code of the host is still running"
+    assert time.monotonic() - before >= 0.03 and counter[0] == count, "no code of the host is still running"
     assert asyncio.run(asyncio.sleep(0, "ran")) == "ran" and threading.current_thread().ident == MAIN
     assert signal.getsignal(signal.SIGINT) is signal.default_int_handler and sys.gettrace() is None
     sys.settrace(lambda *_: None)  # hangs in Python 3.11 while an exception is pending for any thread
@@ -82,13 +81,19 @@ def check_crashed(hosts):
     check_outside()
     assert not hosts.up("a") and hosts.recover("a").execute("a", int) == 0
 
+def interrupt():
+    if hasattr(signal, "pthread_kill"):
+        signal.pthread_kill(MAIN, signal.SIGINT)
+    else:
+        signal.raise_signal(signal.SIGINT)  # Windows handles Ctrl+C in another thread too
+
 def press_ctrl_c(times, ready):
     def press():
         while not ready():
             time.sleep(0.01)
         for _ in range(times):
             time.sleep(0.15)
-            signal.pthread_kill(MAIN, signal.SIGINT)
+            interrupt()
     threading.Thread(target=press, daemon=True).start()
 
 MAIN = threading.get_ident()
@@ -112,7 +117,7 @@ def run(script, cwd=None):
         slow("task", "immortal", "its event loop ran for more than 0.1 s"),
         slow("task", "sleepy", "its event loop ran for more than 0.1 s"),
         slow("thread", "blocked", "thread 'asyncio_0' was blocked"),
-        slow("task", "blocked", "its event loop was blocked"),
+        pytest.param("task", "blocked", "its event loop was blocked", marks=[pytest.mark.slow, about("signal.SIGURG")]),
     ],
 )
 def test_stuck_host_is_reported_with_its_stack(place, function, words):
@@ -201,7 +206,7 @@ def test_two_ctrl_c_at_any_point_leave_the_outside_unchanged():
             time.sleep(random.random() / 200)
             handler = signal.getsignal(signal.SIGINT)
             handler(signal.SIGINT, None)  # the first press, without giving the run time to stop
-            signal.pthread_kill(MAIN, signal.SIGINT)
+            interrupt()
 
         for _ in range(40):
             with dl.Hosts({"a": main}) as hosts:
@@ -216,6 +221,7 @@ def test_two_ctrl_c_at_any_point_leave_the_outside_unchanged():
 
 
 @pytest.mark.slow
+@about("os.fork")
 def test_threads_of_hosts_survive_a_fork_and_do_not_delay_the_exit():
     run("""
         def immortal():

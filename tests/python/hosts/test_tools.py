@@ -13,6 +13,7 @@ import pytest
 import yaml
 
 import distlab as dl
+from support.platforms import about
 from support.refusals import refusal
 from support.scripts import run_script
 
@@ -31,7 +32,8 @@ START = """
 def test_a_profile_outside_of_hosts_shows_the_redirected_functions():
     def work():
         time.sleep(0)
-        select.select([], [], [], 0)
+        with socket.socket(type=socket.SOCK_DGRAM) as idle:
+            select.select([idle], [], [], 0)
         open(os.devnull).close()
         socket.gethostbyname("127.0.0.1")
 
@@ -62,7 +64,7 @@ def test_yaml_dumps_a_redirected_function_by_name():
     assert yaml.dump(time.time) == "!!python/name:time.time ''\n"
 
 
-@pytest.mark.skipif(not hasattr(select, "epoll"), reason="needs epoll")
+@about("select.epoll")
 def test_a_real_epoll_object_is_refused_a_simulated_socket():
     with select.epoll() as poller:
         assert "real poll or epoll" in refusal(lambda: poller.register(socket.socket())).what

@@ -23,7 +23,7 @@ def test_a_planted_bug_shrinks_to_its_variation_and_replays(bug):
     least = failure.shrink()
     assert list(least.plan.variations) == [bug]
     assert [next(iter(fault)) for _, _, fault in least.plan.episodes] == ["isolate"] * (bug == "failed_lookups")
-    with pytest.raises((AssertionError, OSError), match="truncated reply|lost an update|name resolution"):
+    with pytest.raises((AssertionError, OSError), match="truncated reply|lost an update|name resolution|getaddrinfo"):
         exec(least.replay, {})
     with varied_store.make(failure.seed, bug, variations=False) as hosts:
         has_no_errors(dl.endure(hosts, until="2s"))

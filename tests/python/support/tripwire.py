@@ -3,7 +3,9 @@
 It makes a test of hosts fail, and keeps it off the network, if a call gets past the simulation.
 """
 
+import socket
 import sys
+import traceback
 from contextlib import contextmanager
 from functools import cache
 
@@ -20,6 +22,8 @@ def _watch(event, arguments):
         return
     own, stopped = _armed[-1]
     sends = event in SENDS and arguments[1] is not None and arguments[1] not in own
+    if sends and any(frame.f_code is socket.socketpair.__code__ for frame, _ in traceback.walk_stack(sys._getframe())):
+        return  # on Windows, it connects to a loopback listener of its own
     if sends or event in LOOKUPS or (event == "socket.bind" and arguments[1] != ("127.0.0.1", 0)):
         stopped.append((event, repr(arguments)))
         raise PermissionError(f"{event} was about to reach the real system")
