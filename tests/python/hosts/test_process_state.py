@@ -5,6 +5,7 @@ import contextlib
 import io
 import logging
 import os
+import shutil
 import socket
 import sqlite3
 import sys
@@ -26,7 +27,7 @@ def state():
 def change_state():
     sys.argv.append("a")
     os.environ["NODE"] = "a"
-    del os.environb[b"PATH"]
+    del getattr(os, "environb", os.environ)[b"PATH" if os.supports_bytes_environ else "PATH"]
     socket.setdefaulttimeout(5)
 
 
@@ -36,6 +37,42 @@ def test_changes_of_the_process_reach_no_other_host_or_incarnation_nor_the_calle
         hosts.execute("a", change_state)
         assert hosts.execute("a", state) == ([*before[0], "a"], "a", False, 5.0)
         assert hosts.execute("b", state) == hosts.crash("a").recover("a").execute("a", state) == state() == before
+
+
+def shop_variables():
+    assert len(os.environ) == len(os.environ.copy())
+    return {name.removeprefix("SHOP_"): value for name, value in os.environ.items() if name.startswith("SHOP_")}
+
+
+def test_a_function_sees_the_callers_later_changes_of_the_variables_that_it_has_not_changed(monkeypatch):
+    def program():
+        os.environ.setdefault("SHOP_FLAG", "default")
+        os.environ.pop("SHOP_NEW", None)
+        os.environ["SHOP_OWN"] = "own"
+        del os.environ["SHOP_HIDDEN"]
+
+    for name in ("FLAG", "OWN", "HIDDEN", "GONE"):
+        monkeypatch.setenv(f"SHOP_{name}", "early")
+    with dl.Hosts({"a": program}) as hosts:
+        for name in ("FLAG", "OWN", "HIDDEN", "NEW"):
+            monkeypatch.setenv(f"SHOP_{name}", "late")
+        monkeypatch.delenv("SHOP_GONE")
+        assert hosts.execute("a", shop_variables) == {"FLAG": "late", "OWN": "own", "NEW": "late"}
+        with pytest.raises(KeyError, match="SHOP_HIDDEN"):
+            hosts.execute("a", os.environ.__delitem__, "SHOP_HIDDEN")
+
+
+def test_a_shared_module_sets_a_variable_for_all_hosts_also_if_its_importer_has_set_one(tmp_path, monkeypatch):
+    def program():
+        os.environ["SHOP_FLAG"] = "own"
+        __import__("sets_a_variable")
+
+    (tmp_path / "sets_a_variable.py").write_text("import os\nos.environ['SHOP_FLAG'] = 'imported'")
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setenv("SHOP_FLAG", "early")
+    with dl.Hosts({"a": program, "b": None}) as hosts:
+        assert [hosts.execute(name, shop_variables) for name in "ab"] == [{"FLAG": "imported"}] * 2
+    del sys.modules["sets_a_variable"]
 
 
 def test_a_redirection_of_output_stays_on_its_host(capsys):
@@ -101,6 +138,18 @@ def test_a_volume_is_on_each_hosts_disk(tmp_path):
         dl.Hosts({"a": None}, volumes=["data"])
 
 
+def test_a_volume_without_a_drive_works_with_all_queries_of_paths():
+    def program():
+        given = Path("/distlab-volume/given").resolve(strict=True)
+        shutil.copy2(given, "/distlab-volume/copy")
+        assert os.path.isdir("/distlab-volume") and os.path.isfile(given) and os.path.exists(os.fsencode(given))
+        return given.parts[1:], sorted(os.listdir(given.parent)), os.listdir(dl.here().directory)
+
+    with dl.Hosts({"a": None}, volumes=["/distlab-volume"], files={"/distlab-volume/given": "x"}) as hosts:
+        assert hosts.execute("a", program) == (("distlab-volume", "given"), ["copy", "given"], [".volumes"])
+        assert hosts.crash("a").recover("a").execute("a", os.path.getsize, "/distlab-volume/copy") == 0
+
+
 def test_a_fork_starts_with_the_files_as_they_were(tmp_path):
     (tmp_path / "boots.log").write_text("old")
     with dl.Hosts({"a": count_boots}, files=tmp_path) as hosts:
@@ -111,7 +160,7 @@ def test_a_fork_starts_with_the_files_as_they_were(tmp_path):
 
 def test_writing_a_real_file_warns_once_and_reading_one_does_not(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    script = f'-c \'open("{tmp_path}/boots.log", "a").close()\''
+    script = f'-c \'open("{tmp_path.as_posix()}/boots.log", "a").close()\''
     for program in (count_boots, script):
         with pytest.warns(dl.NoEffectWarning, match=r"boots\.log.*files=") as caught:
             dl.Hosts({"a": program, "b": program}).close()
@@ -158,6 +207,7 @@ def test_wrong_files_are_explained(files, expected, monkeypatch):
 
 
 @pytest.mark.thorough
+@pytest.mark.filterwarnings("ignore:Proactor event loop does not implement:RuntimeWarning")  # from pyzmq on Windows
 def test_programs_print_and_log_in_cells_without_await():
     import nbclient
     import nbformat
