@@ -33,7 +33,7 @@ pub use distlab_derive::{Deserialize, Serialize};
 pub use error::{Error, Problem, one_of};
 pub use names::{NameTable, Shape};
 pub use parts::Selection;
-pub use samples::samples;
+pub use samples::{Variant, samples, variants};
 pub use serde::de::Deserialize;
 use serde::de::DeserializeOwned;
 pub use serde::ser::Serialize;

@@ -230,7 +230,12 @@ impl Protocol for Actor {
     fn accepts_message(&self, msg: &Msg) -> bool {
         match (self.core(), msg) {
             (Self::Builtin(node), Msg::Builtin(msg)) => node.accepts_message(msg),
-            (Self::Builtin(_), Msg::Python(_)) | (Self::Python(_), Msg::Builtin(_)) => false,
+            (Self::Builtin(_), Msg::Python(_) | Msg::Packet(_) | Msg::External(_))
+            | (Self::Python(_), Msg::Builtin(_)) => false,
+            (_, Msg::Snapshot(msg)) => match &**msg {
+                snapshot::Msg::App(msg) | snapshot::Msg::Red((msg, ..)) => self.accepts_message(msg),
+                _ => true,
+            },
             _ => true,
         }
     }

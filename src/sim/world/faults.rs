@@ -74,7 +74,7 @@ impl<P: Protocol> World<P> {
                 Error::parameter("to", &self.nodes[to.index()].name, "another node, different from `from`"),
             ),
             Fault::Partition { groups } => self.check_groups(groups),
-            Fault::Omit { kind: Some(kind), .. } => self.message_samples(Some(kind)).map(|_| ()),
+            Fault::Omit { kind: Some(kind), .. } => self.check_message_kind(kind),
             Fault::Lie { how, kind, .. } => self.check_lie(how, kind.as_deref()),
             Fault::Weather { weather, .. } => match &weather.delay {
                 Some(delay) => Ok(delay.check().map_err(|it| it.within("delay"))?),

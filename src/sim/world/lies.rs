@@ -16,39 +16,20 @@ impl<P: Protocol> World<P> {
     /// Validates a Byzantine fault: for each field that it sets, some matching kind of message must accept
     /// the value.
     pub(super) fn check_lie(&self, how: &LieKind, kind: Option<&str>) -> Result<(), Error> {
-        let Some(mut messages) = self.message_samples(kind)? else { return Ok(()) };
+        let Some(mut kinds) = self.message_kinds() else { return Ok(()) };
         if let Some(kind) = kind {
-            messages.retain(|msg| label(msg) == kind);
+            self.check_message_kind(kind)?;
+            kinds.retain(|(name, _)| *name == kind);
         }
+        let messages: Vec<P::Msg> = kinds.into_iter().filter_map(|(_, sample)| sample).collect();
         let LieKind::Set(values) = how else { return Ok(()) };
         for (path, value) in values {
-            if !messages.iter().any(|msg| lie::may_have(msg, path, value)) {
+            if !messages.is_empty() && !messages.iter().any(|msg| lie::may_have(msg, path, value)) {
                 let allowed = "a field of a matching message, with a value of that field's type";
                 return Err(Error::parameter(format!("set.{path}"), value, allowed));
             }
         }
         Ok(())
-    }
-
-    /// Returns a minimal sample of each kind of message that the nodes of this world send, and fails if
-    /// `kind` is not among them. Returns `None` if a node runs user-supplied code, whose messages are not
-    /// known in advance.
-    pub(super) fn message_samples(&self, kind: Option<&str>) -> Result<Option<Vec<P::Msg>>, Error> {
-        if self.nodes.iter().any(|node| node.machine.external || node.spawned().calls_out()) {
-            return Ok(None);
-        }
-        let mut messages: Vec<P::Msg> = distlab_data::samples();
-        messages.retain(|msg| {
-            self.nodes.iter().any(|node| node.state().unwrap_or(node.spawned()).accepts_message(msg))
-        });
-        match kind {
-            Some(kind) if messages.iter().all(|msg| label(msg) != kind) => Err(Error::parameter(
-                "kind",
-                kind,
-                "a kind of message that these nodes send, named as in traces",
-            )),
-            _ => Ok(Some(messages)),
-        }
     }
 
     /// Starts, replaces or ends the Byzantine fault of a node.

@@ -8,6 +8,7 @@ mod external;
 mod faults;
 mod invariants;
 mod killed;
+mod kinds;
 mod lies;
 mod manual;
 mod notices;

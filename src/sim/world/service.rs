@@ -42,16 +42,7 @@ impl<P: Protocol> World<P> {
     pub fn set_service(&mut self, service: Service) -> Result<(), Error> {
         service.node.map_or(Ok(()), |node| self.check_node(node))?;
         service.takes.check().map_err(|it| it.within("service"))?;
-        let is_request_kind = |kind: &str| {
-            let nodes = || self.nodes.iter().map(|node| node.state().unwrap_or(node.spawned()));
-            let calls: Vec<P::Call> = distlab_data::samples();
-            calls.iter().any(|call| label(call) == kind && nodes().any(|node| node.accepts_call(call)))
-        };
-        if let Some(kind) = &service.kind
-            && !is_request_kind(kind)
-        {
-            self.message_samples(Some(kind))?;
-        }
+        service.kind.as_deref().map_or(Ok(()), |kind| self.check_input_kind(kind))?;
         self.services.retain(|it| (it.node, &it.kind) != (service.node, &service.kind));
         self.services.push(service);
         Ok(())

@@ -1,0 +1,76 @@
+//! Derives the kinds of a world's messages and calls from their types, to validate the rules that name a kind.
+use std::collections::BTreeSet;
+use std::sync::{Mutex, PoisonError};
+
+use distlab_data::variants;
+
+use super::World;
+use crate::Data;
+use crate::error::Error;
+use crate::label::label;
+use crate::protocol::Protocol;
+
+/// The name of a kind in traces, and a minimal value of that kind if one is valid.
+type Kind<T> = (&'static str, Option<T>);
+
+impl<P: Protocol> World<P> {
+    /// Returns the kinds of messages of the nodes' protocols. Returns `None` if a node runs user-supplied code, whose
+    /// messages are not known in advance.
+    pub(super) fn message_kinds(&self) -> Option<Vec<Kind<P::Msg>>> {
+        let is_open = self.nodes.iter().any(|node| node.machine.external || node.spawned().calls_out());
+        (!is_open).then(|| self.kinds(P::accepts_message))
+    }
+
+    /// Fails if no message can have this kind.
+    pub(super) fn check_message_kind(&self, kind: &str) -> Result<(), Error> {
+        let Some(messages) = self.message_kinds() else { return Ok(()) };
+        require(kind, "message", names(messages).collect())
+    }
+
+    /// Fails if no message or call can have this kind.
+    pub(super) fn check_input_kind(&self, kind: &str) -> Result<(), Error> {
+        let Some(messages) = self.message_kinds() else { return Ok(()) };
+        require(kind, "message or call", names(messages).chain(names(self.kinds(P::accepts_call))).collect())
+    }
+
+    /// Returns the kinds of `T` that some node accepts. A variant without a sample counts like its closest relative.
+    fn kinds<T: Data>(&self, accepts: fn(&P, &T) -> bool) -> Vec<Kind<T>> {
+        let all = variants::<T>();
+        let closest_sample = |path: &[&str]| {
+            (0..=path.len()).rev().find_map(|depth| {
+                let mut relatives = all.iter().filter(|other| other.path.starts_with(&path[..depth]));
+                relatives.find_map(|other| other.sample.as_ref())
+            })
+        };
+        let is_accepted = |sample: &T| {
+            self.nodes.iter().any(|node| accepts(node.state().unwrap_or(node.spawned()), sample))
+        };
+        let mut kinds = Vec::new();
+        for variant in &all {
+            let sample = variant.sample.as_ref();
+            if sample.or_else(|| closest_sample(&variant.path)).is_none_or(is_accepted) {
+                let name = sample.map(label).or(variant.path.last().copied());
+                kinds.extend(name.map(|name| (name, sample.cloned())));
+            }
+        }
+        kinds
+    }
+}
+
+fn names<T>(kinds: Vec<Kind<T>>) -> impl Iterator<Item = &'static str> {
+    kinds.into_iter().map(|(name, _)| name)
+}
+
+fn require(kind: &str, noun: &str, known: BTreeSet<&str>) -> Result<(), Error> {
+    // An error needs static text. Each text is leaked once, and there are two for each combination of protocols.
+    static TEXTS: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
+    if known.contains(kind) {
+        return Ok(());
+    }
+    let text =
+        format!("a kind of {noun} of these nodes, named as in traces ({})", Vec::from_iter(known).join(", "));
+    let mut texts = TEXTS.lock().unwrap_or_else(PoisonError::into_inner);
+    let allowed = texts.get(text.as_str()).copied().unwrap_or_else(|| text.leak());
+    texts.insert(allowed);
+    Err(Error::parameter("kind", kind, allowed))
+}
