@@ -47,6 +47,7 @@ mod client;
 mod config;
 mod demand;
 mod disk;
+mod indexed;
 mod invariants;
 mod message;
 mod queue;

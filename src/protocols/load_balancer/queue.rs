@@ -1,31 +1,119 @@
 //! The rules of the queues of servers and balancers: order by priority, and the dropping of requests under overload.
-use std::collections::VecDeque;
+use std::cmp::Ordering;
+use std::hash::{Hash, Hasher};
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Reading, SortedMap, Time};
 
 use super::Context;
+use super::indexed::{Held, Indexed, Slot};
+use super::server::ForwardId;
 
-/// Inserts a request into a queue whose next request is at the front, or under LIFO at the back.
-pub(super) fn insert<T>(queue: &mut VecDeque<T>, new: T, is_lifo: bool, priority: fn(&T) -> i32) {
-    let own = priority(&new);
-    let stays_before = |other: &T| if is_lifo { priority(other) <= own } else { priority(other) >= own };
-    if queue.back().is_none_or(stays_before) {
-        queue.push_back(new);
-    } else {
-        queue.insert(queue.partition_point(stays_before), new);
+/// A queue whose next request is the first, or under LIFO the last. It is compared and serialized as that sequence.
+#[derive(Clone, Debug)]
+pub(super) struct Queue<T> {
+    /// The requests by the rank of their priority, and the number of their arrival.
+    requests: Indexed<T>,
+    arrivals: u64,
+    /// Whether the ranks are those of LIFO. `None` after loading, when all ranks are 0.
+    is_lifo: Option<bool>,
+}
+
+impl<T: Held> Queue<T> {
+    pub fn len(&self) -> usize {
+        self.requests.len()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.requests.is_empty()
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = &T> {
+        self.requests.values()
+    }
+
+    /// Inserts a request after the others of its priority.
+    pub fn insert(&mut self, request: T, is_lifo: bool) {
+        if self.is_lifo.replace(is_lifo) != Some(is_lifo) {
+            let mut unranked = std::mem::take(&mut self.requests);
+            while let Some((_, earlier)) = unranked.pop_first() {
+                self.insert(earlier, is_lifo);
+            }
+        }
+        let rank = request.priority().abs_diff(if is_lifo { i32::MIN } else { i32::MAX });
+        self.push(rank.into(), request);
+    }
+
+    fn push(&mut self, rank: u64, request: T) {
+        self.arrivals += 1;
+        self.requests.insert((rank, self.arrivals), request);
+    }
+
+    /// Removes the next request.
+    pub fn pop(&mut self, is_lifo: bool) -> Option<(Slot, T)> {
+        if is_lifo { self.requests.pop_last() } else { self.requests.pop_first() }
+    }
+
+    /// Undoes the last [`pop`](Self::pop).
+    pub fn put_back(&mut self, slot: Slot, request: T) {
+        self.requests.insert(slot, request);
+    }
+
+    /// Removes the request that would go last, if its priority is below `own`.
+    pub fn evict(&mut self, own: i32, is_lifo: bool) -> Option<T> {
+        let (&slot, last) =
+            if is_lifo { self.requests.first_key_value() } else { self.requests.last_key_value() }?;
+        if last.priority() < own { self.requests.remove(&slot) } else { None }
+    }
+
+    pub fn holds(&mut self, forward: ForwardId) -> bool {
+        self.requests.holds(forward)
+    }
+
+    pub fn remove(&mut self, forward: ForwardId) -> Option<T> {
+        let slot = self.requests.slots_of(forward).pop()?;
+        self.requests.remove(&slot)
     }
 }
 
-/// Removes the request that would go last, if its priority is below `own`.
-pub(super) fn evict<T>(
-    queue: &mut VecDeque<T>,
-    own: i32,
-    is_lifo: bool,
-    priority: fn(&T) -> i32,
-) -> Option<T> {
-    let last = if is_lifo { 0 } else { queue.len().checked_sub(1)? };
-    if priority(queue.get(last)?) < own { queue.remove(last) } else { None }
+impl<T> Default for Queue<T> {
+    fn default() -> Self {
+        Self { requests: Indexed::default(), arrivals: 0, is_lifo: None }
+    }
+}
+impl<T: Ord> PartialEq for Queue<T> {
+    fn eq(&self, other: &Self) -> bool {
+        self.cmp(other).is_eq()
+    }
+}
+impl<T: Ord> Eq for Queue<T> {}
+impl<T: Ord> PartialOrd for Queue<T> {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+impl<T: Ord> Ord for Queue<T> {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.requests.values().cmp(other.requests.values())
+    }
+}
+impl<T: Hash> Hash for Queue<T> {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.requests.len().hash(hasher);
+        self.requests.values().for_each(|request| request.hash(hasher));
+    }
+}
+impl<T: Serialize> Serialize for Queue<T> {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.requests.values().collect::<Vec<_>>().serialize(serializer)
+    }
+}
+impl<'de, T: Held + Deserialize<'de>> Deserialize<'de> for Queue<T> {
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let mut queue = Self::default();
+        Vec::deserialize(deserializer)?.into_iter().for_each(|request| queue.push(0, request));
+        Ok(queue)
+    }
 }
 
 /// The settings of active queue management.

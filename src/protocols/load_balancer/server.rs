@@ -2,19 +2,19 @@
 //!
 //! Processor sharing uses virtual time, which advances by the work that each request receives. A request is
 //! complete when virtual time has advanced by its service time, so an arrival changes no other request.
-use std::collections::VecDeque;
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Ghost, NodeId, OpId, Reading, SortedMap, Span, Status, Time};
+use distlab_sim::{Ghost, NodeId, OpId, Reading, Span, Status, Time};
 use smallvec::SmallVec;
 
 use super::cache::Cache;
 use super::config::{Discipline, Mutant, ServerConfig};
 use super::demand::{self, CANCEL};
 use super::disk::record;
+use super::indexed::{Held, Indexed};
 use super::message::Forward;
-use super::queue::{self, Codel};
+use super::queue::{Codel, Queue};
 use super::seen::Seen;
 use super::{Call, Context, Disk, Failure, Msg, Reply, Timer, count};
 
@@ -24,13 +24,13 @@ use super::{Call, Context, Disk, Failure, Msg, Reply, Timer, count};
 pub struct Server {
     #[serde(with = "distlab_data::shared")]
     pub(super) config: Arc<ServerConfig>,
-    /// The requests that wait for a worker, in the order of [`queue::insert`].
+    /// The requests that wait for a worker.
     #[serde(default)]
-    pub(super) waiting: VecDeque<Job>,
+    pub(super) waiting: Queue<Job>,
     /// The requests in service, by the virtual time of their completion (0 without processor sharing) and a
     /// number that tells them apart.
     #[serde(default)]
-    pub(super) running: SortedMap<(Time, u64), Job>,
+    pub(super) running: Indexed<Job>,
     #[serde(default)]
     sharing: Sharing,
     #[serde(default)]
@@ -85,9 +85,13 @@ pub(super) struct Job {
     started: Ghost<Time>,
 }
 
-impl Job {
+impl Held for Job {
     fn priority(&self) -> i32 {
         self.priority
+    }
+
+    fn forward(&self) -> Option<ForwardId> {
+        Some(self.forward)
     }
 }
 
@@ -186,7 +190,7 @@ impl Server {
     }
 
     fn held(&self) -> impl Iterator<Item = ForwardId> {
-        self.running.values().chain(&self.waiting).map(|it| it.forward)
+        self.running.values().chain(self.waiting.iter()).map(|it| it.forward)
     }
 
     fn breaks(&self, rule: Mutant) -> bool {
@@ -224,7 +228,7 @@ impl Server {
             return self.respond(cx, forward, Some(Failure::Error));
         }
         if self.is_full() && self.breaks(Mutant::EvictSilently) {
-            self.waiting.pop_front();
+            self.waiting.pop(false);
         }
         let (demand, _) = demand::split(key.as_deref());
         let (cost, priority) = (demand.cost, demand.priority.unwrap_or(0));
@@ -232,7 +236,7 @@ impl Server {
         if self.is_full() || shedding.refuses(cx, self.waiting.len()) {
             record(cx, |stats| stats.refused += 1);
 
-            let Some(evicted) = queue::evict(&mut self.waiting, priority, is_lifo, Job::priority) else {
+            let Some(evicted) = self.waiting.evict(priority, is_lifo) else {
                 return self.respond(cx, forward, Some(Failure::Refused));
             };
             self.depart(cx, evicted.forward, Some(Failure::Refused));
@@ -258,7 +262,7 @@ impl Server {
             self.codel.drops(cx, shedding, job.queued, job.priority);
             self.start(cx, job);
         } else {
-            queue::insert(&mut self.waiting, job, is_lifo, Job::priority);
+            self.waiting.insert(job, is_lifo);
         }
         self.measure(cx);
     }
@@ -275,7 +279,7 @@ impl Server {
 
     /// Stops the work on a request, or takes it out of the queue.
     fn cancel(&mut self, cx: &mut Context<'_>, forward: ForwardId) {
-        let running = self.running.iter().find(|(_, job)| job.forward == forward).map(|(slot, _)| *slot);
+        let running = self.running.slots_of(forward).first().copied();
         if let Some(slot) = running.filter(|_| self.config.discipline == Discipline::ProcessorSharing) {
             self.advance_sharing(cx);
             self.running.remove(&slot);
@@ -284,9 +288,7 @@ impl Server {
         } else if let Some(slot) = running {
             self.running.remove(&slot);
             cx.disarm(Timer::Work(slot.1));
-        } else if let Some(position) = self.waiting.iter().rposition(|job| job.forward == forward) {
-            self.waiting.remove(position);
-        } else {
+        } else if self.waiting.remove(forward).is_none() {
             return;
         }
         record(cx, |stats| stats.cancelled += 1);
@@ -302,8 +304,7 @@ impl Server {
     /// Gives each idle worker a waiting request.
     fn start_waiting(&mut self, cx: &mut Context<'_>) {
         while self.has_idle_worker() {
-            let next = if self.is_lifo() { self.waiting.pop_back() } else { self.waiting.pop_front() };
-            let Some(mut job) = next else { return };
+            let Some((_, mut job)) = self.waiting.pop(self.is_lifo()) else { return };
             if self.codel.drops(cx, self.config.shedding, job.queued, job.priority)
                 || job.expires.is_some_and(|at| cx.now() >= at)
             {
@@ -408,8 +409,8 @@ impl Server {
         cx.arm(Timer::Report, Span::exactly(wait.unsigned_abs()));
     }
 
-    fn on_audit(&self, cx: &mut Context<'_>, oldest: ForwardId, below: u64) {
-        if self.held().any(|it| it == oldest) {
+    fn on_audit(&mut self, cx: &mut Context<'_>, oldest: ForwardId, below: u64) {
+        if self.running.holds(oldest) || self.waiting.holds(oldest) {
             return;
         }
         let ForwardId { balancer, incarnation, .. } = oldest;

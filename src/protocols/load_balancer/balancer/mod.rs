@@ -4,7 +4,6 @@ mod cancel;
 mod policy;
 mod pool;
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 
 use audit::Audit;
@@ -20,9 +19,11 @@ use super::chooser::Chooser;
 use super::config::{BalancerConfig, Mutant, Policy};
 use super::demand;
 use super::disk::record;
+use super::indexed::Held;
 use super::message::{Forward, Request};
-use super::queue::{self, Codel};
+use super::queue::{Codel, Queue};
 use super::seen::Seen;
+use super::server::ForwardId;
 use super::{Context, Failure, Msg, Reply, Timer, count};
 
 /// A few servers, by their indices in `Balancer::backends`.
@@ -54,9 +55,9 @@ pub struct Balancer {
     /// The state for each incarnation of each client.
     #[serde(default)]
     clients: SortedMap<(NodeId, u32), Peer>,
-    /// The tries that wait for a free worker, in the order of [`queue::insert`].
+    /// The tries that wait for a free worker.
     #[serde(default)]
-    waiting: VecDeque<Unassigned>,
+    waiting: Queue<Unassigned>,
     #[serde(default)]
     codel: Codel,
     /// The forwards of each request, if they may be cancelled.
@@ -115,9 +116,13 @@ struct Unassigned {
     arrived: Ghost<Time>,
 }
 
-impl Unassigned {
+impl Held for Unassigned {
     fn priority(&self) -> i32 {
         self.priority
+    }
+
+    fn forward(&self) -> Option<ForwardId> {
+        None
     }
 }
 
@@ -245,14 +250,14 @@ impl Balancer {
         let waiting = self.waiting.len();
         if limit.is_some_and(|limit| waiting >= limit as usize) || self.config.shedding.refuses(cx, waiting) {
             record(cx, |stats| stats.refused += 1);
-            let evicted = queue::evict(&mut self.waiting, new.priority(), lifo, Unassigned::priority);
+            let evicted = self.waiting.evict(new.priority, lifo);
             respond(cx, evicted.as_ref().unwrap_or(&new).id, None, Some(Failure::Refused));
             if evicted.is_none() {
                 return;
             }
         }
         new.deadline = drop_expired.and(self.config.timeout).map(|it| cx.now().saturating_add_unsigned(it));
-        queue::insert(&mut self.waiting, new, lifo, Unassigned::priority);
+        self.waiting.insert(new, lifo);
     }
 
     /// Assigns waiting tries, until the next one finds no free worker.
@@ -260,8 +265,7 @@ impl Balancer {
         let Policy::Queue { lifo, drop_expired, .. } = self.config.policy else { return };
         let is_too_small = self.members < self.config.fanout;
         while self.chooser.len() > 0 || is_too_small {
-            let next = if lifo { self.waiting.pop_back() } else { self.waiting.pop_front() };
-            let Some(mut next) = next else { break };
+            let Some((slot, mut next)) = self.waiting.pop(lifo) else { break };
             let margin = drop_expired.unwrap_or(0);
             if is_too_small {
                 respond(cx, next.id, None, Some(Failure::NoServer));
@@ -271,7 +275,7 @@ impl Balancer {
                 record(cx, |stats| stats.dropped += 1);
                 respond(cx, next.id, None, Some(Failure::Expired));
             } else if !self.assign(cx, &mut next) {
-                self.waiting.insert(if lifo { self.waiting.len() } else { 0 }, next);
+                self.waiting.put_back(slot, next);
                 break;
             }
         }
