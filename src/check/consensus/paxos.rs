@@ -1,6 +1,6 @@
 //! The safety properties of Paxos (Lamport 2001), for any number of instances.
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Broken, NodeId, SortedMap, SortedSet, Value};
+use distlab_sim::{Broken, Ghost, NodeId, SortedMap, SortedSet, Value};
 
 use super::broken;
 
@@ -23,6 +23,9 @@ struct Instance {
     ballots: SortedMap<Value, (Value, SortedSet<NodeId>)>,
     /// The first node that has learned a value, and that value.
     learned: Option<(NodeId, Value)>,
+    /// The quorum and the first chosen ballot at the last check, if that found no disagreement.
+    #[serde(skip)]
+    agreed: Ghost<Option<(usize, Option<Value>)>>,
 }
 
 /// Checks the reports of Paxos's acceptors and learners.
@@ -62,6 +65,7 @@ impl PaxosChecker {
                     .ballots
                     .retain(|_, (_, acceptors)| !acceptors.remove(&node) || !acceptors.is_empty());
                 instance.learned.take_if(|(learner, _)| *learner == node);
+                *instance.agreed = None;
             }
         }
     }
@@ -74,8 +78,8 @@ impl PaxosChecker {
         let quorum = self.quorum.unwrap_or(self.acceptors.len() / 2 + 1);
         for (name, ballot, value) in report.accepted {
             let instance = self.instances.entry(name.clone()).or_default();
-            found.extend(instance.accept(node, ballot, value).map(|error| within(&name, error)));
-            found.extend(instance.disagreement(quorum).map(|error| within(&name, error)));
+            found.extend(instance.accept(node, ballot.clone(), value).map(|error| within(&name, error)));
+            found.extend(instance.check_agreement(quorum, Some(&ballot)).map(|error| within(&name, error)));
         }
         for (name, value) in report.chosen {
             let instance = self.instances.entry(name.clone()).or_default();
@@ -84,7 +88,7 @@ impl PaxosChecker {
                 .then(|| format!("{node:?} learns {value}, but {other:?} has learned {known}"));
             let error = differs
                 .map(|detail| broken("OneChosenValue", detail))
-                .or_else(|| instance.disagreement(quorum));
+                .or_else(|| instance.check_agreement(quorum, None));
             found.extend(error.map(|error| within(&name, error)));
         }
     }
@@ -92,7 +96,8 @@ impl PaxosChecker {
 
 impl Instance {
     fn accept(&mut self, node: NodeId, ballot: Value, value: Value) -> Option<Broken> {
-        let highest = self.ballots.iter().rfind(|(_, (_, acceptors))| acceptors.contains(&node));
+        let highest =
+            self.ballots.range(ballot.clone()..).rfind(|(_, (_, acceptors))| acceptors.contains(&node));
         let higher = highest.map(|(highest, _)| highest.clone()).filter(|highest| *highest > ballot);
         let (known, acceptors) =
             self.ballots.entry(ballot.clone()).or_insert_with(|| (value.clone(), SortedSet::new()));
@@ -106,6 +111,25 @@ impl Instance {
         higher.map(|higher| {
             broken("BallotsIncrease", format!("{node:?} accepts ballot {ballot} after ballot {higher}"))
         })
+    }
+
+    /// Returns the result of [`disagreement`](Self::disagreement). It visits only the ballot that has `changed`, unless
+    /// there is a violation or a new first chosen ballot.
+    fn check_agreement(&mut self, quorum: usize, changed: Option<&Value>) -> Option<Broken> {
+        let is_chosen = |ballot: &&Value| self.ballots[*ballot].1.len() >= quorum;
+        if let Some((_, first)) = self.agreed.as_ref().filter(|(known, _)| *known == quorum) {
+            let agrees = |value: &Value| first.as_ref().is_none_or(|first| self.ballots[first].0 == *value);
+            let is_harmless = |ballot: &Value| match first {
+                Some(first) if ballot >= first => agrees(&self.ballots[ballot].0),
+                _ => !is_chosen(&ballot),
+            };
+            if changed.is_none_or(is_harmless) && self.learned.iter().all(|(_, value)| agrees(value)) {
+                return None;
+            }
+        }
+        let found = self.disagreement(quorum);
+        *self.agreed = found.is_none().then(|| (quorum, self.ballots.keys().find(is_chosen).cloned()));
+        found
     }
 
     /// Checks that every ballot above the first chosen one has its value (P2a), and that no node learns another.

@@ -1,6 +1,6 @@
 //! The safety properties of Raft: Figure 3 of Ongaro and Ousterhout (2014), and one vote per term.
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Broken, NodeId, SortedMap, Value};
+use distlab_sim::{Broken, Ghost, NodeId, SortedMap, Value};
 
 use super::broken;
 
@@ -91,6 +91,9 @@ pub struct RaftChecker {
     /// By term and index, every entry that a log has held, and the term of the entry before it if that is known.
     entries: SortedMap<(i64, i64), (Value, Option<i64>)>,
     committed: SortedMap<i64, Committed>,
+    /// The highest index in `committed` by the term of its commitment. It is rebuilt if it is empty.
+    #[serde(skip)]
+    last_commits: Ghost<SortedMap<i64, i64>>,
 }
 
 impl RaftChecker {
@@ -137,6 +140,11 @@ impl RaftChecker {
         if has_lost_writes {
             self.forget_lost_writes(node);
         }
+        if self.last_commits.is_empty() {
+            for (index, known) in self.committed.iter() {
+                self.last_commits.insert(known.term, *index);
+            }
+        }
         if let Some(candidate) = voted_for {
             self.check_vote(node, term, candidate, found);
         }
@@ -164,6 +172,7 @@ impl RaftChecker {
         self.entries.retain(|(term, _), _| !is_lost(*term));
         self.leaders.retain(|term, leader| *leader != node || *term <= server.term);
         self.committed.retain(|index, known| known.by != node || !server.lacks(*index, &known.entry));
+        self.last_commits.clear();
     }
 
     fn check_vote(&mut self, node: NodeId, term: i64, candidate: NodeId, found: &mut Vec<Broken>) {
@@ -229,6 +238,8 @@ impl RaftChecker {
             let Some(entry) = server.entry(index) else { continue };
             let new = || Committed { entry: entry.clone(), by: node, term: server.term };
             let known = self.committed.entry(index).or_insert_with(new);
+            let last = self.last_commits.entry(known.term).or_insert(index);
+            *last = index.max(*last);
             if known.entry != *entry {
                 let (own, other, by) = (&entry.content, &known.entry.content, known.by);
                 let detail =
@@ -249,9 +260,8 @@ impl RaftChecker {
                     known.entry.content, known.by, known.term
                 )
             };
-            let is_earlier = |(_, known): &(&i64, &Committed)| known.term <= server.term;
             let detail = if server.is_leader
-                && let Some(lacked) = self.committed.iter().rfind(is_earlier).filter(missing)
+                && let Some(lacked) = self.last_committed_until(server.term).filter(missing)
             {
                 format!("{node:?} leads term {} without {}", server.term, describe(lacked))
             } else if let Some(lacked) = self.committed.last_key_value().filter(missing)
@@ -263,6 +273,13 @@ impl RaftChecker {
             };
             return found.push(broken("LeaderCompleteness", detail));
         }
+    }
+
+    /// Returns the last entry that was committed in `term` or before. A deposed leader may be far behind the last of all.
+    fn last_committed_until(&self, term: i64) -> Option<(&i64, &Committed)> {
+        self.committed.last_key_value().filter(|(_, known)| known.term <= term).or_else(|| {
+            self.committed.get_key_value(self.last_commits.range(..=term).map(|(_, index)| index).max()?)
+        })
     }
 
     /// Returns the voters of a server whose logs are not more up to date than its own, if they are a majority.
