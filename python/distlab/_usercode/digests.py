@@ -28,6 +28,7 @@ from .._moved import stored_module
 from .._saved import Savable
 from ..errors import SerializationError
 from .closures import closure_of
+from .registry import keeping_nothing
 from .shared_lists import functions_of
 from .sorted_sets import SortedFrozenSet
 from .syntax import syntax_of
@@ -218,7 +219,8 @@ def _pickled_parts(value: Any) -> list[Any]:
         return [value.__wrapped__]
     methods = functions_of(type(value)).values() if callable(value) else ()
     try:
-        found = value.__reduce_ex__(4)
+        with keeping_nothing():
+            found = value.__reduce_ex__(4)
     except Exception:
         return [*methods]
     if isinstance(found, str):

@@ -14,6 +14,7 @@ import warnings
 from collections.abc import Iterator
 from types import FunctionType
 from typing import Any, NamedTuple
+from weakref import WeakSet
 
 from . import shared_lists
 from .shared_lists import functions_of, parsed
@@ -51,7 +52,7 @@ class Location(NamedTuple):
     expression: str
 
 
-_KNOWN: set[type] = set()
+_KNOWN: WeakSet[type] = WeakSet()
 
 
 def look_at(owner: type) -> None:

@@ -13,6 +13,7 @@ import warnings
 from collections.abc import Iterator
 from types import FunctionType
 from typing import Any
+from weakref import WeakSet
 
 from .syntax import parse
 
@@ -23,7 +24,7 @@ _MUTATING_METHODS = {
     *("reverse", "setdefault", "sort", "update"),
 }
 
-_KNOWN: set[type] = set()
+_KNOWN: WeakSet[type] = WeakSet()
 
 
 def look_at(owner: type) -> None:

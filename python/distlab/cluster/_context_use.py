@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Mapping
-from functools import lru_cache
 from types import FunctionType
+from weakref import WeakKeyDictionary
 
 from .._usercode.shared_lists import functions_of, parsed
 from .inspection import HANDLERS
 from .node import Node
 
 __all__ = ["context_use"]
+
+
+_cached: WeakKeyDictionary[type, tuple[object, frozenset[str] | None]] = WeakKeyDictionary()
+"""The result for each class, with the code that it was derived from."""
 
 
 class _Unknown(Exception):
@@ -27,15 +31,17 @@ def context_use(node: object) -> frozenset[str] | None:
     handlers = [name for name in HANDLERS if getattr(owner, name, None) not in (None, getattr(Node, name, None))]
     if not handlers or not methods.keys().isdisjoint(getattr(node, "__dict__", ())):
         return None
-    return _members(tuple(methods.items()), tuple(handlers))
+    key = [(name, method.__code__) for name, method in methods.items()], handlers
+    if owner not in _cached or _cached[owner][0] != key:
+        _cached[owner] = key, _members(methods, handlers)
+    return _cached[owner][1]
 
 
-@lru_cache(maxsize=64)
-def _members(methods: tuple[tuple[str, FunctionType], ...], handlers: tuple[str, ...]) -> frozenset[str] | None:
+def _members(methods: Mapping[str, FunctionType], handlers: list[str]) -> frozenset[str] | None:
     found: set[str] = set()
     try:
         for name in handlers:
-            _collect(dict(methods), name, 1, found, set())
+            _collect(methods, name, 1, found, set())
     except _Unknown:
         return None
     return frozenset(found)

@@ -504,6 +504,7 @@ class Cluster(
         if code := [it for _, _, it in self._scheduled if not isinstance(it, Call)]:
             raise ParameterError("at(...).do(...)", len(code), "no scheduled Python code in a saved cluster")
         saved = self._world.save(self._notes())
+        self._keep_code()
         if path is not None:
             write_whole(units.path(path), saved)
         return saved
@@ -574,6 +575,9 @@ class Cluster(
 
     def _restore(self) -> None:
         """Rebuild the Python-side state that is not saved. Subclasses override this."""
+
+    def _keep_code(self) -> None:
+        """Keep the users' functions that the saved cluster names alive, so that this process can load it."""
 
     def _require_fault_runs(self) -> None:
         """Raise an error if ``swarm`` and ``endure`` cannot test this kind of cluster."""

@@ -227,7 +227,7 @@ class Monitored(Journal):
         self._connect()
 
     def _connect(self) -> None:
-        """Have the world call ``_check_now`` after each step. The reference is weak: the GC cannot see into Rust."""
+        """Have the world call ``_check_now`` after each step. A weak reference avoids a cycle."""
         self._state_view, cluster = None, weakref.ref(self)
         self._stateless = {name: it for name, it in self._checked.items() if not isinstance(it, Remembered)}
 

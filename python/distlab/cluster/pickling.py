@@ -34,7 +34,7 @@ class Picklable:
 def _named_code(saved: bytes) -> list[Any]:
     """Return the classes and functions that a saved cluster names."""
     body = saved_body("cluster", saved)
-    named = known_classes() | programs.known() | functions_by_name
+    named = known_classes() | programs.known() | functions_by_name.known()
     return list({id(it): it for name, it in named.items() if ":" in name and name.encode() in body}.values())
 
 

@@ -10,11 +10,12 @@ from typing import Any
 
 from .. import _deferred
 from .._usercode.digests import name_of
+from .._usercode.registry import Registry, numbered
 from ..errors import ParameterError
 
-__all__ = ["begin", "give", "known", "preferring", "remember"]
+__all__ = ["begin", "give", "keep", "known", "preferring", "remember"]
 
-_known: dict[str, Callable[..., Any]] = {}
+_known = Registry()
 """The registered functions by name. A redefined function, as from a rerun notebook cell, gets a numbered name."""
 
 _given: dict[str, Callable[..., Any]] = {}
@@ -27,18 +28,18 @@ _preferred: ContextVar[Mapping[str, Callable[..., Any]]] = ContextVar("preferred
 def remember(function: Callable[..., Any]) -> str:
     """Register a function, and return its name."""
     name = name_of(function, ":")
-    number = 1
-    while (found := _known.setdefault(name, function)) is not function:
-        number += 1
-        name = f"{name.partition('#')[0]}#{number}"
-        if found is function:  # pragma: no cover
-            break
-    return name
+    return numbered(name, _known.add_numbered(name, function))
+
+
+def keep(names: Iterable[str]) -> None:
+    """Keep the functions that a saved cluster refers to alive."""
+    for name in names:
+        _known.keep(name)
 
 
 def known() -> dict[str, Callable[..., Any]]:
     """Return the functions that this process knows, by the names that saved clusters use for them."""
-    return dict(_known)
+    return _known.known()
 
 
 def give(functions: Iterable[Callable[..., Any]]) -> None:

@@ -255,6 +255,8 @@ class _Walker:
 
     def _object(self, it: Any, where: tuple[str, ...]) -> None:
         """Record an object through its pickle representation."""
+        if hasattr(type(it), "load_from"):
+            raise ValueError("the cache would keep this cluster alive")
         reduce = copyreg.dispatch_table.get(type(it))
         made = it.__reduce_ex__(4) if reduce is None else reduce(it)
         if isinstance(made, str) and hasattr(it, "__wrapped__"):  # a memoized function

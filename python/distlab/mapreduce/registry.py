@@ -7,10 +7,11 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from .._usercode.digests import FROM_SOURCE, bytecode_name, saved_name
+from .._usercode.registry import Registry
 
-__all__ = ["find_function", "functions_by_name", "remember", "with_given_functions"]
+__all__ = ["find_function", "functions_by_name", "keep_functions", "remember", "with_given_functions"]
 
-functions_by_name: dict[str, Any] = {}
+functions_by_name = Registry()
 """The functions, classes and objects that jobs of this process have used, or that were passed to ``load``."""
 
 
@@ -20,21 +21,33 @@ def remember(function: Any, *, given: bool = False) -> str:
     With ``given``, the user has passed the function for a saved cluster, so it may have moved to another module.
     """
     name = saved_name(function)
-    functions_by_name[name] = functions_by_name[bytecode_name(function)] = function
+    aliases = [name, bytecode_name(function)]
     if "<lambda>" not in getattr(function, "__qualname__", "<lambda>"):
         plain = name.partition("#")[0]
-        functions_by_name[plain] = function
+        aliases += [plain, plain.partition(":")[2]] if given else [plain]
+    for alias in aliases:
+        functions_by_name.add(alias, function)
         if given:
-            functions_by_name[plain.partition(":")[2]] = function
+            functions_by_name.keep(alias)
     return name
+
+
+def _registered_name(name: str) -> str:
+    """Return the name under which the function of a saved name is registered, if it is."""
+    plain = name.partition("#")[0]
+    choices = () if " of " in name else (name, plain, plain.partition(":")[2])
+    return next((choice for choice in choices if functions_by_name.get(choice) is not None), name)
 
 
 def find_function(name: str) -> Any:
     """Return the function that a saved cluster refers to or, failing that, one with the same name; else None."""
-    if name in functions_by_name or " of " in name:
-        return functions_by_name.get(name)
-    plain = name.partition("#")[0]
-    return functions_by_name.get(plain, functions_by_name.get(plain.partition(":")[2]))
+    return functions_by_name.get(_registered_name(name))
+
+
+def keep_functions(names: Iterable[str | None]) -> None:
+    """Keep the functions that a saved cluster refers to alive."""
+    for name in filter(None, names):
+        functions_by_name.keep(_registered_name(name))
 
 
 def with_given_functions(jobs: Mapping[int, Any], given: Iterable[Any]) -> dict[int, Any]:
@@ -46,7 +59,7 @@ def with_given_functions(jobs: Mapping[int, Any], given: Iterable[Any]) -> dict[
     saved = dict.fromkeys(name for it in jobs.values() for name in it["job"]["functions"] if name is not None)
     names = dict.fromkeys((saved_name(it), bytecode_name(it)) for it in given)
     unused = [name for name, old in names if name not in saved and old not in saved]
-    unknown = [it for it in saved if it not in functions_by_name]
+    unknown = [it for it in saved if functions_by_name.get(it) is None]
     matched: dict[str, str] = {}
     for kind in dict.fromkeys(map(_without_checksum, unknown)):
         wanted, offered = ([it for it in group if _without_checksum(it) == kind] for group in (unknown, unused))

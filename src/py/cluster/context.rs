@@ -13,6 +13,7 @@ use pyo3::types::{PyBool, PyString, PyTuple};
 use scoped_tls_hkt::{ReborrowMut, scoped_thread_local};
 
 use super::node::{Answer, PyNode};
+use super::owner::Owned;
 
 /// The environment that all Python handlers of one world share.
 pub struct HandlerEnv {
@@ -23,7 +24,7 @@ pub struct HandlerEnv {
     pub context: Py<Context>,
     /// The user's functions that falsify messages (Byzantine faults), indexed by the number in
     /// `LieKind::Own`.
-    pub lies: Vec<Py<PyAny>>,
+    pub lies: Vec<Owned>,
 }
 
 impl HandlerEnv {
@@ -34,7 +35,7 @@ impl HandlerEnv {
 
     /// Returns an environment with the same names and functions, for a fork of the world.
     pub fn copy(&self, py: Python<'_>) -> PyResult<Self> {
-        let lies = self.lies.iter().map(|it| it.clone_ref(py)).collect();
+        let lies = self.lies.clone();
         Ok(Self { names: self.names.copy(py), lies, ..Self::new(py)? })
     }
 }

@@ -11,6 +11,7 @@ mod lying;
 mod machine;
 mod memory;
 mod node;
+mod owner;
 mod plans;
 mod program;
 mod reports;

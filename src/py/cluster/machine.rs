@@ -7,26 +7,28 @@
 //!
 //! A class whose method names are all chosen by the user, such as an RPC service, defines
 //! `__apply__(command)` instead of those four methods. Its state is always its attributes.
-use std::sync::{Arc, OnceLock};
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock, Weak};
 
 use distlab_components::store::custom::{Behavior, Factory, NewMachine};
 use distlab_py_convert::bridge::from_python;
 use distlab_py_convert::errors::class::{MachineError, ParameterTypeError, SerializationError};
 use distlab_py_convert::fault;
-use distlab_py_convert::plain::{self, Class, Plain, order};
+use distlab_py_convert::plain::{self, ByClass, Class, Plain, order};
 use distlab_py_convert::value::object;
 use distlab_sim::{Bytes, Value, basic};
 use parking_lot::Mutex;
 use pyo3::intern;
 use pyo3::prelude::*;
-use pyo3::types::{PyDict, PyType};
+use pyo3::types::{PyDict, PyType, PyWeakrefReference};
 
 use super::node::deepcopy;
+use super::owner::{self, Owned};
 use super::watchdog;
 
 /// An instance of a user's state machine class.
 struct PyMachine {
-    object: Py<PyAny>,
+    object: Owned,
     class: Arc<Class>,
     /// Whether the class defines `__apply__`.
     has_dunder_apply: bool,
@@ -37,7 +39,7 @@ struct PyMachine {
 impl PyMachine {
     /// Creates an instance, in the encoded `state` if one is given.
     fn new(py: Python<'_>, class: Arc<Class>, state: Option<&[u8]>) -> PyResult<Self> {
-        let own = class.object.bind(py);
+        let own = class.object(py)?;
         let has_dunder_apply = own.hasattr(intern!(py, "__apply__"))?;
         let instance = match state {
             None => own.call0()?,
@@ -56,7 +58,7 @@ impl PyMachine {
             }
         };
         order::attributes(&instance)?.map_or(Ok(()), |own| order::sort_sets(&own, true))?;
-        Ok(Self { object: instance.unbind(), class, has_dunder_apply, encoded: OnceLock::new() })
+        Ok(Self { object: Owned::new(instance), class, has_dunder_apply, encoded: OnceLock::new() })
     }
 
     fn encode(&self, py: Python<'_>) -> PyResult<Plain> {
@@ -140,14 +142,12 @@ impl Behavior for PyMachine {
                 return Self::new(py, self.class.clone(), Some(self.encode(py)?.bytes()));
             }
             // A deep copy preserves aliasing within the state.
-            let (object, encoded) = (deepcopy(object)?.unbind(), self.encoded.clone());
+            let (object, encoded) = (Owned::new(deepcopy(object)?), self.encoded.clone());
             Ok(Self { object, class: self.class.clone(), has_dunder_apply: self.has_dunder_apply, encoded })
         });
         Arc::new(copy.unwrap_or_else(|| {
-            Python::attach(|py| {
-                let (object, class) = (self.object.clone_ref(py), self.class.clone());
-                Self { object, class, has_dunder_apply: self.has_dunder_apply, encoded: OnceLock::new() }
-            })
+            let (object, class) = (self.object.clone(), self.class.clone());
+            Self { object, class, has_dunder_apply: self.has_dunder_apply, encoded: OnceLock::new() }
         }))
     }
 }
@@ -170,12 +170,13 @@ fn or_halt<T>(body: impl FnOnce(Python<'_>) -> PyResult<T>) -> Option<T> {
 
 fn make(kind: &str, state: Option<&[u8]>) -> NewMachine {
     or_halt(|py| {
-        let class = class_of_kind(kind).ok_or_else(|| {
+        let class = class_of_kind(py, kind).ok_or_else(|| {
             let problem = format!(
                 "the state machine class {kind} is not known here: give it to load(..., nodes=[...])"
             );
             SerializationError::new_err(("", kind.to_owned(), "", problem))
         })?;
+        owner::keep_class(&class.object(py)?);
         PyMachine::new(py, class, state)
     })
     .map(|it| Arc::new(it) as Arc<dyn Behavior>)
@@ -184,25 +185,52 @@ fn make(kind: &str, state: Option<&[u8]>) -> NewMachine {
 /// The state machine classes by kind name, which identifies a class in saved state. The kind name is the
 /// class's name, with a suffix such as `#2` for later classes of the same name, which a notebook creates when
 /// a cell is run again.
-static KINDS: Mutex<Vec<(String, Arc<Class>)>> = Mutex::new(Vec::new());
+struct Kinds {
+    classes: BTreeMap<String, Weak<Class>>,
+    names: ByClass<String>,
+    /// The number of classes that have had each name. The suffix of a freed class is not used again.
+    namesakes: BTreeMap<String, usize>,
+    /// The classes that saved clusters name. They stay alive, because this process may load those at any time.
+    saved: BTreeMap<String, Py<PyType>>,
+}
+
+static KINDS: Mutex<Kinds> = Mutex::new(Kinds {
+    classes: BTreeMap::new(),
+    names: ByClass::EMPTY,
+    namesakes: BTreeMap::new(),
+    saved: BTreeMap::new(),
+});
 
 /// Returns the class of `kind`. For a kind from another process, falls back to the class with the same name.
-fn class_of_kind(kind: &str) -> Option<Arc<Class>> {
+fn class_of_kind(py: Python<'_>, kind: &str) -> Option<Arc<Class>> {
     let name = kind.split('#').next().unwrap_or_default();
-    let here = || KINDS.lock().iter().find(|(known, _)| known == kind).map(|(_, class)| class.clone());
-    plain::given(name).or_else(here).or_else(|| plain::named(name))
+    let here = || KINDS.lock().classes.get(kind)?.upgrade().filter(|class| class.is_alive(py));
+    plain::given(name).or_else(here).or_else(|| plain::named(py, name))
 }
 
 /// Returns the kind name of `class`, registering the class if it is new.
-fn kind_of(class: &Arc<Class>) -> String {
+fn kind_of(class: &Bound<'_, PyType>) -> PyResult<String> {
+    let (known, reference) = (plain::remember(class)?, PyWeakrefReference::new(class)?);
     let mut kinds = KINDS.lock();
-    if let Some((kind, _)) = kinds.iter().find(|(_, known)| Arc::ptr_eq(known, class)) {
-        return kind.clone();
+    if let Some(kind) = kinds.names.get(class) {
+        return Ok(kind.clone());
     }
-    let namesakes = kinds.iter().filter(|(_, known)| known.key == class.key).count();
-    let kind = if namesakes == 0 { class.key.clone() } else { format!("{}#{}", class.key, namesakes + 1) };
-    kinds.push((kind.clone(), class.clone()));
-    kind
+    let number = *kinds.namesakes.entry(known.key.clone()).and_modify(|count| *count += 1).or_insert(1);
+    let kind = if number == 1 { known.key.clone() } else { format!("{}#{number}", known.key) };
+    kinds.classes.retain(|_, class| class.strong_count() > 0);
+    kinds.classes.insert(kind.clone(), Arc::downgrade(&known));
+    kinds.names.insert(reference, kind.clone());
+    Ok(kind)
+}
+
+/// Keeps the class of a saved state machine alive.
+pub fn keep_saved(class: &Bound<'_, PyType>) -> PyResult<()> {
+    plain::keep(class)?;
+    let mut kinds = KINDS.lock();
+    if let Some(kind) = kinds.names.get(class).cloned() {
+        kinds.saved.entry(kind).or_insert_with(|| class.clone().unbind());
+    }
+    Ok(())
 }
 
 /// The constructor of Python state machines, which `distlab_components::store::custom` calls when it
@@ -212,7 +240,7 @@ pub const ORIGIN: Factory = Factory { make };
 /// Returns the class of the state machine kind `kind`, if it is registered in this process.
 #[pyfunction]
 pub fn machine_class(py: Python<'_>, kind: &str) -> Option<Py<PyType>> {
-    class_of_kind(kind).map(|it| it.object.clone_ref(py))
+    class_of_kind(py, kind)?.object(py).ok().map(Bound::unbind)
 }
 
 /// Validates and registers a state machine class, and returns its kind name. `state` is the encoded initial
@@ -231,11 +259,11 @@ pub fn state_machine(class_: &Bound<'_, PyAny>, state: Option<&[u8]>) -> PyResul
     let py = class.py();
     py.import(intern!(py, "distlab._usercode.set_warnings"))?
         .call_method1(intern!(py, "look_at"), (class,))?;
-    let instance = PyMachine::new(class.py(), known.clone(), state);
+    let instance = PyMachine::new(class.py(), known, state);
     instance.and_then(|it| it.encode(class.py())).map_err(|cause| {
         let error = wrong();
         error.set_cause(class.py(), Some(cause));
         error
     })?;
-    Ok(kind_of(&known))
+    kind_of(class)
 }

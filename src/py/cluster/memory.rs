@@ -19,19 +19,19 @@ use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
 use crate::actor::Actor;
+use crate::owner::Owned;
 use crate::reports::{Reader, Seen};
 
 type Object<'py> = Bound<'py, PyAny>;
 
-/// A property as Python describes it.
+/// A property as Python describes it. Its item `function` checks a step for the kind `python`, and otherwise returns a
+/// node's status.
 #[derive(FromPyObject)]
 #[pyo3(from_item_all)]
-pub struct Property {
-    pub name: String,
+struct Property {
+    name: String,
     /// `raft`, `paxos` or `python`.
     kind: String,
-    /// For `python`, the function that checks a step. Otherwise the function that returns a node's status.
-    function: Py<PyAny>,
     /// The keys that a status must have, if it has one of them.
     keys: Vec<String>,
     /// The names of the checks whose violations count.
@@ -43,6 +43,7 @@ pub struct Property {
 #[derive(Clone)]
 pub struct Memory {
     property: Arc<Property>,
+    function: Owned,
     state: State,
     /// The first violation of each check.
     violations: Vec<Broken>,
@@ -67,7 +68,7 @@ struct Saved {
 }
 
 /// The dict in which a user's property keeps what it has seen.
-struct UserMemory(Py<PyAny>);
+struct UserMemory(Owned);
 
 impl UserMemory {
     /// Encodes the dict. An exception is deferred to the end of the event.
@@ -81,7 +82,7 @@ impl Clone for UserMemory {
     fn clone(&self) -> Self {
         Python::attach(|py| {
             let copy = self.plain().decode(py).map_err(|error| fault::store(None, error));
-            Self(copy.map_or_else(|()| self.0.clone_ref(py), Bound::unbind))
+            Self(copy.map_or_else(|()| self.0.clone(), Owned::new))
         })
     }
 }
@@ -89,14 +90,14 @@ impl Clone for UserMemory {
 impl Memory {
     /// Creates the memory of a property: a copy of the one among `earlier` with the same name and function, the one
     /// that was `saved`, or an empty one.
-    pub fn new(py: Python<'_>, property: Property, earlier: &[Self], saved: Option<&[u8]>) -> PyResult<Self> {
-        let property = Arc::new(property);
+    pub fn new(description: &Object<'_>, earlier: &[Self], saved: Option<&[u8]>) -> PyResult<Self> {
+        let (py, property) = (description.py(), Arc::new(description.extract::<Property>()?));
+        let function = Owned::new(description.get_item("function")?);
         let is_same = |other: &&Self| {
-            other.property.name == property.name
-                && other.property.function.bind(py).eq(&property.function).unwrap_or(false)
+            other.property.name == property.name && other.function.bind(py).eq(&*function).unwrap_or(false)
         };
         if let Some(earlier) = earlier.iter().find(is_same) {
-            return Ok(Self { property, violations: Vec::new(), ..earlier.clone() });
+            return Ok(Self { property, function, violations: Vec::new(), ..earlier.clone() });
         }
         let Saved { raft, paxos, python, violations } = match saved {
             Some(bytes) => {
@@ -107,10 +108,10 @@ impl Memory {
         let state = match (property.kind.as_str(), python) {
             ("raft", _) => State::Raft(raft.unwrap_or_default()),
             ("paxos", _) => State::Paxos(paxos.unwrap_or_else(|| PaxosChecker::new(property.quorum))),
-            (_, Some(memory)) => State::Python(UserMemory(memory.decode(py)?.unbind())),
-            (_, None) => State::Python(UserMemory(PyDict::new(py).into_any().unbind())),
+            (_, Some(memory)) => State::Python(UserMemory(Owned::new(memory.decode(py)?))),
+            (_, None) => State::Python(UserMemory(Owned::new(PyDict::new(py).into_any()))),
         };
-        Ok(Self { property, state, violations, seen: Vec::new() })
+        Ok(Self { property, function, state, violations, seen: Vec::new() })
     }
 
     /// Returns the name of the property, and its serialized memory.
@@ -156,7 +157,7 @@ impl Memory {
     }
 
     fn check_step(&mut self, step: &Change<'_, '_, '_>, found: &mut Vec<Broken>) -> PyResult<()> {
-        let (node, function) = (step.node, self.property.function.bind(step.py));
+        let (node, function) = (step.node, self.function.bind(step.py));
         let is_first = self.seen.is_empty();
         self.seen.resize_with(step.view.len as usize, Seen::default);
         let (seen, object) = (&mut self.seen[node.index()], step.object(node));
@@ -168,7 +169,7 @@ impl Memory {
                     nodes.set_item(name, step.object(id))?;
                 }
                 let problem: Option<String> =
-                    function.call1((nodes, step.names.get(node), &memory.0))?.extract()?;
+                    function.call1((nodes, step.names.get(node), &*memory.0))?.extract()?;
                 found.extend(problem.map(|detail| Broken { invariant: "".into(), detail }));
             }
             (State::Raft(checker), None) => checker.crash(node, step.has_lost_writes),
@@ -177,13 +178,14 @@ impl Memory {
                 *seen = Seen::default();
             }
             (State::Raft(checker), Some(object)) => {
-                let Some(reader) = reader(object)? else { return Ok(()) };
+                let Some(reader) = reader(object.clone())? else { return Ok(()) };
                 checker.check(node, reader.raft(seen, &self.property.keys)?, found);
                 if checker.has_commits_without_leader() && self.property.keys.iter().any(|key| key == "role")
                 {
                     let allowed = "'leader' from some node before entries are committed";
                     return Err(bad_value("invariants[status()['role']]", &reader.get("role")?, allowed));
                 }
+                reader.finish(&object, seen)?;
             }
             (State::Paxos(checker), Some(object)) => {
                 for other in (0..step.view.len).map(NodeId).filter(|_| is_first) {
@@ -193,9 +195,10 @@ impl Memory {
                         checker.add_acceptor(other);
                     }
                 }
-                let Some(reader) = reader(object)? else { return Ok(()) };
+                let Some(reader) = reader(object.clone())? else { return Ok(()) };
                 let report = reader.paxos(seen, checker.has_instances())?;
                 checker.check(node, report, found);
+                reader.finish(&object, seen)?;
             }
         }
         Ok(())

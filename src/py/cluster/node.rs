@@ -25,6 +25,7 @@ use serde::de::Error as _;
 use serde::{Deserializer, Serializer};
 
 use super::context::{Context, HandlerEnv, with_active_cx, with_env};
+use super::owner::Owned;
 use super::watchdog;
 
 /// The Python module that validates nodes and reads their status.
@@ -36,9 +37,9 @@ const INSPECT: &str = "distlab.cluster.inspection";
 /// It is compared, hashed and serialized by its class, the values of its attributes, and the sharing of mutable
 /// objects among them.
 pub struct PyNode {
-    object: Py<PyAny>,
+    object: Owned,
     /// The object's `__dict__`, cached.
-    dict: Option<Py<PyDict>>,
+    dict: Option<Owned>,
     handlers: Handlers,
     /// Whether the object's class stores attributes in `__slots__`.
     has_slots: bool,
@@ -118,19 +119,14 @@ impl PyNode {
     /// its handlers.
     pub fn shared(object: &Bound<'_, PyAny>) -> Self {
         let handlers = Handlers { on_call: true, role: true, ..Handlers::default() };
-        Self { object: object.clone().unbind(), dict: None, handlers, has_slots: false }
-    }
-
-    /// Reports the node's object to Python's cyclic collector.
-    pub fn traverse(&self, visit: &pyo3::PyVisit<'_>) -> Result<(), pyo3::PyTraverseError> {
-        visit.call(&self.object)
+        Self { object: Owned::new(object.clone()), dict: None, handlers, has_slots: false }
     }
 
     /// Creates a node from an object that is not referenced elsewhere.
     fn of(object: Bound<'_, PyAny>, handlers: Handlers) -> PyResult<Self> {
-        let dict = order::attributes(&object)?.map(Bound::unbind);
+        let dict = order::attributes(&object)?.map(|dict| Owned::new(dict.into_any()));
         let has_slots = object.get_type().hasattr(intern!(object.py(), "__slots__"))?;
-        Ok(Self { object: object.unbind(), dict, handlers, has_slots })
+        Ok(Self { object: Owned::new(object), dict, handlers, has_slots })
     }
 
     /// Returns the Python object itself, not a copy.
@@ -141,13 +137,13 @@ impl PyNode {
     /// Returns the status that users see, with its values as the node reports them.
     pub fn reported<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
         let inspect = py.import(intern!(py, INSPECT))?;
-        Ok(inspect.call_method1(intern!(py, "status_of"), (&self.object,))?.cast_into()?)
+        Ok(inspect.call_method1(intern!(py, "status_of"), (&*self.object,))?.cast_into()?)
     }
 
     /// Returns the status that the engine compares, in which compound values are converted to canonical text.
     fn facts(&self, py: Python<'_>) -> PyResult<Status> {
         let facts =
-            py.import(intern!(py, INSPECT))?.call_method1(intern!(py, "facts_of"), (&self.object,))?;
+            py.import(intern!(py, INSPECT))?.call_method1(intern!(py, "facts_of"), (&*self.object,))?;
         let facts: Vec<(String, distlab_sim::basic::Read<Value>)> = from_python(&facts, None, "status()")?;
         facts.into_iter().map(|(name, value)| Ok((interned(name)?, value.0))).collect()
     }
@@ -162,7 +158,7 @@ impl PyNode {
                 _ => {}
             }
         }
-        ROLE_OF.import(py, INSPECT, "role_of")?.call1((&self.object,))?.extract()
+        ROLE_OF.import(py, INSPECT, "role_of")?.call1((&*self.object,))?.extract()
     }
 
     /// Reads the role and the term from `status()`. This is the usual case of `role_of`, without its cost.
@@ -215,7 +211,7 @@ impl PyNode {
     fn from_plain(py: Python<'_>, state: &Plain) -> PyResult<Self> {
         let key = state.class().unwrap_or_default();
         let Some(class) =
-            plain::named(key).filter(|it| matches!(it.shape, Shape::Node | Shape::Dataclass(_)))
+            plain::named(py, key).filter(|it| matches!(it.shape, Shape::Node | Shape::Dataclass(_)))
         else {
             let problem =
                 format!("the node class {key} is not known here: give it to load(..., nodes=[...])");
@@ -253,7 +249,7 @@ impl PyNode {
             if self.has_slots {
                 order::sort_sets_in_slots(object, false)?;
             }
-            self.dict.as_ref().map_or(Ok(()), |dict| order::sort_sets(dict.bind(py), false))
+            self.dict.as_ref().map_or(Ok(()), |dict| order::sort_sets(dict.bind(py).cast()?, false))
         });
         called.unwrap_or_else(|error| fault::store(Some(node), error));
     }
@@ -284,7 +280,7 @@ impl Protocol for PyNode {
         if self.handlers.role && !fault::is_pending() {
             static HAS_ROLE: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
             let found = Python::attach(|py| {
-                HAS_ROLE.import(py, INSPECT, "has_role_after_start")?.call1((&self.object,))?.extract()
+                HAS_ROLE.import(py, INSPECT, "has_role_after_start")?.call1((&*self.object,))?.extract()
             });
             (self.handlers.role, self.handlers.status_has_role) =
                 found.map_err(|error| fault::store(None, error)).unwrap_or((false, false));
@@ -448,13 +444,7 @@ impl Clone for PyNode {
             deepcopy(self.object.bind(py)).and_then(|it| Self::of(it, self.handlers)).unwrap_or_else(
                 |error| {
                     fault::store(None, error);
-                    let dict = self.dict.as_ref().map(|it| it.clone_ref(py));
-                    Self {
-                        object: self.object.clone_ref(py),
-                        dict,
-                        handlers: self.handlers,
-                        has_slots: self.has_slots,
-                    }
+                    Self { object: self.object.clone(), dict: self.dict.clone(), ..*self }
                 },
             )
         })
@@ -494,6 +484,9 @@ impl Hash for PyNode {
 
 impl Serialize for PyNode {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        if let Err(error) = Python::attach(|py| plain::keep(&self.object(py).get_type())) {
+            fault::store(None, error);
+        }
         self.plain().serialize(serializer)
     }
 }

@@ -11,6 +11,8 @@ use pyo3::exceptions::PyStopIteration;
 use pyo3::intern;
 use pyo3::prelude::*;
 
+use super::owner::Owned;
+
 /// The number of identical loop iterations after which a program is considered to be busy-waiting for another
 /// machine.
 const SPIN_ROUNDS: u32 = 100_000;
@@ -69,7 +71,7 @@ enum LastRequest {
 
 /// A running Python program.
 struct Generator {
-    send: Py<PyAny>,
+    send: Owned,
     last: LastRequest,
     here: MachineInfo,
     spin: SpinDetector,
@@ -274,7 +276,7 @@ fn make(kind: &str, given: &str, here: MachineInfo) -> Option<Box<dyn Behavior>>
         let arguments = (kind, given, here.machine.0, here.machines);
         let send = programs.call_method1(intern!(py, "begin"), arguments)?.getattr(intern!(py, "send"))?;
         Ok::<_, PyErr>(Generator {
-            send: send.unbind(),
+            send: Owned::new(send),
             last: LastRequest::Nothing,
             here,
             spin: SpinDetector::default(),

@@ -1,44 +1,89 @@
 //! Converts the status of a Python node to a report for the checkers of consensus.
 //!
-//! Only the entries that differ from the node's previous status are converted.
-use std::sync::Arc;
-
+//! Only the entries that differ from the node's previous status are converted. To find them, a short collection is
+//! compared entry by entry. A long one is replaced with a collection that records its changes (`_usercode/tracking.py`).
 use distlab_check::consensus::{PaxosReport, RaftEntry, RaftReport};
 use distlab_py_convert::bridge::Names;
 use distlab_py_convert::errors::{bad_type, bad_value};
-use distlab_py_convert::plain::Plain;
-use distlab_sim::Value;
+use distlab_py_convert::plain::{Plain, is_tracked};
+use distlab_sim::{SortedMap, Value};
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyString, PyTuple};
 
+use crate::owner::Owned;
+
 type Object<'py> = Bound<'py, PyAny>;
+type Item<'py> = (Object<'py>, Object<'py>);
+
+/// The length from which tracking a collection is cheaper than comparing it.
+const MIN_TRACKED_LEN: usize = 128;
+
+/// The number of full comparisons for each attempt to track a collection. Some collections cannot be tracked.
+const SCANS_PER_ATTEMPT: u32 = 16;
 
 /// The objects in a node's previous status.
 #[derive(Clone, Default)]
 pub struct Seen {
     first_index: i64,
     log: Vec<Known>,
-    /// A copy of the log if none of its entries can change. Most steps leave the log as it is, and Python compares two
-    /// lists of the same objects many times faster than this module can iterate over one.
-    copy: Option<Arc<Py<PyAny>>>,
-    /// The instances in `accepted` and in `chosen`, with their entries.
-    accepted: Vec<[Known; 2]>,
-    chosen: Vec<[Known; 2]>,
+    log_tracking: Tracking,
+    /// A copy of the log if it is not tracked, and none of its entries can change. Most steps leave the log as it is,
+    /// and Python compares two lists of the same objects many times faster than this module can iterate over one.
+    copy: Option<Owned>,
+    accepted: Instances,
+    chosen: Instances,
+}
+
+/// The state of the tracking of one collection.
+#[derive(Clone, Default)]
+struct Tracking {
+    /// The version of the collection at the last complete report, if it is tracked.
+    version: Option<u64>,
+    /// Whether the collection has had an entry that can change in place.
+    has_mutable_entries: bool,
+    /// The number of full comparisons of a long collection since the last attempt to track it.
+    scans: u32,
+}
+
+/// The version of a tracked collection, and the keys or ascending positions that may have changed, if these are known.
+type Changes<K> = (Option<u64>, Option<Vec<K>>);
+
+impl Tracking {
+    /// Returns the [`Changes`] of a collection of `len` entries since the last report, if it is tracked.
+    fn begin<'py>(&mut self, collection: &Object<'py>, len: usize) -> PyResult<Option<Object<'py>>> {
+        let version = self.version.take();
+        if !is_tracked(collection) {
+            self.scans += u32::from(len >= MIN_TRACKED_LEN);
+            return Ok(None);
+        }
+        collection
+            .call_method1(intern!(collection.py(), "changes_since"), (version, self.has_mutable_entries))
+            .map(Some)
+    }
+}
+
+/// The last entry of each instance of Paxos that a node has reported.
+#[derive(Clone, Default)]
+struct Instances {
+    /// The instances with their entries, in the order of their first reports.
+    entries: Vec<[Known; 2]>,
+    positions: SortedMap<Plain, usize>,
+    tracking: Tracking,
 }
 
 /// An object in a status.
 #[derive(Clone)]
 struct Known {
     /// The object, unless it can change.
-    immutable: Option<Arc<Py<PyAny>>>,
+    immutable: Option<Owned>,
     encoded: Plain,
 }
 
 impl Known {
     fn new(object: &Object<'_>, key: &str) -> PyResult<Self> {
         let encoded = Plain::encode(object, &place(key))?;
-        Ok(Self { immutable: (!encoded.is_mutable()).then(|| Arc::new(object.clone().unbind())), encoded })
+        Ok(Self { immutable: (!encoded.is_mutable()).then(|| Owned::new(object.clone())), encoded })
     }
 
     /// Returns `true` if `object` has the known value.
@@ -48,7 +93,7 @@ impl Known {
         }
         let is_equal = Plain::encode(object, "").is_ok_and(|encoded| encoded == self.encoded);
         if let Some(known) = self.immutable.as_mut().filter(|_| is_equal) {
-            *known = Arc::new(object.clone().unbind());
+            *known = Owned::new(object.clone());
         }
         is_equal
     }
@@ -131,31 +176,29 @@ impl<'a, 'py> Reader<'a, 'py> {
             (seen.log, seen.copy) = (Vec::new(), None);
         }
         report.snapshot_index = first_index - 1;
-        let log = self.get("log")?;
-        if seen.copy.as_deref().is_some_and(|copy| log.eq(copy).unwrap_or(false)) {
-            report.unchanged = seen.log.len();
-            return Ok(report);
-        }
-        let copy =
-            log.cast::<PyList>().ok().map(|list| Arc::new(list.get_slice(0, list.len()).into_any().unbind()));
-        let log: Vec<Object<'_>> = match (log.cast::<PyList>(), log.cast::<PyTuple>()) {
-            (Ok(list), _) => list.iter().collect(),
-            (_, Ok(tuple)) => tuple.iter().collect(),
-            _ if !self.has("log") => Vec::new(),
-            _ => return Err(bad_type(&place("log"), &log, "a list of entries")),
-        };
-        seen.copy = None; // in case that an entry is refused
-        let differs = |(entry, known): (&Object<'_>, &mut Known)| !known.matches(entry);
-        let first_changed = log.iter().zip(&mut seen.log).position(differs);
-        report.unchanged = first_changed.unwrap_or(log.len().min(seen.log.len()));
-        seen.log.truncate(report.unchanged);
-        for entry in &log[report.unchanged..] {
-            let (term, known) = (term_of(entry)?, Known::new(entry, "log")?);
-            report.entries.push(RaftEntry::new(term, known.encoded.comparable()));
-            seen.log.push(known);
-        }
-        seen.copy = copy.filter(|_| seen.log.iter().all(|known| known.immutable.is_some()));
+        let log = if self.has("log") { self.get("log")? } else { PyList::empty(py).into_any() };
+        seen.read_log(&log, &mut report)?;
         Ok(report)
+    }
+
+    /// Starts to track the collections of `node` that were compared in full too often.
+    pub fn finish(self, node: &Object<'py>, seen: &mut Seen) -> PyResult<()> {
+        let mut addresses = Vec::new();
+        for (key, tracking) in [
+            ("log", &mut seen.log_tracking),
+            ("accepted", &mut seen.accepted.tracking),
+            ("chosen", &mut seen.chosen.tracking),
+        ] {
+            if tracking.scans >= SCANS_PER_ATTEMPT {
+                tracking.scans = 0;
+                addresses.push(self.get(key)?.as_ptr().addr());
+            }
+        }
+        drop(self); // a collection is replaced only if nothing but the node refers to it
+        for address in addresses {
+            node.py().import("distlab._usercode.tracking")?.call_method1("track", (node, address))?;
+        }
+        Ok(())
     }
 
     /// Returns the report of a Paxos node. `has_instances` is whether there are several instances, if that is known.
@@ -164,14 +207,14 @@ impl<'a, 'py> Reader<'a, 'py> {
         report.is_acceptor = self.has("accepted");
         let (accepted, chosen) = (self.get("accepted")?, self.get("chosen")?);
         let own = (!accepted.is_none()).then(|| accepted.is_instance_of::<PyDict>());
-        for (instance, proposal) in changes(&accepted, own == Some(true), &mut seen.accepted, "accepted")? {
+        for (instance, proposal) in seen.accepted.changes(&accepted, own == Some(true), "accepted")? {
             let allowed = "None, a pair of a ballot and a value, or a dict of these by instance";
             let pair = proposal.extract::<Vec<Object<'_>>>().ok().filter(|pair| pair.len() == 2);
             let pair = pair.ok_or_else(|| bad_type(&place("accepted"), &proposal, allowed))?;
             report.accepted.push((instance, ballot(&pair[0], 0)?, value(&pair[1], "accepted")?));
         }
         let has_instances = own.or(has_instances).unwrap_or_else(|| chosen.is_instance_of::<PyDict>());
-        for (instance, chosen) in changes(&chosen, has_instances, &mut seen.chosen, "chosen")? {
+        for (instance, chosen) in seen.chosen.changes(&chosen, has_instances, "chosen")? {
             report.chosen.push((instance, value(&chosen, "chosen")?));
         }
         Ok(report)
@@ -218,32 +261,98 @@ fn ballot(object: &Object<'_>, depth: u32) -> PyResult<Value> {
         .collect()
 }
 
-/// Returns the instances whose entries are not `None` and differ from those in `seen`, with these entries.
-fn changes<'py>(
-    entries: &Object<'py>,
-    has_instances: bool,
-    seen: &mut Vec<[Known; 2]>,
-    key: &str,
-) -> PyResult<Vec<(Value, Object<'py>)>> {
-    let pairs: Vec<_> = if has_instances && !entries.is_none() {
-        let allowed = "a dict by instance, as 'accepted' is";
-        entries.cast::<PyDict>().map_err(|_| bad_type(&place(key), entries, allowed))?.iter().collect()
-    } else {
-        vec![(entries.py().None().into_bound(entries.py()), entries.clone())]
-    };
-    let mut changed = Vec::new();
-    for (position, (instance, entry)) in pairs.into_iter().enumerate() {
-        if seen
-            .get_mut(position)
-            .is_some_and(|[name, known]| name.matches(&instance) && known.matches(&entry))
-        {
-            continue;
+impl Seen {
+    /// Adds the entries of `log` to the report, from the first one that has changed.
+    fn read_log(&mut self, log: &Object<'_>, report: &mut RaftReport) -> PyResult<()> {
+        let list = match (log.cast::<PyList>(), log.cast::<PyTuple>()) {
+            (Ok(list), _) => list.clone(),
+            (_, Ok(tuple)) => tuple.to_list(),
+            _ => return Err(bad_type(&place("log"), log, "a list of entries")),
+        };
+        let changes = self.log_tracking.begin(log, list.len())?;
+        let (version, touched): Changes<usize> =
+            changes.map_or(Ok((None, None)), |changes| changes.extract())?;
+        if version.is_none() && self.copy.as_deref().is_some_and(|copy| log.eq(copy).unwrap_or(false)) {
+            report.unchanged = self.log.len();
+            return Ok(());
         }
-        let known = [Known::new(&instance, key)?, Known::new(&entry, key)?];
-        if !entry.is_none() {
-            changed.push((known[0].encoded.comparable(), entry));
+        self.copy = None; // in case that an entry is refused
+        let common = list.len().min(self.log.len());
+        let first_changed = match touched {
+            Some(positions) => {
+                positions.into_iter().take_while(|position| *position < common).find(|&position| {
+                    !list.get_item(position).is_ok_and(|entry| self.log[position].matches(&entry))
+                })
+            }
+            None => list.iter().zip(&mut self.log).position(|(entry, known)| !known.matches(&entry)),
+        };
+        report.unchanged = first_changed.unwrap_or(common);
+        self.log.truncate(report.unchanged);
+        for position in report.unchanged..list.len() {
+            let entry = list.get_item(position)?;
+            let (term, known) = (term_of(&entry)?, Known::new(&entry, "log")?);
+            report.entries.push(RaftEntry::new(term, known.encoded.comparable()));
+            self.log_tracking.has_mutable_entries |= known.immutable.is_none();
+            self.log.push(known);
         }
-        seen.splice(position..seen.len().min(position + 1), [known]);
+        if version.is_none() && log.is(&list) && self.log.iter().all(|known| known.immutable.is_some()) {
+            self.copy = Some(Owned::new(list.get_slice(0, list.len()).into_any()));
+        }
+        self.log_tracking.version = version;
+        Ok(())
     }
-    Ok(changed)
+}
+
+impl Instances {
+    /// Returns the instances whose entries are not `None` and have changed, with these entries.
+    fn changes<'py>(
+        &mut self,
+        entries: &Object<'py>,
+        has_instances: bool,
+        key: &str,
+    ) -> PyResult<Vec<(Value, Object<'py>)>> {
+        let (version, pairs) = if has_instances && !entries.is_none() {
+            let allowed = "a dict by instance, as 'accepted' is";
+            self.candidates(entries.cast::<PyDict>().map_err(|_| bad_type(&place(key), entries, allowed))?)?
+        } else {
+            (None, vec![(entries.py().None().into_bound(entries.py()), entries.clone())])
+        };
+        let (mut changed, mut next) = (Vec::new(), 0);
+        for (instance, entry) in pairs {
+            // The instances usually come in the same order as before, which saves the lookup.
+            let position = if self.entries.get_mut(next).is_some_and(|[name, _]| name.matches(&instance)) {
+                next
+            } else {
+                let name = Plain::encode(&instance, &place(key))?;
+                self.positions.get(&name).copied().unwrap_or(self.entries.len())
+            };
+            next = position + 1;
+            if self.entries.get_mut(position).is_some_and(|[_, known]| known.matches(&entry)) {
+                continue;
+            }
+            let (name, known) = (Known::new(&instance, key)?, Known::new(&entry, key)?);
+            if !entry.is_none() {
+                changed.push((position, name.encoded.comparable(), entry));
+            }
+            self.tracking.has_mutable_entries |= known.immutable.is_none();
+            self.positions.insert(name.encoded.clone(), position);
+            self.entries.splice(position..self.entries.len().min(next), [[name, known]]);
+        }
+        self.tracking.version = version;
+        changed.sort_unstable_by_key(|(position, ..)| *position);
+        Ok(changed.into_iter().map(|(_, instance, entry)| (instance, entry)).collect())
+    }
+
+    /// Returns the version of `entries` if it is tracked, and its items that may have changed.
+    fn candidates<'py>(&mut self, entries: &Bound<'py, PyDict>) -> PyResult<(Option<u64>, Vec<Item<'py>>)> {
+        let changes = self.tracking.begin(entries, entries.len())?;
+        let (version, touched): Changes<Object<'py>> =
+            changes.map_or(Ok((None, None)), |changes| changes.extract())?;
+        let Some(touched) = touched else { return Ok((version, entries.iter().collect())) };
+        let mut items = Vec::new();
+        for instance in touched {
+            items.extend(entries.get_item(&instance)?.map(|entry| (instance, entry)));
+        }
+        Ok((version, items))
+    }
 }

@@ -84,7 +84,7 @@ fn saved_body(kind: &str, saved: &[u8]) -> PyResult<Vec<u8>> {
 /// Returns the user classes that this process has encoded or was given, keyed by their names in files.
 #[pyfunction]
 fn known_classes(py: Python<'_>) -> BTreeMap<String, Py<PyType>> {
-    known().iter().map(|it| (it.key.clone(), it.object.clone_ref(py))).collect()
+    known().iter().filter_map(|it| Some((it.key.clone(), it.object(py).ok()?.unbind()))).collect()
 }
 
 /// Decodes the contents of a text file in UTF-8 or UTF-16. `parameter` is the name used in errors.

@@ -74,11 +74,11 @@ def lambdas():
 def saved_with(monkeypatch, name_of):
     """Return a cluster that another process has saved, in which ``name_of`` named the functions."""
     with monkeypatch.context() as patch:
-        patch.setattr(registry, "functions_by_name", {})
+        patch.setattr(registry, "functions_by_name", registry.Registry())
         patch.setattr(registry, "saved_name", name_of)
         mr = dl.MapReduce(3, seed=1).install({"/in": "x y x"})
         assert mr.run_until(mr.submit(dl.Job(*lambdas()), "/in", "/out"))
-    monkeypatch.setattr(registry, "functions_by_name", {})
+    monkeypatch.setattr(registry, "functions_by_name", registry.Registry())
     return mr.save()
 
 

@@ -23,7 +23,7 @@ from ...cluster.journal import journaled
 from ...cluster.network import Network
 from ...cluster.operation import Op
 from ...cluster.options import ClusterOptions
-from ...cluster.programs import preferring, remember
+from ...cluster.programs import keep, preferring, remember
 from ...cluster.running import PROGRAMS
 from ...cluster.scenarios import Limit, MutantScenario
 from ...cluster.tolerance import DELAYS, Tolerance
@@ -138,6 +138,7 @@ class Dsm(Cluster):
     _breaking_point = Limit(("crash",))
     _kept = ("_arrays", "_config", "_declared", "_initial", "_locks", "_named", "_pages", "_places", "_runs")
     _programs: Mapping[str, Callable[..., Any]] = {}
+    _started: Mapping[str, Callable[..., Any]] = {}  # the functions that were started, by their registered names
     """The program functions that were passed to ``start`` or ``load``, by name. Forks share this mapping."""
     mutants: ClassVar[tuple[str, ...]] = (
         *("open_acquire", "only_last_holder", "no_own_diff", "late_tag", "unasked", "arrival_order"),
@@ -309,6 +310,9 @@ class Dsm(Cluster):
         dsm = super()._of(world, notes)
         dsm._programs = notes.get(PROGRAMS, {})
         return dsm
+
+    def _keep_code(self) -> None:
+        keep(self._started)
 
     @contextmanager
     def _annotating_violations(self) -> Iterator[None]:
@@ -623,10 +627,11 @@ class Dsm(Cluster):
                 inspect.signature(program).bind(None, *arguments)
             except TypeError as error:
                 raise ParameterError("arguments", arguments, f"those of {program.__name__}", str(error)) from None
-            speed.last_arguments[program] = arguments
+            speed.last_arguments[getattr(program, "__func__", program)] = arguments
             arrays = {it.name: it.name for it in arguments if isinstance(it, Array)}
             name, kind = program.__name__, remember(program)
             self._programs = {**self._programs, program.__qualname__: program}
+            self._started = {**self._started, kind: program}
             value = {"foreign": {"kind": kind, "given": encoded, "limit": self._config["replay_limit"]}}
             self._world.call_out()
         lengths, begin = self._lengths(), self._totals()

@@ -6,6 +6,7 @@ import math
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
+from weakref import WeakKeyDictionary
 
 import numpy as np
 
@@ -17,7 +18,7 @@ from .arrays import Array
 
 __all__ = ["SpeedUp"]
 
-last_arguments: dict[Callable[..., Any], tuple[Any, ...]] = {}
+last_arguments: WeakKeyDictionary[Callable[..., Any], tuple[Any, ...]] = WeakKeyDictionary()
 """The arguments with which each function was last started."""
 
 
@@ -83,7 +84,7 @@ def measure(
     if not counts:
         raise ParameterError("nodes", nodes, "at least one number")
     if callable(program) and not arguments:
-        arguments = last_arguments.get(program, ())
+        arguments = last_arguments.get(getattr(program, "__func__", program), ())
     runs: dict[int, tuple[Any, ...]] = {}
     for count in dict.fromkeys([1, *counts]):
         dsm = kind(count, **options)

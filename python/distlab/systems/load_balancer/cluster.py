@@ -34,7 +34,7 @@ from .demands import FROM_TRACE, Demands, of_keys, of_trace
 from .fault_model import MUTANT_SCENARIOS, TOLERANCE, tolerance_of
 from .measurements import Measured
 from .nodes import PROTOCOL, balancer_node, client_node, member, naming_work, parts_per_million, server_nodes
-from .policy import PolicyFunction, function_named, machine_data, machine_of, title_of
+from .policy import PolicyFunction, function_named, keep_policy, machine_data, machine_of, title_of
 from .protection import CircuitBreaker, HealthCheck, OutlierEjection
 from .schedule import PoolSchedule
 from .settings import (
@@ -184,6 +184,7 @@ class LoadBalancer(Measured, Cluster):
     _scale: float  # converts weights to the simulator's integers
     _policy_title: str
     _function: tuple[str, int] | None  # identifies a policy function, or the class of a policy object
+    _code: object  # keeps that function or class alive, since the balancers have only its name
     tolerance = TOLERANCE
     mutants: ClassVar[tuple[str, ...]] = tuple(MUTANT_SCENARIOS)
     _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = MUTANT_SCENARIOS
@@ -232,6 +233,7 @@ class LoadBalancer(Measured, Cluster):
         machine = machine_of(policy, self._scale) if settings.policy == CUSTOM else None
         self._policy_title = settings.policy if machine is None else title_of(policy)
         self._function = None if machine is None else (machine.name, machine.number)
+        self._code = self._function and function_named(*self._function)
         balancer = balancer_node(settings, self._scale, None if machine is None else machine_data(machine))
         with naming_work():
             super().__init__(server_nodes(settings, names) | dict.fromkeys(settings.balancers, balancer), **options)
@@ -244,8 +246,12 @@ class LoadBalancer(Measured, Cluster):
     def _restore(self) -> None:
         super()._restore()
         self._settings = copy(self._settings)  # gives the fields that an older file lacks their defaults
+        self._code = self._function and function_named(*self._function)  # fails now, and not at the first request
+        self._keep_code()
+
+    def _keep_code(self) -> None:
         if self._function is not None:
-            function_named(*self._function)  # fails now, and not at the first request
+            keep_policy(*self._function)
 
     # -- nodes and settings ---------------------------------------------------------------------------
 

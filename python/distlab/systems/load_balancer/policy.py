@@ -13,9 +13,10 @@ from typing import Any, NamedTuple
 from ... import units
 from ..._core import encode, machine_class, state_machine
 from ..._saved import Savable, savable
+from ..._usercode.registry import Registry, numbered
 from ...errors import ParameterError, ParameterTypeError, SerializationError
 from ...mapreduce.functions import has_state
-from ...mapreduce.registry import find_function, remember
+from ...mapreduce.registry import find_function, keep_functions, remember
 from .settings import listing
 
 __all__ = ["PolicyFunction", "RequestView", "ServerView"]
@@ -93,7 +94,7 @@ class ServerView(NamedTuple):
 PolicyFunction = Callable[[RequestView, Mapping[str, ServerView]], str]
 """A policy: it is given the request and the servers that may be picked, and returns the name of one."""
 
-_functions: dict[str, list[Any]] = {}
+_functions = Registry()
 """The policy functions and classes of this process by saved name. Closures with equal code and data share a name."""
 
 
@@ -143,14 +144,20 @@ class PolicyMachine:
 
 def function_named(name: str, number: int) -> Any:
     """Return the function that a balancer refers to. In another process, it must have been passed to ``load``."""
-    known = _functions.get(name, ())
-    found = known[number] if number < len(known) else find_function(name)
+    if (found := _functions.get(numbered(name, number))) is None:
+        found = find_function(name)
     if found is None and (found := machine_class(name.partition("#")[0])) is not None:
         remember(found, given=True)  # a class that was passed to load
     if found is None:
         problem = f"the policy function {name.partition('#')[0]} is not known here: give it to load(..., nodes=[...])"
         raise ParameterError("nodes", name, "the policy function", problem)
     return found
+
+
+def keep_policy(name: str, number: int) -> None:
+    """Keep the function that a saved balancer refers to alive."""
+    _functions.keep(numbered(name, number))
+    keep_functions([name])
 
 
 def machine_of(policy: Any, scale: float) -> PolicyMachine:
@@ -165,10 +172,7 @@ def machine_of(policy: Any, scale: float) -> PolicyMachine:
         allowed = "an object that keeps all of its state in attributes, without __slots__ or a built-in base class"
         raise ParameterTypeError("policy", policy, allowed)
     code = type(owner) if method else policy
-    known = _functions.setdefault(name := remember(code), [])
-    if not any(it is code for it in known):
-        known.append(code)
-    number = [it is code for it in known].index(True)
+    number = _functions.add_numbered(name := remember(code), code)
     full_weight = 10 * scale  # the simulator counts slow start in tenths
     return PolicyMachine(name, number, method, dict(vars(owner)) if method else {}, full_weight)
 

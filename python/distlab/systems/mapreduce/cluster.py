@@ -24,6 +24,7 @@ from ...mapreduce.job import checked_executor, partitions
 from ...mapreduce.keys import with_plain_containers
 from ...mapreduce.memo import memoized
 from ...mapreduce.plan import Plan
+from ...mapreduce.registry import keep_functions
 from ...units import Bandwidth, Duration
 from ..gfs.client import checked_path
 from ..gfs.cluster import ADMINISTRATION, MAX_SERVERS, NO_RACK, Gfs, GfsOptions
@@ -187,6 +188,10 @@ class MapReduce(Gfs):
     def _restore(self) -> None:
         super()._restore()
         self._jobs = {}
+        self._keep_code()
+
+    def _keep_code(self) -> None:
+        keep_functions(name for saved in self._saved_jobs.values() for name in saved["job"]["functions"])
 
     # -- fault runs -----------------------------------------------------------------------------------
 

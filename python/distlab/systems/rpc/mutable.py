@@ -14,10 +14,11 @@ import os
 import sys
 from collections.abc import Iterable, Iterator
 from dataclasses import is_dataclass
-from functools import cached_property, lru_cache, partial, partialmethod
+from functools import cached_property, partial, partialmethod
 from pathlib import Path
 from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
+from weakref import WeakKeyDictionary
 
 from ..._usercode.closures import closure_of
 
@@ -35,13 +36,21 @@ _LIBRARY_FOLDERS = ("<frozen ", *(f"{it}{os.sep}" for it in (Path(inspect.__file
 """The prefixes of the file names of Python's own modules and of distlab's."""
 
 
-@lru_cache(maxsize=256)
+_assigned: WeakKeyDictionary[type, frozenset[str] | None] = WeakKeyDictionary()
+
+
 def assigned_attributes(service: type) -> frozenset[str] | None:
     """Return the names of the attributes that a service's methods may assign or delete, or None if any may be.
 
     This includes assignments in the functions that the methods refer to, directly or through others. Libraries are
     assumed to assign none: their code differs between versions.
     """
+    if service not in _assigned:
+        _assigned[service] = _find_assigned(service)
+    return _assigned[service]
+
+
+def _find_assigned(service: type) -> frozenset[str] | None:
     members = [it for base in service.__mro__ for it in vars(base).items()]
     packages = {base.__module__.partition(".")[0] for base in service.__mro__} - {"distlab", *sys.stdlib_module_names}
     if any(isinstance(it, property) for _, it in members):

@@ -8,9 +8,9 @@ import math
 import re
 import threading
 from collections.abc import Callable, Generator, Mapping, Sequence
-from functools import lru_cache
 from types import BuiltinFunctionType, FunctionType, MethodType
 from typing import Any, NamedTuple
+from weakref import WeakValueDictionary
 
 import numpy as np
 
@@ -207,6 +207,7 @@ class _ReadTracker(threading.local):
 
 
 _tracker = _ReadTracker()
+_tracking_subclasses: WeakValueDictionary[int, Any] = WeakValueDictionary()  # by the address of the base class
 _IMMUTABLE = (type(None), bool, int, float, str, bytes)
 _ROUTINES = (FunctionType, MethodType, BuiltinFunctionType)  # inspect.isroutine differs between versions of Python
 
@@ -215,14 +216,15 @@ def _run_tracked(service: Service, run: Callable[[], Any]) -> tuple[Any, bool]:
     """Call ``run``. Return its result, and whether it read a mutable attribute of the service."""
     kind: Any = type(service)
     _tracker.uses = False
-    service.__class__ = _tracking_subclass(kind)
+    if (subclass := _tracking_subclasses.get(id(kind))) is None:
+        subclass = _tracking_subclasses[id(kind)] = _tracking_subclass(kind)
+    service.__class__ = subclass
     try:
         return run(), _tracker.uses
     finally:
         service.__class__ = kind
 
 
-@lru_cache(maxsize=256)
 def _tracking_subclass(kind: Any) -> Any:
     """Return a subclass of ``kind`` that records reads of mutable attributes."""
     changing = assigned_attributes(kind)

@@ -165,9 +165,8 @@ impl HostNode {
         self.life.as_ref()?.object.lock().take()
     }
 
-    /// Reports the host's Python objects to the cyclic collector, because a program may refer to its cluster.
+    /// Reports the incarnation's objects to the cyclic collector, because a program may refer to its cluster.
     pub fn traverse(&self, visit: &PyVisit<'_>) -> Result<(), PyTraverseError> {
-        self.node.traverse(visit)?;
         let Some(life) = &self.life else { return Ok(()) };
         visit.call(&life.kernel)?;
         life.object.try_lock().map_or(Ok(()), |object| visit.call(&*object))

@@ -22,7 +22,7 @@ use distlab_sim::{NodeId, OpId, Time, World};
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use pyo3::prelude::*;
 
-use super::engine::{Engine, Inner};
+use super::engine::{Engine, Inner, Locked};
 use crate::actor::{Actor, Call};
 use crate::context::in_env;
 
@@ -232,7 +232,7 @@ impl Engine {
     pub(super) fn call(
         &self,
         py: Python<'_>,
-        mut inner: MutexGuard<'_, Inner>,
+        mut inner: Locked<'_>,
         node: NodeId,
         call: Call,
     ) -> PyResult<OpId> {
@@ -296,6 +296,7 @@ impl Engine {
                 return Ok(done);
             }
             is_over = py.detach(|| {
+                let _scope = self.owner.get().enter();
                 let mut inner = self.inner.lock();
                 let is_over = match self.real_time() {
                     Some(real) => real.wait(&mut inner, deadline, goal),

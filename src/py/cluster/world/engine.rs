@@ -1,5 +1,6 @@
 //! The single entry point from Python into the simulator. It handles locking, panics, exceptions from
 //! handlers, and Ctrl-C.
+use std::ops::{Deref, DerefMut};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -18,6 +19,7 @@ use super::interrupt::Deferred;
 use crate::actor::Actor;
 use crate::context::{HandlerEnv, in_env};
 use crate::host::HostNode;
+use crate::owner::{Owner, Scope};
 
 /// A world with the lock and the status counters that Python needs.
 pub struct Engine {
@@ -28,6 +30,26 @@ pub struct Engine {
     /// The observer: a Python callback that checks the invariants written in Python. It is called, without
     /// the lock, after every event and every other change.
     observer: Mutex<Option<Py<PyAny>>>,
+    pub(super) owner: Py<Owner>,
+}
+
+/// Exclusive access to a world, in the scope of its owner.
+pub struct Locked<'a> {
+    inner: MutexGuard<'a, Inner>,
+    _scope: Scope,
+}
+
+impl Deref for Locked<'_> {
+    type Target = Inner;
+    fn deref(&self) -> &Inner {
+        &self.inner
+    }
+}
+
+impl DerefMut for Locked<'_> {
+    fn deref_mut(&mut self) -> &mut Inner {
+        &mut self.inner
+    }
 }
 
 /// Values that can be read or set while the world runs in another thread.
@@ -61,7 +83,8 @@ const SLICE_NS: u128 = 10_000_000;
 pub type Slice = Result<bool, Error>;
 
 impl Engine {
-    pub fn new(world: World<Actor>, env: HandlerEnv, calls_out: bool) -> Self {
+    /// Wraps a world that was created in the scope of `owner`.
+    pub fn new(world: World<Actor>, env: HandlerEnv, calls_out: bool, owner: Py<Owner>) -> Self {
         let engine = Self {
             inner: Arc::new(Mutex::new(Inner {
                 world,
@@ -74,6 +97,7 @@ impl Engine {
             pace: OnceLock::new(),
             status: SharedStatus::default(),
             observer: Mutex::new(None),
+            owner,
         };
         engine.status.update(&engine.inner.lock().world);
         engine
@@ -115,9 +139,22 @@ impl Engine {
         Ok(())
     }
 
-    /// Reports the Python objects of hosts, and the observer, to the cyclic collector. A running world reports
-    /// nothing, which keeps them alive.
+    /// Returns the engine of the world that `copy` makes of this one, with which it may share objects.
+    pub fn derive(
+        &self,
+        py: Python<'_>,
+        copy: impl FnOnce(&Inner) -> PyResult<World<Actor>>,
+    ) -> PyResult<Self> {
+        let inner = self.open()?;
+        let owner = Owner::of_fork(self.owner.bind(py))?;
+        let _scope = owner.get().enter();
+        Ok(Self::new(copy(&inner)?, inner.env.copy(py)?, inner.calls_out, owner))
+    }
+
+    /// Reports the owner, the incarnations of hosts, and the observer to the cyclic collector. A running world reports
+    /// only its owner, which keeps the others alive.
     pub fn traverse(&self, visit: &PyVisit<'_>) -> Result<(), PyTraverseError> {
+        visit.call(&self.owner)?;
         let Some(inner) = self.inner.try_lock().filter(|it| it.calls_out) else { return Ok(()) };
         inner.hosts().try_for_each(|host| host.traverse(visit))?;
         self.observer.try_lock().map_or(Ok(()), |observer| visit.call(&*observer))
@@ -140,9 +177,9 @@ impl Engine {
     }
 
     /// Locks the world. Fails instead of blocking, because the lock's holder may be waiting for the GIL.
-    fn lock(&self) -> PyResult<MutexGuard<'_, Inner>> {
+    fn lock(&self) -> PyResult<Locked<'_>> {
         let locked = if self.is_driven() { self.lock_driven() } else { self.inner.try_lock() };
-        locked.ok_or_else(|| {
+        locked.map(|inner| Locked { inner, _scope: self.owner.get().enter() }).ok_or_else(|| {
             ClusterBusy::new_err(
                 "the cluster is running: in another thread, or this is one of its own handlers",
             )
@@ -150,7 +187,7 @@ impl Engine {
     }
 
     /// Locks the world, unless it was halted.
-    pub fn open(&self) -> PyResult<MutexGuard<'_, Inner>> {
+    pub fn open(&self) -> PyResult<Locked<'_>> {
         let inner = self.lock()?;
         match &inner.halted {
             Some(detail) => Err(ClusterHalted::new_err(format!("the cluster was stopped by {detail}"))),

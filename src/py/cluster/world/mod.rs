@@ -30,9 +30,9 @@ use distlab_sim::{
     cancellable_trials,
 };
 use driven::Goal;
-use engine::Engine;
 pub use engine::Inner;
-use parking_lot::{Mutex, MutexGuard};
+use engine::{Engine, Locked};
+use parking_lot::Mutex;
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyBytes, PyDict, PyList, PyString};
 pub use router::PyRouter;
@@ -40,7 +40,9 @@ pub use router::PyRouter;
 use super::actor::{Actor, ActorMonitor};
 use super::context::HandlerEnv;
 use super::explore;
-use super::memory::{Memory, Property};
+use super::machine;
+use super::memory::Memory;
+use super::owner::{Owned, Owner};
 use super::plans::{self, Planned, PyFaultRun};
 use super::shown;
 
@@ -52,23 +54,22 @@ type Object<'py> = Bound<'py, PyAny>;
 
 impl PyWorld {
     /// Locks the world and its Python environment for exclusive access.
-    pub fn inner(&self) -> PyResult<MutexGuard<'_, Inner>> {
+    pub fn inner(&self) -> PyResult<Locked<'_>> {
         self.0.open()
     }
 
     /// Returns a memory for each property: the one that it has in this world, the one in `saved`, or an empty one.
     fn memories(
         &self,
-        py: Python<'_>,
-        properties: Vec<Property>,
+        properties: Vec<Object<'_>>,
         saved: Option<&Bound<'_, PyDict>>,
     ) -> PyResult<Vec<Memory>> {
         let inner = self.0.open()?;
         let earlier = inner.world.monitor().map_or(&[][..], |monitor| &monitor.memories);
-        let memory = |property: Property| {
-            let bytes = saved.map(|saved| saved.get_item(&property.name)).transpose()?.flatten();
+        let memory = |property: Object<'_>| {
+            let bytes = saved.map(|saved| saved.get_item(property.get_item("name")?)).transpose()?.flatten();
             let bytes: Option<Vec<u8>> = bytes.map(|bytes| bytes.extract()).transpose()?;
-            Memory::new(py, property, earlier, bytes.as_deref())
+            Memory::new(&property, earlier, bytes.as_deref())
         };
         properties.into_iter().map(memory).collect()
     }
@@ -83,7 +84,7 @@ impl PyWorld {
         let env = HandlerEnv::new(py)?;
         config.check().map_err(|error| from_engine(py, &error, &env.names))?;
         let world = guarded(Some(config.seed), || World::new(config))?;
-        Ok(Self(Engine::new(world, env, false)))
+        Ok(Self(Engine::new(world, env, false, Py::new(py, Owner::default())?)))
     }
 
     fn spawn(&self, py: Python<'_>, nodes: &Object<'_>) -> PyResult<Vec<u32>> {
@@ -259,10 +260,10 @@ impl PyWorld {
         self.0.enter(src.py(), |world| world.script_fates(from, to, fates))
     }
 
-    fn add_lie(&self, function: Py<PyAny>) -> PyResult<u64> {
+    fn add_lie(&self, function: Object<'_>) -> PyResult<u64> {
         let mut inner = self.0.open()?;
         inner.calls_out = true;
-        inner.env.lies.push(function);
+        inner.env.lies.push(Owned::new(function));
         Ok(inner.env.lies.len() as u64 - 1)
     }
 
@@ -514,8 +515,8 @@ impl PyWorld {
     }
 
     #[pyo3(signature = (invariants, properties = Vec::new()))]
-    fn watch(&self, invariants: &Object<'_>, properties: Vec<Property>) -> PyResult<()> {
-        let memories = self.memories(invariants.py(), properties, None)?;
+    fn watch(&self, invariants: &Object<'_>, properties: Vec<Object<'_>>) -> PyResult<()> {
+        let memories = self.memories(properties, None)?;
         let which = match invariants.cast::<PyBool>() {
             Ok(it) if it.is_true() => Some(Invariants::All),
             Ok(_) => None,
@@ -548,8 +549,8 @@ impl PyWorld {
         Ok(saved)
     }
 
-    fn load_memories(&self, properties: Vec<Property>, saved: &Bound<'_, PyDict>) -> PyResult<()> {
-        let memories = self.memories(saved.py(), properties, Some(saved))?;
+    fn load_memories(&self, properties: Vec<Object<'_>>, saved: &Bound<'_, PyDict>) -> PyResult<()> {
+        let memories = self.memories(properties, Some(saved))?;
         self.0.enter(saved.py(), |world| {
             if world.monitor().is_none() {
                 world.watch(Invariants::Named(BTreeSet::new()))?;
@@ -693,15 +694,17 @@ impl PyWorld {
 
     #[pyo3(signature = (seed = None))]
     fn fork(&self, py: Python<'_>, seed: Option<u64>) -> PyResult<Self> {
-        let inner = self.0.open()?;
-        let mut world = guarded(Some(inner.world.seed()), || inner.world.clone())?;
-        if let Some(fault) = fault::take() {
-            return Err(fault.error);
-        }
-        if let Some(seed) = seed {
-            world.reseed(seed);
-        }
-        Ok(Self(Engine::new(world, inner.env.copy(py)?, inner.calls_out)))
+        let fork = |inner: &Inner| {
+            let mut world = guarded(Some(inner.world.seed()), || inner.world.clone())?;
+            if let Some(fault) = fault::take() {
+                return Err(fault.error);
+            }
+            if let Some(seed) = seed {
+                world.reseed(seed);
+            }
+            Ok(world)
+        };
+        self.0.derive(py, fork).map(Self)
     }
 
     #[pyo3(signature = (setup, claims, settings, progress = None))]
@@ -776,9 +779,8 @@ impl PyWorld {
     }
 
     fn restore(&self, initiator: &Object<'_>, number: u64) -> PyResult<Self> {
-        let inner = self.0.open()?;
-        let world = snapshot::restored(initiator.py(), &inner, initiator, number)?;
-        Ok(Self(Engine::new(world, inner.env.copy(initiator.py())?, inner.calls_out)))
+        let py = initiator.py();
+        self.0.derive(py, |inner| snapshot::restored(py, inner, initiator, number)).map(Self)
     }
 
     #[pyo3(signature = (notes = None))]
@@ -791,6 +793,7 @@ impl PyWorld {
                 "no function as a lie, because a cluster cannot be saved with one",
             ));
         }
+        self.0.owner.get().classes(py).iter().try_for_each(|class| machine::keep_saved(class.bind(py)))?;
         Ok(PyBytes::new(py, &save::save(&self.0.open()?.world, &notes)?))
     }
 
@@ -803,6 +806,8 @@ impl PyWorld {
     #[staticmethod]
     #[pyo3(signature = (saved, nodes = Vec::new()))]
     fn open<'py>(py: Python<'py>, saved: &[u8], nodes: Vec<Object<'py>>) -> PyResult<(Self, Object<'py>)> {
+        let owner = Py::new(py, Owner::default())?;
+        let _scope = owner.get().enter();
         let (mut world, notes) = give(&nodes, || {
             let (world, notes) = save::load(saved)?;
             Ok((world, notes.decode(py)?))
@@ -812,7 +817,7 @@ impl PyWorld {
         let mut env = HandlerEnv::new(py)?;
         world.nodes().iter().for_each(|node| env.names.push(py, node.name()));
         let calls_out = world.nodes().iter().any(|node| node.state().unwrap_or(node.spawned()).calls_out());
-        Ok((Self(Engine::new(world, env, calls_out)), notes))
+        Ok((Self(Engine::new(world, env, calls_out, owner)), notes))
     }
 
     fn __repr__(&self) -> String {

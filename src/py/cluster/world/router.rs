@@ -85,6 +85,10 @@ impl PyRouter {
 
 #[pymethods]
 impl PyRouter {
+    fn __traverse__(&self, visit: pyo3::PyVisit<'_>) -> Result<(), pyo3::PyTraverseError> {
+        visit.call(&self.0)
+    }
+
     #[new]
     fn new(
         world: &Bound<'_, PyWorld>,

@@ -3,6 +3,9 @@
 //! A file stores only the name of a class, never its code. A process can resolve the classes whose instances
 //! it has encoded before, those passed to it when loading, and data classes in modules that are already
 //! imported.
+//!
+//! A class may refer to a cluster, so the registry keeps it alive only if data may name it: it keeps one class for each
+//! name of a data class, and for each name that was saved or passed for loading.
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,9 +13,9 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use pyo3::intern;
 use pyo3::prelude::*;
-use pyo3::types::{PyString, PyTuple, PyType};
+use pyo3::types::{PyString, PyTuple, PyType, PyWeakrefReference};
 
-use crate::errors::class::ParameterTypeError;
+use crate::errors::class::{ParameterTypeError, SerializationError};
 
 /// The way in which instances of a class are encoded.
 pub enum Shape {
@@ -30,23 +33,70 @@ pub enum Shape {
 pub struct Class {
     /// The name under which the class is saved: `module:qualname`.
     pub key: String,
-    /// The Python class.
-    pub object: Py<PyType>,
+    object: Py<PyWeakrefReference>,
     /// The way in which its instances are encoded.
     pub shape: Shape,
 }
 
+impl Class {
+    /// Returns the Python class, or an error if it has been freed.
+    pub fn object<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyType>> {
+        self.object.bind(py).upgrade_as()?.ok_or_else(|| unknown(&self.key))
+    }
+
+    /// Returns `false` if the Python class has been freed.
+    pub fn is_alive(&self, py: Python<'_>) -> bool {
+        self.object.bind(py).upgrade().is_some()
+    }
+}
+
+/// Returns the error for a class that cannot be found.
+pub(super) fn unknown(key: &str) -> PyErr {
+    let problem =
+        format!("the class {key} is not known here: import it, or give it to load(..., nodes=[...])");
+    SerializationError::new_err((String::new(), key.to_owned(), String::new(), problem))
+}
+
+/// A map from classes to values that does not keep the classes alive. Its methods run no Python code.
+pub struct ByClass<T> {
+    by_address: BTreeMap<usize, (Py<PyWeakrefReference>, T)>,
+    /// The number of entries after the freed classes were last removed.
+    swept_len: usize,
+}
+
+impl<T> ByClass<T> {
+    /// The map without entries.
+    pub const EMPTY: Self = Self { by_address: BTreeMap::new(), swept_len: 0 };
+
+    /// Returns the value of `class`, and not that of a freed class at the same address.
+    pub fn get(&self, class: &Bound<'_, PyType>) -> Option<&T> {
+        let (reference, value) = self.by_address.get(&class.as_ptr().addr())?;
+        reference.bind(class.py()).upgrade().map(|_| value)
+    }
+
+    /// Sets the value of the class that `reference` refers to.
+    pub fn insert(&mut self, reference: Bound<'_, PyWeakrefReference>, value: T) {
+        if self.by_address.len() > 2 * self.swept_len {
+            self.by_address.retain(|_, (other, _)| other.bind(reference.py()).upgrade().is_some());
+            self.swept_len = self.by_address.len();
+        }
+        if let Some(class) = reference.upgrade() {
+            self.by_address.insert(class.as_ptr().addr(), (reference.unbind(), value));
+        }
+    }
+}
+
 struct Registry {
-    by_address: BTreeMap<usize, Arc<Class>>,
-    by_key: BTreeMap<String, Arc<Class>>,
+    by_class: ByClass<Arc<Class>>,
+    /// The class of each name that was last registered or kept, with the reference that keeps it alive, if any.
+    by_key: BTreeMap<String, (Arc<Class>, Option<Py<PyType>>)>,
     /// The classes that were last passed to [`give`].
     given: Vec<Arc<Class>>,
 }
 
-/// The global registry. No Python code runs while it is locked. Classes are never dropped, so their addresses
-/// are never reused.
+/// The global registry. No Python code runs while it is locked.
 static REGISTRY: Mutex<Registry> =
-    Mutex::new(Registry { by_address: BTreeMap::new(), by_key: BTreeMap::new(), given: Vec::new() });
+    Mutex::new(Registry { by_class: ByClass::EMPTY, by_key: BTreeMap::new(), given: Vec::new() });
 
 thread_local! {
     /// Whether a file is being loaded with explicitly given classes, which take precedence over all others.
@@ -55,7 +105,7 @@ thread_local! {
 
 /// Registers and returns `class` if its instances are valid values: a dataclass, named tuple or enumeration.
 pub fn of(class: &Bound<'_, PyType>) -> PyResult<Option<Arc<Class>>> {
-    let known = REGISTRY.lock().by_address.get(&(class.as_ptr() as usize)).cloned();
+    let known = REGISTRY.lock().by_class.get(class).cloned();
     if let Some(known) = known {
         return Ok((!matches!(known.shape, Shape::Node)).then_some(known));
     }
@@ -64,11 +114,22 @@ pub fn of(class: &Bound<'_, PyType>) -> PyResult<Option<Arc<Class>>> {
 
 /// Registers any class, such as that of a node or one that a saved file refers to.
 pub fn remember(class: &Bound<'_, PyType>) -> PyResult<Arc<Class>> {
-    let known = REGISTRY.lock().by_address.get(&(class.as_ptr() as usize)).cloned();
+    let known = REGISTRY.lock().by_class.get(class).cloned();
     match known {
         Some(known) => Ok(known),
         None => register(class, shape_of(class)?.unwrap_or(Shape::Node)),
     }
+}
+
+/// Registers a class that saved data names, and keeps it alive until another class takes that name.
+pub fn keep(class: &Bound<'_, PyType>) -> PyResult<Arc<Class>> {
+    let entry = remember(class)?;
+    if matches!(entry.shape, Shape::Node) {
+        let kept = (entry.clone(), Some(class.clone().unbind()));
+        let replaced = REGISTRY.lock().by_key.insert(entry.key.clone(), kept);
+        drop(replaced);
+    }
+    Ok(entry)
 }
 
 /// Runs `open`, which loads a file, with `classes` taking precedence. A given class also matches by its
@@ -81,7 +142,7 @@ pub fn give<R>(classes: &[Bound<'_, PyAny>], open: impl FnOnce() -> PyResult<R>)
         }
     }
     let known = |it: &Bound<'_, PyAny>| match it.cast::<PyType>() {
-        Ok(class) => remember(class),
+        Ok(class) => keep(class),
         Err(_) => Err(ParameterTypeError::new_err(("nodes", it.clone().unbind(), "classes of nodes"))),
     };
     let given: Vec<Arc<Class>> = classes.iter().map(known).collect::<PyResult<_>>()?;
@@ -103,13 +164,19 @@ pub fn given(key: &str) -> Option<Arc<Class>> {
 
 /// Returns the most recently registered class of each name.
 pub fn known() -> Vec<Arc<Class>> {
-    REGISTRY.lock().by_key.values().cloned().collect()
+    REGISTRY.lock().by_key.values().map(|(class, _)| class.clone()).collect()
 }
 
 /// Resolves a class name, trying the given classes, the registered classes, and then imported modules.
-pub fn named(key: &str) -> Option<Arc<Class>> {
-    let known = given(key).or_else(|| REGISTRY.lock().by_key.get(key).cloned());
-    known.or_else(|| find_by_name(&REGISTRY.lock().given, key)).or_else(|| imported(key))
+pub fn named(py: Python<'_>, key: &str) -> Option<Arc<Class>> {
+    let registered = |key: &str| {
+        REGISTRY.lock().by_key.get(key).map(|(class, _)| class.clone()).filter(|class| class.is_alive(py))
+    };
+    let moved = || {
+        let class = find_by_name(&REGISTRY.lock().given, key)?;
+        if class.is_alive(py) { Some(class) } else { registered(&class.key) }
+    };
+    given(key).or_else(|| registered(key)).or_else(moved).or_else(|| imported(key))
 }
 
 /// Looks up a dataclass, named tuple or enumeration in a module that is already imported.
@@ -151,10 +218,13 @@ fn register(class: &Bound<'_, PyType>, shape: Shape) -> PyResult<Arc<Class>> {
     let moved = class.py().import("distlab._moved")?;
     let module: String = moved.call_method1("stored_module", (class.module()?,))?.extract()?;
     let key = format!("{module}:{}", class.qualname()?.to_str()?);
-    let entry = Arc::new(Class { key: key.clone(), object: class.clone().unbind(), shape });
+    let reference = PyWeakrefReference::new(class)?;
+    let entry = Arc::new(Class { key: key.clone(), object: reference.clone().unbind(), shape });
     let mut registry = REGISTRY.lock();
-    registry.by_address.insert(class.as_ptr() as usize, entry.clone());
-    let replaced = registry.by_key.insert(key, entry.clone());
+    registry.by_class.insert(reference, entry.clone());
+    let is_kept =
+        !matches!(entry.shape, Shape::Node) || matches!(registry.by_key.get(&key), Some((_, Some(_))));
+    let replaced = registry.by_key.insert(key, (entry.clone(), is_kept.then(|| class.clone().unbind())));
     drop(registry);
     drop(replaced);
     Ok(entry)

@@ -10,10 +10,11 @@ use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
 use pyo3::types::{
     PyBool, PyBytes, PyDict, PyFloat, PyFrozenSet, PyInt, PyList, PyModule, PySet, PyString, PyTuple, PyType,
+    PyWeakrefReference,
 };
 
 use super::Plain;
-use super::classes::{self, Shape};
+use super::classes::{self, ByClass, Shape};
 
 /// Collections longer than this are assumed to be homogeneous: if a sample of their items contains no set,
 /// the rest is not scanned.
@@ -35,12 +36,11 @@ struct Bounds {
     collections: usize,
 }
 
-/// The classes whose instances have no inspectable contents, by address. They are never dropped, so their
-/// addresses are never reused.
-static OPAQUE: Mutex<BTreeMap<usize, Py<PyType>>> = Mutex::new(BTreeMap::new());
+/// The classes whose instances have no inspectable contents.
+static OPAQUE: Mutex<ByClass<()>> = Mutex::new(ByClass::EMPTY);
 
 fn is_opaque(class: &Bound<'_, PyType>) -> bool {
-    OPAQUE.lock().contains_key(&(class.as_ptr() as usize))
+    OPAQUE.lock().get(class).is_some()
 }
 
 struct SetClasses {
@@ -318,7 +318,8 @@ impl<'py> Scanner<'py> {
         let (py, mut sets) = (it.py(), false);
         let class = classes::of(&it.get_type())?;
         let Some(Shape::Dataclass(fields)) = class.as_deref().map(|it| &it.shape) else {
-            OPAQUE.lock().insert(it.get_type().as_ptr() as usize, it.get_type().unbind());
+            let reference = PyWeakrefReference::new(&it.get_type())?;
+            OPAQUE.lock().insert(reference, ());
             return Ok(false);
         };
         for name in fields {

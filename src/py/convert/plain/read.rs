@@ -16,7 +16,7 @@ use pyo3::types::{PyBytes, PyDict, PyFloat, PyInt, PyList, PyString, PyTuple};
 use super::classes::{self, Class, Shape};
 use super::{MAX_DEPTH, Plain, order};
 use crate::content;
-use crate::errors::class::{SaveFileError, SerializationError};
+use crate::errors::class::SaveFileError;
 
 /// The first byte of every encoded value.
 pub mod tag {
@@ -276,15 +276,11 @@ fn constructors(py: Python<'_>) -> PyResult<&Constructors> {
 
 /// Creates an instance without attributes, and without running code of its class.
 pub fn new_object<'py>(py: Python<'py>, class: &Class) -> PyResult<Bound<'py, PyAny>> {
-    constructors(py)?.new_object.bind(py).call1((&class.object,))
+    constructors(py)?.new_object.bind(py).call1((class.object(py)?,))
 }
 
-fn known(key: &str) -> PyResult<Arc<Class>> {
-    classes::named(key).ok_or_else(|| {
-        let problem =
-            format!("the class {key} is not known here: import it, or give it to load(..., nodes=[...])");
-        SerializationError::new_err((String::new(), key.to_owned(), String::new(), problem))
-    })
+fn known(py: Python<'_>, key: &str) -> PyResult<Arc<Class>> {
+    classes::named(py, key).ok_or_else(|| classes::unknown(key))
 }
 
 impl Reader<'_> {
@@ -332,20 +328,20 @@ impl Reader<'_> {
             Token::Set(n) => order::set(py, self.values(py, n)?)?,
             Token::FrozenSet(n) => order::frozen_set(py, self.values(py, n)?)?,
             Token::Object(key, n) => {
-                let object = new_object(py, &*known(key)?)?;
+                let object = new_object(py, &*known(py, key)?)?;
                 self.fields(&object, n)?;
                 object
             }
             Token::Record(key) => {
                 let items = self.value(py)?;
-                constructors(py)?.new_tuple.bind(py).call1((&known(key)?.object, items))?
+                constructors(py)?.new_tuple.bind(py).call1((known(py, key)?.object(py)?, items))?
             }
             Token::Member(key) => {
-                let class = known(key)?;
+                let class = known(py, key)?;
                 let member = self.value(py)?;
                 match (&class.shape, member.cast::<PyString>()) {
-                    (Shape::Enum, Ok(name)) => class.object.bind(py).as_any().get_item(name)?,
-                    (Shape::Enum, Err(_)) => class.object.bind(py).call1((member,))?,
+                    (Shape::Enum, Ok(name)) => class.object(py)?.as_any().get_item(name)?,
+                    (Shape::Enum, Err(_)) => class.object(py)?.call1((member,))?,
                     _ => return Err(DecodeError.into()),
                 }
             }

@@ -57,6 +57,10 @@ struct PyLive(Py<PyWorld>);
 
 #[pymethods]
 impl PyLive {
+    fn __traverse__(&self, visit: pyo3::PyVisit<'_>) -> Result<(), pyo3::PyTraverseError> {
+        visit.call(&self.0)
+    }
+
     #[new]
     fn new(world: &Bound<'_, PyWorld>, source: &Bound<'_, PyWorld>, settings: &Object<'_>) -> PyResult<Self> {
         let (py, engine) = (world.py(), &world.get().0);
