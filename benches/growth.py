@@ -182,6 +182,55 @@ def tcp(size: Size, options: dict[str, Any]) -> dl.Cluster:
     return under_faults(cluster, size) if size.faults else cluster.run()
 
 
+class Replica(dl.Node):
+    """Appends an entry each millisecond and does nothing else, so that the checker's cost dominates."""
+
+    def __init__(self, has_mutable_entries: bool) -> None:
+        self.has_mutable_entries = has_mutable_entries
+        self.log: list[Any] = []
+        self.accepted: dict[int, Any] = {}
+        self.chosen: dict[int, int] = {}
+
+    def on_start(self, cx: dl.Context) -> None:
+        """Start the timer."""
+        self.role = "leader" if cx.id == "n0" else "follower"
+        cx.arm("append", "1ms")
+
+    def on_timer(self, cx: dl.Context, timer: Any) -> None:
+        """Append, accept and choose the next entry."""
+        slot = len(self.log)
+        self.log.append({"term": 1, "command": slot} if self.has_mutable_entries else (1, slot))
+        self.accepted[slot], self.chosen[slot] = [1, slot] if self.has_mutable_entries else (1, slot), slot
+        cx.arm("append", "1ms")
+
+    def status(self) -> dict[str, Any]:
+        """Report the state for both checkers."""
+        return {**vars(self), "term": 1, "voted_for": "n0", "commit_index": len(self.log)}
+
+
+def checked(safety: Any, *, has_mutable_entries: bool = False) -> Entry:
+    """Return the entry of a checker of consensus; an operation is an entry in each of three nodes."""
+
+    def run(size: Size, options: dict[str, Any]) -> dl.Cluster:
+        options = {**options, "check_invariants": options["check_invariants"] and safety}
+        return dl.Cluster.of([Replica(has_mutable_entries)] * 3, **options).run_for(size.operations / 1_000)
+
+    return Entry(run, ("operations",))
+
+
+def overloaded(priorities: int = 1, **fixed: Any) -> Entry:
+    """Return the entry of a pool that gets ten times the requests that it can serve, so that most are its backlog."""
+
+    def run(size: Size, options: dict[str, Any]) -> dl.Cluster:
+        pool = dl.LoadBalancer(2, work=dl.Exponential("1ms"), **fixed, **options)
+        for priority in range(priorities):
+            pool.workload(rate=20_000 / priorities, limit=size.operations // priorities, priority=priority or None)
+        return pool.run()
+
+    return Entry(run, ("operations",), {"operations": {"operations": 10_000}})
+
+
+HEDGED = {"retry": dl.Retry(hedge="5ms", tries=2), "timeout": "1000s", "cancel_hedges": True}
 TIMERS = ("operations", "nodes", "faults")
 LOAD = ("clients", "contention")
 MANY_NODES = {"nodes": {"nodes": 30, "operations": 20}}
@@ -217,13 +266,23 @@ SYSTEMS: Mapping[str, Entry] = {
     "LoadBalancer": Entry(
         store(dl.LoadBalancer, policy="two-choices", cache=100), sizes={"nodes": {"nodes": 100, "operations": 2_000}}
     ),
+    "LoadBalancer:backlog": overloaded(),
+    "LoadBalancer:priority": overloaded(3),
+    "LoadBalancer:queue": overloaded(3, policy="queue"),
+    "LoadBalancer:lifo": overloaded(3, discipline="lifo"),
+    "LoadBalancer:hedges": overloaded(**HEDGED),
+    "LoadBalancer:sharing": overloaded(discipline="processor-sharing", **HEDGED),
     "MapReduce": Entry(map_reduce, TIMERS, {"operations": {"operations": 200}, "nodes": {"nodes": 20}}),
     "MutualExclusion": Entry(lambda size, options: loaded(dl.MutualExclusion(size.nodes, **options), size), TIMERS),
     "Ntp": Entry(ntp, TIMERS, MANY_NODES),
     "Paxos": Entry(store(dl.Paxos)),
+    "PaxosSafety": checked(dl.PaxosSafety()),
+    "PaxosSafety:mutable": checked(dl.PaxosSafety(), has_mutable_entries=True),
     "Pbft": Entry(store(dl.Pbft), sizes={"nodes": {"nodes": 4, "operations": 40}}),
     "PrimaryBackup": Entry(store(dl.PrimaryBackup)),
     "Raft": Entry(store(dl.Raft)),
+    "RaftSafety": checked(dl.RaftSafety()),
+    "RaftSafety:mutable": checked(dl.RaftSafety(), has_mutable_entries=True),
     "Rpc": Entry(rpc, ("operations", "clients", "faults")),
     "Spanner": Entry(store(dl.Spanner), sizes={"operations": {"operations": 400}}),
     "Swim": Entry(periodic(dl.Swim, 1.0), TIMERS, MANY_NODES),
