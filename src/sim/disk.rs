@@ -106,6 +106,9 @@ pub(super) struct Disk<P: Protocol> {
     /// that.
     #[serde(skip)]
     planned: VecDeque<Time>,
+    /// Number of writes that power losses have undone before any write was acknowledged. `None` after a wipe.
+    #[serde(default)]
+    discarded: Option<WriteCount>,
 }
 
 impl<P: Protocol> Disk<P> {
@@ -126,7 +129,19 @@ impl<P: Protocol> Disk<P> {
             free_at: 0,
             backlog: Backlog::default(),
             planned: VecDeque::new(),
+            discarded: Some(0),
         }
+    }
+
+    /// Returns `true` if there were writes, and each was undone before it was acknowledged. Writes that need no
+    /// sync are not counted.
+    pub(super) fn has_lost_first_writes(&self) -> bool {
+        self.written > 0 && self.discarded == Some(self.written)
+    }
+
+    /// Records that the content was erased, including any acknowledged writes.
+    pub(super) fn mark_wiped(&mut self) {
+        self.discarded = None;
     }
 
     pub(super) fn reseed(&mut self, rng: Rng) {
@@ -242,6 +257,9 @@ impl<P: Protocol> Disk<P> {
     ) -> Vec<<P::Disk as Storage>::Write> {
         self.outbox.clear();
         self.interrupt();
+        if self.discarded == Some(self.acknowledged) {
+            self.discarded = Some(self.written);
+        }
         (self.acknowledged, self.synced) = (self.written, self.written);
         let mut undone = Vec::new();
         while let Some((_, inverse)) = self.undo.pop_back() {

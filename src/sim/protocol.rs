@@ -420,6 +420,16 @@ pub trait Backend<P: Protocol> {
     }
     /// Returns the node's incarnation number (see [`Cx::boots`]).
     fn boots(&self) -> u32;
+    /// Returns `true` if a blank disk is known to be unused (see [`Cx::has_lost_first_writes`]).
+    fn has_lost_first_writes(&self) -> bool {
+        false
+    }
+    /// Returns the calls whose callers still wait (see [`Cx::unanswered_calls`]).
+    fn unanswered_calls(&mut self, _kind: &'static str) -> Vec<OpId> {
+        Vec::new()
+    }
+    /// Delivers a call again (see [`Cx::repeat_call`]).
+    fn repeat_call(&mut self, _op: OpId) {}
     /// Returns `true` if [remarks](Cx::remark), the routine events that only full traces contain, are
     /// recorded.
     fn takes_remarks(&self) -> bool;
@@ -497,6 +507,26 @@ impl<'a, P: Protocol> Cx<'a, P> {
     /// after every restart, so model checking then needs a limit on crashes in order to end.
     pub fn boots(&self) -> u32 {
         self.backend.boots()
+    }
+
+    /// For a node that restarts with a blank disk, returns `true` if it lost power before its first write was
+    /// durable, and `false` if the disk may have been wiped. A real node tells these apart by a marker that is
+    /// written at installation. The model checker and live clusters return `false`.
+    pub fn has_lost_first_writes(&self) -> bool {
+        self.backend.has_lost_first_writes()
+    }
+
+    /// Returns the calls of one kind that have reached this node and have no response, oldest first.
+    ///
+    /// This models a caller outside of the cluster, such as an operator, that outlives a crash of the node and
+    /// reconnects. Only the simulator has such callers: the model checker and live clusters return no calls.
+    pub fn unanswered_calls(&mut self, kind: &'static str) -> Vec<OpId> {
+        self.backend.unanswered_calls(kind)
+    }
+
+    /// Makes the caller of one of the [unanswered calls](Self::unanswered_calls) send it again, at once.
+    pub fn repeat_call(&mut self, op: OpId) {
+        self.backend.repeat_call(op);
     }
 
     /// Sends `msg` to `to` once all earlier writes are durable. A message to the node itself bypasses the
@@ -789,6 +819,15 @@ impl<P: Protocol, Q: Protocol, W: FnMut(Effect<Q>) -> Option<Effect<P>>> Backend
     }
     fn boots(&self) -> u32 {
         self.outer.boots()
+    }
+    fn has_lost_first_writes(&self) -> bool {
+        self.outer.has_lost_first_writes()
+    }
+    fn unanswered_calls(&mut self, kind: &'static str) -> Vec<OpId> {
+        self.outer.unanswered_calls(kind)
+    }
+    fn repeat_call(&mut self, op: OpId) {
+        self.outer.repeat_call(op);
     }
     fn takes_remarks(&self) -> bool {
         self.outer.takes_remarks()

@@ -198,6 +198,7 @@ impl<P: Protocol> World<P> {
         }
         if wipe {
             node.format();
+            node.machine.disk.mark_wiped();
         }
         self.go_down(id, crash);
         self.check_after_crash(id, undone, if wipe { StepKind::Edited } else { StepKind::Crash })

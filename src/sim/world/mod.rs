@@ -3,6 +3,7 @@
 //! Time is virtual, in integer nanoseconds. Events are ordered only by (time, sequence number), so runs are
 //! deterministic. Clone the world to fork a run, and serialize it to save a checkpoint.
 mod background;
+mod callers;
 mod expired;
 mod external;
 mod faults;
@@ -206,6 +207,12 @@ struct Core<P: Protocol> {
     /// longer wait for them.
     #[serde(default)]
     abandoned: SortedSet<OpId>,
+    /// Number of consecutive requests that were refused at once, by closed-loop workload and client.
+    #[serde(default)]
+    refusals: SortedMap<(u32, NodeId), u32>,
+    /// A cache: the index in the history below which all calls have a response, by node and kind.
+    #[serde(skip)]
+    first_unanswered: SortedMap<(NodeId, &'static str), usize>,
     #[serde(default)]
     node_load: Recorder,
     /// An index of the expired timers in `queue`. It is `None` after loading, until it is first needed.
@@ -274,6 +281,8 @@ impl<P: Protocol> World<P> {
             lasted: 0,
             watchers: Watchers::default(),
             abandoned: SortedSet::new(),
+            refusals: SortedMap::new(),
+            first_unanswered: SortedMap::new(),
             node_load: Recorder::default(),
             expired: Some(SortedMap::new()),
             scheduled: None,

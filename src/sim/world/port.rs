@@ -7,12 +7,12 @@ use crate::label::label;
 use crate::links::Fate;
 use crate::node::Machine;
 use crate::node_load::LoadReport;
+use crate::operation::Outcome;
 use crate::protocol::{Backend, Choice, Effect, Label, NodeId, OpId, Order, Protocol, Span, Work};
 use crate::random_duration::RandomDuration;
 use crate::rng::Rng;
 use crate::trace::{NO_NODE, RowKind};
 use crate::transfer::Transfer;
-use crate::workload::Arrival;
 
 /// The backend of one node for the duration of one handler call.
 pub(super) struct Port<'a, P: Protocol> {
@@ -121,6 +121,18 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
 
     fn boots(&self) -> u32 {
         self.machine.incarnation
+    }
+
+    fn has_lost_first_writes(&self) -> bool {
+        self.machine.disk.has_lost_first_writes()
+    }
+
+    fn unanswered_calls(&mut self, kind: &'static str) -> Vec<OpId> {
+        self.core.unanswered_calls(self.id, self.machine.incarnation, kind)
+    }
+
+    fn repeat_call(&mut self, op: OpId) {
+        self.core.repeat_call(self.id, self.machine.incarnation, op);
     }
 
     fn takes_remarks(&self) -> bool {
@@ -354,14 +366,12 @@ impl<P: Protocol> Core<P> {
         self.record(RowKind::Reply, node, NO_NODE, op.0, || label(&reply));
         let Some(answered) = self.history.answer(op, self.now, reply) else { return };
         let (load, client) = (answered.load, answered.node);
+        let is_refused = answered.called_at == self.now && answered.outcome() != Outcome::Ok;
         self.metrics.replies += 1;
         if !self.abandoned.is_empty() && self.abandoned.remove(&op) {
             return; // the client's loop resumed when it restarted
         }
-        let Some(generator) = self.loads.get_mut(load as usize) else { return };
-        if let Some(Arrival { at, client }) = generator.after_reply(client, self.now) {
-            self.queue.push(at, Event::Next { load, client });
-        }
+        self.continue_closed_loop(load, client, is_refused);
     }
 }
 
