@@ -101,7 +101,11 @@ struct Change {
 }
 
 impl Client {
-    pub(super) fn on_start(&mut self, _cx: &mut Context<'_>) {}
+    pub(super) fn on_start(&mut self, cx: &mut Context<'_>) {
+        for op in cx.unanswered_calls("configure") {
+            cx.repeat_call(op); // some balancers may lack this change
+        }
+    }
 
     pub(super) fn on_call(&mut self, cx: &mut Context<'_>, op: OpId, call: Call) {
         self.succeeded = None;

@@ -55,6 +55,8 @@ def check_jobs(mr: MapReduce) -> None:
         if not saved.get("planned"):
             continue
         job, folder = JobOp(mr, number), saved["folder"]
+        if job.status == "pending":  # the coordinator is idle, but its last reply may still wait for the disk
+            mr.run_until(job, mr.tolerance.heals)
         if job.status == "ok":
             _check_output(mr, job, folder)
         elif folder.endswith(".last") or not _is_lost_with_coordinator(mr, job):
@@ -64,7 +66,7 @@ def check_jobs(mr: MapReduce) -> None:
 
 def _is_lost_with_coordinator(mr: MapReduce, job: JobOp) -> bool:
     """Return True if a crash of the coordinator explains why a job has not succeeded."""
-    return job.status == "pending" or (job.reason == "forgotten" and mr._setup["checkpoint"] is None)
+    return job.reason == "forgotten" and mr._setup["checkpoint"] is None
 
 
 def _check_output(mr: MapReduce, job: JobOp, folder: str) -> None:

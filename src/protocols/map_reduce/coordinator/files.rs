@@ -230,14 +230,7 @@ impl Coordinator {
 
     fn finish(&mut self, cx: &mut Cx<'_, Node>, number: u32) {
         let Some(job_state) = self.state.jobs.remove(&number) else { return };
-        self.persist_end(cx, number, job_state.failed.is_none().then(|| job_state.job.clone()));
-        let summary = Arc::new(job_state.summary());
-        let reply = match job_state.failed {
-            None => Reply::Finished(summary),
-            Some(reason @ Failure::Forgotten) => Reply::Failed { reason, summary: None },
-            Some(reason) => Reply::Failed { reason, summary: Some(summary) },
-        };
-        cx.reply(job_state.op, reply);
+        self.end_job(cx, number, job_state);
         self.start_dependents(cx, number);
     }
 
@@ -338,15 +331,6 @@ impl Coordinator {
         }
         if job_state.phase == Phase::Undoes {
             self.delete_output(cx, job);
-        }
-    }
-
-    /// Persists the end of a job, so that it is not restarted after a crash.
-    fn persist_end(&mut self, cx: &mut Cx<'_, Node>, number: u32, job: Option<Submitted>) {
-        self.state.over.insert(number, job);
-        cx.write(Write::Open(number, None));
-        if self.config.checkpoint.is_some() {
-            cx.write(Write::Save(Some(Arc::new(self.state.clone()))));
         }
     }
 

@@ -28,6 +28,9 @@ pub struct JobState {
     /// Whether the job has created its output directory.
     #[serde(default)]
     pub(super) has_folder: bool,
+    /// Whether the job has ended. Such a state exists only on disk, so that its reply survives a crash.
+    #[serde(default)]
+    pub(super) has_ended: bool,
     /// The cause of failure, if the job has failed.
     #[serde(default)]
     pub failed: Option<Failure>,
@@ -178,6 +181,7 @@ impl JobState {
             op,
             phase: Phase::Waits,
             resumed,
+            has_ended: false,
             has_folder: false,
             failed: None,
             began: now,

@@ -6,6 +6,7 @@
 mod assign;
 mod files;
 mod job_state;
+mod replies;
 
 use std::sync::Arc;
 
@@ -55,7 +56,7 @@ pub struct Coordinator {
 /// The state that the coordinator saves in a checkpoint.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Saved {
-    /// The active jobs, by number.
+    /// The active jobs, by number. On disk, also the ended jobs whose replies may not have left.
     pub jobs: SortedMap<u32, JobState>,
     /// The ended jobs, by number. The value is `None` for a failed job.
     pub over: SortedMap<u32, Option<Submitted>>,
@@ -89,11 +90,10 @@ impl Coordinator {
     pub(super) fn on_start(&mut self, cx: &mut Cx<'_, Node>) {
         self.last = u64::from(cx.boots()) << INCARNATION_SHIFT; // above all IDs of earlier incarnations
         cx.arm(Timer::Beat, Span::exactly(self.config.beat));
-        let open = cx.disk().open.clone();
         if let Some(every) = self.config.checkpoint {
             self.state = cx.disk().saved.as_ref().map(|it| (**it).clone()).unwrap_or_default();
             for (number, mut job_state) in std::mem::take(&mut self.state.jobs) {
-                if let Some(open) = open.get(&number) {
+                if let Some(open) = cx.disk().open.get(&number) {
                     if open.failed.is_some() {
                         continue;
                     }
@@ -107,6 +107,8 @@ impl Coordinator {
             cx.arm(Timer::Checkpoint, Span::exactly(every));
         }
         self.state.machines.resize_with(self.config.count as usize, MachineInfo::default);
+        self.serve_submitters(cx);
+        let open = cx.disk().open.clone();
         let known: Vec<u32> = self.state.jobs.keys().copied().collect();
         let is_resumable = |it: &Open| it.failed.is_none() && self.config.checkpoint.is_some();
         let (open, lost): (Vec<_>, Vec<_>) = open.into_values().partition(is_resumable);
@@ -161,7 +163,8 @@ impl Coordinator {
                     cx.arm(Timer::Checkpoint, Span::exactly(every));
                 }
                 if !self.state.jobs.is_empty() {
-                    cx.write(Write::Save(Some(Arc::new(self.state.clone()))));
+                    let saved = self.checkpoint(cx);
+                    cx.write(Write::Save(Some(Arc::new(saved))));
                 }
             }
             Timer::Files(timer) => {

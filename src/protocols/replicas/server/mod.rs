@@ -90,6 +90,8 @@ impl Server {
         // initial member.
         let since = match (is_founder, blank) {
             (true, _) => incarnation,
+            // An initial member that has acknowledged nothing has lost nothing, and may be the last one.
+            (false, true) if cx.has_lost_first_writes() && self.config.servers.contains(&cx.id) => 1,
             (false, true) => BLANK,
             (false, false) => kept.since,
         };
