@@ -20,7 +20,7 @@ pub struct Disk {
     /// The epoch in which the node issues dots (write IDs) for new keys. It is incremented whenever the node
     /// forgets issued dots.
     pub turn: u32,
-    /// The node's membership information.
+    /// The node's membership information. The changes from number 2^31 on encode the writes that it has refused.
     pub facts: Facts,
     /// The node's replicas, by key.
     pub copies: ShardedMap<Record>,

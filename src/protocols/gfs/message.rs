@@ -392,7 +392,8 @@ pub struct Beat {
 /// The master's instructions in response to a heartbeat.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Orders {
-    /// Sequence number of the heartbeat.
+    /// Sequence number of the heartbeat. With a deletion or an extension, its upper 32 bits are the number of
+    /// times that the server had restarted.
     pub number: u64,
     /// The epoch of the master.
     pub epoch: u32,
@@ -404,6 +405,14 @@ pub struct Orders {
     pub delete: Vec<(Handle, u32)>,
     /// The replicas to clone, as chunk, version and source server.
     pub copy: Vec<(Handle, u32, NodeId)>,
+}
+
+impl Orders {
+    /// Returns a number for a heartbeat that no other incarnation of its server uses. Each counts from 1, and may
+    /// still receive the responses to an earlier one.
+    pub(super) fn fenced_number(heartbeat: u64, incarnation: u32) -> u64 {
+        u64::from(incarnation.saturating_sub(1)) << 32 | heartbeat
+    }
 }
 
 /// A request to adopt a new version of a chunk.

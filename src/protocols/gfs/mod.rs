@@ -29,6 +29,8 @@
 //!   `server/mod.rs`).
 //! - A mutation that arrives out of order writes only the bytes that no later mutation has written (2:
 //!   `server/mutations.rs`).
+//! - A restarted server takes no role in a version that it already has, and ignores the deletions and lease
+//!   extensions for an earlier incarnation (1, 2, 3: `server/mod.rs`, `server/heartbeat.rs`).
 //! - When a replica is left out, the others get a new version that it can never have (3, 5, 6:
 //!   `master/leases.rs`).
 //! - Master and shadows respond only from committed records. A record is committed when all shadows have it

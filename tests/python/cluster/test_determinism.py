@@ -126,7 +126,7 @@ def files_in_a_storm(seed):
     return gfs
 
 
-FILES = {0: 0x5EFADA40B014C9E4, 1: 0xCA454AE7001F4194}
+FILES = {0: 0x358C07B9CACB0635, 1: 0x8743267C5C57CE18}
 
 
 @pytest.mark.parametrize("seed", FILES)
@@ -143,7 +143,7 @@ def siblings_in_a_storm(seed):
     return shop
 
 
-SIBLINGS = {0: 0x18B0C3671E95C782, 1: 0x65092CFC7AA03813}
+SIBLINGS = {0: 0x00BF773D3CD7D2AF, 1: 0x61629FBE71E9C9A7}
 
 
 @pytest.mark.parametrize("seed", SIBLINGS)

@@ -4,6 +4,7 @@ mod fast_writes;
 mod handoff;
 mod reads;
 mod rebalancing;
+mod refusals;
 mod requests;
 mod tombstones;
 mod writes;
@@ -11,7 +12,7 @@ mod writes;
 use std::sync::Arc;
 
 pub use anti_entropy::PartitionTree;
-use distlab_components::answered::Answered;
+use distlab_components::answered::{Answered, Memory};
 use distlab_components::versions::{Dot, Rule, Siblings, Version};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, NodeId, OpId, Protocol, SortedMap, SortedSet, Span, Status};
@@ -127,7 +128,10 @@ impl Server {
         let blank = if disk.lives == 0 { lives } else { disk.blank };
         let turn = disk.turn.max(1);
         self.gossip = gossip::Node::new(self.config.gossip, Style::Both, Vec::new());
-        self.gossip.facts = disk.facts.clone();
+        self.gossip.facts = refusals::membership(&disk.facts);
+        for session in refusals::refused_writes(&disk.facts) {
+            self.taken.once(0, &session, Memory::All, || ());
+        }
         self.load_tombstones(cx.disk());
         self.count = u64::from(lives) << 32; // responses to an earlier incarnation may still arrive
         cx.write(Write::Life(lives, blank, turn));
@@ -144,6 +148,9 @@ impl Server {
         }
         self.arm_grace_timer(cx);
         self.resume_handoff(cx);
+        for op in cx.unanswered_calls("change") {
+            cx.repeat_call(op); // no other node may know of this membership change
+        }
     }
 
     /// Returns the server's view of the membership.

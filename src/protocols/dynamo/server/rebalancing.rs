@@ -25,9 +25,7 @@ impl Server {
     /// possible.
     pub(super) fn update_membership(&mut self, cx: &mut Cx<'_, Node>) {
         self.ensure_view();
-        if cx.disk().facts != self.gossip.facts {
-            cx.write(Write::Facts(self.gossip.facts.clone()));
-        }
+        super::refusals::persist_membership(cx, &self.gossip.facts);
         let Some(mut view) = self.view.take() else { return };
         let before = (view.made, view.next.as_ref().map(|it| it.step >= 2));
         view.update(&self.gossip.facts);

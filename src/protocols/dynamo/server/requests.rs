@@ -252,6 +252,9 @@ impl Server {
             // The write may have been executed by a node that timed out earlier, or by this node before a
             // crash.
             *spread |= self.unsure || !ask.skip.is_empty();
+            if !*spread && ask.what.writes() {
+                super::refusals::persist_refusal(cx, &ask.session);
+            }
         }
         asker.respond(cx, ask, answer);
     }

@@ -142,6 +142,9 @@ impl Master {
         if !self.reported || self.committed_index(cx) < self.applied_index(cx) {
             orders.delete.clear();
         }
+        if !orders.delete.is_empty() || !orders.extended.is_empty() {
+            orders.number = Orders::fenced_number(beat.number, beat.boot);
+        }
         cx.send(from, Msg::Orders(Arc::new(orders)));
     }
 

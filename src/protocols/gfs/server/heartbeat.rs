@@ -77,12 +77,13 @@ impl Server {
             return;
         }
         self.confirmed = true;
+        let is_latest = orders.number == Orders::fenced_number(self.beat.0, cx.boots());
         for handle in &orders.extended {
-            self.extend_lease(cx, *handle, orders.number);
+            self.extend_lease(cx, *handle, is_latest);
         }
         // Ignore deletions if a newer heartbeat has been sent: the master may rely on the replicas that it
         // reported.
-        let delete = if orders.number == self.beat.0 { &orders.delete[..] } else { &[] };
+        let delete = if is_latest { &orders.delete[..] } else { &[] };
         for (handle, version) in delete {
             let role = self.roles.get(handle).map_or(0, |it| it.version);
             if role <= *version && cx.disk().replicas.get(handle).is_some_and(|it| it.version <= *version) {
@@ -104,12 +105,12 @@ impl Server {
     }
 
     /// Extends a lease, counted from the send time of the heartbeat that requested the extension.
-    fn extend_lease(&mut self, cx: &mut Cx<'_, Node>, handle: Handle, number: u64) {
+    fn extend_lease(&mut self, cx: &mut Cx<'_, Node>, handle: Handle, is_latest: bool) {
         let now = cx.now();
         let late = self.config.breaks(Mutant::LateLease);
         let asked = if late { now } else { self.beat.1 };
         let until = asked.saturating_add_unsigned(self.config.term());
-        let role = self.roles.get_mut(&handle).filter(|_| number == self.beat.0 || late);
+        let role = self.roles.get_mut(&handle).filter(|_| is_latest || late);
         if let Some(role) = role.filter(|it| it.leads(None) || late)
             && until > now
         {

@@ -275,10 +275,13 @@ impl Server {
         let block_size = self.config.block_size;
         // A corrupted replica must not become the basis of a new version.
         let sound = |it: &&Replica| it.is_sound(0, it.size(), block_size);
+        if let Some(replica) = own.filter(|replica| replica.version == version) {
+            // The version was adopted before a restart, or came with a clone. Its lease and serial numbers are
+            // unknown, so the server takes no role in it. The next mutation fails, and causes a new version.
+            let ok = sound(&replica);
+            return cx.send(from, Msg::Granted { handle, version, ok });
+        }
         let basis = match origin {
-            // The version was adopted before a restart, or this request is delayed. Keep the replica, which
-            // may have been written since.
-            _ if own.is_some_and(|it| it.version == version) => own.filter(sound).cloned(),
             Origin::Nothing => Some(Replica::default()),
             Origin::Same => own.filter(sound).filter(|_| !self.bad.contains(&handle)).cloned(),
             Origin::CopyOf(old) => replicas.get(&old).filter(sound).cloned(),
