@@ -16,6 +16,7 @@ from ..cluster.scenarios import Limit, MutantScenario
 from ..cluster.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
 from ..errors import ParameterError
 from ..units import Duration
+from ._limits import allow_recovery
 from .sizes import limited_names
 from .store import StoreCluster, contents, machine_kind, machine_spec
 
@@ -182,6 +183,8 @@ class Pbft(StoreCluster):
             self.tolerance = replace(self.tolerance, heals="10min", alike=(), liars=False)
         elif self.quorum > count - faulty:
             self.tolerance = replace(self.tolerance, heals="10min", liars=False)
+        if not self.tolerance.liars:
+            allow_recovery(self, 1_200 * units.positive(timeout, "timeout"))
 
     def _new_client(self) -> dict[str, Any]:
         return {**super()._new_client(), "read_only_optimization": self._read_only_optimization}

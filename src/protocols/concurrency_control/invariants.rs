@@ -199,10 +199,17 @@ fn check_waits(
         Some(recent) => recent.keys.iter().map(|key| (id, key)).collect(),
         None => server.table.holders().map(|(key, _)| (id, key)).collect(),
     };
+    // A prepared transaction has been granted all its locks, and its commit waits for none. If it is in a queue,
+    // a restarted server has received a late duplicate of its request, and the decision will remove it.
+    let disks = server.config.servers.iter().filter_map(|id| (view.get)(*id)).map(|node| node.disk);
+    let prepared: BTreeSet<TxnId> = disks.flat_map(|disk| disk.prepared.keys().copied()).collect();
     let (mut graph, mut locks, mut blockers) = (WaitGraph::default(), BTreeSet::new(), BTreeSet::new());
     while let Some((at, key)) = open.pop() {
         let Some(here) = table(at).filter(|_| locks.insert((at, key))) else { continue };
         for (waiter, blocker) in here.edges_of(key) {
+            if prepared.contains(&waiter) {
+                continue;
+            }
             graph.wait(waiter, blocker);
             if !blockers.insert(blocker) {
                 continue;

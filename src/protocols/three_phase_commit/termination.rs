@@ -15,7 +15,9 @@
 //! live participants have the pre-commit, so that the survivors of further crashes reach the same decision.
 //!
 //! A recovered participant may have missed a decision. It neither coordinates nor counts, unless all
-//! participants are up and all of them have crashed since their votes.
+//! participants are up and all of them have crashed since their votes. It ignores the coordinator's pre-commit:
+//! it may have reported that it has none, and the others may abort on that report while the coordinator commits
+//! on its acknowledgment.
 
 use distlab_components::commitment::{Decision, Open, Participants, Txn};
 use distlab_data::{Deserialize, Serialize};
@@ -57,6 +59,13 @@ impl Participant {
         let Some(doubt) = self.doubts.get_mut(&txn) else {
             return cx.note("pre-commit from unknown node", txn.number());
         };
+        let is_first_from_coordinator = matches!(
+            cx.disk().open.get(&txn),
+            Some(Open::Prepared { coordinator, precommitted: false, .. }) if *coordinator == from
+        );
+        if doubt.recovered && is_first_from_coordinator {
+            return cx.note("pre-commit after restart", txn.number());
+        }
         doubt.stage = Stage::Waiting; // another node is coordinating
         cx.disarm(Timer::Round(txn));
         persist_precommit(cx, txn);

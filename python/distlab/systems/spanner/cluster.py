@@ -24,6 +24,7 @@ from ...cluster.workload import YCSB, Load
 from ...cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
 from ...errors import ParameterError, ParameterTypeError
 from ...units import Duration
+from .._limits import allow_recovery, loss_of
 from ..sizes import (
     KEY_ENTRIES,
     MAX_CLIENTS,
@@ -270,6 +271,8 @@ class Spanner(Cluster):
             for name, at in self._config["zones"]
         }
         super().__init__({**states, **others}, **options)
+        # An election takes a whole lease, and one lost message can make it fail.
+        allow_recovery(self, term * (30 if loss_of(options.get("network")) else 6))
 
     def _ranges(self, placement: Mapping[str, str] | None) -> dict[str, int]:
         if placement is not None and not isinstance(placement, Mapping):

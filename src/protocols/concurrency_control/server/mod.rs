@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use distlab_components::locks::LockTable;
-use distlab_components::program::KeyAccess;
+use distlab_components::program::{KeyAccess, Reason};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Cx, Ghost, NodeId, Status};
 use timestamps::ByKey;
@@ -258,6 +258,10 @@ impl Server {
             let unanswered = self.owners.entry(txn).or_default();
             *unanswered += 1;
             if *unanswered > MAX_UNANSWERED {
+                // A client that is only slow would otherwise learn of this by retransmitting its request.
+                if self.config.retry.is_none() && self.waiting.contains_key(&txn) {
+                    cx.send(txn.client, Msg::Refused { txn, reason: Reason::Lost });
+                }
                 self.drop_owner(cx, txn);
             } else {
                 cx.send(txn.client, Msg::Probe { txn });
