@@ -45,6 +45,7 @@ from .pickling import Picklable
 from .placement import Placed, sites_by_name
 from .plan import Plan, from_core, to_core
 from .portrait import FAULT_VERBS, Verb
+from .requests import bound_request, is_named, own_protocol_errors, request_data
 from .running import LATER, PROGRAMS, Repeatable, opened
 from .scenarios import Limit, MutantScenario
 from .snapshot import ALGORITHMS, Snapshot, SnapshotAlgorithm, check_channels, check_size
@@ -328,7 +329,7 @@ class Cluster(
         self._note_faults(plan)
         plan._begin_variations(self)
         if plan.schedule is not None:
-            plan.schedule._begin(self._world)
+            plan.schedule._begin(self)
 
     def strike(self, fault: str | Mapping[str, Any]) -> Self:
         if not isinstance(fault, str | Mapping):
@@ -366,8 +367,15 @@ class Cluster(
 
     @journaled
     def call(self, node: str, call: Any) -> Op:
-        """Send a request to a node's ``on_call`` handler from outside the cluster, and return the operation."""
-        op = Op(self, self._world.call(node, call))
+        """Send a request to a node's ``on_call`` handler from outside the cluster, and return the operation.
+
+        For a built-in node, the request is a tuple of a method of the system or its client and that method's
+        arguments, without the node: ``synod.call("p0", ("propose", "a"))`` is ``synod.propose("p0", "a")``.
+        """
+        if is_named(self, node, call):
+            return bound_request(self, node, call, "call")()
+        with own_protocol_errors(self._protocol):
+            op = Op(self, self._world.call(node, call))
         if self.manual:  # in manual mode, calls are still delivered at once
             with self._annotating_violations():
                 for row in self._world.pending(False):
@@ -375,13 +383,22 @@ class Cluster(
                         self._world.deliver(row["id"])
         return op
 
+    def _request_data(self, node: str, request: Any, parameter: str) -> Any:
+        return request_data(self, node, request, parameter)
+
+    def _client_at(self, node: str) -> object | None:
+        """Return the object whose methods send the requests of a client node, or None for another node."""
+        client = getattr(self, "client", None)
+        return client(node) if client and node in getattr(self, "clients", ()) else None
+
     @journaled
     def inject(self, src: str, dst: str, message: Any) -> Self:
         """Deliver a message to ``dst`` now, as if ``src`` had sent it."""
         for end, name in (("src", src), ("dst", dst)):
             with units.called(end, "node"):
                 self._world.is_up(name)
-        number = self._world.inject(src, dst, message)
+        with own_protocol_errors(self._protocol):
+            number = self._world.inject(src, dst, message)
         if self.manual:
             with self._annotating_violations():
                 self._world.deliver(number)

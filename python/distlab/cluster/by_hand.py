@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager
 from difflib import get_close_matches
-from typing import TYPE_CHECKING, Any, Self, cast
+from typing import TYPE_CHECKING, Any, ClassVar, Self, cast
 
 from .. import units
 from .._aliases import aliases
@@ -16,6 +16,7 @@ from .journal import Journal, journaled
 
 if TYPE_CHECKING:
     from .._core import World
+from .requests import own_protocol_errors
 
 __all__ = ["ByHand"]
 
@@ -27,6 +28,7 @@ class ByHand(Journal):
     """Lists a cluster's pending events, and triggers them in any order."""
 
     _world: World
+    _protocol: ClassVar[str]
 
     def _known(self, name: str) -> str:
         raise TypeError("only a Cluster has nodes")  # pragma: no cover
@@ -141,7 +143,7 @@ class ByHand(Journal):
     @journaled
     def fire(self, node: str, timer: Any) -> Self:
         """Fire a node's timer now, whether or not it was set."""
-        with self._annotating_violations():
+        with self._annotating_violations(), own_protocol_errors(self._protocol):
             self._world.fire(node, timer)
         return self
 
@@ -156,14 +158,14 @@ class ByHand(Journal):
         >>> raft.run_for("0.1s").leader
         'b'
         """
-        with self._annotating_violations():
+        with self._annotating_violations(), own_protocol_errors(self._protocol):
             self._world.arm(node, timer, after)
         return self
 
     @journaled
     def disarm(self, node: str, timer: Any) -> Self:
         """Cancel a node's timer."""
-        with self._annotating_violations():
+        with self._annotating_violations(), own_protocol_errors(self._protocol):
             self._world.disarm(node, timer)
         return self
 
@@ -201,7 +203,7 @@ class ByHand(Journal):
         >>> raft.run(until="2s").edit("n0", **old).excerpt("n0", {"state": True, "disk": True}) == old
         True
         """
-        with self._annotating_violations():
+        with self._annotating_violations(), own_protocol_errors(self._protocol):
             self._world.edit(node, state, disk)
         return self
 

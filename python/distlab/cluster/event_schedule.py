@@ -6,12 +6,17 @@ import ast
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Any
+from functools import partial
+from typing import TYPE_CHECKING, Any
 
 from .. import units
-from .._core import World, nanoseconds
+from .._core import nanoseconds
 from .._saved import Savable
 from ..errors import ParameterError, ParameterTypeError
+from .requests import request_data
+
+if TYPE_CHECKING:
+    from .base import Cluster
 
 __all__ = ["EventSchedule"]
 
@@ -106,9 +111,13 @@ class EventSchedule(Savable):
         delays = self.delays and tuple(map(_ns, self.delays))
         return dict.fromkeys(self.controls, True) | {"lossy": self.lossy, "delays": delays}
 
-    def _begin(self, world: World) -> None:
-        end = (self.until, {"end": {"drawn": list(self.drawn)}})
-        world.begin_schedule(self._control(), [(_ns(at), step) for at, step in (*self.steps, end)])
+    def _begin(self, cluster: Cluster) -> None:
+        end: Step = (self.until, {"end": {"drawn": list(self.drawn)}})
+        steps = []
+        for at, step in (*self.steps, end):
+            node = step["call"]["node"] if "call" in step else ""
+            steps.append((_ns(at), _with_call(step, partial(request_data, cluster, node, parameter="call"))))
+        cluster._world.begin_schedule(self._control(), steps)
 
     def _options(self) -> dict[str, Any]:
         """Return the arguments other than the steps that differ from their defaults."""

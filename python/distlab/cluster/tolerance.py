@@ -91,8 +91,9 @@ class Tolerance(Savable):
         retransmit, on a network with ``loss``. Some request must succeed in either case.
     requests : list, or mapping of str to list
         Further requests that are sent at random during the faults, as for :meth:`Cluster.call`, such as proposals or
-        changes of membership. A list is for all nodes with ``on_call``, and a mapping names the nodes. Those of a kind
-        that the workload does not have are left out of the consistency check.
+        changes of membership. A list is for all nodes with ``on_call``, or all built-in nodes that accept the request;
+        a mapping names the nodes. Those of a kind that the workload does not have are left out of the consistency
+        check.
     variations : bool or sequence of str
         For :class:`Hosts`, the behaviour of real machines from which each run of a swarm draws some:
         ``"split_streams"``, ``"short_writes"``, ``"loop_lag"``, ``"thread_switches"`` and ``"failed_lookups"``. True

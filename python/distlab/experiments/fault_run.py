@@ -247,7 +247,7 @@ def _run(
     if not vars(cluster.tolerance).get("always_responds", True):
         run.allow_unanswered()
     if schedule is not None:
-        schedule._begin(world)
+        schedule._begin(cluster)
     if adversary is not None:
         if not has_independent_requests(cluster):
             adversary = {**adversary, "control": {**adversary["control"], "requests": False}}

@@ -12,6 +12,7 @@ from ..cluster.event_schedule import EventSchedule
 from ..cluster.faults import Hazard
 from ..cluster.network import Exponential
 from ..cluster.plan import Plan
+from ..cluster.requests import accepting_nodes, request_data
 from ..cluster.tolerance import CLOCKS, CRASHES, LOSSES
 from ..errors import ParameterError
 from .random_plans import MILD, draw, known_names, random_plan, random_variations, tolerated
@@ -165,7 +166,10 @@ def own_requests(cluster: Cluster) -> list[tuple[str, Any]]:
     """Return the fault model's own requests, each with a node that may get it."""
     requests = vars(cluster.tolerance).get("requests", ())
     if isinstance(requests, Mapping):
-        return [(cluster._known(node), call) for node, calls in requests.items() for call in calls]
+        pairs = [(cluster._known(node), call) for node, calls in requests.items() for call in calls]
+        return [(node, request_data(cluster, node, call, f"tolerance.requests[{node!r}]")) for node, call in pairs]
+    if requests and cluster._protocol and not cluster._callable_nodes():
+        return accepting_nodes(cluster, requests, "tolerance.requests")
     if requests and not cluster._callable_nodes():
         allowed = "a mapping of nodes to their requests, since no node of this cluster defines on_call"
         raise ParameterError("tolerance.requests", requests, allowed)

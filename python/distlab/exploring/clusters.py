@@ -79,7 +79,7 @@ def _calls(cluster: Explorable, calls: Any) -> Iterable[tuple[str, list[Any]]]:
     for node, requests in calls.items():
         if not isinstance(requests, list | tuple):
             raise ParameterTypeError(f"calls[{node!r}]", requests, "a list of calls")
-        yield cluster._known(node), list(requests)
+        yield cluster._known(node), [cluster._request_data(node, call, f"calls[{node!r}]") for call in requests]
 
 
 def replay(

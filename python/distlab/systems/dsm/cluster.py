@@ -316,6 +316,9 @@ class Dsm(Cluster):
         with preferring(self._programs), super()._annotating_violations():
             yield
 
+    def _client_at(self, node: str) -> DsmMachine:
+        return self.machine(node)
+
     def _call_now(self, node: str, call: Any) -> None:
         """Execute a call on one machine immediately, in no simulated time."""
         call_now(self, [(node, {"shared_memory": call})])
