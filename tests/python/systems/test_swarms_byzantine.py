@@ -3,40 +3,8 @@
 import pytest
 
 import distlab as dl
-from support.drawn_options import Draw, survives
-
-
-def pbft(seed):
-    draw = Draw(seed)
-    nodes = draw.of(1, 2, 3, 4, 4, 5, 6, 7)
-    quorum = draw.of(None, None, None, nodes)
-    return dl.Pbft(
-        nodes,
-        machine=draw.of("kv", "kv", "counter", "lock", "queue", "list"),
-        quorum=quorum,
-        timeout=draw.of("500ms", "100ms", "2s"),
-        retry=draw.of("250ms", ("20ms", "100ms"), "1s"),
-        checkpoint=draw.of(20, 1, 3, 1000),
-        two_faced=draw.of(False, False, False, nodes >= 4 and quorum is None),
-        seed=seed,
-        **draw.environment(),
-    )
-
-
-def generals(seed):
-    draw = Draw(seed)
-    rounds, signed = draw.of(0, 1, 1, 2), draw.of(False, True)
-    return dl.Generals(
-        max(rounds + 2, 0 if signed else 3 * rounds + 1) + draw.of(0, 1, 2),
-        rounds=rounds,
-        order=draw.of(None, "attack", "retreat"),
-        traitors=draw.of(None, None, 0),
-        lie=draw.of("any", "flip", "split"),
-        signed=signed,
-        wait=draw.of("1s", "10s"),
-        seed=seed,
-        **draw.environment(disk=False, loss=False),
-    )
+from support.drawn_options import survives
+from support.drawn_systems import generals, pbft
 
 
 @pytest.mark.thorough

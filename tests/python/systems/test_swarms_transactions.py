@@ -3,82 +3,8 @@
 import pytest
 
 import distlab as dl
-from support.drawn_options import Draw, survives
-
-
-def transactions(seed):
-    draw = Draw(seed)
-    retry = draw.of(("50ms", "100ms"), "20ms", "300ms", None)
-    return dl.Transactions(
-        draw.of(1, 2, 3, 5),
-        control=draw.of("occ", "timestamp", "2pl", "2pl", "2pl", "none"),
-        policy=draw.of("validator", "all", "minimum"),
-        batch=draw.of(0, 0, "2ms", "30ms"),
-        deadlock=draw.of("detect", "wound_wait", "wait_die", "timeout"),
-        victim=draw.of("youngest", "fewest_locks"),
-        lock_timeout=draw.of(("50ms", "100ms"), "200ms", ("100ms", "1s")),
-        placement=draw.of(None, {"k0": "n0", "k1": "n0"}),
-        attempts=draw.of(1, 3, None),
-        backoff=draw.of(("1ms", "10ms"), "5ms", ("0ms", "100ms")),
-        retry=retry,
-        seed=seed,
-        **draw.environment(loss=retry is not None),
-    )
-
-
-def two_phase_commit(seed):
-    draw = Draw(seed)
-    retry = draw.of("500ms", "20ms", None)
-    return dl.TwoPhaseCommit(
-        draw.of(1, 2, 3, 6),
-        presumed_abort=draw.of(False, True),
-        acks=draw.of(False, True),
-        cooperative=draw.of(False, True),
-        vote_timeout=draw.of("100ms", "60ms", ("50ms", "500ms")),
-        prepare_timeout=draw.of("200ms", "60ms", "1s"),
-        decision_timeout=draw.of("100ms", "10ms", ("5ms", "500ms")),
-        ack_timeout=draw.of("100ms", "10ms"),
-        retry=retry,
-        no_probability=draw.of(0, 0, 0.2),
-        seed=seed,
-        **draw.environment(loss=retry is not None),
-    )
-
-
-def three_phase_commit(seed):
-    """Draw a cluster without the unsafe `abort_on_missing_ack`, and with the bounded latency that 3PC assumes."""
-    draw = Draw(seed)
-    return dl.ThreePhaseCommit(
-        draw.of(1, 2, 3, 6),
-        acks=draw.of(False, True),
-        retry=draw.of("500ms", "20ms", None),
-        no_probability=draw.of(0, 0, 0.2),
-        seed=seed,
-        **draw.environment(loss=False, latency=draw.of("1ms", ("0.5ms", "1.5ms"), ("0.1ms", "20ms"))),
-    )
-
-
-def spanner(seed):
-    draw = Draw(seed)
-    clocks = draw.of(
-        {}, {"epsilon": "0.1ms"}, {"epsilon": "30ms", "skewed": "all"}, {"skewed": "none"}, {"truetime": {}}
-    )
-    groups = draw.of(1, 2, 3)
-    return dl.Spanner(
-        groups,
-        replicas=draw.of(1, 2, 3, 3, 5),
-        zones=draw.of(None, None, 1, 2, 3),
-        home=draw.of(None, "z0"),
-        placement=draw.of(None, {"": "g0", "k2": f"g{groups - 1}"}),
-        lease=draw.of("10s", "1s", "300ms"),
-        heartbeat=draw.of(None, "100ms"),
-        keep=draw.of("1h", "2s"),
-        promise=draw.of("8s", "200ms", None),
-        attempts=draw.of(None, None, 1, 3),
-        seed=seed,
-        **clocks,
-        **draw.environment(),
-    )
+from support.drawn_options import survives
+from support.drawn_systems import spanner, three_phase_commit, transactions, two_phase_commit
 
 
 @pytest.mark.parametrize(

@@ -7,55 +7,9 @@ import pytest
 
 import distlab as dl
 from distlab.systems.load_balancer.settings import POLICIES
-from support.drawn_options import Draw, survives
+from support.drawn_options import survives
+from support.drawn_systems import drawn_pool, shortest
 from support.tiers import scaled
-
-
-def shortest(request, servers):
-    return min(servers, key=lambda name: (servers[name].outstanding, request.rng.random()))
-
-
-def drawn_pool(seed):
-    """Return a pool with options, and changes of its servers, that are drawn from the seed."""
-    draw = Draw(seed)
-    count, policy, timeout = draw.of(1, 2, 3, 7), draw.of(*POLICIES, shortest), draw.of(None, "100ms", "1s")
-    discipline = draw.of("fifo", "lifo", "processor-sharing")
-    options = {
-        "two-choices": {"choices": draw.of(1, min(2, count), count)},
-        "peak-ewma": {"decay": draw.of(None, "50ms")},
-        "hash": {"bound": draw.of(None, 1, 1.25)},
-        "queue": {"backlog": draw.of(None, 0, 5)},
-    }.get(policy, {})
-    if policy != "queue":
-        options["weights"] = draw.of(None, {"s0": 5}, {"s0": 0.25})
-    if policy != "queue" and options.get("bound", 1):
-        options["slow_start"] = draw.of(None, "1s")
-        options["report_every"] = None if policy in ("random", "round-robin") else draw.of(None, "100ms")
-    retries = (dl.Retry("1ms", tries=3), dl.Retry("20ms", factor=2, jitter=0.5, budget=10), dl.Retry(hedge="5ms"))
-    pool = dl.LoadBalancer(
-        count,
-        work=draw.of("2ms", 0, dl.Exponential("3ms"), dl.LogNormal("1ms", 1.5)),
-        workers=draw.of(1, 3),
-        discipline=discipline,
-        capacity=draw.of(None, 1, 4),
-        policy=policy,
-        balancers=draw.of(1, 3),
-        timeout=None if timeout is None else draw.of("200ms", timeout),
-        retry=draw.of(None, *retries),
-        fanout=draw.of(1, 1, min(2, count), count),
-        cache=draw.of(None, 5),
-        errors=draw.of(None, None, {"s0": 0.1}),
-        health_check=draw.of(None, "200ms"),
-        ejection=draw.of(None, dl.OutlierEjection(2, "200ms")),
-        breaker=draw.of(None, dl.CircuitBreaker(3, "200ms")),
-        drop_expired=timeout is not None and discipline != "processor-sharing" and draw.of(False, True, "5ms"),
-        seed=seed,
-        **options,
-        **draw.environment(),
-    )
-    if draw.of(False, True):
-        pool.at("0.5s").add_server().at("1s").drain("s0")
-    return pool
 
 
 @pytest.mark.filterwarnings("ignore:without timeout=, a request is sent again:RuntimeWarning")

@@ -1,0 +1,63 @@
+"""Every built-in system, with drawn options, under the strategies ``late`` and ``triggered``.
+
+Each pair gets 3 runs, or 50 with ``DISTLAB_TESTS=all``. The full campaign takes about 45 minutes of CPU time::
+
+    DISTLAB_CAMPAIGN_RUNS=2000 .venv/bin/pytest tests/python/systems/test_campaign.py -rP
+
+``DISTLAB_CAMPAIGN_SEED`` sets the first seed, and ``-k Gfs`` selects a system.
+"""
+
+import inspect
+import os
+
+import pytest
+
+import distlab as dl
+from distlab.experiments.evidence import Evidence
+from support.drawn_systems import SYSTEMS
+from support.tiers import scaled
+
+RUNS = int(os.environ.get("DISTLAB_CAMPAIGN_RUNS", scaled(3, 50)))
+FIRST_SEED = int(os.environ.get("DISTLAB_CAMPAIGN_SEED", "0"))
+
+REFUSED = [("Generals", "late"), ("Generals", "triggered"), ("ThreePhaseCommit", "late")]
+"""Both systems assume bounded delays, and the only faults of the generals are their traitors."""
+
+PAIRS = [(name, strategy) for name in SYSTEMS for strategy in ("late", "triggered") if (name, strategy) not in REFUSED]
+
+
+def run_of(name, strategy, seed):
+    """Return a swarm of one run, or None if the drawn options exclude the strategy, as a single node may."""
+    make, until, check = SYSTEMS[name]
+    try:
+        return dl.swarm(make, 1, seed=seed, until=until, check=check, strategies=[strategy])
+    except dl.ParameterError as error:
+        if error.parameter != "strategies":
+            raise
+        return None
+
+
+@pytest.mark.filterwarnings("ignore:the swarm is vacuous")  # the evidence of all runs together is checked
+@pytest.mark.filterwarnings("ignore:without timeout=, a request is sent again:RuntimeWarning")
+@pytest.mark.parametrize(("name", "strategy"), PAIRS)
+def test_a_system_survives_a_strategy(name, strategy):
+    runs, evidence = 0, Evidence()
+    for seed in range(FIRST_SEED, FIRST_SEED + 20 * RUNS):
+        if (found := run_of(name, strategy, seed)) is not None:
+            assert found.ok, f"seed {seed}: {(found.failures + found.unknown)[0]}"
+            runs, evidence = runs + 1, evidence + found.evidence
+        if runs == RUNS:
+            break
+    print(f"{name}, {strategy}: {runs} runs, {evidence}")
+    assert runs == RUNS and evidence.faults and evidence.events
+    assert evidence.successes >= runs or getattr(dl, name).tolerance.load is None
+
+
+@pytest.mark.parametrize(("name", "strategy"), REFUSED)
+def test_a_fault_model_excludes_the_strategies_that_are_left_out(name, strategy):
+    assert all(run_of(name, strategy, seed) is None for seed in range(10))
+
+
+def test_the_campaign_has_every_built_in_system():
+    classes = [value for name in dl.__all__ if inspect.isclass(value := getattr(dl, name))]
+    assert {cls.__name__ for cls in classes if issubclass(cls, dl.Cluster) and cls._protocol} == set(SYSTEMS)
