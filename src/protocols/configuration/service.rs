@@ -197,7 +197,10 @@ impl Service {
         self.detector.end(from, earlier.incarnation);
         self.detector.acquit(from);
         cx.lift(&DETECTOR, |cx| self.detector.watch(cx, from));
-        self.unheard.remove(&from);
+        // The request of a serving member may be a late one, which it will not repeat if the response is lost.
+        if !cx.disk().register.decided.serving.contains(&member) {
+            self.unheard.remove(&from);
+        }
         self.set_removed(cx, cx.disk().left_out.iter().filter(|it| it.node != from).copied().collect());
         if self.can_decide() && cx.disk().register.decided.members().any(|it| it == member) {
             return self.announce_to(cx, from); // it missed the announcement

@@ -692,7 +692,12 @@ def changing_dynamo(seed):
 
 def growing(make):
     """Return a function like ``make``, in a third of whose clusters a server joins during the faults."""
-    return lambda seed: make(seed).join("new") if Draw(f"changes {seed}").of(False, False, True) else make(seed)
+
+    def grow(seed):
+        cluster = checkable(make(seed))
+        return cluster.join("new") if Draw(f"changes {seed}").of(False, False, True) else cluster
+
+    return grow
 
 
 def delayed_dsm(seed):
@@ -727,8 +732,8 @@ SYSTEMS = {
     "MapReduce": System(drawn_map_reduce, "5s", own_jobs_are_right),
     "MutualExclusion": System(mutual_exclusion, "2s"),
     "Ntp": System(ntp, "10s"),
-    "Paxos": System(paxos, "3s"),
-    "Pbft": System(pbft, "2s"),
+    "Paxos": System(lambda seed: checkable(paxos(seed)), "3s"),
+    "Pbft": System(lambda seed: checkable(pbft(seed)), "2s"),
     "PrimaryBackup": System(growing(primary_backup), "3s"),
     "Raft": System(changing_raft, "3s"),
     "Rpc": System(rpc, "2s"),

@@ -41,14 +41,15 @@ def run_of(name, strategy, seed):
 @pytest.mark.filterwarnings("ignore:without timeout=, a request is sent again:RuntimeWarning")
 @pytest.mark.parametrize(("name", "strategy"), PAIRS)
 def test_a_system_survives_a_strategy(name, strategy):
-    runs, evidence = 0, Evidence()
+    runs, unknown, evidence = 0, 0, Evidence()
     for seed in range(FIRST_SEED, FIRST_SEED + 20 * RUNS):
         if (found := run_of(name, strategy, seed)) is not None:
-            assert found.ok, f"seed {seed}: {(found.failures + found.unknown)[0]}"
-            runs, evidence = runs + 1, evidence + found.evidence
+            assert not found.failures, f"seed {seed}: {found.failures[0]}"
+            runs, unknown, evidence = runs + 1, unknown + len(found.unknown), evidence + found.evidence
         if runs == RUNS:
             break
-    print(f"{name}, {strategy}: {runs} runs, {evidence}")
+    print(f"{name}, {strategy}: {runs} runs, {unknown} unknown, {evidence}")
+    assert unknown <= runs // 200  # the consistency checker gives up on a few histories
     assert runs == RUNS and evidence.faults and evidence.events
     assert evidence.successes >= runs or getattr(dl, name).tolerance.load is None
 
@@ -61,3 +62,16 @@ def test_a_fault_model_excludes_the_strategies_that_are_left_out(name, strategy)
 def test_the_campaign_has_every_built_in_system():
     classes = [value for name in dl.__all__ if inspect.isclass(value := getattr(dl, name))]
     assert {cls.__name__ for cls in classes if issubclass(cls, dl.Cluster) and cls._protocol} == set(SYSTEMS)
+
+
+@pytest.mark.parametrize(
+    ("name", "strategy", "seed"),
+    [
+        pytest.param("Dynamo", "triggered", 250_641, id="all final reads of a key fail in one round"),
+        pytest.param("MapReduce", "triggered", 150_112, id="the last reply waits for the disk"),
+        pytest.param("Spanner", "late", 202, id="elections fail for a minute on a lossy network"),
+        pytest.param("Pbft", "late", 102, id="long timeouts with a quorum of all", marks=pytest.mark.thorough),
+    ],
+)
+def test_the_checks_wait_for_a_slow_recovery(name, strategy, seed):
+    assert run_of(name, strategy, seed).ok

@@ -212,3 +212,10 @@ def test_recovery_deadlines_follow_the_timeouts():
     assert dl.endure(spanner, [(2, {"crash": {"node": spanner.leader("g0")}})], until="3s").now > 100
     assert dl.Spanner(network=dl.Network(loss=0.05)).tolerance.heals == 300
     assert dl.Pbft(4, quorum=4, timeout="2s").tolerance.heals == 2_400
+
+
+def test_a_late_join_request_does_not_stop_the_retransmission_of_a_configuration():
+    chain = dl.Chain(2).run_for("1s").crash("n1").recover("n1").run_for("1s")
+    chain.cut("cfg", "n1", oneway=True).join("n2").run_for("50ms")
+    chain.inject("n1", "cfg", {"chain": {"service": {"join": {"incarnation": 2, "since": 1}}}})
+    assert chain.run_for("10ms").heal().run_for("5s").status("n2")["role"] == "tail"

@@ -17,8 +17,8 @@ def read_until_settled(shop: Dynamo, keys: list[str], pause: float) -> float:
     """Make all clients read all keys in rounds of ``pause`` seconds. Return the start time of the second round.
 
     The first round repairs the replicas, so the reads of the second must agree. But a read or its repair can be lost
-    or time out even after all faults are repaired. Keys whose reads differ are therefore read again, until two rounds
-    in a row were undisturbed.
+    or time out even after all faults are repaired. Keys whose reads differ or fail are therefore read again, until two
+    rounds in a row were undisturbed.
     """
     clients, since, calm_rounds = [shop.client(name) for name in shop.clients], shop.now, 0
     for number in range(MAX_ROUNDS):
@@ -30,7 +30,7 @@ def read_until_settled(shop: Dynamo, keys: list[str], pause: float) -> float:
             since = shop.now
             continue
         results = [[(it.status, sorted(map(repr, it.values))) for it in own] for own in zip(*reads, strict=True)]
-        keys = [key for key, own in zip(keys, results, strict=False) if any(it != own[0] for it in own)]
+        keys = [key for key, own in zip(keys, results, strict=False) if any(it != ("ok", own[0][1]) for it in own)]
         if not keys or calm_rounds >= 2:
             break
     return since

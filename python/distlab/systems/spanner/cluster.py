@@ -235,12 +235,7 @@ class Spanner(Cluster):
         first = None if home is None else places.index(units.choice(home, "home", places))
         layout, by_zone = _layout(len(self._groups), copies, places, nodes, servers, first)
         self._servers = [name for names in by_zone.values() for name in names]
-        term = units.positive(lease, "lease")
-        if term < 2:
-            raise ParameterError("lease", lease, "2 ns or more, so that the heartbeat interval can be shorter")
-        beat = min(50_000_000, term // 4 or 1) if heartbeat is None else units.positive(heartbeat, "heartbeat")
-        if beat >= term:
-            raise ParameterError("heartbeat", heartbeat, f"less than the lease, which is {units.seconds(term):g} s")
+        term, beat = _lease_and_heartbeat(lease, heartbeat)
         self._config: dict[str, Any] = {
             "groups": layout,
             "ranges": self._ranges(placement),
@@ -720,3 +715,14 @@ def _layout(
         return own[(group * per_zone + replica // len(zones)) % len(own)]
 
     return [[place(group, replica) for replica in range(replicas)] for group in range(groups)], by_zone
+
+
+def _lease_and_heartbeat(lease: Duration, heartbeat: Duration | None) -> tuple[int, int]:
+    """Validate the lease and the heartbeat interval, and return them in nanoseconds."""
+    term = units.positive(lease, "lease")
+    if term < 2:
+        raise ParameterError("lease", lease, "2 ns or more, so that the heartbeat interval can be shorter")
+    beat = min(50_000_000, term // 4 or 1) if heartbeat is None else units.positive(heartbeat, "heartbeat")
+    if beat >= term:
+        raise ParameterError("heartbeat", heartbeat, f"less than the lease, which is {units.seconds(term):g} s")
+    return term, beat
