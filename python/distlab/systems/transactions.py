@@ -29,6 +29,7 @@ from ..cluster.workload_options import Clients, WorkloadOptions, workload_method
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from ..errors.vacuous import warn_at_caller
 from ..units import Duration
+from ._limits import allow_recovery
 from ._timestamp_order import Footprint, checked_timestamps, in_timestamp_order, parts_by_server
 from .sizes import KEY_ENTRIES, check_placement, check_width, client_names, limited_names, new_clients
 
@@ -306,6 +307,7 @@ class Transactions(Cluster):
             self.tolerance = without_retries(self.tolerance)
         if tries != 1:
             self.tolerance = replace(self.tolerance, heals="5min")  # a backlog drains slowly, between backoffs
+            allow_recovery(self, 7 * 2**12 * self._config["backoff"]["max"])  # a backoff doubles up to 12 times
 
     # -- nodes ----------------------------------------------------------------------------------------
 

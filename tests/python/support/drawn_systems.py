@@ -440,7 +440,8 @@ def drawn_dsm(seed):
 
 
 def programs_have_ended(dsm):
-    assert all(run.status == "ok" for run in dsm.runs), dsm.runs
+    # A fault run waits only for the requests that follow the repair.
+    assert dsm.run_until(lambda: all(run.status == "ok" for run in dsm.runs)), dsm.runs
 
 
 def swim(seed):

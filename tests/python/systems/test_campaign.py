@@ -69,6 +69,9 @@ def test_the_campaign_has_every_built_in_system():
     [
         pytest.param("Dynamo", "triggered", 250_641, id="all final reads of a key fail in one round"),
         pytest.param("MapReduce", "triggered", 150_112, id="the last reply waits for the disk"),
+        pytest.param("MapReduce", "triggered", 350_754, id="the run ends during an election"),
+        pytest.param("Transactions", "triggered", 250_089, id="a backoff of more than five minutes"),
+        pytest.param("Dsm", "late", 301_874, id="a program outlasts the workload"),
         pytest.param("Spanner", "late", 202, id="elections fail for a minute on a lossy network"),
         pytest.param("Pbft", "late", 102, id="long timeouts with a quorum of all", marks=pytest.mark.thorough),
     ],

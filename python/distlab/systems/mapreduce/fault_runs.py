@@ -70,6 +70,7 @@ def _is_lost_with_coordinator(mr: MapReduce, job: JobOp) -> bool:
 
 
 def _check_output(mr: MapReduce, job: JobOp, folder: str) -> None:
+    mr.run_until(lambda: mr.master is not None, mr.tolerance.heals)  # a lossy network keeps causing elections
     output = job.output or []
     found, expected = sorted(pair for part in output for pair in part), sorted(Counter(" ".join(TEXTS).split()).items())
     if found != expected:
