@@ -153,10 +153,19 @@ impl Host {
                 self.listens = ListenMode::No;
             }
             self.with(socket, |connection, at| connection.accept(cx, at, &segment));
+        } else if kind == Kind::Syn && self.is_accepting() {
+            // The handshake in progress may stem from an old duplicate, so let the peer retransmit.
+            cx.note("backlog full", 0);
         } else if !kind.is_reset() {
             refuse(cx, socket, kind, &segment);
         }
         socket
+    }
+
+    /// Returns `true` if the handshake of the most recently accepted connection is incomplete.
+    fn is_accepting(&self) -> bool {
+        let connection = self.accepted.and_then(|socket| self.connection(socket));
+        connection.is_some_and(|connection| connection.state == State::SynReceived)
     }
 
     /// Sends the connection's pending ACK, if no segment has carried it.

@@ -78,3 +78,8 @@ def test_the_campaign_has_every_built_in_system():
 )
 def test_the_checks_wait_for_a_slow_recovery(name, strategy, seed):
     assert run_of(name, strategy, seed).ok
+
+
+def test_an_old_duplicate_of_a_syn_does_not_make_a_listener_refuse_a_connection():
+    found = run_of("Tcp", "late", 400_523)
+    assert found.ok and found.coverage["backlog full"]
