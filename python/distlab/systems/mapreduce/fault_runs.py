@@ -69,8 +69,14 @@ def _is_lost_with_coordinator(mr: MapReduce, job: JobOp) -> bool:
     return job.reason == "forgotten" and mr._setup["checkpoint"] is None
 
 
+def _is_input_located(mr: MapReduce, folder: str) -> bool:
+    """Return whether a master knows where a job's input is. A lossy network causes elections even after the repair."""
+    paths = (f"{folder.partition('.')[0]}/{number}" for number in range(len(TEXTS)))
+    return mr.master is not None and all(chunk.replicas for path in paths for chunk in mr.chunks(path))
+
+
 def _check_output(mr: MapReduce, job: JobOp, folder: str) -> None:
-    mr.run_until(lambda: mr.master is not None, mr.tolerance.heals)  # a lossy network keeps causing elections
+    mr.run_until(lambda: _is_input_located(mr, folder), mr.tolerance.heals)
     output = job.output or []
     found, expected = sorted(pair for part in output for pair in part), sorted(Counter(" ".join(TEXTS).split()).items())
     if found != expected:
