@@ -55,6 +55,8 @@ def check_jobs(mr: MapReduce) -> None:
         if not saved.get("planned"):
             continue
         job, folder = JobOp(mr, number), saved["folder"]
+        if job.status == "pending":  # the coordinator is idle, but its last reply may still wait for the disk
+            mr.run_until(job, mr.tolerance.heals)
         if job.status == "ok":
             _check_output(mr, job, folder)
         elif folder.endswith(".last") or not _is_lost_with_coordinator(mr, job):
@@ -64,10 +66,17 @@ def check_jobs(mr: MapReduce) -> None:
 
 def _is_lost_with_coordinator(mr: MapReduce, job: JobOp) -> bool:
     """Return True if a crash of the coordinator explains why a job has not succeeded."""
-    return job.status == "pending" or (job.reason == "forgotten" and mr._setup["checkpoint"] is None)
+    return job.reason == "forgotten" and mr._setup["checkpoint"] is None
+
+
+def _is_input_located(mr: MapReduce, folder: str) -> bool:
+    """Return whether a master knows where a job's input is. A lossy network causes elections even after the repair."""
+    paths = (f"{folder.partition('.')[0]}/{number}" for number in range(len(TEXTS)))
+    return mr.master is not None and all(chunk.replicas for path in paths for chunk in mr.chunks(path))
 
 
 def _check_output(mr: MapReduce, job: JobOp, folder: str) -> None:
+    mr.run_until(lambda: _is_input_located(mr, folder), mr.tolerance.heals)
     output = job.output or []
     found, expected = sorted(pair for part in output for pair in part), sorted(Counter(" ".join(TEXTS).split()).items())
     if found != expected:

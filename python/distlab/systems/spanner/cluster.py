@@ -24,6 +24,7 @@ from ...cluster.workload import YCSB, Load
 from ...cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
 from ...errors import ParameterError, ParameterTypeError
 from ...units import Duration
+from .._limits import allow_recovery, loss_of
 from ..sizes import (
     KEY_ENTRIES,
     MAX_CLIENTS,
@@ -234,12 +235,7 @@ class Spanner(Cluster):
         first = None if home is None else places.index(units.choice(home, "home", places))
         layout, by_zone = _layout(len(self._groups), copies, places, nodes, servers, first)
         self._servers = [name for names in by_zone.values() for name in names]
-        term = units.positive(lease, "lease")
-        if term < 2:
-            raise ParameterError("lease", lease, "2 ns or more, so that the heartbeat interval can be shorter")
-        beat = min(50_000_000, term // 4 or 1) if heartbeat is None else units.positive(heartbeat, "heartbeat")
-        if beat >= term:
-            raise ParameterError("heartbeat", heartbeat, f"less than the lease, which is {units.seconds(term):g} s")
+        term, beat = _lease_and_heartbeat(lease, heartbeat)
         self._config: dict[str, Any] = {
             "groups": layout,
             "ranges": self._ranges(placement),
@@ -270,6 +266,8 @@ class Spanner(Cluster):
             for name, at in self._config["zones"]
         }
         super().__init__({**states, **others}, **options)
+        # An election takes a whole lease, and one lost message can make it fail.
+        allow_recovery(self, term * (30 if loss_of(options.get("network")) else 6))
 
     def _ranges(self, placement: Mapping[str, str] | None) -> dict[str, int]:
         if placement is not None and not isinstance(placement, Mapping):
@@ -717,3 +715,14 @@ def _layout(
         return own[(group * per_zone + replica // len(zones)) % len(own)]
 
     return [[place(group, replica) for replica in range(replicas)] for group in range(groups)], by_zone
+
+
+def _lease_and_heartbeat(lease: Duration, heartbeat: Duration | None) -> tuple[int, int]:
+    """Validate the lease and the heartbeat interval, and return them in nanoseconds."""
+    term = units.positive(lease, "lease")
+    if term < 2:
+        raise ParameterError("lease", lease, "2 ns or more, so that the heartbeat interval can be shorter")
+    beat = min(50_000_000, term // 4 or 1) if heartbeat is None else units.positive(heartbeat, "heartbeat")
+    if beat >= term:
+        raise ParameterError("heartbeat", heartbeat, f"less than the lease, which is {units.seconds(term):g} s")
+    return term, beat
