@@ -87,6 +87,7 @@ def test_the_index_lists_every_notebook_with_a_question():
 
 
 @pytest.mark.parametrize("path", [it if it in QUICK else slow(it) for it in NOTEBOOKS], ids=lambda path: path.stem)
+@pytest.mark.filterwarnings("ignore:Proactor event loop does not implement:RuntimeWarning")  # pyzmq on Windows
 def test_notebook_runs(path):
     if path.stem == "25_real_servers":
         require("etcd", "redis-server", modules=["redis"])

@@ -23,11 +23,15 @@ SUPPORTED = {
 NEEDED_BY = {
     "tests/python/live": "live clusters",
     "docs/guide/live-clusters.md": "live clusters",
+    "distlab.cluster.going_live.GoingLive.live": "live clusters",
+    "docs/guide/programs-in-any-language.md": "processes",
+    "distlab.processes.cluster.Processes": "processes",
     "tests/python/processes": "processes",
     "tests/python/cli/test_cases.py": "processes",
     "tests/python/cli/test_runs.py": "processes",
     "tests/python/cli/test_run_command.py": "the tracer",
     "tests/python/hosts/commands": "the tracer",
+    "distlab.experiments.commands.run_command": "the tracer",
     "tests/python/servers": "the tracer",
 }
 """The folders, files and doctests that need a feature. Folders and files are not even imported without it."""
