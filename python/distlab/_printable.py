@@ -41,9 +41,9 @@ def _quoted_for_cmd(word: str) -> str:
     if re.fullmatch(r"[\w+=:./\\-]+", word):
         return word
     word = printable(word).replace("\n", r"\n")  # cmd.exe has no way to write a control character
-    # %NAME% is expanded even within quotes, where ^ escapes nothing.
+    # %NAME% is expanded even within quotes, but %"NAME"% names no variable.
     parts = word.split("%") if word.count("%") > 1 else [word]
-    return "^%".join('"' + re.sub(r'(\\+)(?="|$)', r"\1\1", part).replace('"', '""') + '"' for part in parts)
+    return "%".join('"' + re.sub(r'(\\+)(?="|$)', r"\1\1", part).replace('"', '""') + '"' for part in parts)
 
 
 def _escaped(character: str) -> str:

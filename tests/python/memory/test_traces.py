@@ -18,6 +18,7 @@ import pytest
 
 import distlab as dl
 from distlab.memory import MemoryTrace, RequestTrace, generators
+from support.platforms import WINDOWS
 from support.system import peak_memory_kb
 from support.tiers import slow
 
@@ -213,7 +214,7 @@ def test_unreadable_file_raises_the_os_error(tmp_path: Path) -> None:
     with pytest.raises(FileNotFoundError) as caught:
         dl.memory.read_lackey(missing)
     assert os.fspath(caught.value.filename) == str(missing) and caught.value.errno == 2
-    with pytest.raises(IsADirectoryError):
+    with pytest.raises(PermissionError if WINDOWS else IsADirectoryError):
         dl.memory.read_lackey(tmp_path)
     with pytest.raises(OSError, match="No such file"):
         MemoryTrace([1]).save(tmp_path / "no" / "where")

@@ -49,6 +49,7 @@ for code, interrupts in json.load(sys.stdin):
         os._exit(0)
     if status := os.waitpid(child, 0)[1]:
         print(json.dumps(f"killed with status {status}"), flush=True)
+os._exit(0)  # after a KeyboardInterrupt in eval, Python would exit as if by Ctrl+C
 """
 
 OVER_BUDGET = "BudgetExceeded: more than 67108864"

@@ -13,6 +13,7 @@ import pytest
 import distlab as dl
 from distlab import _saved, notebooks
 from support.paths import ROOT
+from support.platforms import about
 from support.system import disk_full_at
 
 PACKAGE = Path(dl.__file__).parent
@@ -78,6 +79,7 @@ def test_ctrl_c_leaves_the_earlier_file(tmp_path):
 
 
 @pytest.mark.parametrize("name", ["history.jsonl", "lackey.txt"])
+@about("os.mkfifo")  # modes and paths of pipes are those of POSIX
 def test_links_permissions_and_pipes_are_kept(name, tmp_path):
     target, link = tmp_path / "target", tmp_path / "link"
     target.touch(0o600)
