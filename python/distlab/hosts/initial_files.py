@@ -12,9 +12,9 @@ from .. import units
 from ..errors import ParameterError, ParameterTypeError
 from .clock import EPOCH_NS
 from .interpreter import WINDOWS
-from .paths import as_seen_by, is_rooted, is_within, name_in_volumes
+from .paths import VOLUMES, as_seen_by, is_rooted, is_within, name_in_volumes
 
-__all__ = ["EXECUTABLE_STARTS", "Files", "InitialFiles", "checked_files", "start_of"]
+__all__ = ["EXECUTABLE_STARTS", "VOLUMES", "Files", "InitialFiles", "checked_files", "start_of"]
 
 _Contents: TypeAlias = Mapping[str, str | bytes | os.PathLike[str]]
 Files: TypeAlias = str | os.PathLike[str] | Mapping[str, str | bytes | os.PathLike[str] | _Contents]
