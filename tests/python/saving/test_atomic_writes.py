@@ -149,6 +149,8 @@ DIRECT = {
     ("hosts/initial_files.py", "open"): "fills the new temporary disk of a host",
     ("hosts/file_versions.py", "file.truncate"): "takes such a file back to its last sync",
     ("hosts/patches/files.py", "os.open"): "opens such a file for its program",
+    ("hosts/patches/windows_calls.py", "shutil.copyfile"): "copies such a file for its program",
+    ("hosts/patches/windows_calls.py", "shutil.copystat"): "likewise",
     ("hosts/mounts.py", "open"): "writes the temporary system files of a host, such as its /etc/hosts",
     ("plot/_isolated.py", "open"): "a pipe",
     ("plot/_isolated.py", "os.open"): "the null device",
