@@ -292,7 +292,8 @@ mod tests {
         for bad in [&[p, g][..], &[g, g], &[g], &[g, 1.into()], &[]] {
             assert!(of(bad).is_err(), "{bad:?}");
         }
-        let alike = Keys::Mixed(&[g, g, g, g]);
+        let keys = [g, g, g, g];
+        let alike = Keys::Mixed(&keys);
         assert!(Alphabet::by_sample(super::tests::of(3), &alike).is_err());
     }
 }
