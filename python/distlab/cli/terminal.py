@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import sys
 from typing import TextIO
@@ -31,5 +32,6 @@ def _write(stream: TextIO | None, text: str) -> None:
     except OSError as error:
         with open(os.devnull, "wb") as sink:  # or else the flush at exit fails too, and changes the exit status
             os.dup2(sink.fileno(), stream.fileno())
-        if stream is sys.stdout and not isinstance(error, BrokenPipeError):
+        is_closed_pipe = isinstance(error, BrokenPipeError) or (os.name == "nt" and error.errno == errno.EINVAL)
+        if stream is sys.stdout and not is_closed_pipe:
             raise

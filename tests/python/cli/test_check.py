@@ -2,6 +2,7 @@
 
 import io
 import json
+import os
 import random
 import shlex
 from pathlib import Path
@@ -146,7 +147,9 @@ def test_bad_input_is_named(check, content, flags, message):
 
 
 def test_the_history_may_be_in_a_folder_or_on_standard_input(check, monkeypatch):
-    assert check("", file=".") == (254, "distlab: history.edn: cannot read the history: No such file or directory\n")
+    with pytest.raises(FileNotFoundError) as missing:
+        os.stat("history.edn")
+    assert check("", file=".") == (254, f"distlab: history.edn: cannot read the history: {missing.value.strerror}\n")
     Path("history.edn").write_text(formats(1)["edn"])
     assert check("", file=".")[0] == 1
     monkeypatch.setattr("sys.stdin", io.TextIOWrapper(io.BytesIO(STALE.encode())))

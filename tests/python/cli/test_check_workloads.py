@@ -10,6 +10,7 @@ import pytest
 
 import distlab as dl
 from distlab.cli.commands import main
+from support.platforms import needs
 from support.processes import PROGRAMS, needs_virtual_clock, started
 from support.tiers import scaled
 
@@ -266,6 +267,7 @@ def test_checking_the_folder_of_a_test_repeats_its_verdict(run, program, flags, 
     assert (verdict["valid"], verdict["figures"]) == (results["valid"], results["workload"])
 
 
+@needs("processes")
 def test_lenient_and_strict_must_not_contradict():
     with started("echo") as cluster, pytest.raises(dl.ParameterError, match="lenient"):
         cluster.workload("echo", lenient=True, strict=True)

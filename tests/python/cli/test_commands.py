@@ -14,6 +14,7 @@ from distlab.cli import demo, serve, store
 from distlab.cli.commands import COMMANDS
 from distlab.cli.terminal import printable, shell_command
 from distlab.cli.testing.logs import following
+from support.platforms import needs
 
 
 def test_version_imports_no_command():
@@ -65,6 +66,7 @@ def test_a_closed_pipe_does_not_change_the_exit_status():
         assert subprocess.call([sys.executable, "-m", "distlab", "--help"], stdout=pipe) == 0
 
 
+@needs("processes")
 def test_serve_prints_the_latest_report_of_a_moved_store(tmp_path, capsys):
     words = ["serve", "-p", "8080", "--store", str(tmp_path / "new")]
     assert main(words) == 254

@@ -12,6 +12,7 @@ from distlab.cli import check
 from distlab.cli.testing import command
 from distlab.processes.log_index import LogIndex
 from support.node_programs import both_clocks, source
+from support.platforms import needs
 
 UNREPLICATED = """
 store = {}
@@ -60,6 +61,7 @@ def run(tmp_path, workload, clock):
 
 
 @both_clocks
+@needs("processes")
 def test_an_operation_has_the_log_lines_and_the_drops_of_its_time(tmp_path, clock):
     results, tested, checked = run(tmp_path, "lin-kv", clock)
     assert "no order allows this response" in tested and "no order allows this response" in checked

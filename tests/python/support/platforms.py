@@ -28,6 +28,7 @@ NEEDED_BY = {
     "distlab.processes.cluster.Processes": "processes",
     "tests/python/processes": "processes",
     "tests/python/cli/test_cases.py": "processes",
+    "tests/python/cli/test_flags.py": "processes",
     "tests/python/cli/test_runs.py": "processes",
     "tests/python/cli/test_run_command.py": "the tracer",
     "tests/python/hosts/commands": "the tracer",
