@@ -58,7 +58,7 @@ def test_a_handout_restores_missing_files_and_overwrites_none(capsys):
     (folder / "README.md").unlink()
     assert main(["assignment", "rpc", "ann"]) == 0
     assert {it.name: it.read_text() for it in folder.iterdir()} == catalog.files("rpc") | {"solution.py": "my work"}
-    assert "kept ann/solution.py" in capsys.readouterr().out
+    assert f"kept {folder / 'solution.py'}" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize(
