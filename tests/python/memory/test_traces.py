@@ -216,7 +216,7 @@ def test_unreadable_file_raises_the_os_error(tmp_path: Path) -> None:
     assert os.fspath(caught.value.filename) == str(missing) and caught.value.errno == 2
     with pytest.raises(PermissionError if WINDOWS else IsADirectoryError):
         dl.memory.read_lackey(tmp_path)
-    with pytest.raises(OSError, match="No such file"):
+    with pytest.raises(FileNotFoundError):
         MemoryTrace([1]).save(tmp_path / "no" / "where")
     with pytest.raises(dl.ParameterTypeError, match="path: expected a path, or a file object"):
         dl.memory.read_lackey(7)
