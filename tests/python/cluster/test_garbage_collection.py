@@ -310,3 +310,10 @@ def test_saved_clusters_find_their_own_code_after_they_were_freed():
     gc.collect()
     for data, expected in saved:
         assert pickle.loads(data).run_for("1s").fingerprint == expected
+
+
+def test_saving_or_loading_an_earlier_class_does_not_displace_its_redefinition():
+    earlier, later = (type("Redefined", (relay_class(None),), {}) for _ in range(2))
+    first, saved = relays(earlier()), relays(later()).save()
+    assert type(dl.load(first.save(), nodes=[earlier]).node("n0")) is earlier
+    assert type(dl.load(saved).node("n0")) is later

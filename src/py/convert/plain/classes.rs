@@ -88,7 +88,7 @@ impl<T> ByClass<T> {
 
 struct Registry {
     by_class: ByClass<Arc<Class>>,
-    /// The class of each name that was last registered or kept, with the reference that keeps it alive, if any.
+    /// The class of each name that was last registered, with the reference that keeps it alive, if any.
     by_key: BTreeMap<String, (Arc<Class>, Option<Py<PyType>>)>,
     /// The classes that were last passed to [`give`].
     given: Vec<Arc<Class>>,
@@ -121,11 +121,12 @@ pub fn remember(class: &Bound<'_, PyType>) -> PyResult<Arc<Class>> {
     }
 }
 
-/// Registers a class that saved data names, and keeps it alive until another class takes that name.
+/// Registers a class that saved data names. The newest class of that name, which loads such data, then stays alive.
 pub fn keep(class: &Bound<'_, PyType>) -> PyResult<Arc<Class>> {
     let entry = remember(class)?;
     if matches!(entry.shape, Shape::Node) {
-        let kept = (entry.clone(), Some(class.clone().unbind()));
+        let newest = registered(class.py(), &entry.key).unwrap_or_else(|| entry.clone());
+        let kept = (newest.clone(), Some(newest.object(class.py())?.unbind()));
         let replaced = REGISTRY.lock().by_key.insert(entry.key.clone(), kept);
         drop(replaced);
     }
@@ -167,16 +168,18 @@ pub fn known() -> Vec<Arc<Class>> {
     REGISTRY.lock().by_key.values().map(|(class, _)| class.clone()).collect()
 }
 
+/// Returns the most recently registered class of a name, unless it has been freed.
+fn registered(py: Python<'_>, key: &str) -> Option<Arc<Class>> {
+    REGISTRY.lock().by_key.get(key).map(|(class, _)| class.clone()).filter(|class| class.is_alive(py))
+}
+
 /// Resolves a class name, trying the given classes, the registered classes, and then imported modules.
 pub fn named(py: Python<'_>, key: &str) -> Option<Arc<Class>> {
-    let registered = |key: &str| {
-        REGISTRY.lock().by_key.get(key).map(|(class, _)| class.clone()).filter(|class| class.is_alive(py))
-    };
     let moved = || {
         let class = find_by_name(&REGISTRY.lock().given, key)?;
-        if class.is_alive(py) { Some(class) } else { registered(&class.key) }
+        if class.is_alive(py) { Some(class) } else { registered(py, &class.key) }
     };
-    given(key).or_else(|| registered(key)).or_else(moved).or_else(|| imported(key))
+    given(key).or_else(|| registered(py, key)).or_else(moved).or_else(|| imported(key))
 }
 
 /// Looks up a dataclass, named tuple or enumeration in a module that is already imported.
