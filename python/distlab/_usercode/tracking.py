@@ -8,7 +8,9 @@ ways, and `Tracked.changes_since` covers each:
 3. It is changed through a reference from an earlier step. A recorded entry remains a suspect until its reference counts
    show that only the collection refers to its mutable parts.
 
-Copies, pickles and encodings of a tracked collection are those of a plain one.
+Copies, pickles and encodings of a tracked collection are those of a plain one. A node whose code could still tell the
+difference, or bypass the record, keeps its plain collection. Since native code can bypass it unseen, all entries are
+compared from time to time.
 """
 
 from __future__ import annotations
@@ -18,8 +20,10 @@ import operator
 from collections.abc import Callable, Iterable, Iterator
 from enum import Enum
 from sys import getrefcount
-from types import FunctionType, ModuleType
+from types import CodeType, FunctionType, ModuleType
 from typing import Any, ClassVar
+
+from .shared_lists import functions_of
 
 __all__ = ["Tracked", "track"]
 
@@ -28,6 +32,12 @@ _MAX_DEPTH = 20
 """The depth of nesting from which an entry counts as aliased."""
 _MAX_SEARCHED = 64
 """The number of objects in a node that are searched for a collection, and the number of items in each."""
+_ENTRIES_PER_STEP = 8
+"""The average number of entries in each step for which the full comparisons account."""
+_NEEDS_EXACT_TYPE = frozenset(("heapq", "_heapq", "marshal", "yaml"))
+"""Modules that bypass the methods of a subclass, or refuse it."""
+_REVEALS_TYPE = frozenset(("type", "__class__", "__setitem__", "__delitem__"))
+"""Names with which a function that also names ``list`` or ``dict`` may do the same."""
 
 _versions = itertools.count()
 
@@ -37,6 +47,7 @@ class Tracked:
 
     _with_reads: ClassVar[type[Tracked]]  # the subclass that also records reads
     _entry: ClassVar[Callable[..., Any]]  # returns an entry without recording the read
+    __len__: Callable[[], int]
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
@@ -44,6 +55,7 @@ class Tracked:
         self._suspects: dict[Any, None] = {}  # the keys of the entries that may be aliased
         self._version = next(_versions)  # unique among all collections
         self._previous: tuple[int, Iterable[Any]] = (-1, ())  # the version before, and the keys touched in it
+        self._steps = 0  # since the last full comparison
 
     def changes_since(self, version: int | None, has_mutable_entries: bool) -> tuple[int, list[Any] | None]:
         """Return the present version, and the keys that may have changed since ``version``; None if any may have."""
@@ -57,6 +69,9 @@ class Tracked:
             self._clear_suspects()
         if touched:
             self._previous, self._version = (self._version, touched), next(_versions)
+        self._steps += 1
+        if self._steps * _ENTRIES_PER_STEP > len(self):
+            self._steps, self._previous, self._version = 0, (-1, ()), next(_versions)
         if version == self._version:
             return self._version, []
         return self._version, list(self._previous[1]) if version == self._previous[0] else None
@@ -262,12 +277,33 @@ def track(node: Any, address: int) -> None:
     places, found = _places(node, address)
     if not places or type(found[0]) not in (list, dict) or _references(found, 0) != len(places):
         return
+    if _may_notice({type(node), *(type(holder) for holder, _ in places)}):
+        return
     tracked = (TrackedList if type(found[0]) is list else TrackedDict)(found[0])
     for holder, key in places:
         if type(holder) is dict:
             holder[key] = tracked
         else:
             object.__setattr__(holder, key, tracked)
+
+
+def _may_notice(classes: Iterable[type]) -> bool:
+    """Return whether methods of these classes, or functions that they name, may treat a subclass differently."""
+    functions = [function for owner in classes for function in functions_of(owner).values()]
+    for function in functions:
+        names = _names(function.__code__)
+        if names & _NEEDS_EXACT_TYPE or (names & _REVEALS_TYPE and names & {"list", "dict"}):
+            return True
+        for value in filter(callable, map(function.__globals__.get, names)):
+            if getattr(value, "__module__", None) in _NEEDS_EXACT_TYPE:
+                return True
+            if isinstance(value, FunctionType) and value.__globals__ is function.__globals__ and value not in functions:
+                functions.append(value)
+    return False
+
+
+def _names(code: CodeType) -> set[str]:
+    return set(code.co_names).union(*(_names(inner) for inner in code.co_consts if isinstance(inner, CodeType)))
 
 
 def _places(node: Any, address: int) -> tuple[list[tuple[Any, Any]], list[Any]]:

@@ -1,6 +1,7 @@
 """The checkers of consensus skip the unchanged entries of long logs, and still see every change in its own step."""
 
 import copy
+import heapq
 import pickle
 import random
 from dataclasses import dataclass
@@ -204,3 +205,38 @@ def test_deposed_leaders_have_the_verdict_of_the_definition():
         term, length = rng.randrange(1, 9), rng.randrange(7)
         expected = any(committed_in <= term for committed_in in terms[length:])
         assert is_violated(cluster, "n1", report("leader", term, length, 0)) == expected, seed
+
+
+def rewrite_with_heapq(log):
+    heapq.heapreplace(log, (1, (-1,)))
+
+
+class UsesHeap(Scripted):
+    def rewrite(self):
+        rewrite_with_heapq(self.log)
+
+
+class UsesBaseClass(Scripted):
+    def rewrite(self):
+        list.__setitem__(self.log, 0, (1, (-1,)))
+
+
+class ChecksType(Scripted):
+    def rewrite(self):
+        if all(type(log) is list for log in [self.log]):
+            self.log[0] = (1, (-1,))
+
+
+@pytest.mark.parametrize("kind", [UsesHeap, UsesBaseClass, ChecksType])
+def test_code_that_can_tell_a_subclass_from_a_list_keeps_its_list(kind):
+    cluster = idle(idle(dl.Cluster.of([kind()], manual=True, check_invariants=raft_safety())))
+    with pytest.raises(dl.InvariantViolation):
+        cluster.call("n0", "self.rewrite()")
+
+
+@pytest.mark.parametrize("is_dict", [False, True])
+def test_a_change_that_bypasses_the_record_is_found_by_the_next_full_comparison(is_dict):
+    cluster = tracked(is_dict=is_dict)
+    with pytest.raises(dl.InvariantViolation):
+        cluster.call("n0", f"{'dict' if is_dict else 'list'}.__setitem__(log, 7, new(-1))")
+        idle(cluster)
