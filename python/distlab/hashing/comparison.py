@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import html
+import sys
 import time
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, fields
@@ -200,11 +201,13 @@ def _placements(
 
 
 def _measure(scheme: Placement, keys: Any, repeats: int) -> dict[str, float]:
+    # Windows counts processor time in ticks of 16 ms, which is longer than most batches.
+    clock_ns = time.perf_counter_ns if sys.platform == "win32" else time.process_time_ns
     shortest = float("inf")
     for _ in range(repeats):
-        start = time.process_time_ns()
+        start = clock_ns()
         scheme.lookup_many(keys)
-        shortest = min(shortest, time.process_time_ns() - start)
+        shortest = min(shortest, clock_ns() - start)
     load = scheme.load(keys)
     joined, left = scheme.copy(), scheme.copy()
     joined.add(next(name for i in range(len(scheme) + 1) if (name := f"new{i}") not in scheme))

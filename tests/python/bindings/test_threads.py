@@ -57,7 +57,7 @@ def interrupted(run: Callable[[], Any]) -> float:
             if ended.wait(0.01):
                 return
         pressed.append(time.process_time())
-        signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
+        signal.raise_signal(signal.SIGINT)
 
     presser = threading.Thread(target=press)
     presser.start()
@@ -129,7 +129,7 @@ def test_a_second_ctrl_c_stops_a_stuck_handler() -> None:
 
     def press() -> None:
         for _ in range(2):
-            signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
+            signal.raise_signal(signal.SIGINT)
             time.sleep(0.05)
 
     timer = threading.Timer(0.1, press)

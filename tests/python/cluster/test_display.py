@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
+from support.system import cpu_since
 
 
 def test_repr_of_an_operation_shows_request_and_result():
@@ -71,7 +72,7 @@ def test_rows_are_filtered_before_they_are_built():
     hundredth = dl.Trace({name: column[: n // 100] for name, column in columns.items()})
     begin = time.process_time()
     hundredth.rows()
-    unfiltered = 100 * (time.process_time() - begin)
+    unfiltered = 100 * cpu_since(begin)
     begin = time.process_time()
     rows = trace.rows(kind="crash")
     assert time.process_time() - begin < unfiltered / 4

@@ -9,6 +9,7 @@ from datetime import timedelta
 import pytest
 
 import distlab as dl
+from support.system import cpu_since
 from support.tiers import scaled
 
 MS = 1_000_000
@@ -159,6 +160,6 @@ def test_the_cost_per_fault_does_not_grow_with_the_plan(work):
     def cost(count):
         began = time.process_time()
         work(count)
-        return (time.process_time() - began) / count
+        return cpu_since(began) / count
 
     assert cost(4_000) < 5 * max(cost(200) for _ in range(3))

@@ -10,6 +10,7 @@ from statistics import fmean
 import pytest
 
 import distlab as dl
+from support.system import cpu_since
 from support.tiers import scaled, slow
 
 
@@ -166,6 +167,6 @@ def test_the_cost_per_task_does_not_grow_with_their_number(options):
         tasks = {number: [("cpu", 1), ("io", 1), ("cpu", 1)] for number in range(count)}
         given, began = options(list(tasks)), time.process_time()
         dl.Threads(tasks, **given)
-        return (time.process_time() - began) / count
+        return cpu_since(began) / count
 
     assert cost(40_000) < 5 * min(cost(1_000) for _ in range(3))

@@ -94,7 +94,7 @@ class Endless(dl.Spec):
 @pytest.mark.parametrize("system", [specs.TwoPhase(12), Endless()], ids=["core", "python"])
 def test_ctrl_c_ends_an_exploration(system):
     def press():
-        signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
+        signal.raise_signal(signal.SIGINT)
 
     timer = threading.Timer(0.3, press)
     timer.start()

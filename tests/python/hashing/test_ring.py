@@ -19,7 +19,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
-from support.system import ctrl_c_after
+from support.system import cpu_since, ctrl_c_after
 from support.tiers import slow
 
 H = dl.hashing
@@ -869,7 +869,7 @@ def test_ctrl_c_interrupts_the_call():
     keys = np.zeros(20_000_000, np.uint64)
     start = time.process_time()
     scheme.lookup_many(keys[:20_000])
-    uninterrupted = 1000 * (time.process_time() - start)
+    uninterrupted = 1000 * cpu_since(start)
     start = time.process_time()
     with pytest.raises(KeyboardInterrupt), ctrl_c_after(0.05):
         scheme.lookup_many(keys)

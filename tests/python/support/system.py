@@ -1,10 +1,11 @@
-"""Ctrl+C, a full disk and limits of memory for the test's own process, on every platform."""
+"""Ctrl+C, CPU time, a full disk and limits of memory for the test's own process, on every platform."""
 
 import ctypes
 import errno
 import os
 import signal
 import sys
+import time
 from contextlib import contextmanager
 from unittest import mock
 
@@ -76,3 +77,8 @@ def peak_memory_kb():
 
         return psutil.Process().memory_info().peak_wset // 1024
     return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss // (1024 if sys.platform == "darwin" else 1)
+
+
+def cpu_since(began):
+    """Return the CPU time since a reading of ``time.process_time``. Windows counts whole ticks, so it is rounded up."""
+    return time.process_time() - began + (1 / 64 if sys.platform == "win32" else 0)

@@ -5,6 +5,7 @@ import time
 import pytest
 
 import distlab as dl
+from support.system import cpu_since
 from support.tiers import slow
 
 
@@ -14,7 +15,7 @@ def growth(run, small, large):
     def cost(size):
         began = time.process_time()
         cluster = run(size)
-        return (time.process_time() - began) / cluster.metrics["events"]
+        return cpu_since(began) / cluster.metrics["events"]
 
     return cost(large) / min(cost(small) for _ in range(3))
 
@@ -124,6 +125,6 @@ def test_many_timers_of_one_coordinator():
         cluster.workload(clients, keys=100_000, limit=2 * clients)
         began = time.process_time()
         cluster.run_for("1min")
-        return (time.process_time() - began) / cluster.metrics["events"]
+        return cpu_since(began) / cluster.metrics["events"]
 
     assert cost(10_000) < 6 * min(cost(100) for _ in range(3))

@@ -8,6 +8,7 @@ import pytest
 
 import distlab as dl
 from support.paths import PYTHON_TESTS
+from support.system import cpu_since
 
 TOO_LARGE = [
     ("files", 'dl.Gfs(chunk_size=16).install({"/f": dl.Generated("1GB")})'),
@@ -79,7 +80,7 @@ def many_variables(size):
 def cost_per_event(run, size):
     begin = time.process_time()
     events = run(size).metrics["events"]
-    return (time.process_time() - begin) / events
+    return cpu_since(begin) / events
 
 
 @pytest.mark.parametrize("run", [many_files, many_clients, many_reduce_tasks, many_variables])

@@ -5,6 +5,7 @@ import time
 import pytest
 
 import distlab as dl
+from support.system import cpu_since
 
 
 def loaded(cluster, clients, operations, **options):
@@ -40,7 +41,7 @@ RUNS = {
 def cost_per_event(run, size):
     began = time.process_time()
     events = run(size).metrics["events"]
-    return (time.process_time() - began) / events
+    return cpu_since(began) / events
 
 
 @pytest.mark.slow
