@@ -16,6 +16,7 @@ import distlab as dl
 from distlab.__main__ import main
 from small_png import EDGE_ERROR, compressed
 from support.paths import ROOT
+from support.platforms import WINDOWS
 from support.servers import require
 from support.tiers import slow
 
@@ -111,7 +112,8 @@ def test_copying_notebooks_keeps_edited_ones(tmp_path, capsys):
     folder = tmp_path / "course" / "week 1"
     assert main(["notebooks", str(folder)]) == 0
     assert [path.name for path in sorted(folder.iterdir())] == [path.name for path in NOTEBOOKS]
-    assert capsys.readouterr().out.endswith(f"jupyter lab '{folder}'\n")
+    quote = '"' if WINDOWS else "'"
+    assert capsys.readouterr().out.endswith(f"jupyter lab {quote}{folder}{quote}\n")
     mine = folder / NOTEBOOKS[0].name
     mine.write_text("my answers")
     assert main(["notebooks", str(folder)]) == 0
