@@ -56,7 +56,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 def is_handle(value: object) -> bool:
     """Return whether a value is a cluster, a schedule, a plan, an operation, a workload, a view or a plot."""
     import distlab as dl
-    from distlab.cluster.faults import FaultVerbs
+    from distlab.cluster.faults.injection import FaultVerbs
 
     if isinstance(value, FaultVerbs | dl.Plan | dl.Op | dl.Load):
         return True

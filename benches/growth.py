@@ -24,7 +24,7 @@ from types import SimpleNamespace
 from typing import Any, NamedTuple
 
 import distlab as dl
-from distlab.experiments.promises import every_system
+from distlab.experiments.swarms.promises import every_system
 
 FACTOR = 10
 """The large size, as a multiple of the small one."""

@@ -4,7 +4,7 @@ from . import systems  # load() finds the class of a saved cluster
 from . import widgets  # a failed test writes a player; stories and failed verdicts are shown as HTML
 from .checkers import exports, staleness, verdict  # methods of Trace and History delegate to them
 from .live import cluster as live_cluster  # live() starts the processes
-from .plot import _systems as system_plots  # each system's plot() draws its own picture
+from .plot.systems import _systems as system_plots  # each system's plot() draws its own picture
 from .systems import _machine_use as machine_use  # tells which faults can act on a system
 from .systems.dsm import programs as dsm_programs  # the only system whose nodes run programs
 

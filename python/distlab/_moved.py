@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 else:
     Loader = object  # importing importlib.abc takes ten times as long as importing this package
 
-__all__ = ["MOVED", "SPLIT", "install", "keep_names", "stored_module"]
+__all__ = ["MOVED", "REGROUPED", "SPLIT", "install", "keep_names", "stored_module"]
 
 MOVED = {
     "_set_order": "_usercode.set_warnings",
@@ -29,25 +29,25 @@ MOVED = {
     "by_hand": "cluster.by_hand",
     "causal": "checkers.causality",
     "commitment": "systems.commitment",
-    "cluster.provocation": "cluster.scenarios",
+    "cluster.provocation": "cluster.faults.scenarios",
     "compaction": "systems.raft.compaction",
     "counterexample": "exploring.counterexample",
     "data": "samples",
     "edn": "checkers.edn",
-    "experiments.ordeal": "experiments.fault_run",
+    "experiments.ordeal": "experiments.swarms.fault_run",
     "explore": "exploring.exploration",
     "exports": "checkers.exports",
-    "faults": "cluster.faults",
+    "faults": "cluster.faults.injection",
     "history": "checkers.history",
-    "hosts.life": "hosts.incarnation",
+    "hosts.life": "hosts.scheduler.incarnation",
     "judging": "checkers",
     "membership": "systems.raft.membership",
     "mutual_exclusion": "systems.mutual_exclusion",
     "network": "cluster.network",
-    "node": "cluster.node",
+    "node": "cluster.nodes.node",
     "ntp": "systems.timekeeping.ntp",
-    "plot._columns": "plot._records",
-    "portrait": "cluster.portrait",
+    "plot._columns": "plot.common._records",
+    "portrait": "cluster.nodes.portrait",
     "prefabricated": "systems.raft.prefabricated",
     "raft": "systems.raft",
     "raft_client": "systems.raft.client",
@@ -64,13 +64,89 @@ MOVED = {
     "truetime": "systems.timekeeping.truetime",
     "two_phase_commit": "systems.commitment.two_phase_commit",
     "verdict": "checkers.verdict",
-    "workload": "cluster.workload",
+    "workload": "cluster.workloads.workload",
 }
 """The current name of each module that has moved. The modules inside a package move with it."""
+
+_GROUPS = {
+    ("hosts", "hosts.scheduler"): (
+        "current descriptors finalizers forced_exit generator_hooks incarnation loop modules output process resolver "
+        "silence stuck tasks threads transport unwinding variations winsock working_directory"
+    ),
+    ("hosts", "hosts.files"): ("disk file_handles file_versions initial_files paths windows_files"),
+    ("hosts", "hosts.python"): (
+        "busy_waits command_line locks pipes polling project_modules script_process scripts socket_options sockets "
+        "thread_objects tls transfers"
+    ),
+    ("hosts", "hosts.commands"): ("command_client command_client_protocol command_lookup machine mounts system_files"),
+    ("hosts.patches", "hosts.patches.tools"): (
+        "after_import builtin_classes host_methods outside_calls python_functions redirect"
+    ),
+    ("hosts.patches", "hosts.patches.filesystem"): ("file_locks file_names files memory_maps volumes windows_calls"),
+    ("hosts.patches", "hosts.patches.network"): (
+        "descriptor_calls name_lookup real_sockets selecting socket_class transports"
+    ),
+    ("hosts.patches", "hosts.patches.concurrency"): (
+        "asyncio_tasks event_loops executors lock_classes real_loops simple_queues thread_class thread_locals"
+    ),
+    ("hosts.patches", "hosts.patches.process"): (
+        "exit_handlers imports log_records loggers module_table own_process process_state processes signals "
+        "standard_input standard_streams"
+    ),
+    ("cluster", "cluster.faults"): (
+        "_durations _verbs delta_debugging event_schedule fault_effects lying plan scenarios tolerance variations "
+        "watching"
+    ),
+    ("cluster", "cluster.workloads"): ("load_summary operation requests workload"),
+    ("cluster", "cluster.nodes"): (
+        "_context_use consensus inspection node node_load portrait programs remembering state_view"
+    ),
+    ("cluster", "cluster.replay"): ("journal patches payloads source"),
+    ("experiments", "experiments.sweeps"): ("_checkpoint _keys _rows elections sweep volumes"),
+    ("experiments", "experiments.swarms"): (
+        "_tally evidence failure fault_run promises random_plans recovery replay_code run scorecard shrinking "
+        "storytelling strategies swarm"
+    ),
+    ("experiments", "experiments.stories"): (
+        "host_diagnostics host_logs host_reports host_steps host_story recording story_steps"
+    ),
+    ("experiments", "experiments.pytest"): (
+        "_alarm _plugin_cache _plugin_items _plugin_runs _plugin_seeds _plugin_session artifacts"
+    ),
+    ("experiments", "_parallel"): ("_executors _payload _pool _progress _workers"),
+    ("experiments", "processes"): ("_commands"),
+    ("plot", "plot.common"): (
+        "_arguments _bars _empty _heatmap _kind_colours _legends _named _records _sources _style _sweep _text"
+    ),
+    ("plot", "plot.runs"): (
+        "_changes _cluster _connectivity _exploration _history _lanes _load _logs _node_columns _node_load _phases "
+        "_plan _run _timeline"
+    ),
+    ("plot", "plot.diagrams"): (
+        "_arrow_labels _arrows _causality _contents _isolated _message_text _overlays _spacetime"
+    ),
+    ("plot", "plot.systems"): (
+        "_calls _clocks _congestion _elections _failures _goroutines _hashing _jobs _layout _placement _policies "
+        "_pool _queueing _replication _speed_up _systems _timetable"
+    ),
+    ("plot", "plot.memory"): ("_emat _memory _mmu_comparison _page_walk _paging"),
+}
+"""The modules that have moved into a subfolder for their job, by their old and their new package."""
+
+REGROUPED = {
+    "cluster.arrivals": "traffic",
+    **{f"{old}.{name}": f"{new}.{name}" for (old, new), names in _GROUPS.items() for name in names.split()},
+}
+"""Like ``MOVED``, for the modules whose old names saves and digests keep storing."""
+
+_CURRENT = MOVED | REGROUPED
+_STORED = {new: old for old, new in REGROUPED.items()}
 
 SPLIT = {
     "clocks": ("lamport", "vector", "hybrid", "interval", "round_trips"),
     "cluster": ("base",),
+    "cluster.faults": ("injection",),
+    "hosts.commands": ("running",),
     "notebooks": ("copying",),
     "systems.commitment": ("cluster",),
     "systems.dsm": ("cluster",),
@@ -89,12 +165,15 @@ _PREFIX = f"{__package__}."
 
 
 def keep_names(package: str) -> None:
-    """Make a package in ``SPLIT`` forward lookups of unexported names, such as constants, to its submodules."""
+    """Make a package find its former submodules, and forward other unexported names to its modules in ``SPLIT``."""
     this = sys.modules[package]
-    modules = [f"{package}.{it}" for it in SPLIT[package.removeprefix(_PREFIX)]]
+    modules = [f"{package}.{it}" for it in SPLIT.get(package.removeprefix(_PREFIX), ())]
 
     def find(name: str) -> Any:
-        for members in () if name.startswith("__") else (vars(import_module(it)) for it in modules):
+        if f"{package}.{name}".removeprefix(_PREFIX) in REGROUPED:
+            return import_module(f"{package}.{name}")
+        is_special = name.startswith("__") and name != "__all__"
+        for members in () if is_special else (vars(import_module(it)) for it in modules):
             if name in members:
                 return members[name]
         raise AttributeError(f"module {package!r} has no attribute {name!r}", name=name, obj=this)
@@ -112,19 +191,21 @@ def stored_module(module: str) -> str:
     """
     if not module.startswith(_PREFIX):
         return module
+    if stored := _renamed(module, _STORED):
+        return stored
     package, _, last = module.removeprefix(_PREFIX).rpartition(".")
     if last in SPLIT.get(package, ()):
         return _PREFIX + package
     return f"{_PREFIX}judging.{last}" if package == "checkers" else module
 
 
-def _current_name(module: str) -> str | None:
-    """Return the current name of a module that has moved, alone or with its package; otherwise None."""
+def _renamed(module: str, names: dict[str, str]) -> str | None:
+    """Return the other name of a module if ``names`` has that module or a package of it; otherwise None."""
     if not module.startswith(_PREFIX):
         return None
     parts = module.removeprefix(_PREFIX).split(".")
     for length in range(len(parts), 0, -1):
-        if new := MOVED.get(".".join(parts[:length])):
+        if new := names.get(".".join(parts[:length])):
             return _PREFIX + ".".join([new, *parts[length:]])
     return None
 
@@ -133,7 +214,7 @@ class _Finder:
     """An import finder that resolves old module names."""
 
     def find_spec(self, name: str, path: Any = None, target: ModuleType | None = None) -> ModuleSpec | None:
-        if (current := _current_name(name)) is None:
+        if (current := _renamed(name, _CURRENT)) is None:
             return None
         try:
             return ModuleSpec(name, _AliasLoader(import_module(current)))

@@ -13,7 +13,7 @@ import numpy as np
 import distlab as dl
 
 from .._saved import replacing
-from ..plot._style import duration
+from ..plot.common._style import duration
 
 CRASH, PARTITION, POWER_FAILURE, END = 4.0, 9.0, 15.0, 20.0
 """The times of the three faults and of the end of the workload, in seconds of simulated time."""

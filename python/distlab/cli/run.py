@@ -12,9 +12,9 @@ from pathlib import Path
 
 from .._saved import write_whole
 from ..errors import DistlabError, ParameterError, ParameterTypeError
-from ..experiments._commands.progress import Progress
-from ..experiments._commands.request import CPU_LIMIT, SEEDS, TIME_LIMIT, Request
-from ..experiments._commands.result import CommandRuns
+from ..processes._commands.progress import Progress
+from ..processes._commands.request import CPU_LIMIT, SEEDS, TIME_LIMIT, Request
+from ..processes._commands.result import CommandRuns
 from .status import Parser, Status
 from .terminal import show, show_error
 

@@ -2,7 +2,7 @@
 
 from .. import _moved
 from .base import Cluster, load
-from .operation import Op
+from .workloads.operation import Op
 
 __all__ = ["Cluster", "Op", "load"]
 

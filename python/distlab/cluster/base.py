@@ -23,15 +23,18 @@ from ..errors import (
 from ..errors.guesses import explains_options
 from ..errors.vacuous import quietly
 from ..units import Duration
-from ._durations import in_nanoseconds
 from .by_hand import ByHand
-from .faults import Call, FaultVerbs, Hazard
+from .faults._durations import in_nanoseconds
+from .faults.injection import Call, FaultVerbs, Hazard
+from .faults.plan import Plan, from_core, to_core
+from .faults.scenarios import Limit, MutantScenario
+from .faults.tolerance import Tolerance
+from .faults.watching import planned
 from .going_live import GoingLive
 from .invariants import Invariants, Monitored
-from .journal import journaled
 from .network import Disk, Network
+from .nodes.portrait import FAULT_VERBS, Verb
 from .observed import Observed
-from .operation import Op
 from .options import (
     ClusterOptions,
     TraceLevel,
@@ -43,17 +46,14 @@ from .options import (
 from .own_nodes import OwnNodes
 from .pickling import Picklable
 from .placement import Placed, sites_by_name
-from .plan import Plan, from_core, to_core
-from .portrait import FAULT_VERBS, Verb
-from .requests import bound_request, is_named, own_protocol_errors, request_data
+from .replay.journal import journaled
 from .running import LATER, PROGRAMS, Repeatable, opened
-from .scenarios import Limit, MutantScenario
 from .snapshot import ALGORITHMS, Snapshot, SnapshotAlgorithm, check_channels, check_size
 from .timing import Timed
-from .tolerance import Tolerance
-from .watching import planned
 from .wiring import Wiring
-from .workload import Load, Workload
+from .workloads.operation import Op
+from .workloads.requests import bound_request, is_named, own_protocol_errors, request_data
+from .workloads.workload import Load, Workload
 
 if TYPE_CHECKING:
     from ..exploring.exploration import Exploration

@@ -12,11 +12,11 @@ from .._aliases import aliases
 from ..errors import ParameterError
 from ..errors.no_effect import warn_no_effect
 from ..units import Duration
-from .journal import Journal, journaled
+from .replay.journal import Journal, journaled
 
 if TYPE_CHECKING:
     from .._core import World
-from .requests import own_protocol_errors
+from .workloads.requests import own_protocol_errors
 
 __all__ = ["ByHand"]
 

@@ -17,10 +17,10 @@ from .. import units
 from .._core import World
 from ..errors import InvariantViolation, ParameterError, ParameterTypeError
 from ..errors.vacuous import QUIET
-from .inspection import attributes_of, has_status
-from .journal import Journal, journaled
-from .remembering import Remembered, expanded, native_properties, takes_memory
-from .state_view import StateView
+from .nodes.inspection import attributes_of, has_status
+from .nodes.remembering import Remembered, expanded, native_properties, takes_memory
+from .nodes.state_view import StateView
+from .replay.journal import Journal, journaled
 
 __all__ = ["Invariants", "Monitored", "invariant", "selection"]
 

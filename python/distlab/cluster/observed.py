@@ -15,12 +15,12 @@ from ..checkers.history import History
 from ..checkers.records import Trace
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
-from .journal import Journal
-from .node_load import NodeLoad
+from .faults.tolerance import Tolerance
+from .nodes.node_load import NodeLoad
+from .nodes.portrait import LogSummary, NodeSummary, plain_portrait
 from .options import TraceLevel
-from .payloads import Origin
-from .portrait import LogSummary, NodeSummary, plain_portrait
-from .tolerance import Tolerance
+from .replay.journal import Journal
+from .replay.payloads import Origin
 
 if TYPE_CHECKING:
     from .base import Cluster

@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING, Unpack, cast
 
 from .._core import World
 from ..errors import ParameterError
-from .inspection import takes_calls
-from .journal import Journal
-from .workload import Load
+from .nodes.inspection import takes_calls
+from .replay.journal import Journal
 from .workload_options import Clients, WorkloadOptions, calling_nodes, workload_method, workload_of
+from .workloads.workload import Load
 
 if TYPE_CHECKING:
     from .base import Cluster

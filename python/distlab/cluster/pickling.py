@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, cast
 from .._core import known_classes, saved_body
 from .._saved import is_pickled_by_value
 from ..mapreduce.registry import functions_by_name
-from . import programs
+from .nodes import programs
 
 if TYPE_CHECKING:
     from .base import Cluster

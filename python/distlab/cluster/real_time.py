@@ -14,10 +14,10 @@ from .._core import World
 from ..errors import ClusterBusy, LiveError
 from ..units import Duration
 from .base import Cluster
-from .fault_effects import Uses
-from .faults import Hazard
-from .journal import journaled
-from .plan import Plan
+from .faults.fault_effects import Uses
+from .faults.injection import Hazard
+from .faults.plan import Plan
+from .replay.journal import journaled
 
 __all__ = ["RealTime", "finalize", "refuse_options", "refused", "unavailable"]
 

@@ -15,9 +15,9 @@ from .._saved import make_known
 from ..errors import ParameterError, ParameterTypeError
 from ..mapreduce.functions import is_task_object
 from ..mapreduce.registry import remember, with_given_functions
-from .journal import Journal
+from .nodes.programs import give
 from .options import TraceLevel
-from .programs import give
+from .replay.journal import Journal
 
 if TYPE_CHECKING:
     from .base import Cluster

@@ -12,10 +12,10 @@ from .._core import nanoseconds
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.guesses import explains_options
 from ..units import Duration
-from .faults import Schedule
-from .journal import Journal
-from .operation import Op
+from .faults.injection import Schedule
+from .replay.journal import Journal
 from .running import progress_bar, without_arguments
+from .workloads.operation import Op
 
 if TYPE_CHECKING:
     from .._core import World

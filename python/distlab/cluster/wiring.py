@@ -11,8 +11,8 @@ from .._core import World, nanoseconds
 from ..distributions import distribution
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
-from .fault_effects import FaultEffects
-from .journal import Journal, journaled
+from .faults.fault_effects import FaultEffects
+from .replay.journal import Journal, journaled
 
 __all__ = ["Wiring"]
 

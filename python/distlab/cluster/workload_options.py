@@ -14,12 +14,12 @@ from ..distributions import distribution
 from ..errors import ParameterError
 from ..errors.guesses import reject_unknown
 from ..errors.no_effect import warn_no_effect
+from ..traffic.rates import ChangingRate
+from ..traffic.trace import TraceSource
 from ..units import Duration, Rate
-from .arrivals.rates import ChangingRate
-from .arrivals.trace import TraceSource
-from .journal import journaled
 from .options import documented, entries
-from .workload import Keys, Load, Workload, check_trace_options, frozen_arrivals, is_closed_loop
+from .replay.journal import journaled
+from .workloads.workload import Keys, Load, Workload, check_trace_options, frozen_arrivals, is_closed_loop
 
 if TYPE_CHECKING:
     from .base import Cluster

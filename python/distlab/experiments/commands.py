@@ -8,11 +8,11 @@ from contextlib import closing
 from typing import Any
 
 from .. import units
+from ..processes._commands.progress import Progress
+from ..processes._commands.request import CPU_LIMIT, SEEDS, TIME_LIMIT, Request
+from ..processes._commands.result import CommandRuns
 from ..processes.command import Command
 from ..units import Duration
-from ._commands.progress import Progress
-from ._commands.request import CPU_LIMIT, SEEDS, TIME_LIMIT, Request
-from ._commands.result import CommandRuns
 
 __all__ = ["CommandRuns", "run_command"]
 

@@ -14,10 +14,10 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from ._plugin_seeds import is_seeded, marker_error, seed_of
+from .pytest._plugin_seeds import is_seeded, marker_error, seed_of
 
 if TYPE_CHECKING:
-    from ._plugin_session import SeededTests
+    from .pytest._plugin_session import SeededTests
 
 __all__ = ["dl_seed", "seed_of"]
 
@@ -98,7 +98,7 @@ def _expect_support() -> None:
 
 
 def _seeded_tests(config: pytest.Config) -> SeededTests:
-    from ._plugin_session import SeededTests
+    from .pytest._plugin_session import SeededTests
 
     return SeededTests.of(config)
 

@@ -5,6 +5,9 @@ boot, which runs an event loop (``loop.py``) and threads (``threads.py``), one a
 incarnation a thread is running, and the modules in ``patches/`` make the standard library act on that incarnation.
 """
 
+from .. import _moved
 from .checked_import import Here, Hosts, here
 
 __all__ = ["Here", "Hosts", "here"]
+
+_moved.keep_names(__name__)

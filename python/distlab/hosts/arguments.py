@@ -14,11 +14,11 @@ from typing import Any, cast
 from .. import units
 from .._core import Kernel
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
-from .command_line import parse_command_line
-from .commands import checked_command, is_command
-from .initial_files import InitialFiles
+from .commands.running import checked_command, is_command
+from .files.initial_files import InitialFiles
 from .launching import Program, describe
-from .resolver import LOCALHOST
+from .python.command_line import parse_command_line
+from .scheduler.resolver import LOCALHOST
 from .serving import class_of, lacks_method
 
 __all__ = [

@@ -11,16 +11,16 @@ from typing import Any, NoReturn, Self, Unpack, cast
 from .. import _hash_seed, units
 from .._core import Kernel, World
 from ..cluster.base import Checkpoint, Cluster
-from ..cluster.faults import Hazard
-from ..cluster.journal import journaled
-from ..cluster.operation import Op
+from ..cluster.faults.injection import Hazard
+from ..cluster.faults.plan import Plan
+from ..cluster.faults.variations import variation_names
 from ..cluster.options import ClusterOptions, TraceLevel
 from ..cluster.own_nodes import COMMON_ROLES
-from ..cluster.plan import Plan
+from ..cluster.replay.journal import journaled
 from ..cluster.snapshot import SnapshotAlgorithm
-from ..cluster.variations import variation_names
-from ..cluster.workload import Load, Workload
 from ..cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
+from ..cluster.workloads.operation import Op
+from ..cluster.workloads.workload import Load, Workload
 from ..distributions import distribution
 from ..errors import (
     ManualModeError,
@@ -34,18 +34,18 @@ from ..errors import (
 from ..units import Duration
 from . import arguments as checks
 from .command_differences import causes
-from .command_line import CommandLine, parse_command_line
-from .commands import Command, Words, checked_command, is_command, type_line
+from .commands.running import Command, Words, checked_command, is_command, type_line
 from .differences import complete_trace, explain, explain_commands
+from .files.initial_files import Files, checked_files
 from .host import Host, Site
-from .initial_files import Files, checked_files
 from .launching import Job, describe
 from .ownership import Owner
 from .patches import install
-from .process import between_turns
+from .python.command_line import CommandLine, parse_command_line
+from .python.script_process import ScriptProcess, write_input
 from .replaying import LoggedWorld, WorldLog, refuse_lies
-from .resolver import dotted
-from .script_process import ScriptProcess, write_input
+from .scheduler.process import between_turns
+from .scheduler.resolver import dotted
 from .serving import split_request
 
 __all__ = ["Hosts"]

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from .. import units
 from .host import Site
-from .output import Line
+from .scheduler.output import Line
 
 __all__ = ["causes", "first_difference"]
 

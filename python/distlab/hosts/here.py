@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Any, NoReturn
 from .. import units
 from ..errors import HandlerError, ParameterTypeError, SerializationError
 from .arguments import check_function
-from .current import running
+from .scheduler.current import running
 
 if TYPE_CHECKING:
-    from .incarnation import Incarnation
+    from .scheduler.incarnation import Incarnation
 
 __all__ = ["Here", "here"]
 

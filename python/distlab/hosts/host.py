@@ -13,20 +13,20 @@ from typing import Any
 
 from .._core import Addresses, Context, Kernel
 from ..errors import ParameterTypeError
-from .current import outside_hosts, running
-from .disk import Crash, HostDisk
-from .finalizers import finalizers
-from .incarnation import Incarnation
-from .initial_files import InitialFiles
+from .commands.machine import HostMachine
+from .files.disk import Crash, HostDisk
+from .files.initial_files import InitialFiles
 from .launching import Program, start_program
-from .machine import HostMachine
-from .output import Output
 from .patches import map_volumes, separate_loggers, separate_modules_for
-from .process import between_turns
+from .scheduler.current import outside_hosts, running
+from .scheduler.finalizers import finalizers
+from .scheduler.incarnation import Incarnation
+from .scheduler.output import Output
+from .scheduler.process import between_turns
+from .scheduler.silence import muted
+from .scheduler.unwinding import release_locals, unwind
+from .scheduler.variations import stop_watching
 from .serving import Server
-from .silence import muted
-from .unwinding import release_locals, unwind
-from .variations import stop_watching
 
 __all__ = ["Host", "Site"]
 

@@ -9,15 +9,15 @@ from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any
 
 from ..errors import HandlerError
-from .command_line import CommandLine
-from .commands import Command, execute_command, start_command
-from .current import Killed
-from .output import LAST_LINES
-from .scripts import Script
-from .threads import HostThread
+from .commands.running import Command, execute_command, start_command
+from .python.command_line import CommandLine
+from .python.scripts import Script
+from .scheduler.current import Killed
+from .scheduler.output import LAST_LINES
+from .scheduler.threads import HostThread
 
 if TYPE_CHECKING:
-    from .incarnation import Incarnation
+    from .scheduler.incarnation import Incarnation
 
 __all__ = ["Done", "Job", "Program", "describe", "launch", "start_program"]
 

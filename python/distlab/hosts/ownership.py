@@ -12,10 +12,10 @@ from typing import Any, cast
 
 from .._core import Context, Kernel
 from ..errors import ClusterBusy
-from .current import running
-from .finalizers import finalizers
 from .host import Site
-from .incarnation import Incarnation
+from .scheduler.current import running
+from .scheduler.finalizers import finalizers
+from .scheduler.incarnation import Incarnation
 
 __all__ = ["Owner"]
 

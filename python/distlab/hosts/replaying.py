@@ -16,9 +16,9 @@ from typing import Any, NamedTuple
 
 from .._core import FaultRun, World
 from ..errors import ClusterHalted, NotSimulated
-from .generator_hooks import with_generator_hooks
 from .host import Site
 from .launching import Job
+from .scheduler.generator_hooks import with_generator_hooks
 
 __all__ = ["Entry", "LoggedWorld", "Position", "WorldLog", "refuse_lies"]
 

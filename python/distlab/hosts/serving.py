@@ -11,14 +11,14 @@ from typing import TYPE_CHECKING, Any
 from .._core import Context
 from ..errors import CallFailed, LiveError, ParameterError, SerializationError
 from .clock import after
-from .command_client import CommandClient, setup_of
-from .command_client_protocol import check_result
-from .commands import Command
-from .current import current_incarnation
+from .commands.command_client import CommandClient, setup_of
+from .commands.command_client_protocol import check_result
+from .commands.running import Command
 from .launching import launch
+from .scheduler.current import current_incarnation
 
 if TYPE_CHECKING:
-    from .incarnation import Incarnation
+    from .scheduler.incarnation import Incarnation
 
 __all__ = ["ManagedClient", "Server", "class_of", "lacks_method", "split_request"]
 

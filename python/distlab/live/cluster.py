@@ -16,11 +16,11 @@ from .. import _core
 from .._aliases import RENAMED_METHODS
 from ..checkers.history import History
 from ..cluster import Cluster
-from ..cluster.faults import Call
-from ..cluster.journal import RunRecord
+from ..cluster.faults.injection import Call
 from ..cluster.network import Network
 from ..cluster.options import as_data
 from ..cluster.real_time import finalize, refused, unavailable
+from ..cluster.replay.journal import RunRecord
 from ..errors import LiveError, UnknownNode
 from ..systems.store import ClientCluster
 from .earlier_runs import EarlierRuns

@@ -55,7 +55,7 @@ def prepare(payload: bytes) -> None:
 
 
 def _first_loadable(pickles: list[bytes]) -> list[type]:
-    from ..experiments._payload import NotLoaded, loaded
+    from .._parallel._payload import NotLoaded, loaded
 
     problem = ""
     for pickled in pickles:

@@ -11,10 +11,10 @@ from pathlib import Path
 from typing import Any
 
 from .._core import known_classes, saved_body
+from .._parallel._payload import payloads
 from .._usercode.modules import is_installed, is_users
 from ..cluster import Cluster
 from ..errors import LiveError
-from ..experiments._payload import payloads
 from .shipping import Payload, register
 
 __all__ = ["payload_of"]

@@ -47,42 +47,42 @@ matplotlib is imported by the first call that draws. Install it with ``pip insta
 
 from __future__ import annotations
 
-from ._bars import bars
-from ._calls import call_stack, segments
-from ._changes import fault_intervals, role_changes
-from ._clocks import clock_error, truetime
-from ._cluster import cluster_ring
-from ._congestion import congestion_window
-from ._elections import RAFT_FIGURE_16_RANDOMNESS, RAFT_FIGURE_16_TIMEOUT, election_figure
-from ._emat import emat_breakdown, emat_curve
-from ._exploration import TooManyStates, behavior, exploration, state_graph
-from ._failures import phi, suspicions
-from ._goroutines import goroutines, interleaving, tasks
-from ._hashing import comparison, dynamo_efficiency, merkle_descent, ring, ring_change, vnode_balance
-from ._heatmap import heatmap
-from ._history import history_intervals, ladder, transaction_cycle, verdict
-from ._jobs import job_rates, job_tasks
-from ._layout import chunk_layout
-from ._load import latency_cdf, latency_series, latency_steps, throughput
-from ._logs import logs
-from ._memory import emat_surface, miss_ratio_curves, reference_pattern, tlb_reach
-from ._mmu_comparison import mmu_comparison
-from ._node_load import node_load
-from ._page_walk import page_walk
-from ._paging import memory_layout, page_faults, popularity
-from ._placement import key_load, key_movement, transfers
-from ._plan import failure, plan
-from ._policies import policies
-from ._pool import load_balancer
-from ._queueing import prediction
-from ._records import FaultInterval
-from ._replication import staleness, volume_throughput
-from ._spacetime import TooManyArrows, spacetime
-from ._speed_up import speed_up
-from ._style import MissingExtra
-from ._sweep import sweep
-from ._timeline import timeline
-from ._timetable import timetable
+from .common._bars import bars
+from .common._heatmap import heatmap
+from .common._records import FaultInterval
+from .common._style import MissingExtra
+from .common._sweep import sweep
+from .diagrams._spacetime import TooManyArrows, spacetime
+from .memory._emat import emat_breakdown, emat_curve
+from .memory._memory import emat_surface, miss_ratio_curves, reference_pattern, tlb_reach
+from .memory._mmu_comparison import mmu_comparison
+from .memory._page_walk import page_walk
+from .memory._paging import memory_layout, page_faults, popularity
+from .runs._changes import fault_intervals, role_changes
+from .runs._cluster import cluster_ring
+from .runs._exploration import TooManyStates, behavior, exploration, state_graph
+from .runs._history import history_intervals, ladder, transaction_cycle, verdict
+from .runs._load import latency_cdf, latency_series, latency_steps, throughput
+from .runs._logs import logs
+from .runs._node_load import node_load
+from .runs._plan import failure, plan
+from .runs._timeline import timeline
+from .systems._calls import call_stack, segments
+from .systems._clocks import clock_error, truetime
+from .systems._congestion import congestion_window
+from .systems._elections import RAFT_FIGURE_16_RANDOMNESS, RAFT_FIGURE_16_TIMEOUT, election_figure
+from .systems._failures import phi, suspicions
+from .systems._goroutines import goroutines, interleaving, tasks
+from .systems._hashing import comparison, dynamo_efficiency, merkle_descent, ring, ring_change, vnode_balance
+from .systems._jobs import job_rates, job_tasks
+from .systems._layout import chunk_layout
+from .systems._placement import key_load, key_movement, transfers
+from .systems._policies import policies
+from .systems._pool import load_balancer
+from .systems._queueing import prediction
+from .systems._replication import staleness, volume_throughput
+from .systems._speed_up import speed_up
+from .systems._timetable import timetable
 
 __all__ = [
     "RAFT_FIGURE_16_RANDOMNESS",

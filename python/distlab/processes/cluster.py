@@ -17,14 +17,14 @@ from typing import Any, Literal, Self, Unpack
 from .. import units
 from .._core import Router
 from ..cluster.base import Cluster
-from ..cluster.journal import journaled
+from ..cluster.faults.plan import Plan, from_core, named
 from ..cluster.network import Network
-from ..cluster.operation import Op
+from ..cluster.nodes.portrait import NodeSummary
 from ..cluster.options import ClusterOptions
-from ..cluster.plan import Plan, from_core, named
-from ..cluster.portrait import NodeSummary
 from ..cluster.real_time import RealTime, finalize, refuse_options, refused
-from ..cluster.workload import Load
+from ..cluster.replay.journal import journaled
+from ..cluster.workloads.operation import Op
+from ..cluster.workloads.workload import Load
 from ..distributions import distribution, moments
 from ..errors import LiveError, UnknownNode
 from ..units import Duration

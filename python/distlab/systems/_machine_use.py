@@ -1,6 +1,6 @@
 """The parts of their machines that the nodes of built-in systems use, which tells the faults that can act on them.
 
-``tests/python/cluster/test_fault_effects.py`` compares these facts with runs of every system.
+``tests/python/cluster/faults/test_fault_effects.py`` compares these facts with runs of every system.
 """
 
 from __future__ import annotations
@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import fields
 from typing import Any
 
-from ..cluster.fault_effects import Uses
+from ..cluster.faults.fault_effects import Uses
 from .load_balancer.settings import OPERATOR
 
 __all__ = ["uses"]

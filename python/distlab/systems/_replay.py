@@ -11,8 +11,8 @@ import numpy as np
 
 from .. import units
 from ..cluster import Cluster
-from ..cluster.journal import MANUAL, MAX_CALLS, RecordedCall, RunRecord
-from ..cluster.watching import watching
+from ..cluster.faults.watching import watching
+from ..cluster.replay.journal import MANUAL, MAX_CALLS, RecordedCall, RunRecord
 from ..errors import DistlabError
 
 __all__ = ["Change", "Past", "past_of"]

@@ -9,12 +9,11 @@ from .. import _deferred, units
 from .._aliases import aliases
 from .._core import nanoseconds
 from ..cluster import Cluster, Op
+from ..cluster.faults.scenarios import Limit
+from ..cluster.faults.tolerance import CLOCKS, DELAYS, Tolerance
 from ..cluster.network import Network
 from ..cluster.options import ClusterOptions
-from ..cluster.scenarios import Limit
 from ..cluster.snapshot import Snapshot
-from ..cluster.tolerance import CLOCKS, DELAYS, Tolerance
-from ..cluster.workload import Load, think_time
 from ..cluster.workload_options import (
     KEY_OPTIONS,
     Clients,
@@ -23,6 +22,7 @@ from ..cluster.workload_options import (
     workload_method,
     workload_of,
 )
+from ..cluster.workloads.workload import Load, think_time
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
 from .sizes import MAX_CLIENTS, limited_names

@@ -12,13 +12,12 @@ from typing import Any, ClassVar, Literal, Unpack
 from .. import _deferred, units
 from ..checkers.broadcast import BroadcastReport, Deliveries, check_logs, known_nodes
 from ..cluster import Cluster, Op
+from ..cluster.faults.scenarios import Limit, MutantScenario
+from ..cluster.faults.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
+from ..cluster.faults.watching import watching
 from ..cluster.network import Network
+from ..cluster.nodes.portrait import FAULT_VERBS, NodeSummary, Verb
 from ..cluster.options import ClusterOptions
-from ..cluster.portrait import FAULT_VERBS, NodeSummary, Verb
-from ..cluster.scenarios import Limit, MutantScenario
-from ..cluster.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
-from ..cluster.watching import watching
-from ..cluster.workload import Load, think_time
 from ..cluster.workload_options import (
     KEY_OPTIONS,
     Clients,
@@ -27,6 +26,7 @@ from ..cluster.workload_options import (
     workload_method,
     workload_of,
 )
+from ..cluster.workloads.workload import Load, think_time
 from ..distributions import distribution
 from ..errors import DistlabError, ParameterError
 from ..units import Duration

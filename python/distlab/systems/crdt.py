@@ -9,15 +9,15 @@ from typing import Any, ClassVar, Literal, Unpack, cast
 from .. import _deferred, units
 from .._room import fits
 from ..cluster import Op
-from ..cluster.arrivals.trace import RequestTrace
+from ..cluster.faults.scenarios import Limit, MutantScenario
+from ..cluster.faults.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
 from ..cluster.network import Disk, Network
+from ..cluster.nodes.portrait import NodeSummary
 from ..cluster.options import ClusterOptions
-from ..cluster.portrait import NodeSummary
-from ..cluster.scenarios import Limit, MutantScenario
-from ..cluster.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
-from ..cluster.workload import Load, Workload
 from ..cluster.workload_options import Clients, WorkloadOptions, calling_nodes, workload_method, workload_of
+from ..cluster.workloads.workload import Load, Workload
 from ..errors import ParameterError, ParameterTypeError
+from ..traffic.trace import RequestTrace
 from ..units import Duration
 from ._crdt_text import message_text, state_facts
 from ._limits import allow_recovery, identical, limited_names

@@ -13,9 +13,9 @@ from .. import _deferred, units
 from .._aliases import aliases
 from .._saved import savable
 from ..cluster import Cluster
+from ..cluster.faults.scenarios import Limit, MutantScenario
+from ..cluster.faults.tolerance import Tolerance
 from ..cluster.options import ClusterOptions, as_data
-from ..cluster.scenarios import Limit, MutantScenario
-from ..cluster.tolerance import Tolerance
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
 from .sizes import limited_names

@@ -8,10 +8,10 @@ from typing import ClassVar, Unpack
 
 from .. import units
 from .._aliases import aliases
+from ..cluster.faults.plan import Plan
+from ..cluster.faults.scenarios import Limit, MutantScenario
+from ..cluster.faults.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
 from ..cluster.options import ClusterOptions
-from ..cluster.plan import Plan
-from ..cluster.scenarios import Limit, MutantScenario
-from ..cluster.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
 from ..units import Duration
 from ._limits import allow_recovery, identical, limited_names, loss_of, narrow
 from .detection import DetectingCluster

@@ -12,12 +12,11 @@ from .._aliases import aliases
 from .._core import nanoseconds
 from ..clocks import Lamport
 from ..cluster import Cluster, Op
+from ..cluster.faults.plan import Plan
+from ..cluster.faults.scenarios import Limit, MutantScenario
+from ..cluster.faults.tolerance import CLOCKS, DELAYS, Tolerance
 from ..cluster.network import Network
 from ..cluster.options import ClusterOptions
-from ..cluster.plan import Plan
-from ..cluster.scenarios import Limit, MutantScenario
-from ..cluster.tolerance import CLOCKS, DELAYS, Tolerance
-from ..cluster.workload import Load
 from ..cluster.workload_options import (
     KEY_OPTIONS,
     Clients,
@@ -26,6 +25,7 @@ from ..cluster.workload_options import (
     workload_method,
     workload_of,
 )
+from ..cluster.workloads.workload import Load
 from ..errors import ParameterError
 from ..units import Duration
 from .sizes import limited_names

@@ -7,10 +7,10 @@ from types import MappingProxyType
 from typing import Any, ClassVar, Self, Unpack
 
 from .. import units
+from ..cluster.faults.scenarios import Limit, MutantScenario
 from ..cluster.network import Network
+from ..cluster.nodes.portrait import LogSummary, NodeSummary
 from ..cluster.options import ClusterOptions
-from ..cluster.portrait import LogSummary, NodeSummary
-from ..cluster.scenarios import Limit, MutantScenario
 from ..errors import ParameterError
 from ..units import Duration
 from ._limits import allow_recovery, identical, limited_names

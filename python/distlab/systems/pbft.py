@@ -11,9 +11,9 @@ import numpy as np
 from .. import units
 from .._aliases import aliases
 from ..cluster import Cluster
+from ..cluster.faults.scenarios import Limit, MutantScenario
+from ..cluster.faults.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
 from ..cluster.options import ClusterOptions
-from ..cluster.scenarios import Limit, MutantScenario
-from ..cluster.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
 from ..errors import ParameterError
 from ..units import Duration
 from ._limits import allow_recovery

@@ -8,9 +8,9 @@ from typing import Any, ClassVar, Unpack
 from .. import units
 from .._core import decode, machine_class, state_machine, stored_value
 from ..cluster import Cluster, Op
-from ..cluster.journal import journaled
-from ..cluster.workload import Commands, Load, for_machine, trace_for_machine
+from ..cluster.replay.journal import journaled
 from ..cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
+from ..cluster.workloads.workload import Commands, Load, for_machine, trace_for_machine
 from ..errors import ParameterError, ParameterTypeError
 from ._limits import MAX_NODES, identical, limited_names
 

@@ -9,11 +9,11 @@ from typing import Any, ClassVar, Literal, Self, Unpack
 from .. import units
 from .._aliases import aliases
 from .._core import nanoseconds
-from ..cluster.journal import journaled
+from ..cluster.faults.plan import Plan
+from ..cluster.faults.scenarios import Limit, MutantScenario
+from ..cluster.faults.tolerance import ALL, CRASHES, DELAYS, LOSSES, Tolerance
 from ..cluster.options import ClusterOptions
-from ..cluster.plan import Plan
-from ..cluster.scenarios import Limit, MutantScenario
-from ..cluster.tolerance import ALL, CRASHES, DELAYS, LOSSES, Tolerance
+from ..cluster.replay.journal import journaled
 from ..errors import ParameterError
 from ..units import Duration
 from ._limits import allow_recovery, identical, limited_names, loss_of, narrow

@@ -17,14 +17,14 @@ from .._saved import Savable, savable
 from ..checkers.records import Trace
 from ..clocks.round_trips import given_estimate
 from ..cluster import Cluster, Op
-from ..cluster.arrivals.rates import changing
-from ..cluster.arrivals.trace import trace_of
+from ..cluster.faults.scenarios import Limit, MutantScenario
+from ..cluster.faults.tolerance import ALL, CLOCKS, DELAYS, LOSSES, Tolerance
 from ..cluster.network import Network
 from ..cluster.options import ClusterOptions
-from ..cluster.scenarios import Limit, MutantScenario
-from ..cluster.tolerance import ALL, CLOCKS, DELAYS, LOSSES, Tolerance
 from ..errors import ParameterError, ParameterTypeError
 from ..exploring.exploration import Exploration
+from ..traffic.rates import changing
+from ..traffic.trace import trace_of
 from ..units import Duration, Size
 from ._tcp_probes import next_useful_event, run_while_useful
 from .tcp_congestion import CongestionWindow, window_columns

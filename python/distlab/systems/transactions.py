@@ -19,13 +19,13 @@ from .._saved import savable
 from ..checkers._history_columns import INFO, OK
 from ..checkers.history import History
 from ..cluster import Cluster, Op
-from ..cluster.journal import journaled
+from ..cluster.faults.scenarios import Limit, MutantScenario
+from ..cluster.faults.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
 from ..cluster.network import Disk, Network
 from ..cluster.options import ClusterOptions
-from ..cluster.scenarios import Limit, MutantScenario
-from ..cluster.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
-from ..cluster.workload import YCSB, Load, Zipf
+from ..cluster.replay.journal import journaled
 from ..cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
+from ..cluster.workloads.workload import YCSB, Load, Zipf
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from ..errors.vacuous import warn_at_caller
 from ..units import Duration

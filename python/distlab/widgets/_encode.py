@@ -15,12 +15,12 @@ from numpy.typing import NDArray
 from ..checkers import records
 from ..checkers.causality import Causality
 from ..errors import ParameterError, ParameterTypeError
-from ..plot import _records
-from ..plot._causality import DrawnCut
-from ..plot._contents import contents_of
-from ..plot._kind_colours import colours_of
-from ..plot._message_text import in_full, wordings
-from ..plot._spacetime import lane_breaks, network_faults
+from ..plot.common import _records
+from ..plot.common._kind_colours import colours_of
+from ..plot.diagrams._causality import DrawnCut
+from ..plot.diagrams._contents import contents_of
+from ..plot.diagrams._message_text import in_full, wordings
+from ..plot.diagrams._spacetime import lane_breaks, network_faults
 from ._knowledge import Lasting
 
 ROW_LIMIT = 4_000_000

@@ -15,7 +15,7 @@ from .. import units
 from .._extras import MissingExtra, optional
 from .._saved import written
 from ..errors.vacuous import warn_vacuous
-from ..plot._style import figure_of
+from ..plot.common._style import figure_of
 from . import _notebook
 from ._page import page
 

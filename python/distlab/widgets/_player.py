@@ -12,9 +12,9 @@ import numpy as np
 from .. import units
 from .._core import nanoseconds
 from ..cluster import Cluster
-from ..cluster.portrait import FAULT_VERBS
+from ..cluster.nodes.portrait import FAULT_VERBS
 from ..errors import ParameterError, ParameterTypeError
-from ..plot._kind_colours import colours_of
+from ..plot.common._kind_colours import colours_of
 from ._actions import MESSAGE_VERBS, asked_action
 from ._manual import BEAT, KINDS, Action, ManualRecording, Script, steps_of
 from ._picture import Picture, height_of

@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Any, cast
 
 import numpy as np
 
-from ..cluster.portrait import LogSummary, NodeSummary
+from ..cluster.nodes.portrait import LogSummary, NodeSummary
 from ..errors import InvariantViolation
-from ..plot._records import NO_NODE
+from ..plot.common._records import NO_NODE
 from . import _encode
 from ._observed_world import ObservedWorld
 

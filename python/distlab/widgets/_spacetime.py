@@ -13,8 +13,8 @@ from .._core import nanoseconds
 from ..cluster import Cluster
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from ..errors.vacuous import quietly
-from ..plot._causality import chain_of, cuts_of, event_of, order_of, ordered_trace
-from ..plot._style import SMALL
+from ..plot.common._style import SMALL
+from ..plot.diagrams._causality import chain_of, cuts_of, event_of, order_of, ordered_trace
 from . import _encode
 from ._picture import Picture, height_of
 

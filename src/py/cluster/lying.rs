@@ -13,7 +13,7 @@ use super::context::with_env;
 use super::shown;
 
 /// The Python module that mutates Python values.
-const MODULE: &str = "distlab.cluster.lying";
+const MODULE: &str = "distlab.cluster.faults.lying";
 
 /// Returns a copy of `msg` with the field at `path` set to `value`.
 pub fn changed(msg: &Plain, path: &str, value: &Json) -> Result<Plain, String> {

@@ -29,7 +29,7 @@ use super::owner::Owned;
 use super::watchdog;
 
 /// The Python module that validates nodes and reads their status.
-const INSPECT: &str = "distlab.cluster.inspection";
+const INSPECT: &str = "distlab.cluster.nodes.inspection";
 
 /// A user's object that defines at least one of `on_start`, `on_message`, `on_timer`, `on_call` and
 /// `on_down`.
@@ -63,7 +63,7 @@ impl Handlers {
     /// Finds the handlers of `object`. The empty handlers inherited from `Node` count as missing.
     fn of(object: &Bound<'_, PyAny>) -> PyResult<Self> {
         let py = object.py();
-        let base = py.import(intern!(py, "distlab.cluster.node"))?.getattr(intern!(py, "Node"))?;
+        let base = py.import(intern!(py, "distlab.cluster.nodes.node"))?.getattr(intern!(py, "Node"))?;
         let class = object.get_type();
         let defines = |name: &str| -> PyResult<bool> {
             match class.getattr_opt(name)? {

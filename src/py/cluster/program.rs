@@ -272,7 +272,7 @@ fn serve(py: Python<'_>, request: &Request, memory: &mut dyn Shared) -> PyResult
 
 fn make(kind: &str, given: &str, here: MachineInfo) -> Option<Box<dyn Behavior>> {
     let made = Python::attach(|py| {
-        let programs = py.import(intern!(py, "distlab.cluster.programs"))?;
+        let programs = py.import(intern!(py, "distlab.cluster.nodes.programs"))?;
         let arguments = (kind, given, here.machine.0, here.machines);
         let send = programs.call_method1(intern!(py, "begin"), arguments)?.getattr(intern!(py, "send"))?;
         Ok::<_, PyErr>(Generator {

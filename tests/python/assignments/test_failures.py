@@ -6,8 +6,8 @@ import pytest
 
 import distlab as dl
 from distlab.assignments.testing import model_check
-from distlab.cluster.watching import watching
-from distlab.experiments.artifacts import save_artifacts
+from distlab.cluster.faults.watching import watching
+from distlab.experiments.pytest.artifacts import save_artifacts
 
 
 class Divider(dl.Node):

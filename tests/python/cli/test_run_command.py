@@ -15,7 +15,7 @@ import pytest
 
 import distlab as dl
 from distlab.cli.commands import main
-from distlab.experiments._commands import progress, search, tracing
+from distlab.processes._commands import progress, search, tracing
 from support.executors import EXECUTORS
 from support.paths import ROOT
 from support.process_table import eventually

@@ -5,7 +5,7 @@ import re
 import pytest
 
 import distlab as dl
-from distlab.experiments.promises import every_system
+from distlab.experiments.swarms.promises import every_system
 
 OPTIONS = {
     "Raft": [{"prevote": True, "compaction": 5}],

@@ -350,7 +350,7 @@ def verbs(kind):
 
 
 def test_every_fault_method_can_be_scheduled_with_at():
-    from distlab.cluster.faults import FaultVerbs, Schedule
+    from distlab.cluster.faults.injection import FaultVerbs, Schedule
     from distlab.cluster.wiring import Wiring
 
     assert verbs(FaultVerbs) | verbs(Wiring) <= verbs(Schedule)

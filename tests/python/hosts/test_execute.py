@@ -214,8 +214,8 @@ def test_a_closed_cluster_can_be_read_and_forked_but_not_run():
 
 
 def test_the_old_names_of_incarnations_still_work():
-    from distlab.hosts.incarnation import Incarnation
     from distlab.hosts.life import Life
+    from distlab.hosts.scheduler.incarnation import Incarnation
 
     assert Life is Incarnation
     with dl.Hosts({"a": None}) as hosts:

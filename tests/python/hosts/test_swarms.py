@@ -12,7 +12,7 @@ from functools import partial
 import pytest
 
 import distlab as dl
-from distlab.experiments.random_plans import random_plan
+from distlab.experiments.swarms.random_plans import random_plan
 
 NS = 1_000_000_000
 

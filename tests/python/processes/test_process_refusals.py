@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 import distlab as dl
-from distlab.cluster.faults import HAZARD_KINDS
-from distlab.cluster.tolerance import LOSSES
+from distlab.cluster.faults.injection import HAZARD_KINDS
+from distlab.cluster.faults.tolerance import LOSSES
 from support.processes import PROGRAMS, each_clock, is_running, response, started
 
 FAULTS = [

@@ -6,7 +6,7 @@ import shlex
 import pytest
 
 # pytester forgets the modules that a run in this process imports, and numpy cannot be imported twice.
-import distlab.experiments._plugin_session
+import distlab.experiments.pytest._plugin_session
 import distlab.systems.raft
 import distlab.widgets  # noqa: F401
 

@@ -3,7 +3,7 @@
 import numpy as np
 
 import distlab as dl
-from distlab.plot._causality import KINDS
+from distlab.plot.diagrams._causality import KINDS
 
 
 def raft(seed=7):

@@ -13,7 +13,7 @@ import os
 import pytest
 
 import distlab as dl
-from distlab.experiments.evidence import Evidence
+from distlab.experiments.swarms.evidence import Evidence
 from support.drawn_systems import SYSTEMS
 from support.tiers import scaled
 

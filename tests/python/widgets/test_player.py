@@ -650,7 +650,7 @@ def test_a_python_node_can_define_its_summary(tmp_path):
 
 
 def test_terms_have_the_same_colours_in_the_player_and_in_plots():
-    from distlab.plot._logs import GROUPS
+    from distlab.plot.runs._logs import GROUPS
 
     assert f"const GROUPS = {json.dumps(GROUPS)};" in source("player.js")
 

@@ -8,9 +8,9 @@ import numpy as np
 import pytest
 
 import distlab as dl
-from distlab.plot._arrows import messages_of
-from distlab.plot._causality import KINDS
-from distlab.plot._records import Trace as Words
+from distlab.plot.common._records import Trace as Words
+from distlab.plot.diagrams._arrows import messages_of
+from distlab.plot.diagrams._causality import KINDS
 from distlab.widgets import _encode
 from distlab.widgets._picture import source
 from support import pictures

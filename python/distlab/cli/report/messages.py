@@ -9,7 +9,7 @@ import numpy as np
 
 from ..._printable import printable
 from ...checkers.records import Trace
-from ...plot._records import FaultInterval
+from ...plot.common._records import FaultInterval
 from ...widgets import spacetime
 from ...widgets._pages.operations import Entry
 from ...widgets._pages.page import Html, frame, join, note

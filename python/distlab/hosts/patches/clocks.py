@@ -12,12 +12,12 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from ..clock import BOOT_SECONDS, monotonic_seconds
-from ..current import refuse
-from ..threads import sleep
-from .redirect import redirect_builtin
+from ..scheduler.current import refuse
+from ..scheduler.threads import sleep
+from .tools.redirect import redirect_builtin
 
 if TYPE_CHECKING:
-    from ..incarnation import Incarnation
+    from ..scheduler.incarnation import Incarnation
 
 __all__ = ["install", "wall_ns"]
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import gc
 
-from ..finalizers import finalizers
+from ..scheduler.finalizers import finalizers
 
 
 def install() -> None:

@@ -8,10 +8,10 @@ import warnings
 from typing import TYPE_CHECKING, Any
 
 from .clocks import wall_ns
-from .redirect import redirect_class_method
+from .tools.redirect import redirect_class_method
 
 if TYPE_CHECKING:
-    from ..incarnation import Incarnation
+    from ..scheduler.incarnation import Incarnation
 
 _IMMUTABLE = 1 << 8  # Py_TPFLAGS_IMMUTABLETYPE, which the module's fallback classes in Python lack
 _UTCNOW_WARNING = (

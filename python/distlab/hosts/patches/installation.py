@@ -4,50 +4,36 @@ from __future__ import annotations
 
 import threading
 
-from .. import stuck
-from ..current import refuse, running
 from ..interpreter import require_tested_python
-from ..process import between_turns
-from . import (
+from ..scheduler import stuck
+from ..scheduler.current import refuse, running
+from ..scheduler.process import between_turns
+from . import clocks, collector, dates, libraries, native_packages, object_order, randomness, uuids
+from .concurrency import (
     asyncio_tasks,
-    clocks,
-    collector,
-    dates,
-    descriptor_calls,
     event_loops,
     executors,
-    exit_handlers,
-    file_locks,
-    file_names,
-    files,
-    imports,
-    libraries,
     lock_classes,
+    real_loops,
+    simple_queues,
+    thread_class,
+    thread_locals,
+)
+from .filesystem import file_locks, file_names, files, memory_maps, windows_calls
+from .libraries import pytest_socket
+from .network import descriptor_calls, name_lookup, real_sockets, selecting, socket_class, transports
+from .process import (
+    exit_handlers,
+    imports,
     log_records,
-    memory_maps,
-    name_lookup,
-    native_packages,
-    object_order,
     own_process,
     process_state,
     processes,
-    randomness,
-    real_loops,
-    real_sockets,
-    selecting,
     signals,
-    simple_queues,
-    socket_class,
     standard_input,
     standard_streams,
-    thread_class,
-    thread_locals,
-    transports,
-    uuids,
-    windows_calls,
 )
-from .libraries import pytest_socket
-from .redirect import undone_on_error
+from .tools.redirect import undone_on_error
 
 __all__ = ["install"]
 

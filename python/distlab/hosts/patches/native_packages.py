@@ -12,9 +12,9 @@ from functools import partial, wraps
 from types import ModuleType
 from typing import Any, NamedTuple
 
-from ..current import refuse, running
-from .after_import import after_import
-from .builtin_classes import set_class_attribute
+from ..scheduler.current import refuse, running
+from .tools.after_import import after_import
+from .tools.builtin_classes import set_class_attribute
 
 
 class _Package(NamedTuple):

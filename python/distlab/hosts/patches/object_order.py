@@ -12,9 +12,9 @@ import queue
 import sys
 from typing import Any
 
-from ..current import running
-from ..loop import Loop
-from .builtin_classes import set_class_attribute
+from ..scheduler.current import running
+from ..scheduler.loop import Loop
+from .tools.builtin_classes import set_class_attribute
 
 __all__ = ["hash_by_number", "install"]
 

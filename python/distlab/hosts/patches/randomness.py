@@ -16,11 +16,11 @@ import tempfile
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
-from ..current import outside_hosts, running
-from .redirect import redirect_attribute, redirect_builtin
+from ..scheduler.current import outside_hosts, running
+from .tools.redirect import redirect_attribute, redirect_builtin
 
 if TYPE_CHECKING:
-    from ..incarnation import Incarnation
+    from ..scheduler.incarnation import Incarnation
 
 _shared: Any = vars(random)["_inst"]  # the functions of the module are methods of this object
 _unrelated = random.Random()  # for finalizers, which the collector runs at any time

@@ -11,11 +11,11 @@ from types import FunctionType
 from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary
 
-from .python_functions import redirect_function
-from .redirect import all_objects
+from .tools.python_functions import redirect_function
+from .tools.redirect import all_objects
 
 if TYPE_CHECKING:
-    from ..incarnation import Incarnation
+    from ..scheduler.incarnation import Incarnation
 
 _LOCAL_ADDRESS = 0x02 << 40  # marks a hardware address as locally administered
 

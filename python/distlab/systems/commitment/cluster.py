@@ -13,13 +13,13 @@ from ..._aliases import aliases
 from ..._core import nanoseconds
 from ..._expect import INTEGER, LIST, expect
 from ...cluster import Cluster, Op
-from ...cluster.journal import journaled
+from ...cluster.faults.scenarios import MutantScenario
+from ...cluster.faults.tolerance import ALL, CRASHES, Amid, Tolerance
 from ...cluster.network import Disk, Network
 from ...cluster.options import ClusterOptions
-from ...cluster.scenarios import MutantScenario
-from ...cluster.tolerance import ALL, CRASHES, Amid, Tolerance
-from ...cluster.workload import Load
+from ...cluster.replay.journal import journaled
 from ...cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
+from ...cluster.workloads.workload import Load
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...units import Duration
 from ..sizes import MAX_CLIENTS, client_names, limited_names, new_clients

@@ -9,10 +9,10 @@ from typing import Any, ClassVar, Unpack
 
 from ... import units
 from ..._aliases import aliases
+from ...cluster.faults.plan import Plan
+from ...cluster.faults.scenarios import Limit, MutantScenario
 from ...cluster.network import Network
 from ...cluster.options import ClusterOptions
-from ...cluster.plan import Plan
-from ...cluster.scenarios import Limit, MutantScenario
 from ...units import Duration
 from .cluster import AtomicCommit, parts_per_million
 

@@ -8,9 +8,9 @@ from typing import ClassVar, Unpack
 
 from ... import units
 from ..._aliases import aliases
+from ...cluster.faults.scenarios import Limit
+from ...cluster.faults.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES
 from ...cluster.options import ClusterOptions
-from ...cluster.scenarios import Limit
-from ...cluster.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES
 from ...units import Duration
 from .cluster import AtomicCommit, parts_per_million
 

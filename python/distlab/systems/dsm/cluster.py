@@ -19,16 +19,16 @@ from ..._core import Content, World, nanoseconds
 from ..._expect import CALLABLE, LIST, MAPPING, NONE, TEXT, expect
 from ...checkers.history import History
 from ...cluster import Cluster
-from ...cluster.journal import journaled
+from ...cluster.faults.scenarios import Limit, MutantScenario
+from ...cluster.faults.tolerance import DELAYS, Tolerance
 from ...cluster.network import Network
-from ...cluster.operation import Op
+from ...cluster.nodes.programs import keep, preferring, remember
 from ...cluster.options import ClusterOptions
-from ...cluster.programs import keep, preferring, remember
+from ...cluster.replay.journal import journaled
 from ...cluster.running import PROGRAMS
-from ...cluster.scenarios import Limit, MutantScenario
-from ...cluster.tolerance import DELAYS, Tolerance
-from ...cluster.workload import Load, Workload, think_time
 from ...cluster.workload_options import Clients, WorkloadOptions, calling_nodes, workload_method, workload_of
+from ...cluster.workloads.operation import Op
+from ...cluster.workloads.workload import Load, Workload, think_time
 from ...errors import ParameterError, ParameterTypeError
 from ...exploring.exploration import Exploration
 from ...units import Bandwidth, Duration, Size

@@ -11,11 +11,11 @@ from typing import Any
 import numpy as np
 
 from ... import units
-from ...cluster.arrivals.polyline import Polyline
-from ...cluster.arrivals.rates import Curve
-from ...cluster.arrivals.trace import RequestTrace
-from ...cluster.workload import Workload
+from ...cluster.workloads.workload import Workload
 from ...errors import ParameterError
+from ...traffic.polyline import Polyline
+from ...traffic.rates import Curve
+from ...traffic.trace import RequestTrace
 
 __all__ = ["STEPS", "accesses", "critical_sections", "in_whole_rounds"]
 

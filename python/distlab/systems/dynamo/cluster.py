@@ -14,11 +14,11 @@ from ...checkers._history_columns import STATUS
 from ...checkers.history import History, Operation
 from ...checkers.staleness import StaleRead
 from ...cluster import Cluster
-from ...cluster.journal import journaled
+from ...cluster.faults.scenarios import Limit
+from ...cluster.faults.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
+from ...cluster.nodes.portrait import NodeSummary, plain_portrait
 from ...cluster.options import ClusterOptions
-from ...cluster.portrait import NodeSummary, plain_portrait
-from ...cluster.scenarios import Limit
-from ...cluster.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
+from ...cluster.replay.journal import journaled
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...units import Duration, Rate
 from .._limits import allow_recovery, identical, limited_names, narrow

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
+from ...cluster.faults.plan import Plan
+from ...cluster.faults.scenarios import MutantScenario
 from ...cluster.network import Disk
-from ...cluster.plan import Plan
-from ...cluster.scenarios import MutantScenario
 
 __all__ = ["MUTANTS", "PROVOKED"]
 

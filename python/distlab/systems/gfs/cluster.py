@@ -13,13 +13,13 @@ from ..._aliases import aliases
 from ..._core import Content, nanoseconds
 from ...checkers.history import History
 from ...cluster import Cluster
-from ...cluster.journal import journaled
+from ...cluster.faults.scenarios import Limit, MutantScenario
+from ...cluster.faults.tolerance import CRASHES, DELAYS, LOSSES, Tolerance
 from ...cluster.network import Disk, Network
 from ...cluster.options import ClusterOptions
-from ...cluster.scenarios import Limit, MutantScenario
-from ...cluster.tolerance import CRASHES, DELAYS, LOSSES, Tolerance
-from ...cluster.workload import Load
+from ...cluster.replay.journal import journaled
 from ...cluster.workload_options import KEY_OPTIONS, Clients, WorkloadOptions, workload_method, workload_of
+from ...cluster.workloads.workload import Load
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...exploring.exploration import Exploration
 from ...units import Bandwidth, Duration, Size

@@ -14,13 +14,13 @@ from numpy.typing import ArrayLike
 from ... import _deferred, units
 from ...checkers.records import table
 from ...cluster import Cluster
-from ...cluster.faults import Call
-from ...cluster.journal import journaled
+from ...cluster.faults.injection import Call
+from ...cluster.faults.scenarios import Limit, MutantScenario
+from ...cluster.nodes.portrait import NodeSummary
 from ...cluster.options import ClusterOptions
-from ...cluster.portrait import NodeSummary
-from ...cluster.scenarios import Limit, MutantScenario
-from ...cluster.workload import Load
+from ...cluster.replay.journal import journaled
 from ...cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
+from ...cluster.workloads.workload import Load
 from ...distributions import Distribution, Exponential, in_seconds
 from ...errors import ParameterError, UnexplorableError
 from ...errors.vacuous import warn_at_caller

@@ -14,13 +14,13 @@ from numpy.typing import NDArray
 from ... import _deferred, units
 from ..._saved import Savable
 from ...checkers.records import Latency, table
-from ...cluster.arrivals.trace import TraceSource, trace_of
 from ...cluster.network import Network
-from ...cluster.workload import Keys
+from ...cluster.workloads.workload import Keys
 from ...distributions import moments
 from ...errors import ParameterError, ParameterTypeError
 from ...frames import Columns
 from ...queueing.prediction import Prediction
+from ...traffic.trace import TraceSource, trace_of
 from .cluster import LoadBalancer
 from .policy import title_of
 from .replays import replay

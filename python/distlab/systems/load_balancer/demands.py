@@ -12,9 +12,9 @@ import numpy as np
 
 from ... import units
 from ..._core import nanoseconds
-from ...cluster.arrivals.trace import RequestTrace
 from ...distributions import Constant, Distribution, in_seconds
 from ...errors import ParameterError
+from ...traffic.trace import RequestTrace
 from .nodes import mean_of
 from .settings import listing
 

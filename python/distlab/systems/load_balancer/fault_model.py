@@ -7,9 +7,9 @@ from dataclasses import replace
 from typing import Any
 
 from ... import units
+from ...cluster.faults.scenarios import MutantScenario
+from ...cluster.faults.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
 from ...cluster.network import Network
-from ...cluster.scenarios import MutantScenario
-from ...cluster.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
 from .._limits import MAX_RECOVERY
 from ..rpc.retry import Retry
 from .nodes import audit_interval, least_final_wait, longest_work

@@ -12,9 +12,9 @@ from numpy.typing import NDArray
 
 from ... import units
 from ..._core import World
-from ...cluster.arrivals.polyline import Polyline
-from ...cluster.arrivals.rates import MAX_RATE
 from ...errors import ParameterError
+from ...traffic.polyline import Polyline
+from ...traffic.rates import MAX_RATE
 from .nodes import PROTOCOL, cost_scales, mean_of, mean_work
 from .settings import PoolSettings, listing
 

@@ -13,8 +13,8 @@ from numpy.typing import NDArray
 from ... import _deferred, units
 from ..._saved import Savable
 from ...checkers.records import Latency, table
-from ...cluster.arrivals.trace import RequestTrace
 from ...frames import Columns
+from ...traffic.trace import RequestTrace
 from .cluster import LoadBalancer
 
 if TYPE_CHECKING:

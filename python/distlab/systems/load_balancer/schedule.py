@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, Self
 
 from ... import units
-from ...cluster.faults import Schedule
-from ...cluster.plan import Plan
+from ...cluster.faults.injection import Schedule
+from ...cluster.faults.plan import Plan
 
 if TYPE_CHECKING:
     from .cluster import LoadBalancer

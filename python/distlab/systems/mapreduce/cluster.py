@@ -13,10 +13,10 @@ from ... import _deferred, units
 from ..._aliases import aliases
 from ..._core import Content
 from ...cluster.contents import Generated
-from ...cluster.journal import journaled
+from ...cluster.faults.scenarios import Limit, MutantScenario
+from ...cluster.faults.tolerance import CRASHES, DELAYS, LOSSES, Tolerance
 from ...cluster.network import Disk, Network
-from ...cluster.scenarios import Limit, MutantScenario
-from ...cluster.tolerance import CRASHES, DELAYS, LOSSES, Tolerance
+from ...cluster.replay.journal import journaled
 from ...errors import ParameterError, ParameterTypeError
 from ...mapreduce import Job
 from ...mapreduce.inputs import FORMATS, File, Split, check_input_size, given_pairs, splits_of

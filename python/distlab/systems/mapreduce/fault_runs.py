@@ -7,7 +7,7 @@ from itertools import count
 from typing import TYPE_CHECKING
 
 from ... import units
-from ...cluster.faults import Call
+from ...cluster.faults.injection import Call
 from ...mapreduce import Job
 from ...mapreduce.plan import encode_pairs
 from .run import JobOp

@@ -11,11 +11,11 @@ from ... import units
 from ..._aliases import aliases
 from ...checkers.history import History
 from ...cluster import Cluster, Op
-from ...cluster.journal import journaled
+from ...cluster.faults.scenarios import Limit
 from ...cluster.network import Disk
+from ...cluster.nodes.portrait import LogSummary, NodeSummary
 from ...cluster.options import ClusterOptions
-from ...cluster.portrait import LogSummary, NodeSummary
-from ...cluster.scenarios import Limit
+from ...cluster.replay.journal import journaled
 from ...errors import ParameterError
 from ...units import Duration
 from .._limits import allow_recovery, narrow

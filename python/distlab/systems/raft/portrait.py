@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
 
-from ...cluster.portrait import FAULT_VERBS, LogSummary, NodeSummary, Tone, Verb, plain_portrait
+from ...cluster.nodes.portrait import FAULT_VERBS, LogSummary, NodeSummary, Tone, Verb, plain_portrait
 from .membership import Membership
 
 if TYPE_CHECKING:

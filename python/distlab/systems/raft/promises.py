@@ -8,10 +8,10 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from ...cluster.faults.plan import Plan
+from ...cluster.faults.scenarios import MutantScenario
+from ...cluster.faults.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance, under_leases
 from ...cluster.network import Disk, Network
-from ...cluster.plan import Plan
-from ...cluster.scenarios import MutantScenario
-from ...cluster.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance, under_leases
 from .compaction import Compaction
 
 TOLERANCE = Tolerance(

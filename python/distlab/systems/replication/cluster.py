@@ -12,8 +12,8 @@ from ... import units
 from ..._aliases import aliases
 from ...checkers.history import History
 from ...cluster import Cluster, Op
-from ...cluster.journal import journaled
 from ...cluster.options import ClusterOptions
+from ...cluster.replay.journal import journaled
 from ...errors import ParameterError, UnknownNode
 from ...units import Duration
 from .._limits import allow_recovery, identical, limited_names

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from ...cluster.faults.plan import Plan
+from ...cluster.faults.scenarios import Limit, MutantScenario
+from ...cluster.faults.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance, under_leases
 from ...cluster.network import Disk
-from ...cluster.plan import Plan
-from ...cluster.scenarios import Limit, MutantScenario
-from ...cluster.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance, under_leases
 from ..detectors import Timeout
 
 TOLERANCE = Tolerance(

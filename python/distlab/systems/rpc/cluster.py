@@ -12,14 +12,14 @@ from ... import _deferred, units
 from ..._aliases import aliases
 from ..._core import decode, encode_state, machine_class, nanoseconds, state_machine
 from ...cluster import Cluster, Op
-from ...cluster.journal import journaled
+from ...cluster.faults.plan import Plan
+from ...cluster.faults.scenarios import Limit, MutantScenario
+from ...cluster.faults.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
 from ...cluster.network import Disk, Network
 from ...cluster.options import ClusterOptions
-from ...cluster.plan import Plan
-from ...cluster.scenarios import Limit, MutantScenario
-from ...cluster.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
-from ...cluster.workload import Load
+from ...cluster.replay.journal import journaled
 from ...cluster.workload_options import KEY_OPTIONS, Clients, WorkloadOptions, workload_method, workload_of
+from ...cluster.workloads.workload import Load
 from ...distributions import distribution
 from ...errors import ParameterError, ParameterTypeError, SerializationError
 from ...exploring.exploration import Exploration

@@ -15,13 +15,13 @@ from ..._core import nanoseconds
 from ..._saved import savable
 from ...checkers.history import History
 from ...cluster import Cluster, Op
-from ...cluster.journal import journaled
+from ...cluster.faults.scenarios import Limit
+from ...cluster.faults.tolerance import CRASHES, DELAYS, LOSSES, Amid, Tolerance
 from ...cluster.network import Network
 from ...cluster.options import ClusterOptions
-from ...cluster.scenarios import Limit
-from ...cluster.tolerance import CRASHES, DELAYS, LOSSES, Amid, Tolerance
-from ...cluster.workload import YCSB, Load
+from ...cluster.replay.journal import journaled
 from ...cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
+from ...cluster.workloads.workload import YCSB, Load
 from ...errors import ParameterError, ParameterTypeError
 from ...units import Duration
 from .._limits import allow_recovery, loss_of

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+from ...cluster.faults.scenarios import MutantScenario
 from ...cluster.network import Disk, Network
-from ...cluster.scenarios import MutantScenario
 
 __all__ = ["MUTANTS", "PROVOKED"]
 

@@ -9,11 +9,10 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self, Unpack
 from ... import _deferred, units
 from ..._core import stored_value
 from ...cluster import Op
-from ...cluster.journal import journaled
+from ...cluster.faults.scenarios import Limit, MutantScenario
+from ...cluster.faults.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
 from ...cluster.options import ClusterOptions
-from ...cluster.scenarios import Limit, MutantScenario
-from ...cluster.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
-from ...cluster.workload import Load
+from ...cluster.replay.journal import journaled
 from ...cluster.workload_options import (
     KEY_OPTIONS,
     Clients,
@@ -22,6 +21,7 @@ from ...cluster.workload_options import (
     workload_method,
     workload_of,
 )
+from ...cluster.workloads.workload import Load
 from ...errors import ParameterError
 from ...units import Duration
 from .._limits import allow_recovery

@@ -12,8 +12,8 @@ from functools import partial
 from operator import methodcaller
 from typing import Any
 
+from ...cluster.faults.scenarios import MutantScenario
 from ...cluster.network import Network
-from ...cluster.scenarios import MutantScenario
 
 __all__ = ["SCENARIOS"]
 

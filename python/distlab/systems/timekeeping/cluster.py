@@ -8,8 +8,8 @@ from typing import Any, Unpack
 from ... import _deferred, units
 from ..._core import nanoseconds
 from ...cluster import Cluster
+from ...cluster.faults.tolerance import ALL, CRASHES, DELAYS, LOSSES, Tolerance
 from ...cluster.options import ClusterOptions
-from ...cluster.tolerance import ALL, CRASHES, DELAYS, LOSSES, Tolerance
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...units import Duration
 from .._limits import MAX_NODES

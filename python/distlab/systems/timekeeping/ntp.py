@@ -10,7 +10,7 @@ from typing import Any, ClassVar, Unpack
 from ... import units
 from ..._aliases import aliases
 from ..._core import nanoseconds
-from ...cluster.scenarios import Limit
+from ...cluster.faults.scenarios import Limit
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...units import Duration
 from .._limits import identical, limited_names

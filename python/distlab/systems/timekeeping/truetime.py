@@ -11,10 +11,9 @@ from ..._aliases import aliases
 from ..._core import nanoseconds
 from ...clocks import Interval
 from ...cluster import Op
+from ...cluster.faults.plan import Plan
+from ...cluster.faults.scenarios import Limit, MutantScenario
 from ...cluster.network import Network
-from ...cluster.plan import Plan
-from ...cluster.scenarios import Limit, MutantScenario
-from ...cluster.workload import Load, think_time
 from ...cluster.workload_options import (
     KEY_OPTIONS,
     Clients,
@@ -23,6 +22,7 @@ from ...cluster.workload_options import (
     workload_method,
     workload_of,
 )
+from ...cluster.workloads.workload import Load, think_time
 from ...errors import ClockError, ParameterError
 from ...units import Duration
 from .._limits import allow_recovery, identical

@@ -10,8 +10,8 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from ...checkers._history_columns import STATUS
-from ...plot._records import FaultInterval
-from ...plot._style import duration
+from ...plot.common._records import FaultInterval
+from ...plot.common._style import duration
 from .operations import MAX_BLAMED, Entry, Operations
 from .page import Html, folded, join, note, row, table, tag
 

@@ -10,8 +10,8 @@ from collections.abc import Iterator, Mapping, Sequence
 import numpy as np
 
 from ...checkers.story import StoryStep
-from ...plot._kind_colours import colours_of
-from ...plot._style import GREY
+from ...plot.common._kind_colours import colours_of
+from ...plot.common._style import GREY
 from .drawing import Point, arrow, diagram, fit, polygon
 from .page import Html, join, note, shorten, tag
 

@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 
 from ...checkers._history_columns import STATUS
 from ...checkers.history import History
-from ...plot._style import duration
+from ...plot.common._style import duration
 from .page import Html, join, note, row, shorten, table, tag, wide_row
 
 MAX_LISTED, MAX_BLAMED = 1_000, 40

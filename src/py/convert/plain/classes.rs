@@ -237,7 +237,7 @@ fn shape_of(class: &Bound<'_, PyType>) -> PyResult<Option<Shape>> {
     let py = class.py();
     if let Some(fields) = class.getattr_opt(intern!(py, "__dataclass_fields__"))? {
         // A node class may also be a dataclass, but all of its attributes are state, and not only its fields.
-        let node = py.import(intern!(py, "distlab.cluster.node"))?.getattr(intern!(py, "Node"))?;
+        let node = py.import(intern!(py, "distlab.cluster.nodes.node"))?.getattr(intern!(py, "Node"))?;
         return if class.is_subclass(&node)? { Ok(None) } else { dataclass(&fields).map(Some) };
     }
     if class.is_subclass(&py.import(intern!(py, "enum"))?.getattr(intern!(py, "Enum"))?)? {

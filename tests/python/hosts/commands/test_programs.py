@@ -9,7 +9,8 @@ from pathlib import Path
 import pytest
 
 import distlab as dl
-from distlab.hosts import command_lookup, output
+from distlab.hosts.commands import command_lookup
+from distlab.hosts.scheduler import output
 from support.host_commands import printed, python, sh
 from support.processes import needs_virtual_clock
 

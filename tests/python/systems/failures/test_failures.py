@@ -9,7 +9,7 @@ import pandas as pd
 import pytest
 
 import distlab as dl
-from distlab.experiments.promises import every_system
+from distlab.experiments.swarms.promises import every_system
 from support.tiers import scaled, slow
 
 DELAY = dl.Network(latency="1ms")

@@ -17,9 +17,9 @@ from ...._core import Addresses, History, Router
 from ....errors import HistoryError, ParameterError
 from ....errors.vacuous import quietly
 from ....hosts import arguments as checks
-from ....hosts.commands import checked_command
-from ....hosts.initial_files import checked_files
-from ....hosts.resolver import LOCALHOST, dotted
+from ....hosts.commands.running import checked_command
+from ....hosts.files.initial_files import checked_files
+from ....hosts.scheduler.resolver import LOCALHOST, dotted
 from ....hosts.serving import ManagedClient
 from ....processes.workload import Settings as WorkloadSettings
 from ...definitions import load_definition

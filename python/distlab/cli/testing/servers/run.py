@@ -14,7 +14,7 @@ import distlab as dl
 from .... import units
 from ...._core import Router
 from ...._saved import write_whole, written
-from ....cluster.plan import Plan, from_core
+from ....cluster.faults.plan import Plan, from_core
 from ....processes.log_index import LogIndex
 from .options import CRASHES, ServerOptions
 from .requests import Clients

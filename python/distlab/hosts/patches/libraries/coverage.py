@@ -6,9 +6,9 @@ from functools import partial
 from types import ModuleType
 from typing import Any
 
-from ...current import outside_hosts
-from ..after_import import after_import
-from ..outside_calls import run_outside
+from ...scheduler.current import outside_hosts
+from ..tools.after_import import after_import
+from ..tools.outside_calls import run_outside
 
 _CALLBACKS = (
     ("coverage.collector", "Collector", "lock_data unlock_data switch_context"),

@@ -8,10 +8,10 @@ import sys
 import weakref
 from typing import Any
 
-from ..after_import import after_import
 from ..object_order import hash_by_number
-from ..python_functions import redirect_function
-from ..redirect import switch
+from ..tools.after_import import after_import
+from ..tools.python_functions import redirect_function
+from ..tools.redirect import switch
 from .host_globals import HostGlobal
 
 PROCESS_BYTES = 100 * 2**20

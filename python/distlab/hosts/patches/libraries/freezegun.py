@@ -5,10 +5,10 @@ from __future__ import annotations
 from datetime import UTC, timedelta
 from typing import Any, NoReturn
 
-from ...current import refuse
-from ..after_import import after_import
-from ..python_functions import redirect_function
-from ..redirect import switch
+from ...scheduler.current import refuse
+from ..tools.after_import import after_import
+from ..tools.python_functions import redirect_function
+from ..tools.redirect import switch
 
 
 def install() -> None:

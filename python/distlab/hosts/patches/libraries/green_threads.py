@@ -10,10 +10,10 @@ from types import FunctionType, ModuleType
 from typing import NoReturn
 
 from ....errors import NotSimulated
-from ...current import running
-from ...incarnation import Incarnation
-from ..after_import import after_import
-from ..python_functions import redirect_function
+from ...scheduler.current import running
+from ...scheduler.incarnation import Incarnation
+from ..tools.after_import import after_import
+from ..tools.python_functions import redirect_function
 
 _PATCHERS = (("gevent.monkey", "patch_", "saved"), ("eventlet.patcher", "monkey_patch", "already_patched"))
 """A module, the prefix of its functions that patch, and its record of the modules that they have patched."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from ...current import running
+from ...scheduler.current import running
 
 __all__ = ["HostGlobal"]
 

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import Any
 
-from ...current import refuse
-from ...incarnation import Incarnation
 from ...interpreter import WINDOWS
-from ..after_import import after_import
-from ..own_process import real_pid, simulated_pid
-from ..python_functions import redirect_function
-from ..redirect import redirect_attribute
+from ...scheduler.current import refuse
+from ...scheduler.incarnation import Incarnation
+from ..process.own_process import real_pid, simulated_pid
+from ..tools.after_import import after_import
+from ..tools.python_functions import redirect_function
+from ..tools.redirect import redirect_attribute
 
 
 def install() -> None:

@@ -9,9 +9,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from ...current import refuse
-from ..after_import import after_import
-from ..redirect import redirect_attribute
+from ...scheduler.current import refuse
+from ..tools.after_import import after_import
+from ..tools.redirect import redirect_attribute
 
 _WHAT = "pytest-socket's replacement of socket.socket"
 _ADVICE = "Mark the test with @pytest.mark.enable_socket, or use --allow-hosts, which does not affect simulated sockets"

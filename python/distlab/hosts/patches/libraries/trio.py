@@ -9,13 +9,13 @@ import socket
 from types import FunctionType, MethodDescriptorType, SimpleNamespace
 from typing import Any
 
-from ...current import current_incarnation
-from ...descriptors import READABLE, WRITABLE
-from ...polling import ONE_SHOT, Epoll
-from ...sockets import SimulatedSocket
-from ..after_import import after_import
+from ...python.polling import ONE_SHOT, Epoll
+from ...python.sockets import SimulatedSocket
+from ...scheduler.current import current_incarnation
+from ...scheduler.descriptors import READABLE, WRITABLE
 from ..object_order import hash_by_number
-from ..redirect import switch
+from ..tools.after_import import after_import
+from ..tools.redirect import switch
 from .host_globals import HostGlobal
 
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
-from ...current import refuse
-from ...incarnation import Incarnation
-from ..after_import import after_import
+from ...scheduler.current import refuse
+from ...scheduler.incarnation import Incarnation
 from ..object_order import hash_by_number
-from ..python_functions import redirect_function
+from ..tools.after_import import after_import
+from ..tools.python_functions import redirect_function
 
 _ADVICE = "Pass private=['twisted'] to Hosts, and import Twisted inside the program, so that each host has a reactor"
 

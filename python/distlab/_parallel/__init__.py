@@ -1,0 +1,1 @@
+"""Runs many seeds on workers."""

@@ -1,0 +1,65 @@
+"""Decorators of the methods that inject faults, and advice for the calls that users guess."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import wraps
+from typing import Any, TypeVar, cast
+
+from ...errors import ParameterError
+from ...errors.guesses import explains_options
+from ...errors.no_effect import warn_no_effect
+
+__all__ = ["METHOD_ADVICE", "ended_by_defaults", "verb"]
+
+_Method = TypeVar("_Method", bound=Callable[..., Any])
+
+METHOD_ADVICE = {
+    **dict.fromkeys(("restart", "reboot"), 'use recover("n0") after a crash, or crash("n0", duration="1s") for both'),
+    "revive": 'use recover("n0")',
+    **dict.fromkeys(("kill", "fail", "stop"), 'use crash("n0")'),
+    "unpause": 'use resume("n0")',
+    "disconnect": 'use isolate("n0"), or cut("n0", "n1") for one link',
+    **dict.fromkeys(("reconnect", "unpartition"), "use heal()"),
+    "split": 'use partition(["n0", "n1"])',
+    "delay": 'use degrade_link(delay="50ms") for messages, or slow("n0", extra="5ms") for a node',
+}
+"""The right call for each name of a method that users guess."""
+
+verb = explains_options(
+    {
+        **dict.fromkeys(("at", "start", "time", "when"), "schedule it with at({value}).{call}(...)"),
+        **dict.fromkeys(("until", "end", "lasts", "for_"), "use duration=, or schedule the repair with at(time)"),
+        "duration": "schedule the opposite call with at(time)",
+        "nodes": "pass the names by position",
+    }
+)
+"""Decorates a method that injects a fault, so that an unknown option is rejected with advice."""
+
+
+def ended_by_defaults(kind: str, *effects: str) -> Callable[[_Method], _Method]:
+    """Decorate a method that ends its kind of fault if none of the options ``effects`` is given.
+
+    Such a call is easily mistaken for the fault, so it warns if there was no fault to end.
+    """
+    needed = f"{', '.join(f'{it}=' for it in effects[:-1])} or {effects[-1]}="
+
+    def decorate(method: _Method) -> _Method:
+        @wraps(method)
+        def call(self: Any, /, *arguments: Any, **options: Any) -> Any:
+            if not options.keys().isdisjoint(effects) or any(map(callable, arguments)):
+                return method(self, *arguments, **options)
+            name, cluster = method.__name__, self._faulted_cluster()
+            if options.get("duration") is not None:
+                raise ParameterError("duration", options["duration"], f"{needed} as well, or {name}() does nothing")
+            is_idle = cluster is not None and not cluster._may_have_had(kind)
+            found = method(self, *arguments, **options)
+            if is_idle:
+                warn_no_effect(
+                    f"{name}() has no effect: it ends a fault, but none came before. To inject one, give {needed}"
+                )
+            return found
+
+        return cast("_Method", call)
+
+    return decorate

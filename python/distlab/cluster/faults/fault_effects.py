@@ -1,0 +1,260 @@
+"""Warns about faults and options that cannot change a run, and says what to set."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, cast
+
+import numpy as np
+
+from ... import _deferred, units
+from ..._core import World
+from ...errors.no_effect import warn_no_effect
+from ...errors.vacuous import QUIET
+from ..nodes._context_use import context_use
+from .plan import Fault, Plan
+
+if TYPE_CHECKING:
+    from ..base import Cluster
+    from .injection import Hazard
+
+__all__ = ["FaultEffects", "Uses"]
+
+ALL_NODES = "*"
+
+_NO_TIME = {"constant": 0}
+_USUAL_DISK = {"sync": _NO_TIME, "fsync": True, "speed": None}
+
+_CLOCK_RATES = {"clock_drift": "skew(drift_ppm=...)", "clock_wander": "wander()", "clock_freeze": "freeze()"}
+_DISK_FAULTS = {"disk_slow": "disk_slow()", "disk_lie": "disk_lies()", "disk_full": "disk_full()"}
+_CHECKED = {"slow", "crash", "clock_jump", *_CLOCK_RATES, *_DISK_FAULTS}
+"""The kinds of faults that need something of a node. Every node can be stopped, and has a network."""
+
+_ONSETS = {"factor": 1.0, "extra": 0, "probability": 0.0, "full": False, "by": 0, "ppb": 0, "step_ppb": 0}
+"""The fields that give a fault its strength, each with the value that it has in a repair."""
+
+_STOPS = ("crash", "process_crash", "wipe", "pause")
+
+_OTHER_SEEDS = 20
+"""The number of seeds with which a hazard must yield no fault, so that its absence is not taken for chance."""
+
+_SET_SYNC = 'Create the cluster with disk=dl.Disk(sync="1ms")'
+_NO_ROLE = ": no node is "
+"""A part of the trace's label for a fault whose role no node had."""
+
+
+class Uses(NamedTuple):
+    """The parts of its machine that a node uses. Each text says why a part is not used, and is empty if it is."""
+
+    no_inputs: str = ""
+    no_writes: str = ""
+    no_clock: str = ""
+    no_timers: str = ""
+    no_torn_writes: str = ""
+    no_checksums: str = ""
+    has_disk_work: bool = True  # whether it may queue I/O, whose duration depends on the disk's speed
+    may_cache_writes: bool = True  # whether a crash can lose writes even if syncs take no time, as on a host
+    times_its_work: bool = False  # whether a slowdown applies to work that needs no service time
+
+
+class FaultEffects:
+    """Checks whether the faults and options of a cluster can act. In doubt there is no warning."""
+
+    _world: World
+    _protocol: ClassVar[str]
+    _kept: ClassVar[tuple[str, ...]] = ("_disk_options", "_fault_kinds", "_role_times", "_served_nodes")
+    # The next three are None in a cluster that an older version has saved.
+    _served_nodes: frozenset[str] | None = None  # the nodes that have been given a service time, or ALL_NODES
+    _disk_options: tuple[str, ...] | None = None  # the options of the disk that differ from their defaults
+    _fault_kinds: frozenset[str] | None = None  # the kinds of the faults that were injected or scheduled
+    _role_times: frozenset[int] = frozenset()  # the times in ns of the faults on roles that may still miss
+    _is_in_fault_run = False  # whether a search injects faults too, after which any role may be vacant
+
+    def _note_settings(self, settings: Mapping[str, Any]) -> None:
+        """Record which of the cluster's options give the faults something to act on."""
+        disk = settings["disk"]
+        self._served_nodes, self._fault_kinds = frozenset(), frozenset()
+        self._disk_options = tuple(name for name, usual in _USUAL_DISK.items() if disk.get(name) != usual)
+        self._note_service([(None, settings.get("service", _NO_TIME))])
+
+    def _note_service(self, rules: Iterable[tuple[str | None, Any]]) -> None:
+        """Record the nodes that get a service time. None stands for all."""
+        served = {node or ALL_NODES for node, takes in rules if takes != _NO_TIME}
+        if self._served_nodes is not None and not served <= self._served_nodes:
+            self._served_nodes |= served
+
+    def _note_faults(self, faults: Iterable[tuple[float, Fault]]) -> None:
+        """Record the kinds of valid faults."""
+        if self._fault_kinds is not None:
+            self._fault_kinds |= {_parts(fault)[0] for _, fault in faults}
+
+    def _may_have_had(self, *kinds: str) -> bool:
+        """Return False if no fault of these kinds has been injected or scheduled."""
+        return self._fault_kinds is None or not self._fault_kinds.isdisjoint(kinds)
+
+    def _machine_use(self, node: str | None) -> Uses:
+        """Return the parts of its machine that a node uses; for None, those that any node uses."""
+        if self._protocol:
+            return _deferred.machine_use.uses(cast("Cluster", self), node)
+        objects = self._world.python_nodes()
+        names = self._world.names if node is None else [node]
+        members: set[str] = set()
+        for name in names:
+            if name not in objects or (used := context_use(objects[name])) is None:
+                return Uses()
+            members |= used
+        return Uses(
+            no_writes="" if members & {"write", "work"} else "it never calls cx.write(...)",
+            no_clock="" if "now" in members else "it never reads cx.now",
+            no_timers="" if "arm" in members else "it never calls cx.arm(...)",
+            no_torn_writes="cx.write(...) is atomic",
+            no_checksums="what cx.write(...) has stored is always readable",
+            has_disk_work="work" in members,
+            may_cache_writes=False,
+        )
+
+    # -- options --------------------------------------------------------------------------------------
+
+    def _check_disk(self) -> None:
+        """Warn about the options of a disk that the nodes cannot notice."""
+        uses, options = self._machine_use(None), self._disk_options or ()
+        if options and uses.no_writes:
+            warn_no_effect(f"disk= has no effect on any node: {uses.no_writes}. Leave it out")
+        elif "speed" in options and not uses.has_disk_work:
+            warn_no_effect('Disk(speed=...) has no effect: no node transfers bytes to its disk. Set sync="1ms" instead')
+
+    # -- faults ---------------------------------------------------------------------------------------
+
+    def _check_plan(self, faults: Sequence[tuple[float, Fault]]) -> None:
+        """Warn about the faults that cannot act, once for each reason. Their roles are checked when they are due."""
+        roles = set()
+        for (problem, advice), nodes in self._idle_faults(faults, everywhere=False).items():
+            warn_no_effect(f"{problem} on {_some(nodes)}: {advice}")
+        for at, fault in () if QUIET.get() else faults:
+            if isinstance(node := _parts(fault)[1].get("node"), str) and not self._world.has_node(node):
+                roles.add(round(at * units.SECOND))
+        if roles:
+            self._role_times |= roles
+
+    def _check_nemesis(
+        self, hazards: Sequence[Hazard], plan: Plan, draw: Callable[[Sequence[Hazard], int], Plan], *, has_zones: bool
+    ) -> None:
+        """Warn about hazards of which no fault can act. The text is the same for all seeds, so it is shown once."""
+        for problem, advice in self._idle_faults(plan, everywhere=True):
+            warn_no_effect(f"nemesis: {problem} on its nodes: {advice}")
+        if has_zones and not any(it.scope in ("zone", "each_zone") for it in hazards):
+            warn_no_effect('nemesis: zones= has no effect. Give a hazard with scope="zone" or scope="each_zone"')
+        if plan:  # most_down limits only the hazards that stop nodes
+            has_stops = any(_parts(fault)[0] in _STOPS for _, fault in plan)
+            hazards = [] if has_stops else [it for it in hazards if _parts(it.to_data()["strike"])[0] in _STOPS]
+        if hazards and not any(draw(hazards, seed) for seed in range(_OTHER_SEEDS)):
+            warn_no_effect(
+                f"nemesis: no fault is scheduled for {', '.join(repr(it.strike) for it in hazards)}. Set a later "
+                "until=, a shorter Hazard(every=...), or most_down=, which is a minority of the nodes by default"
+            )
+
+    def _idle_faults(
+        self, faults: Sequence[tuple[float, Fault]], *, everywhere: bool
+    ) -> dict[tuple[str, str], dict[str, None]]:
+        """Return the nodes of the faults that cannot act, by problem and advice.
+
+        With ``everywhere``, a kind of fault is left out if it can act on any of its nodes.
+        """
+        skips_fsync = "fsync" in (self._disk_options or ())
+        found: dict[str, dict[tuple[str, str] | None, dict[str, None]]] = {}
+        known: dict[str | None, Uses] = {}
+        for kind, fields in () if QUIET.get() else (_parts(fault) for _, fault in faults):
+            if kind in _CHECKED and (_is_onset(kind, fields) or (kind == "crash" and skips_fsync)):
+                node = fields["node"] if self._world.has_node(fields["node"]) else None  # None for a role
+                uses = known[node] if node in known else known.setdefault(node, self._machine_use(node))
+                found.setdefault(kind, {}).setdefault(self._fault_obstacle(kind, fields, node, uses), {})[
+                    fields["node"]
+                ] = None
+        idle = [it for it in found.values() if not (everywhere and None in it)]
+        return {reason: nodes for it in idle for reason, nodes in it.items() if reason is not None}
+
+    def _fault_obstacle(
+        self, kind: str, fields: Mapping[str, Any], node: str | None, uses: Uses
+    ) -> tuple[str, str] | None:
+        """Return a problem and its explanation if a fault cannot act."""
+        if kind == "slow" and uses.no_inputs:
+            return "slow() has no effect", f"{uses.no_inputs}. Delay its messages with degrade_link(delay=...)"
+        if kind == "slow":
+            served = self._served_nodes
+            is_served = served is None or (bool(served) if node is None else not served.isdisjoint((node, ALL_NODES)))
+            if is_served or fields.get("extra") or uses.times_its_work:
+                return None
+            advice = 'its service time is 0. Create the cluster with service="1ms", or add a time with extra="5ms"'
+            return "slow(factor=...) has no effect", advice
+        if kind == "crash":
+            return self._crash_obstacle(fields, uses)
+        if kind == "clock_jump" and uses.no_clock:
+            instead = "" if uses.no_timers else ". Timers ignore a jump; skew(drift_ppm=...) and freeze() affect them"
+            return "a clock jump has no effect", uses.no_clock + instead
+        if kind in _CLOCK_RATES and uses.no_clock and uses.no_timers:
+            return (
+                f"{_CLOCK_RATES[kind]} has no effect",
+                f"{uses.no_timers}, and {uses.no_clock}. Use pause() to stop it",
+            )
+        if kind in _DISK_FAULTS and uses.no_writes:
+            return f"{_DISK_FAULTS[kind]} has no effect", f'{uses.no_writes}. Use slow(extra="5ms") or crash() instead'
+        options = self._disk_options
+        is_instant = options is not None and "sync" not in options and not ("speed" in options and uses.has_disk_work)
+        if kind == "disk_slow" and is_instant and not fields.get("extra"):
+            advice = f'its sync time is 0. {_SET_SYNC}, or add a time with extra="5ms"'
+            return "disk_slow(factor=...) has no effect", advice
+        return None
+
+    def _crash_obstacle(self, fields: Mapping[str, Any], uses: Uses) -> tuple[str, str] | None:
+        """Return a problem and its explanation if a crash cannot damage the disk as it should."""
+        plain = "This is a plain crash; wipe() erases the disk"
+        if fields.get("corrupt") and (reason := uses.no_writes or uses.no_checksums):
+            return "corrupt=True has no effect", f"{reason}. {plain}"
+        if fields.get("torn") and (reason := uses.no_writes or uses.no_torn_writes):
+            return "a torn write has no effect", f"{reason}. {plain}"
+        options = self._disk_options
+        if options is None or "sync" in options or uses.may_cache_writes or self._may_have_had(*_DISK_FAULTS):
+            return None
+        if fields.get("torn"):
+            return "a torn write has no effect", f"its writes are durable at once. {_SET_SYNC}"
+        if "fsync" in options:
+            return "Disk(fsync=False) has no effect", 'its writes are durable at once. Set sync="1ms" as well'
+        return None
+
+    def _check_roles(self) -> None:
+        """Warn about the faults that have missed because no node had their role, as the trace tells."""
+        if self._is_in_fault_run or not self._role_times or min(self._role_times) > (now := self._world.now):
+            return
+        due, missed = self._role_times, {}
+        labels = self._world.trace(sys.maxsize)["labels"]
+        if codes := [code for code, label in enumerate(labels) if _NO_ROLE in label]:
+            trace = self._world.trace()
+            rows = np.isin(trace["label"], codes)
+            found = zip(trace["time_ns"][rows].tolist(), trace["label"][rows].tolist(), strict=True)
+            missed = {at: labels[code].rpartition(_NO_ROLE)[2] for at, code in found if at in due}
+        self._role_times = frozenset(at for at in due if at >= now and at not in missed)
+        for role in dict.fromkeys(missed.values()):
+            first = units.seconds(min(at for at, it in missed.items() if it == role))
+            warn_no_effect(
+                f"the fault on {role!r} at {first:g} s had no effect: no node had that role then. Inject it later, or "
+                "name a node"
+            )
+
+
+def _parts(fault: Fault) -> tuple[str, Mapping[str, Any]]:
+    """Return the kind and the fields of a valid fault."""
+    kind, fields = (fault, None) if isinstance(fault, str) else next(iter(fault.items()))
+    return kind, fields if isinstance(fields, Mapping) else {}
+
+
+def _is_onset(kind: str, fields: Mapping[str, Any]) -> bool:
+    """Return whether a fault needs a check: it is no repair, and no plain crash."""
+    if kind == "crash":
+        return bool(fields.get("torn") or fields.get("corrupt"))
+    return kind == "clock_freeze" or any(fields.get(name, idle) != idle for name, idle in _ONSETS.items())
+
+
+def _some(nodes: Iterable[str]) -> str:
+    names = list(nodes)
+    return ", ".join(names[:3]) + (", ..." if len(names) > 3 else "")

@@ -1,0 +1,729 @@
+"""Fault plans: lists of timed faults that can be applied, saved, plotted, sliced, merged and shrunk."""
+
+from __future__ import annotations
+
+import json
+import os
+from bisect import bisect_right
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from functools import wraps
+from operator import itemgetter
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NamedTuple, Self, SupportsIndex, TypeVar, overload
+
+from ... import _deferred, units
+from ..._core import nanoseconds, paired_faults, shrink_plan
+from ..._expect import CALLABLE, FLAG, PATH, expect
+from ..._saved import Savable, write_whole
+from ...checkers.records import table
+from ...errors import DistlabError, NoEffectWarning, ParameterError, ParameterTypeError, SaveFileError, UnknownNode
+from ...errors.vacuous import warn_at_caller
+from ...units import Duration
+from ._durations import in_nanoseconds
+from .delta_debugging import minimize
+from .event_schedule import EventSchedule, Step
+from .injection import FaultVerbs
+from .variations import checked_variations, fewest_variations, reseeded
+from .watching import planned
+
+if TYPE_CHECKING:
+    from ..base import Cluster
+
+__all__ = ["Plan"]
+
+Fault = str | Mapping[str, Any]
+"""A fault as data: ``{"crash": {"node": "n0"}}``, or only its name if it has no fields: ``"heal"``."""
+
+_Cluster = TypeVar("_Cluster", bound="Cluster")
+
+FORMAT = "distlab plan 1"
+
+SCHEDULED_FORMAT = "distlab plan 2"
+"""The format of a plan with a schedule."""
+
+VARIED_FORMAT = "distlab plan 3"
+"""The format of a plan with variations, which may also have a schedule."""
+
+DEFAULT_FIELDS: Mapping[str, Any] = {
+    "lose_unsynced": True,
+    "torn": False,
+    "corrupt": False,
+    "oneway": False,
+    "extra": 0,
+    "loss": 0.0,
+    "duplicate": 0.0,
+    "delay": None,
+    "from": None,
+    "to": None,
+    "peer": None,
+    "kind": None,
+    "send": 0.0,
+    "receive": 0.0,
+    "rate": 1.0,
+}
+"""Default values of a fault's fields. Saved plans leave them out, so a change here would change those plans."""
+
+_MUST_FAIL = "True for the whole plan, since only a failing plan can be shrunk"
+
+_TIME = itemgetter(0)
+
+_FEW = 16
+"""Up to this many new entries are inserted one by one; more are merged by sorting."""
+
+
+def _unchecked(method: Callable[..., Any]) -> Any:
+    """Wrap a method of ``list`` that can leave a plan unordered, or with entries that were not validated."""
+
+    @wraps(method)
+    def wrapper(self: Plan, /, *arguments: Any, **options: Any) -> Any:
+        self._is_normal = False
+        return method(self, *arguments, **options)
+
+    return wrapper
+
+
+class PlanPart(NamedTuple):
+    """A part that shrinking keeps or removes: a step and its position, or a fault and its repair with their indices."""
+
+    time: float
+    position: int
+    step: Step | None
+    faults: tuple[tuple[int, tuple[float, Any]], ...]
+
+
+class Plan(Savable, list[tuple[float, Any]]):
+    """A fault plan: a list of ``(seconds, fault)``, ordered by time.
+
+    :meth:`Cluster.nemesis` returns one. Apply it to any cluster that has nodes of the same names. A role such as
+    ``"leader"`` may stand for a node: the fault hits the node that has this role at that time, and the repair is for
+    the same node.
+
+    Parameters
+    ----------
+    faults : iterable of (duration, fault)
+        The faults, as data: ``("1.5s", {"crash": {"node": "n0"}}), (3, "heal")``. A duration inside a fault, such as
+        ``extra``, is text with a unit (``"10ms"``) or a whole number of nanoseconds.
+    schedule : EventSchedule, optional
+        The requests, deliveries and timeouts that belong to the faults; by default the schedule of ``faults``.
+    variations : bool, sequence of str, or mapping of str to int, optional
+        The :attr:`variations`: True for all, their names, or the seed of each; by default those of ``faults``.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> plan = dl.Plan()
+    >>> plan.at("1s").crash("leader").at("2s").recover("leader")
+    >>> plan += [(1.5, {"cut": {"from": "n0", "to": "n1"}})]
+    >>> len(plan), plan.nodes, len(plan["0s":"1.2s"])
+    (3, ['leader', 'n0', 'n1'], 2)
+    >>> plan.apply(dl.Raft(3, seed=1)).run(until="1.1s").leader is None
+    True
+    """
+
+    def __init__(
+        self,
+        faults: Iterable[tuple[Duration, Fault]] = (),
+        schedule: EventSchedule | None = None,
+        variations: bool | Sequence[str] | Mapping[str, int] | None = None,
+    ) -> None:
+        super().__init__()
+        self._add(faults)
+        if schedule is not None:
+            self._schedule = units.instance(schedule, "schedule", EventSchedule)
+        if variations is not None:
+            self._varied(checked_variations(variations))
+
+    _variations: Mapping[str, int] = {}
+
+    @property
+    def variations(self) -> dict[str, int]:
+        """The behaviour of real machines that :class:`Hosts` show under this plan, by name: see :class:`Tolerance`.
+
+        Each has a seed, which selects its random stream together with the cluster's seed. Variations begin when the
+        plan is applied, and are never repaired.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> list(dl.Plan(variations=["loop_lag"]).variations)
+        ['loop_lag']
+        """
+        return dict(self._variations)
+
+    def _varied(self, variations: Mapping[str, int]) -> Self:
+        """Give this plan variations in place of its own, and return it."""
+        if variations:
+            self._variations = variations
+        else:
+            vars(self).pop("_variations", None)  # so that it is saved as earlier versions save it
+        return self
+
+    def _like(self, other: Plan) -> Self:
+        """Give this plan the schedule and the variations of another, and return it."""
+        return self._with(other._schedule)._varied(other._variations)
+
+    def _begin_variations(self, cluster: Cluster) -> None:
+        if self._variations and hasattr(cluster._world, "vary"):
+            cluster._world.vary(self._variations)
+
+    def _warn_of_unused_variations(self, cluster: Cluster) -> None:
+        if self._variations and not hasattr(cluster._world, "vary"):
+            names = ", ".join(self._variations)
+            warn_at_caller(
+                f"the plan's variations have no effect, since only Hosts have them: {names}", NoEffectWarning
+            )
+
+    @property
+    def _brief_variations(self) -> list[str] | dict[str, int]:
+        return self.variations if any(self._variations.values()) else list(self._variations)
+
+    _schedule: EventSchedule | Callable[[], EventSchedule] | None = None
+
+    @property
+    def schedule(self) -> EventSchedule | None:
+        """The requests, deliveries and timeouts that a search has chosen along with the faults, if any."""
+        if self._schedule is not None and not isinstance(self._schedule, EventSchedule):
+            self._schedule = self._schedule()
+        return self._schedule
+
+    @property
+    def _end(self) -> float:
+        """The time of the last entry or the end of the schedule, in seconds."""
+        return max((*(at for at, _ in self), 0.0 if self.schedule is None else self.schedule.until))
+
+    def _with(self, schedule: EventSchedule | Callable[[], EventSchedule] | None) -> Self:
+        """Give this plan a schedule, and return it."""
+        if schedule is not None or self._schedule is not None:
+            self._schedule = schedule
+        return self
+
+    _is_normal = False
+    """Whether the entries are known to be validated and sorted, so that adding more can skip both steps for them."""
+
+    if not TYPE_CHECKING:
+        append = _unchecked(list.append)
+        extend = _unchecked(list.extend)
+        insert = _unchecked(list.insert)
+        reverse = _unchecked(list.reverse)
+        sort = _unchecked(list.sort)
+        __setitem__ = _unchecked(list.__setitem__)
+        __imul__ = _unchecked(list.__imul__)
+
+    def _add(self, faults: Iterable[Any]) -> None:
+        """Insert entries in time order. Entries with the same time keep the order in which they were given."""
+        if isinstance(faults, Plan) and faults._schedule is not None:
+            if self._schedule is not None:
+                raise ParameterError("plan", faults, "at most one plan with a schedule; list(plan) has only the faults")
+            self._schedule = faults._schedule
+        if isinstance(faults, Plan) and faults._variations:
+            self._varied(checked_variations({**faults._variations, **self._variations}))
+        is_normal = isinstance(faults, Plan) and faults._is_normal
+        new = list(faults if is_normal else _entries(faults))
+        if not self._is_normal:
+            list.__setitem__(self, slice(None), sorted(_entries(self), key=_TIME))
+            self._is_normal = True
+        if is_normal and not self:
+            list.extend(self, new)
+        elif len(new) <= _FEW:
+            for entry in new:
+                list.insert(self, bisect_right(self, entry[0], key=_TIME), entry)
+        else:
+            list.extend(self, new)
+            list.sort(self, key=_TIME)
+
+    def _parts(self) -> dict[str, Any]:
+        parts = {name: it for name, it in super()._parts().items() if name not in ("_is_normal", "_schedule")}
+        return parts if self.schedule is None else parts | {"_schedule": self.schedule}
+
+    # -- building -------------------------------------------------------------------------------------
+
+    def at(self, time: Duration) -> Draft:
+        """Add faults as with :meth:`Cluster.at`: ``plan.at("1s").crash("n0").at("2s").recover("n0")``."""
+        return Draft(self, nanoseconds(time, "time"))
+
+    def later(self, by: Duration) -> Plan:
+        """Return a copy of the plan with every fault shifted later by ``by``, or earlier if ``by`` is negative.
+
+        Raises
+        ------
+        ParameterError
+            If a fault would happen before 0.
+        """
+        offset = units.offset(by, "by")
+        first = {"fault": min((at for at, _ in self), default=None)}
+        first["step"] = None if self.schedule is None else min((at for at, _ in self.schedule.steps), default=None)
+        for begin, what in sorted((at, what) for what, at in first.items() if at is not None):
+            if _ns(begin) + offset < 0:
+                allowed = f"a shift of at most {begin:g} s backwards, the time of the first {what}"
+                raise ParameterError("by", by, allowed)
+        schedule = None if self.schedule is None else self.schedule._later(offset)
+        return Plan(((units.seconds(_ns(at) + offset), fault) for at, fault in self), schedule, self._variations)
+
+    def __add__(self, other: Any) -> Plan:  # type: ignore[override]
+        """Return a plan with the faults of both, ordered by time."""
+        if not isinstance(other, list):
+            return NotImplemented
+        both = Plan(self)
+        both._add(other)
+        return both
+
+    def __radd__(self, other: Any) -> Plan:
+        return Plan(other) + self if isinstance(other, list) else NotImplemented
+
+    def __iadd__(self, other: Iterable[Any]) -> Self:  # type: ignore[override,misc]
+        self._add(other)
+        return self
+
+    @overload
+    def __getitem__(self, place: SupportsIndex) -> tuple[float, Any]: ...
+    @overload
+    def __getitem__(self, place: slice) -> Plan: ...
+    def __getitem__(self, place: SupportsIndex | slice) -> tuple[float, Any] | Plan:
+        """Return the entry at an index, or a plan for a slice of indices or of times as text.
+
+        ``plan[2:4]`` has the third and fourth entry. ``plan["5s":"10s"]`` has every fault that begins at 5 s or later
+        and before 10 s, each with its repair, even if that is after 10 s. A slice keeps the whole schedule, and the
+        variations.
+        """
+        if not isinstance(place, slice):
+            return super().__getitem__(place)
+        if not any(isinstance(it, str) for it in (place.start, place.stop)):
+            return _as_is(super().__getitem__(place))._like(self)
+        if place.step is not None:
+            raise ParameterError("step", place.step, "no step in a slice of times")
+        begin = 0 if place.start is None else nanoseconds(place.start, "start")
+        end = None if place.stop is None else nanoseconds(place.stop, "stop")
+        kept = [pair for pair in self._pairs() if begin <= _ns(self[pair[0]][0]) < (2**63 if end is None else end)]
+        indices = sorted({it for pair in kept for it in pair if it is not None})
+        return _as_is(self[it] for it in indices)._like(self)
+
+    def copy(self) -> Plan:
+        return Plan(self) if self._is_normal else _as_is(self)._like(self)
+
+    # -- applying, saving and shrinking ---------------------------------------------------------------
+
+    def apply(self, cluster: _Cluster) -> _Cluster:
+        """Schedule all faults on a cluster. If any fault is invalid for that cluster, none is scheduled.
+
+        The :attr:`schedule` begins too. If it names clients that the cluster lacks, it is left out with a warning.
+        Faults that cannot change the run issue a :class:`NoEffectWarning`.
+
+        Returns
+        -------
+        Cluster
+            The same cluster, so that calls can be chained.
+
+        Raises
+        ------
+        UnknownNode
+            If the cluster lacks nodes of the plan; the message names them.
+        ParameterError
+            If the plan begins before the cluster's present time.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> plan = dl.Raft(5, seed=7).nemesis("crash", "partition", until="5s")
+        >>> dl.Plan(plan).apply(dl.Raft(5, seed=8)).run(until="6s").has_leader()
+        True
+        >>> plan.apply(dl.Raft(["a", "b"]))
+        Traceback (most recent call last):
+        ...
+        distlab.UnknownNode: no nodes n0, n1, n2, n3, n4; there are: a, b
+        """
+        if not hasattr(cluster, "_plan_faults"):
+            raise ParameterTypeError("cluster", cluster, "a cluster")
+        begin = min((at for at, _ in self), default=cluster.now)
+        if cluster._is_too_late(_ns(begin)):
+            allowed = f"a plan that begins at the current time ({cluster.now:g} s) or later; shift it with Plan.later"
+            raise ParameterError("plan", f"begins at {begin:g} s", allowed)
+        plan = self
+        if self.schedule is not None and (missing := sorted(self.schedule.nodes.difference(cluster._world.names))):
+            warn_at_caller(f"only the faults are applied: the schedule needs {', '.join(missing)}", RuntimeWarning)
+            plan = _as_is(self)._varied(self._variations)
+        cluster._plan_faults(applied := planned(plan))
+        if applied is plan:  # and not a candidate of shrinking
+            cluster._check_plan(plan)
+            plan._warn_of_unused_variations(cluster)
+        return cluster
+
+    def _for(self, cluster: Cluster) -> list[tuple[int, Any]]:
+        """Return the plan in the simulator's form, with roles marked so that they are resolved at run time."""
+        known = list(cluster._world.names)
+        others = set(self.nodes).difference(known)
+        if not others:
+            return [(_ns(at), fault) for at, fault in self]
+        roles = cluster._roles  # reads the status of every node
+        missing = sorted(others.difference(roles))
+        if missing:
+            raise UnknownNode(missing[0] if len(missing) == 1 else tuple(missing), tuple(known))
+        return [(_ns(at), to_core(fault, known, roles)) for at, fault in self]
+
+    def save(self, path: str | os.PathLike[str]) -> Path:
+        """Write the plan to a JSON file, one fault per line, which you may edit. Returns the path."""
+        expect(PATH, path=path)
+        fields = {"format": f'"{FORMAT}"', "faults": _json_lines([at, brief(fault)] for at, fault in self)}
+        if (schedule := self.schedule) is not None:
+            steps = f'{json.dumps(schedule._options())[:-1]}, "steps": {_json_lines(schedule._json_steps())}}}'
+            fields |= {"format": f'"{SCHEDULED_FORMAT}"', "schedule": steps}
+        if self._variations:
+            fields |= {"format": f'"{VARIED_FORMAT}"', "variations": json.dumps(self._brief_variations)}
+        where, lines = Path(path), ",\n".join(f' "{name}": {text}' for name, text in fields.items())
+        write_whole(where, f"{{\n{lines}\n}}\n".encode())
+        return where
+
+    @classmethod
+    def load(cls, path: str | os.PathLike[str]) -> Plan:
+        """Read a plan from a file, written by :meth:`save` or by hand.
+
+        Raises
+        ------
+        SaveFileError
+            If the file is damaged, is not a saved plan, or is from a newer version.
+
+        Examples
+        --------
+        >>> import distlab as dl, tempfile, pathlib
+        >>> plan = dl.Raft(3, seed=7).nemesis("crash", "lossy", until="5s")
+        >>> with tempfile.TemporaryDirectory() as folder:
+        ...     dl.Plan.load(plan.save(pathlib.Path(folder) / "bad.json")).apply(dl.Raft(3)).now
+        0.0
+        """
+        expect(PATH, path=path)
+        try:
+            saved = json.loads(Path(path).read_bytes(), parse_constant=_refuse_constant)
+            if not isinstance(saved, dict):
+                raise ValueError('expected an object with "format" and "faults"')
+            found = saved.get("format")
+            if found not in (FORMAT, SCHEDULED_FORMAT, VARIED_FORMAT):
+                if isinstance(found, str) and found.startswith(FORMAT[:-1]) and found[len(FORMAT) - 1 :].isdigit():
+                    raise SaveFileError(f"{path}: written by a newer version")
+                allowed = f"{FORMAT!r}, or {SCHEDULED_FORMAT!r} with a schedule, or {VARIED_FORMAT!r} with variations"
+                raise ParameterError("format", found, allowed)
+            if found != VARIED_FORMAT and "variations" in saved:
+                raise ParameterError("format", found, f"{VARIED_FORMAT!r}, since the plan has variations")
+            if found == FORMAT and "schedule" in saved:
+                raise ParameterError("format", found, f"{SCHEDULED_FORMAT!r}, since the plan has a schedule")
+            has_schedule = found == SCHEDULED_FORMAT or "schedule" in saved
+            schedule = EventSchedule._from_json(saved["schedule"]) if has_schedule else None
+            plan = cls(saved.get("faults"), schedule, saved.get("variations"))  # type: ignore[arg-type]
+            plan._pairs()  # parses every fault, so that invalid ones are reported here
+        except SaveFileError:
+            raise
+        except (DistlabError, KeyError, TypeError, ValueError, RecursionError) as error:
+            raise SaveFileError(f"{path}: not a saved plan: {error}") from error
+        return plan
+
+    def shrink(self, fails: Callable[[Plan], object], *, weaken: bool = False) -> Plan:
+        """Return a minimal part of the plan for which ``fails(plan)`` is still true.
+
+        Every plan that is tried stays within the fault model of this one. It has no more nodes down or Byzantine at
+        once, no other kind of fault, and no entry before the first or after the last one. Faults keep their repairs.
+        The steps of a :attr:`schedule` are removed like faults. So are :attr:`variations`, and those that remain may
+        get other seeds.
+
+        Parameters
+        ----------
+        fails : callable
+            Called with a plan: runs your test under it, and returns whether the test fails.
+        weaken : bool
+            Whether to also make the remaining faults shorter and weaker.
+
+        Raises
+        ------
+        ParameterError
+            If the test does not fail under the whole plan.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> plan = dl.Raft(5, seed=7).nemesis("crash", "pause", "isolate", until="20s")
+        >>> culprit = plan[8]
+        >>> len(plan) > 30, len(plan.shrink(lambda it: culprit in it))
+        (True, 2)
+        """
+        expect(CALLABLE, fails=fails)
+        expect(FLAG, weaken=weaken)
+        whole = Plan(self)  # ordered by time, even after append()
+        if not whole._variations:
+            return whole._shrink_faults(fails, weaken=weaken)
+        if not fails(whole):
+            raise ParameterError("fails", False, _MUST_FAIL)
+        return whole._shrink_variations(fails)._shrink_faults(fails, weaken=weaken)._shrink_variations(fails)
+
+    def _shrink_variations(self, fails: Callable[[Plan], object]) -> Plan:
+        """Return this failing plan with the fewest variations, and without any fault if they fail alone."""
+
+        def fewest(plan: Plan) -> Plan:
+            return plan.copy()._varied(
+                fewest_variations(plan.variations, lambda some: fails(plan.copy()._varied(some)))
+            )
+
+        least = fewest(self)
+        if least and least._variations:
+            for variations in reseeded(least._variations):
+                if fails(without_faults := least[:0]._varied(variations)):
+                    return fewest(without_faults)
+        return least
+
+    def _shrink_faults(self, fails: Callable[[Plan], object], *, weaken: bool) -> Plan:
+        """Return this plan with the fewest faults and steps, and all its variations."""
+        whole = Plan(self)
+        if whole.schedule is not None:
+            if not fails(whole):
+                raise ParameterError("fails", False, _MUST_FAIL)
+            return whole._only(minimize(whole._as_parts(), lambda some: some if fails(whole._only(some)) else None))
+        known: dict[str, Any] = {}  # maps the simulator's form, which has all default fields, to the original entry
+
+        def original(faults: Sequence[tuple[int, Any]]) -> Plan:
+            if not known:
+                known.update((repr(it), entry) for it, entry in zip(faults, whole, strict=True))
+            entries = (known.get(repr(it)) or (units.seconds(it[0]), from_core(it[1])) for it in faults)
+            return _as_is(entries)._like(whole)
+
+        found = shrink_plan(whole._core(), self.nodes, lambda it: fails(original(it)), weaken)
+        if found is None:
+            raise ParameterError("fails", False, _MUST_FAIL)
+        return original(found[0])
+
+    def _as_parts(self) -> list[PlanPart]:
+        """Return the fault episodes and the steps of the schedule, in the order of their times."""
+        pairs = ([(index, self[index]) for index in pair if index is not None] for pair in self._pairs())
+        parts = [PlanPart(entries[0][1][0], -1, None, tuple(entries)) for entries in pairs]
+        steps = () if self.schedule is None else self.schedule.steps
+        return sorted([*parts, *(PlanPart(step[0], at, step, ()) for at, step in enumerate(steps))], key=_TIME)
+
+    def _only(self, parts: Sequence[PlanPart]) -> Plan:
+        """Return the plan of some of this plan's parts, with its variations."""
+        return self._of_parts(parts, self.schedule)._varied(self._variations)
+
+    @staticmethod
+    def _of_parts(parts: Sequence[PlanPart], schedule: EventSchedule | None) -> Plan:
+        """Return the plan of some parts. Its schedule is like the given one, but has their steps."""
+        entries = dict(entry for part in parts for entry in part.faults)  # several faults can share one repair
+        plan = _as_is(entries[index] for index in sorted(entries))
+        steps = tuple(part.step for part in sorted(parts, key=itemgetter(1)) if part.step)
+        return plan._with(None if schedule is None else schedule._with(steps=steps))
+
+    # -- inspecting -----------------------------------------------------------------------------------
+
+    @property
+    def nodes(self) -> list[str]:
+        """The nodes and roles that the plan names, sorted."""
+        found = {name for _, fault in self for name in named(fault)}
+        return sorted(found)
+
+    @property
+    def episodes(self) -> list[tuple[float, float, Any]]:
+        """Every fault with its duration, as ``(begin, end, fault)`` in seconds; ``end`` is ``inf`` without a repair.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.Plan([(1, {"pause": {"node": "a"}}), (2, {"resume": {"node": "a"}})]).episodes
+        [(1.0, 2.0, {'pause': {'node': 'a'}})]
+        """
+        return [(self[i][0], float("inf") if j is None else self[j][0], self[i][1]) for i, j in self._pairs()]
+
+    @property
+    def strikes(self) -> list[tuple[float, float, Any]]:
+        """The old name of :attr:`episodes`."""
+        return self.episodes
+
+    def plot(self, ax: Any = None, **options: Any) -> Any:
+        """Plot the faults by node and time: :func:`distlab.plot.plan`."""
+        return _deferred.plot.plan(self, ax, **options)
+
+    def to_code(self) -> str:
+        """Return Python code that creates the plan."""
+        return self._as_code(_as_literals)
+
+    def _as_code(self, arguments: Callable[..., str]) -> str:
+        lines = "".join(f"    ({at!r}, {brief(fault)!r}),\n" for at, fault in self)
+        parts = [f"[\n{lines}]"] if self else []
+        parts += [] if self.schedule is None else [f"schedule={self.schedule._as_code(arguments)}"]
+        parts += [f"variations={self._brief_variations!r}"] if self._variations else []
+        return f"dl.Plan({', '.join(parts)})"
+
+    def __eq__(self, other: object) -> bool:
+        if not isinstance(other, Plan):
+            return super().__eq__(other)
+        # Compare without the fields that have default values, since saved plans omit them.
+        is_same = [(at, brief(fault)) for at, fault in self] == [(at, brief(fault)) for at, fault in other]
+        return is_same and self.schedule == other.schedule and self._variations == other._variations
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    __hash__ = None
+
+    def __repr__(self) -> str:
+        variations = f", variations={self._brief_variations!r}" if self._variations else ""
+        return f"Plan({super().__repr__()}{'' if self.schedule is None else f', {self.schedule!r}'}{variations})"
+
+    def _repr_html_(self) -> str:
+        rows = [[f"{at:g}", _end(end), *_describe(fault)] for at, end, fault in self.episodes]
+        steps = "" if self.schedule is None else f", and a schedule of {len(self.schedule):,} steps"
+        variations = f", with {', '.join(self._variations)}" if self._variations else ""
+        return table(["from (s)", "to (s)", "fault", "nodes"], rows, f"{len(rows)} faults{steps}{variations}")
+
+    def _core(self) -> list[tuple[int, Any]]:
+        return [(_ns(at), fault) for at, fault in self]
+
+    def _pairs(self) -> list[tuple[int, int | None]]:
+        """Return the indices of each fault and of its repair."""
+        return paired_faults(self._core(), self.nodes)
+
+
+class Draft(FaultVerbs):
+    """Adds faults to a plan at one point in time. Returned by :meth:`Plan.at`."""
+
+    def __init__(self, plan: Plan, time_ns: int) -> None:
+        self.plan = plan
+        self._time_ns = time_ns
+
+    def _fault(self, fault: Fault) -> None:
+        for name in ("node", "from", "to", "peer"):
+            fields = {} if isinstance(fault, str) else next(iter(fault.values()))
+            if isinstance(fields, Mapping) and fields.get(name) is not None:
+                units.name(fields[name], name, "the name of a node, or a role")
+        with units.called("fault", "faults[0]"):
+            self.plan += [(units.seconds(self._time_ns), fault)]
+
+    def _faults_after(self, duration_ns: int) -> Draft:
+        return Draft(self.plan, self._time_ns + duration_ns)
+
+    def at(self, time: Duration) -> Draft:
+        """Add the next faults at another time."""
+        return self.plan.at(time)
+
+    def __repr__(self) -> str:
+        return f"<faults at {units.seconds(self._time_ns):g} s of a plan of {len(self.plan)}>"
+
+
+# -- faults as data -----------------------------------------------------------------------------------
+
+
+def renamed(fault: Fault, rename: Callable[[Any], Any]) -> Any:
+    """Return a fault with its nodes renamed."""
+    if isinstance(fault, str):
+        return fault
+    found: dict[str, Any] = {}
+    for kind, fields in fault.items():
+        if not isinstance(fields, Mapping):
+            return dict(fault)
+        new = dict(fields)
+        for name in ("node", "from", "to", "peer"):
+            if new.get(name) is not None:
+                new[name] = rename(new[name])
+        if isinstance(new.get("how"), Mapping) and "as" in new["how"]:
+            new["how"] = {"as": rename(new["how"]["as"])}
+        if isinstance(new.get("groups"), Sequence) and not isinstance(new["groups"], str):
+            new["groups"] = [[rename(it) for it in group] for group in new["groups"]]
+        found[kind] = new
+    return found
+
+
+def named(fault: Fault) -> list[str]:
+    """Return the nodes that a fault names."""
+    found: list[Any] = []
+    for fields in () if isinstance(fault, str) else fault.values():
+        if not isinstance(fields, (dict, Mapping)):
+            break
+        found += map(fields.get, ("node", "from", "to", "peer"))
+        if "how" in fields and isinstance(how := fields["how"], Mapping):
+            found.append(how.get("as"))
+        if "groups" in fields and isinstance(groups := fields["groups"], Sequence) and not isinstance(groups, str):
+            found += [it for group in groups for it in group]
+    return [it for it in found if isinstance(it, str)]
+
+
+def to_core(fault: Fault, known: Sequence[str], known_roles: Sequence[str]) -> Any:
+    """Return a fault in the simulator's form, in which a role is resolved to a node when the fault is injected.
+
+    The role is replaced by a placeholder: the name of a node that the fault does not otherwise mention.
+    """
+    roles = [it for it in named(fault) if it in known_roles and it not in known]
+    if not roles:
+        return fault
+    if len(set(roles)) > 1:
+        raise ParameterError("fault", fault, "at most one role per fault")
+    others = set(named(fault))
+    stand_in = next((it for it in known if it not in others), None)
+    if stand_in is None:
+        raise ParameterError("fault", fault, "a fault with a role that leaves at least one node unnamed")
+    inner = renamed(fault, lambda it: stand_in if it == roles[0] else it)
+    return {"whoever": {"role": roles[0], "stand_in": stand_in, "fault": inner}}
+
+
+def from_core(fault: Any) -> Any:
+    """Return a fault of the simulator in the form that users write, with roles by name."""
+    if isinstance(fault, str) or "whoever" not in fault:
+        return fault
+    it = fault["whoever"]
+    return renamed(it["fault"], lambda name: it["role"] if name == it["stand_in"] else name)
+
+
+def brief(fault: Any) -> Any:
+    """Return a fault without the fields that have their default values."""
+    if isinstance(fault, str):
+        return fault
+    return {kind: _brief(fields) if isinstance(fields, Mapping) else fields for kind, fields in fault.items()}
+
+
+def _brief(fields: Mapping[str, Any]) -> dict[str, Any]:
+    found = {name: _brief(it) if name == "weather" else it for name, it in fields.items()}
+    return {name: it for name, it in found.items() if name not in DEFAULT_FIELDS or DEFAULT_FIELDS[name] != it}
+
+
+def _entries(faults: Iterable[Any]) -> Iterator[tuple[float, Any]]:
+    allowed = "pairs of a time and a fault, such as (1.5, {'crash': {'node': 'n0'}})"
+    if isinstance(faults, str | Mapping) or not isinstance(faults, Iterable):
+        raise ParameterTypeError("faults", faults, allowed)
+    for index, entry in enumerate(faults):
+        if isinstance(entry, str) or not isinstance(entry, Sequence) or len(entry) != 2:
+            raise ParameterTypeError(f"faults[{index}]", entry, allowed)
+        at, fault = entry
+        if not isinstance(fault, str | Mapping):
+            raise ParameterTypeError(f"faults[{index}]", fault, "a fault as data, such as {'crash': {'node': 'n0'}}")
+        yield units.seconds(nanoseconds(at, f"faults[{index}]")), in_nanoseconds(fault, f"faults[{index}]")
+
+
+def _as_literals(arguments: Iterable[Any], options: Mapping[str, Any]) -> str:
+    return ", ".join([*map(repr, arguments), *(f"{name}={value!r}" for name, value in options.items())])
+
+
+def _json_lines(entries: Iterable[Any]) -> str:
+    return "[\n" + ",\n".join(f"  {json.dumps(entry, ensure_ascii=False)}" for entry in entries) + "\n ]"
+
+
+def _refuse_constant(name: str) -> None:
+    raise ValueError(f"expected finite numbers, got {name}")
+
+
+def _as_is(entries: Iterable[tuple[float, Any]]) -> Plan:
+    """Return a plan of already validated entries, without sorting them."""
+    plan = Plan()
+    plan.extend(entries)
+    return plan
+
+
+def _from_core(faults: Iterable[tuple[int, Any]]) -> Plan:
+    return Plan((units.seconds(at), from_core(fault)) for at, fault in faults)
+
+
+def _ns(seconds: float) -> int:
+    return round(seconds * units.SECOND)
+
+
+def _end(seconds: float) -> str:
+    return "" if seconds == float("inf") else f"{seconds:g}"
+
+
+def _describe(fault: Any) -> tuple[str, str]:
+    """Return the kind of a fault and its targets, as text."""
+    kind = fault if isinstance(fault, str) else next(iter(fault))
+    fields = {} if isinstance(fault, str) else fault[kind]
+    if "groups" in fields:
+        return kind, " | ".join(" ".join(map(str, group)) for group in fields["groups"])
+    return kind.replace("_", " "), " ".join(named(fault)) or "all"

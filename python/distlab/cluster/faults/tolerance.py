@@ -1,0 +1,175 @@
+"""Fault models: the faults that a protocol tolerates, and its guarantees after they are repaired."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import InitVar, dataclass, field, fields, replace
+from typing import Any
+
+from ..._saved import Savable
+from ...distributions import distribution
+from ...units import Duration, flag, listed
+from ..workloads.workload import frozen_arrivals
+from .injection import Hazard
+from .variations import variation_names
+
+__all__ = ["Amid", "Tolerance", "under_leases"]
+
+CRASHES = ("crash", "torn_crash", "process_crash")
+"""The hazards that crash a node, which later restarts from its disk."""
+
+DELAYS = ("pause", "slow", "disk_slow", "disk_full", "delay")
+"""The hazards that only delay events."""
+
+LOSSES = ("omit", "isolate", "partition", "ring", "bridge", "cut", "oneway_cut", "lossy", "corrupt")
+"""The hazards that lose messages."""
+
+CLOCKS = ("clock_jump", "clock_drift", "clock_freeze")
+"""The hazards that disturb clocks, and with them timers."""
+
+ALL = 2**31
+"""Sentinel for ``most_down`` that allows all nodes to be down at once."""
+
+
+@dataclass(frozen=True)
+class Amid(Savable):
+    """A situation in which a fault can hit a node, for the coverage report of :func:`distlab.swarm`.
+
+    A node is in the situation if the entry ``fact`` of its :meth:`Cluster.status` is greater than the entry ``above``,
+    or than 0 if ``above`` is empty. A non-empty ``role`` restricts this to nodes with that role.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> dl.Raft.tolerance.amid["between append and commit"]
+    Amid(fact='last_index', above='commit', role='leader')
+    """
+
+    fact: str
+    above: str = ""
+    role: str = ""
+
+
+@dataclass(frozen=True)
+class Tolerance(Savable):
+    """A fault model: the faults that a protocol tolerates, and what must hold after they are repaired.
+
+    For a cluster of your own nodes, set it yourself: ``cluster.tolerance = dl.Tolerance(...)``. By default it is empty.
+
+    Parameters
+    ----------
+    hazards : tuple of str or Hazard
+        The tolerated faults, which may also occur together. A name (see :class:`Hazard`) allows that fault at any
+        moment and for any time; ``"delay"`` allows messages to be arbitrarily late. A :class:`Hazard` is injected with
+        its own parameters and rates.
+    most_down : int, optional
+        The maximum number of nodes that are crashed, wiped or paused at once; None means a minority.
+    heals : duration
+        The maximum recovery time: from the last repair until the cluster serves clients again and its nodes converge.
+    alike : tuple of str
+        The entries of :meth:`Cluster.status` that must converge: after recovery they are equal on all nodes that report
+        all of them. For Python nodes without a method ``status``, these are names of attributes. A name that no node
+        reports is an error.
+    idle : tuple of str
+        The entries that are 0 after recovery on all nodes that report them, such as a number of pending requests.
+    consistent : str, optional
+        The consistency model that the history must satisfy.
+    load : mapping, optional
+        The workload during the faults, as arguments of the cluster's ``workload``, such as ``{"rate": 50}``. None means
+        no clients other than those of workloads that you start. It may have a changing ``rate`` or a ``trace``; a file
+        is read at once.
+    liars : bool
+        Whether a fixed set of fewer than a third of the nodes may be Byzantine, and send false messages.
+    amid : mapping of str to Amid
+        Named situations for coverage: :func:`distlab.swarm` counts how often a fault hits a node in each.
+    lasts : Distribution, duration, or pair of durations, optional
+        The time from a random fault to its repair, as for :class:`Hazard`. By default each run draws a mean of at most
+        1 s for each kind of fault; for :class:`Hosts`, some faults last 3 to 10 s instead. Every fault ends by the time
+        ``until`` of the run.
+    always_responds : bool
+        Whether every request after the last repair must get a response. Pass False for a protocol that does not
+        retransmit, on a network with ``loss``. Some request must succeed in either case.
+    requests : list, or mapping of str to list
+        Further requests that are sent at random during the faults, as for :meth:`Cluster.call`, such as proposals or
+        changes of membership. A list is for all nodes with ``on_call``, or all built-in nodes that accept the request;
+        a mapping names the nodes. Those of a kind that the workload does not have are left out of the consistency
+        check.
+    variations : bool or sequence of str
+        For :class:`Hosts`, the behaviour of real machines from which each run of a swarm draws some:
+        ``"split_streams"``, ``"short_writes"``, ``"loop_lag"``, ``"thread_switches"`` and ``"failed_lookups"``. True
+        allows all, and False none.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> "partition" in dl.Raft.tolerance.hazards, "disk_lies" in dl.Raft.tolerance.hazards
+    (True, False)
+    """
+
+    hazards: tuple[str | Hazard, ...] = ()
+    most_down: int | None = None
+    heals: Duration = "20s"
+    alike: tuple[str, ...] = ()
+    idle: tuple[str, ...] = ()
+    consistent: str | None = None
+    load: Mapping[str, Any] | None = None
+    amid: Mapping[str, Amid] = field(default_factory=dict)
+    liars: bool = False
+    # These are attributes of an instance only if they are set, so that other fault models are saved without them.
+    lasts: InitVar[Any] = None
+    always_responds: InitVar[bool] = True
+    requests: InitVar[Sequence[Any] | Mapping[str, Sequence[Any]]] = ()
+    variations: InitVar[bool | Sequence[str]] = True
+
+    def __post_init__(
+        self,
+        lasts: Any,
+        always_responds: bool = True,  # noqa: RUF033
+        requests: Any = (),  # noqa: RUF033
+        variations: Any = True,  # noqa: RUF033
+    ) -> None:
+        if variations is not True:
+            object.__setattr__(self, "variations", variation_names(variations))
+        if calls := _requests(requests):
+            object.__setattr__(self, "requests", calls)
+        if not flag(always_responds, "always_responds"):
+            object.__setattr__(self, "always_responds", False)
+        if lasts is not None:
+            distribution(lasts, "lasts")
+            object.__setattr__(self, "lasts", lasts)
+        if isinstance(self.load, Mapping):
+            object.__setattr__(self, "load", frozen_arrivals(self.load))
+
+    def _options(self) -> dict[str, Any]:
+        """Return the arguments that create this fault model."""
+        found = {it.name: getattr(self, it.name) for it in fields(self)}
+        optional = ("lasts", "always_responds", "requests", "variations")
+        return found | {name: it for name, it in vars(self).items() if name in optional}
+
+    def _as_code(self, arguments: Callable[..., str]) -> str:
+        defaults = Tolerance()._options()
+        changed = {
+            name: it
+            for name, it in self._options().items()
+            if type(it) is not type(defaults.get(name)) or it != defaults[name]
+        }
+        return f"dl.Tolerance({arguments((), changed)})"
+
+    def __eq__(self, other: object) -> bool:
+        return self._options() == other._options() if isinstance(other, Tolerance) else NotImplemented
+
+    def __repr__(self) -> str:
+        return f"{type(self).__qualname__}({', '.join(f'{name}={it!r}' for name, it in self._options().items())})"
+
+
+def _requests(requests: Any) -> tuple[Any, ...] | dict[str, tuple[Any, ...]]:
+    allowed = "a list of requests, or a mapping of nodes to such lists"
+    if isinstance(requests, Mapping):
+        return {node: tuple(listed(calls, f"requests[{node!r}]", allowed)) for node, calls in requests.items()}
+    return tuple(listed(requests, "requests", allowed))
+
+
+def under_leases(tolerance: Tolerance) -> Tolerance:
+    """Return the fault model without clock jumps and freezes, since leases rely on bounded clock drift."""
+    hazards = tuple(it for it in tolerance.hazards if it not in ("clock_jump", "clock_freeze"))
+    return replace(tolerance, hazards=hazards)

@@ -1,0 +1,251 @@
+"""Validates nodes written in Python, and reads their status. Called by the native module."""
+
+from __future__ import annotations
+
+import ast
+import inspect
+import random
+import re
+import time
+import warnings
+from collections.abc import Callable, Mapping, Set
+from contextlib import suppress
+from dataclasses import fields, is_dataclass
+from enum import Enum
+from numbers import Integral
+from types import CodeType, FunctionType, MethodType
+from typing import Any
+from weakref import WeakKeyDictionary, WeakSet
+
+import numpy as np
+
+from ..._usercode.shared_lists import functions_of, parsed
+from ..._usercode.watchdog import time_limit
+from ...errors import HandlerError, ParameterTypeError
+from .node import Node
+
+__all__ = [
+    "attributes_of",
+    "facts_of",
+    "has_role_after_start",
+    "has_status",
+    "may_have_role",
+    "refuse_suspended",
+    "role_of",
+    "status_of",
+    "takes_calls",
+    "validate",
+]
+
+HANDLERS = ("on_start", "on_message", "on_timer", "on_call", "on_down")
+
+_PLAIN = "A handler must run to completion. To wait, return, and continue in on_message or on_timer"
+
+_CLOCKS = {f"{name}{unit}" for name in ("time", "monotonic", "perf_counter") for unit in ("", "_ns")}
+
+_WORDS = re.compile(r"(?!inf$|nan$)[^\W\d][\w -]*")
+"""Matches text, such as a role, that cannot be confused with the repr of another value."""
+
+_validated: WeakSet[type] = WeakSet()
+_has_role: WeakKeyDictionary[type, bool] = WeakKeyDictionary()
+_takes_no_arguments: WeakKeyDictionary[Any, bool] = WeakKeyDictionary()
+
+
+def validate(node: object) -> None:
+    """Refuse a node whose handlers cannot run, and warn if they are not deterministic."""
+    for name in HANDLERS:
+        handler = getattr(node, name, None)
+        is_async = inspect.iscoroutinefunction(handler) or inspect.isasyncgenfunction(handler)
+        if is_async or inspect.isgeneratorfunction(handler):
+            where = f"{type(node).__name__}.{name}"
+            problem = f"{'an async def handler' if is_async else 'a handler with yield'} would never run. {_PLAIN}"
+            raise ParameterTypeError(where, handler, "a plain def without yield", problem)
+    time_limit(node)
+    if type(node) not in _validated:
+        _validated.add(type(node))
+        for name, function in functions_of(type(node)).items():
+            if name != "__init__":
+                _warn_if_nondeterministic(type(node), function)
+
+
+def refuse_suspended(node: object, handler: str, returned: object) -> None:
+    """Raise an error if a handler has returned a coroutine or generator, as one behind a decorator may."""
+    if inspect.iscoroutine(returned) or inspect.isgenerator(returned) or inspect.isasyncgen(returned):
+        if not inspect.isasyncgen(returned):
+            returned.close()
+        kind = type(returned).__name__.replace("_", " ")
+        raise HandlerError(f"{type(node).__name__}.{handler} returned a {kind}, which would never run. {_PLAIN}")
+
+
+def _warn_if_nondeterministic(owner: type, function: FunctionType) -> None:
+    """Warn about the first use of the global random generator or the wall clock in a method."""
+    if (code := parsed(function)) is None:
+        return
+    for call in ast.walk(code[0]):
+        match call:
+            case ast.Call(func=ast.Attribute(value=ast.Name(id=name), attr=attribute)):
+                module = None if name in function.__code__.co_varnames else function.__globals__.get(name)
+                is_random = module is random and attribute != "Random"
+                if is_random or (module is time and attribute in _CLOCKS):
+                    instead = "cx.choose, cx.chance or a range in cx.arm" if is_random else "cx.now"
+                    warnings.warn_explicit(
+                        f"{owner.__name__}.{function.__name__} calls {name}.{attribute}: the same seed may give "
+                        f"a different run, and a failure may not replay. Use {instead}",
+                        RuntimeWarning,
+                        function.__code__.co_filename,
+                        code[1] + call.lineno - 1,
+                    )
+                    return
+
+
+def takes_calls(node: object) -> bool:
+    """Return whether a node defines ``on_call``."""
+    handler = getattr(node, "on_call", None)
+    return handler is not None and getattr(handler, "__func__", None) is not Node.on_call
+
+
+def has_status(node: object) -> bool:
+    """Return whether a node reports its own status."""
+    return _reported(node) is not None
+
+
+def status_of(node: object) -> dict[str, Any]:
+    """Return the node's ``status()``. If it lacks a role, add that of ``node_summary()`` or the ``role`` attribute."""
+    return _with_role(node, _reported(node))
+
+
+def _with_role(node: object, reported: Mapping[str, Any] | None) -> dict[str, Any]:
+    status = dict(reported or {})
+    if "role" not in status:
+        with suppress(Exception):  # a node need not have a role in every state
+            summary = _method(node, "node_summary") or _method(node, "portrait")
+            role = getattr(summary and summary(), "role", "") or getattr(node, "role", None)
+            status = {"role": role, **status} if isinstance(role, str | Enum) else status
+    if isinstance(role := status.get("role"), Enum):
+        status["role"] = role.value if isinstance(role.value, str) else role.name.lower()
+    return status
+
+
+def may_have_role(node: object) -> bool:
+    """Return whether the trace may need the node's role. The node need not have started, so none of its code runs."""
+    return _has_role.get(type(node), True) or "role" in attributes_of(node)
+
+
+def has_role_after_start(node: Any) -> tuple[bool, bool]:
+    """Return whether the trace should read the node's role after each handler, and whether ``status()`` has it."""
+    owner = type(node)
+    if owner not in _has_role:
+        codes = [it.__code__ for it in functions_of(owner).values()]
+        is_named = hasattr(owner, "role") or _has_summary(owner) or any(map(_mentions_role, codes))
+        _has_role[owner] = is_named or role_of(node) is not None
+    has_role = may_have_role(node)
+    with suppress(Exception):
+        if has_role and type(node.status) is MethodType:
+            return True, type(status := node.status()) is dict and type(status.get("role")) is str
+    return has_role, False
+
+
+def _has_summary(node: object) -> bool:
+    """Return whether a node or its class has the method ``node_summary``, under that name or its old one."""
+    return hasattr(node, "node_summary") or hasattr(node, "portrait")
+
+
+def _mentions_role(code: CodeType) -> bool:
+    constants = [it for value in code.co_consts for it in (value if isinstance(value, tuple) else [value])]
+    is_named = "role" in code.co_names or any(type(it) is str and it == "role" for it in constants)
+    return is_named or any(_mentions_role(it) for it in constants if isinstance(it, CodeType))
+
+
+def role_of(node: Any) -> tuple[str, int] | None:
+    """Return a node's role and term for the trace, or None. An error in the node's code does not stop the run."""
+    # This runs after every handler, so the two usual cases avoid status_of, which takes ten times as long.
+    try:
+        if type(getattr(node, "status", None)) is MethodType:
+            status = node.status()
+            role, term = status["role"], status.get("term", 0)
+        else:
+            role, term = None if _has_summary(node) else node.role, getattr(node, "term", 0)
+        if type(role) is str and role.isascii() and type(term) is int and 0 <= term < 2**63:
+            return role, term
+    except Exception:
+        pass
+    with suppress(Exception):
+        status = status_of(node)
+        role, term = status["role"], status.get("term", getattr(node, "term", 0))
+        if isinstance(role, str):
+            is_valid = isinstance(term, Integral) and 0 <= int(term) < 2**63
+            return role.encode(errors="replace").decode(), int(term) if is_valid else 0
+    return None
+
+
+def facts_of(node: object) -> list[tuple[str, object]]:
+    """Return the status as values that the engine can compare. Without ``status()``, the attributes are the status."""
+    status = _with_role(node, reported := _reported(node))
+    if reported is None:
+        status = _class_defaults(node) | attributes_of(node) | status
+    facts: list[tuple[str, object]] = [("__class__", type(node).__name__)]
+    for name, value in status.items():
+        if type(value) is int and abs(value) < 2**63:  # the usual case; a fault run polls this
+            facts.append((str(name), value))
+            continue
+        with suppress(RecursionError):  # a value that contains itself cannot be compared
+            facts.append((str(name), _comparable(value)))
+    return facts
+
+
+def attributes_of(node: object) -> dict[str, Any]:
+    """Return the attributes of an object, in its ``__dict__`` and in its slots."""
+    state: Any = object.__getstate__(node)
+    return {**(state[0] or {}), **state[1]} if isinstance(state, tuple) else dict(state or {})
+
+
+def _class_defaults(node: object) -> dict[str, Any]:
+    """Return the public constants of a node's class, such as ``leader = None``."""
+    members = (it for base in reversed(type(node).__mro__) for it in vars(base).items())
+    return {name: it for name, it in members if name[0] != "_" and isinstance(it, int | float | str | tuple | None)}
+
+
+def _reported(node: object) -> Mapping[str, Any] | None:
+    """Return the result of ``status()``, or None if the node has no such method that returns a mapping."""
+    method = _method(node, "status")
+    status = None if method is None else method()
+    return status if isinstance(status, Mapping) else None
+
+
+def _method(node: object, name: str) -> Callable[[], Any] | None:
+    """Return a method if the node has it and it can be called without arguments."""
+    method = getattr(node, name, None)
+    if not inspect.ismethod(method):
+        return None
+    if method.__func__ not in _takes_no_arguments:
+        parameters = inspect.signature(method).parameters.values()
+        needed = [
+            it for it in parameters if it.default is it.empty and it.kind not in (it.VAR_POSITIONAL, it.VAR_KEYWORD)
+        ]
+        _takes_no_arguments[method.__func__] = not needed
+    return method if _takes_no_arguments[method.__func__] else None
+
+
+def _comparable(value: object) -> object:
+    """Return None, a 64-bit integer or text, such that equal values give equal results."""
+    if isinstance(value, Integral) or (isinstance(value, float) and value.is_integer()):
+        return int(value) if abs(int(value)) < 2**63 else str(int(value))
+    if value is None or (type(value) is str and _WORDS.fullmatch(value)):
+        return value
+    return _canonical(value)
+
+
+def _canonical(value: Any) -> str:
+    """Return a repr that does not depend on the order of insertion into dicts and sets."""
+    if isinstance(value, np.ndarray | np.generic):
+        return _canonical(value.tolist())
+    if isinstance(value, Mapping):
+        return "{" + ", ".join(sorted(f"{_canonical(key)}: {_canonical(it)}" for key, it in value.items())) + "}"
+    if isinstance(value, Set):
+        return "{" + ", ".join(sorted(map(_canonical, value))) + "}"
+    if isinstance(value, list | tuple):
+        return ("[{}]" if isinstance(value, list) else "({})").format(", ".join(map(_canonical, value)))
+    if is_dataclass(value) and not isinstance(value, type):
+        parts = (f"{it.name}={_canonical(getattr(value, it.name, None))}" for it in fields(value) if it.compare)
+        return f"{type(value).__name__}({', '.join(parts)})"
+    return repr(int(value) if isinstance(value, float) and value.is_integer() else value)

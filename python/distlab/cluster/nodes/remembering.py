@@ -1,0 +1,127 @@
+"""Properties with memory: invariants whose earlier observations are part of a cluster's state."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from ..._core import World
+from ...errors import ParameterError, ParameterTypeError, UnknownNode
+from .inspection import status_of
+
+__all__ = ["Remembered", "StepView", "expanded", "native_properties", "takes_memory"]
+
+
+class StepView:
+    """The nodes after a step of one of them, as an invariant with memory sees them.
+
+    Attributes
+    ----------
+    nodes : list of str
+        The names of all nodes.
+    changed : str
+        The node that has just handled an input, started or crashed. No other node has changed since the last call.
+    """
+
+    def __init__(self, objects: dict[str, Any], changed: str) -> None:
+        self._objects, self.nodes, self.changed = objects, list(objects), changed
+
+    def node(self, node: str) -> Any:
+        """Return the object of a node written in Python, or None while it is down."""
+        if node not in self._objects:
+            raise UnknownNode(node, tuple(self.nodes))
+        return self._objects[node]
+
+    def up(self, node: str) -> bool:
+        """Return whether a node written in Python is running."""
+        return self.node(node) is not None
+
+    def status(self, node: str) -> dict[str, Any]:
+        """Return the status of a node, which is empty while it is down."""
+        return status_of(self.node(node)) if self.up(node) else {}
+
+    def __getattr__(self, name: str) -> Any:
+        raise AttributeError(f"an invariant with memory has no view.{name}, only nodes, changed, node, up and status")
+
+
+@dataclass(frozen=True)
+class _Stepper:
+    """Calls a user's invariant for the native module. Returns the description of its violation, or None."""
+
+    predicate: Callable[..., object]
+
+    def __call__(self, objects: dict[str, Any], changed: str, memory: dict[Any, Any]) -> str | None:
+        try:
+            result = self.predicate(StepView(objects, changed), memory)
+        except AssertionError as error:
+            return str(error).partition("\n")[0] or f"an assertion failed after a step of {changed}"
+        if result is None:
+            return "it returned None: an invariant must return True when it holds"
+        if not isinstance(result, int) and not hasattr(result, "dtype"):
+            raise ParameterError(f"invariants[{self.predicate.__name__!r}]", result, "a result of True or False")
+        return None if result else f"it does not hold after a step of {changed}"
+
+
+@dataclass(frozen=True)
+class Remembered:
+    """The predicate that the memory ``name`` holds no violation of ``check``. The other fields describe that memory."""
+
+    name: str
+    check: str
+    source: Any
+    kind: str
+    function: Callable[..., object]
+    keys: tuple[str, ...] = ()
+    quorum: int | None = None
+
+    def __call__(self, view: Any) -> bool:
+        for name, check, detail in view._violations():
+            if (name, check) == (self.name, self.check):
+                raise AssertionError(detail)
+        return True
+
+    def _as_code(self, arguments: Callable[..., str]) -> str:
+        return arguments([self.source], {})
+
+
+def takes_memory(predicate: Any) -> bool:
+    """Return whether a predicate has the parameters ``(view, memory)``, both without a default."""
+    if not inspect.isfunction(predicate) or predicate.__defaults__:
+        return False
+    code = predicate.__code__
+    return code.co_argcount == 2 and code.co_varnames[1] == "memory"
+
+
+def expanded(predicates: Mapping[str, Any]) -> dict[str, Any]:
+    """Return predicates by name, with a :class:`Remembered` for each check of each property that has a memory."""
+    found: dict[str, Any] = {}
+    for name, predicate in predicates.items():
+        if takes_memory(predicate):
+            found[name] = Remembered(name, "", predicate, "python", _Stepper(predicate))
+        elif hasattr(type(predicate), "_remembered"):
+            for part in predicate._remembered(name):
+                is_taken = part.check in found and getattr(found[part.check], "source", None) != predicate
+                found[f"{name}.{part.check}" if is_taken else part.check] = part
+        elif isinstance(predicate, type) and hasattr(predicate, "_remembered"):
+            raise ParameterTypeError(f"invariants[{name!r}]", predicate, f"an instance: dl.{predicate.__name__}()")
+        elif inspect.isfunction(predicate) and predicate.__code__.co_argcount - len(predicate.__defaults__ or ()) > 1:
+            raise ParameterTypeError(f"invariants[{name!r}]", predicate, "a function of (view) or (view, memory)")
+        else:
+            found[name] = predicate
+    return found
+
+
+def native_properties(predicates: Mapping[str, Any], world: World | None) -> list[dict[str, Any]]:
+    """Describe the memories that these predicates read, for the native module. Reject any that no node reports to."""
+    found: dict[str, dict[str, Any]] = {}
+    for part in predicates.values():
+        if not isinstance(part, Remembered):
+            continue
+        if part.name not in found:
+            if part.kind != "python" and world is not None:
+                part.source._require_reports(world)
+            found[part.name] = {name: getattr(part, name) for name in ("name", "kind", "function", "keys", "quorum")}
+        found[part.name].setdefault("checks", []).append(part.check)
+    return list(found.values())

@@ -1,0 +1,403 @@
+"""Records the calls made on a cluster, so that the run can be repeated, or written as code that repeats it."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import chdir, contextmanager
+from functools import wraps
+from itertools import takewhile
+from typing import TYPE_CHECKING, Any, Concatenate, NamedTuple, ParamSpec, Self, TypeVar, cast
+
+from ... import units
+from ..._aliases import normalized
+from ...errors import InvariantViolation, ParameterError, ParameterTypeError, UnknownNode
+from ...errors.vacuous import quietly
+from ..faults import watching
+from ..faults.plan import Plan, brief, from_core
+from .source import Source, refusal
+
+if TYPE_CHECKING:
+    from ..base import Cluster
+
+__all__ = ["Journal", "RunRecord", "journaled"]
+
+MAX_CALLS = 1_000
+"""Maximum number of recorded calls. A longer replay would be too long to read."""
+
+MANUAL = -1
+"""Sentinel in ``RecordedCall.events`` for a call that was made in manual mode."""
+
+_P = ParamSpec("_P")
+_R = TypeVar("_R")
+_C = TypeVar("_C", bound="Journal")
+
+
+class RecordedCall(NamedTuple):
+    """A recorded call on a cluster.
+
+    Attributes
+    ----------
+    now_ns : int
+        The simulated time of the call, in nanoseconds.
+    events : int or None
+        The number of events so far, if more events of the same instant may have been pending; :data:`MANUAL` in manual
+        mode; otherwise None.
+    name : str
+        The name of the cluster's method or, if ``again`` is given, of the top-level distlab function. Empty for a later
+        step of such a function, which its own ``again`` does not repeat.
+    arguments, options
+        The positional and keyword arguments.
+    again : callable, optional
+        Repeats the call without waiting for its result.
+    ended_ns : int
+        The simulated time at which the call returned, if it ran the cluster.
+    inside : bool
+        Whether scheduled code made the call while an earlier call was running.
+    events_before, events_after : int or None
+        The number of events before the call, and when it returned. They tell whether the cluster ran between two calls
+        of one instant.
+    is_method : bool
+        Whether ``name`` is a method of the cluster even though ``again`` is given.
+    has_raised : bool
+        Whether that method raised an exception.
+    """
+
+    now_ns: int
+    events: int | None
+    name: str
+    arguments: tuple[Any, ...]
+    options: Mapping[str, Any]
+    again: Callable[[Any], object] | None = None
+    ended_ns: int = 0
+    inside: bool = False
+    events_before: int | None = None
+    events_after: int | None = None
+    is_method: bool = False
+    has_raised: bool = False
+
+    def do(self, cluster: Cluster) -> None:
+        """Repeat the call on a cluster."""
+        if self.again is not None:
+            self.again(cluster)
+        elif self.name == "manual":
+            cluster.manual = self.arguments[0]
+        elif self.name == "fork":
+            cluster._world = cluster._world.fork(self.options["seed"])
+            cluster._connect()
+        else:
+            options = {name: _in(cluster, it) for name, it in self.options.items()}
+            with quietly():  # the original call has issued its warnings
+                getattr(cluster, self.name)(*(_in(cluster, it) for it in self.arguments), **options)
+
+    @property
+    def faults(self) -> Plan:
+        """The faults that the call applied or scheduled."""
+        if self.name == "strike":
+            return Plan([(units.seconds(self.now_ns), from_core(self.arguments[0]))])
+        return next((it for it in self.arguments if isinstance(it, Plan)), Plan())
+
+    def code(self, source: Source) -> str:
+        """Return Python code that repeats the call."""
+        if self.name == "_plan_faults":
+            return f"{source.code(self.faults)}.apply(cluster)"
+        if self.name == "manual":
+            return f"cluster.manual = {self.arguments[0]}"
+        arguments = (brief(self.faults[0][1]),) if self.name == "strike" else self.arguments
+        listed = source.arguments(arguments, self.options)
+        if self.name == "fork":
+            return f"cluster = cluster.fork({listed})"
+        method = "apply_fault" if self.name == "strike" else self.name
+        if self.again is not None and not self.is_method:
+            return f"dl.{self.name}(cluster, {listed})"
+        call = f"cluster.{method}({listed})"
+        return source.attempt(call) if self.has_raised else call
+
+
+def journaled(method: Callable[Concatenate[_C, _P], _R]) -> Callable[Concatenate[_C, _P], _R]:
+    """Decorate a method of a cluster so that its calls are recorded, but not the calls that it makes itself."""
+
+    @wraps(method)
+    def calls(self: _C, /, *arguments: _P.args, **options: _P.kwargs) -> _R:
+        if not isinstance(self, Journal):  # called on the class
+            allowed = f"a cluster, as in cluster.{method.__name__}(...); use dl.load(...) to open a saved cluster"
+            raise ParameterTypeError("self", self, allowed)
+        if self._is_recording:
+            return method(self, *arguments, **options)
+        with self._written(method.__name__, arguments, options):
+            return method(self, *arguments, **options)
+
+    return calls
+
+
+class Journal:
+    """Records how a cluster was created, and the calls made on it."""
+
+    _made: tuple[tuple[Any, ...], dict[str, Any]] | None = None  # constructor arguments; None if loaded
+    _recorded_calls: list[RecordedCall]
+    _left_out: int = 0
+    _is_recording: bool = False
+    _is_inside: bool = False  # whether scheduled code is running inside another recorded call
+    _is_between: bool = False  # whether the run may have stopped between two events of one instant
+
+    def __new__(cls, *arguments: Any, **options: Any) -> Self:
+        self = super().__new__(cls)
+        self._made, self._recorded_calls = normalized(cls, arguments, options), []
+        watching.made(self)
+        return self
+
+    @contextmanager
+    def _written(
+        self,
+        name: str,
+        arguments: tuple[Any, ...],
+        options: Mapping[str, Any],
+        again: Callable[[Any], object] | None = None,
+    ) -> Iterator[None]:
+        """Record a call, and suppress the recording of the calls that it makes itself."""
+        if self._is_recording:
+            yield
+            return
+        world, count = cast("Cluster", self)._world, len(self._recorded_calls)
+        before = world.fingerprint, world.events, world.now, world.node_count
+        if count < MAX_CALLS:
+            events = MANUAL if world.manual else world.events if self._is_between else None
+            self._recorded_calls.append(
+                RecordedCall(world.now, events, name, arguments, options, again, 0, self._is_inside, world.events)
+            )
+        else:
+            self._left_out += 1
+        self._is_recording = True
+        try:
+            yield
+        except BaseException as error:
+            after = world.fingerprint, world.events, world.now, world.node_count
+            # If the call ran the cluster, a parameter error may come from a handler, so the call stays recorded.
+            is_refused = isinstance(error, (ParameterError, ParameterTypeError, UnknownNode))
+            has_no_effect = after == before and not isinstance(error, InvariantViolation)
+            if has_no_effect or (is_refused and world.events == before[1]):
+                del self._recorded_calls[count:]  # the call was rejected, or had no effect
+            raise
+        finally:
+            self._is_recording = False
+        if count < MAX_CALLS:
+            ended_ns = 0 if again is None else world.now
+            call = self._recorded_calls[count]
+            self._recorded_calls[count] = call._replace(ended_ns=ended_ns, events_after=world.events)
+
+    @contextmanager
+    def _written_run(
+        self, name: str, arguments: tuple[Any, ...], options: Mapping[str, Any], start: Callable[[Any], object]
+    ) -> Iterator[None]:
+        """Record a method that runs the cluster, and whose exceptions are results. ``start`` repeats its beginning."""
+        world, index, is_nested = cast("Cluster", self)._world, len(self._recorded_calls), self._is_recording
+        has_raised = True
+        try:
+            with self._written(name, arguments, options, start):
+                if not is_nested and index < len(self._recorded_calls):
+                    self._recorded_calls[index] = self._recorded_calls[index]._replace(is_method=True)
+                yield
+            has_raised = False
+        finally:
+            if has_raised and not is_nested and index < len(self._recorded_calls):
+                call = self._recorded_calls[index]
+                self._recorded_calls[index] = call._replace(
+                    ended_ns=world.now, events_after=world.events, has_raised=True
+                )
+
+    @classmethod
+    def _replay_remarks(cls) -> list[str]:
+        """Return the comments that precede the code of a replay."""
+        return []
+
+    def _record(self, name: str, options: Mapping[str, Any]) -> None:
+        """Record a call that has already been made."""
+        with self._written(name, (), options):
+            pass
+
+    @contextmanager
+    def _recording_nested_calls(self) -> Iterator[None]:
+        """Record the calls that scheduled code makes, even inside another recorded call."""
+        before = self._is_recording, self._is_inside
+        self._is_recording, self._is_inside = False, any(before)
+        try:
+            yield
+        finally:
+            self._is_recording, self._is_inside = before
+
+    def _detach_journal(self) -> None:
+        """Give a fork its own copy of the journal."""
+        self._recorded_calls, self._is_recording, self._is_inside = list(self._recorded_calls), False, False
+
+    def _run_record(self) -> RunRecord:
+        """Return an immutable record of the run so far."""
+        cluster = cast("Cluster", self)
+        last = next((it for it in reversed(self._recorded_calls) if it.name and not it.inside), None)
+        has_run = last is not None and last.again is not None and last.ended_ns in (0, cluster._world.now)
+        has_arrived = cluster.manual or self._is_recording or self._is_inside or has_run
+        run = (cluster.seed, cluster._world.now, has_arrived, type(cluster), vars(self).get("tolerance"))
+        return RunRecord(*run, self._made, tuple(self._recorded_calls), self._left_out)
+
+    def _violation(self, invariant: str, detail: str, time: float | None = None) -> InvariantViolation:
+        """Build the violation for a property of the whole run, with its trace, fault plan and replay code.
+
+        ``time`` is when the property was violated, in seconds; by default now.
+        """
+        cluster, diary = cast("Cluster", self), self._run_record()
+        time = diary.time if time is None else time
+        found = (invariant, detail, diary.seed, cluster._world.events, time, None, cluster.trace)
+        return InvariantViolation(*found, diary.replay, diary.plan)
+
+
+class RunRecord(NamedTuple):
+    """A record of a run: how the cluster was created, and the calls made on it up to ``now_ns``."""
+
+    seed: int
+    now_ns: int
+    has_arrived: bool  # whether repeating the calls already advances the cluster to now_ns
+    kind: type[Cluster]
+    tolerance: Any  # the instance's fault model, if it overrides that of its class
+    made: tuple[tuple[Any, ...], dict[str, Any]] | None
+    deeds: tuple[RecordedCall, ...]
+    left_out: int
+    history: str = ""  # code that returns the history being checked; empty if a recorded call checks it itself
+    is_live: bool = False
+
+    @property
+    def is_there(self) -> bool:
+        """The name of ``has_arrived`` in version 0.2.0."""
+        return self.has_arrived
+
+    @property
+    def time(self) -> float:
+        """The end time of the record, in seconds."""
+        return units.seconds(self.now_ns)
+
+    @property
+    def plan(self) -> Plan:
+        """All faults that were applied or scheduled."""
+        plans = [call.faults for call in self.deeds]
+        schedule = next((plan._schedule for plan in plans if plan._schedule is not None), None)
+        filled = [plan for plan in plans if plan]  # the entries of a single plan need no validation
+        faults = filled[0] if len(filled) == 1 else (fault for plan in plans for fault in plan)
+        variations = {name: seed for plan in reversed(plans) for name, seed in plan.variations.items()}
+        return Plan(faults, variations=variations)._with(schedule)
+
+    def creation(self, source: Source, call: str) -> str:
+        """Return the statement that creates the cluster by a call. Hosts may need the folders of their project."""
+        if self.made is None or not self.kind._forks_by_replay:
+            return f"cluster = {call}"
+        arguments, options = self.made
+        programs = arguments[0].values() if arguments and isinstance(arguments[0], Mapping) else ()
+        jobs = [call.arguments[1] for call in self.deeds if call.name == "execute"]
+        has_scripts = any(isinstance(program, str | os.PathLike) for program in (*programs, *jobs))
+        has_commands = any(isinstance(program, list | tuple) for program in (*programs, *jobs, options.get("client")))
+        if has_scripts or options.get("private"):
+            source.include_search_path()
+        if has_scripts or has_commands or options.get("files"):
+            return f"with {source.use(chdir)}({os.getcwd()!r}):\n    cluster = {call}"
+        return f"cluster = {call}"
+
+    def code(self, source: Source | None = None) -> str:
+        """Return Python code that creates the cluster again, as ``cluster``, and repeats the calls.
+
+        The definitions that the code needs are added to ``source``.
+        """
+        source, lines, now = source or Source(), self.kind._replay_remarks(), 0
+        if self.made is None:
+            source.require("cluster", "it was loaded from a file: cluster = dl.load(path)")
+        else:
+            lines.append(self.creation(source, f"{source.code(self.kind)}({source.arguments(*self.made)})"))
+        if self.is_live:
+            lines.append("cluster = cluster.live()  # the calls are the same, but a live run does not repeat exactly")
+        if self.tolerance is not None:
+            lines.append(f"cluster.tolerance = {source.code(self.tolerance)}")
+        deeds, events = [it for it in self.deeds if it.name], None
+        for index, call in enumerate(deeds):
+            if call.inside:
+                continue
+            if call.events == MANUAL:
+                pass
+            elif call.events is not None:
+                if call.now_ns > now + 1:  # run to just before, because a per-event condition is slow
+                    lines.append(f"cluster.run(until={units.seconds(call.now_ns - 1)!r})")
+                reached = (
+                    f'cluster.now >= {units.seconds(call.now_ns)!r} and cluster.metrics["events"] >= {call.events}'
+                )
+                lines.append(f"cluster.run_until(lambda: {reached})")
+            elif call.now_ns > now or (events is not None and (call.events_before or 0) > events):
+                lines.append(f"cluster.run(until={units.seconds(call.now_ns)!r})")
+            now, events = max(call.now_ns, call.ended_ns), call.events_after
+            for inner in takewhile(lambda it: it.inside, deeds[index + 1 :]):
+                lines.append(f"cluster.at({units.seconds(inner.now_ns)!r}).do(lambda cluster: {inner.code(source)})")
+            lines.append(call.code(source))
+        if self.left_out:
+            problem = (
+                f"only the first {MAX_CALLS:,} calls on the cluster were recorded, and {self.left_out:,} are missing"
+            )
+            lines.insert(0, refusal(problem))
+        return "\n".join(lines)
+
+    def again(self, events: int) -> Cluster:
+        """Return a new cluster that has repeated the first ``events`` events of the run; later calls are scheduled."""
+        if self.made is None or self.left_out:
+            raise ValueError(f"the cluster was loaded from a file, or more than {MAX_CALLS:,} calls were made on it")
+        arguments, options = self.made
+        with quietly():
+            cluster = self.kind(*arguments, **options)
+        if self.tolerance is not None:
+            cluster.tolerance = self.tolerance
+
+        def advance(until_ns: int, max_events: int | None) -> None:
+            """Run to ``until_ns``, or to event ``max_events`` of that instant, but not past ``events`` events."""
+            world = cluster._world
+
+            def should_continue() -> bool:
+                has_arrived = max_events is not None and world.now >= until_ns and world.events >= max_events
+                return world.events < events and not has_arrived
+
+            if should_continue():
+                world.run_while(should_continue, until_ns)
+
+        for call in self.deeds:
+            if call.events != MANUAL:
+                advance(call.now_ns, call.events if call.events_before is None else call.events_before)
+            if cluster._world.events < events:
+                call.do(cluster)
+            else:
+                cluster._plan(max(call.now_ns, cluster._world.now), call.do)
+        if not cluster.manual:
+            advance(self.now_ns, None)
+        return cluster
+
+    @property
+    def replay(self) -> str:
+        """Python code that repeats the run up to the end of the record."""
+        return self.replay_then("")
+
+    def replay_of_check(self, model: str, options: Mapping[str, Any]) -> str:
+        """Return code that repeats the run and the failed check of its history."""
+        if not self.history:
+            return self.replay
+        arguments = ", ".join(["{}", *(f"{name}={{}}" for name in options)])
+        return self.replay_then(f"{self.history}.check({arguments}).raise_if_bad()", model, *options.values())
+
+    def replay_then(self, statement: str, *values: Any) -> str:
+        """Return the code of :attr:`replay`, followed by a statement in which each ``{}`` is one of the values."""
+        source = Source()
+        try:
+            lines = [self.code(source), *([] if self.has_arrived else [f"cluster.run(until={self.time!r})"])]
+            lines += [statement.format(*map(source.code, values))] if statement else []
+        except RecursionError:
+            return refusal("an argument contains itself, or is nested too deeply to be written as code") + "\n"
+        return source.program(lines)
+
+
+def _in(cluster: Cluster, argument: Any) -> Any:
+    """Translate an argument that refers to the original cluster into its counterpart in ``cluster``."""
+    find = getattr(type(argument), "_in", None)
+    return argument if find is None else find(argument, cluster)
+
+
+# The name in version 0.2.0.
+Diary = RunRecord

@@ -1,0 +1,1 @@
+"""Clients' requests: single operations, workloads, and their summaries."""

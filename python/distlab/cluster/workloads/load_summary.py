@@ -1,0 +1,131 @@
+"""The summary of a workload: its counts, throughput, availability and latency."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from ... import units
+from ..._saved import Savable
+from ...checkers.records import Latency, table
+from ...errors.guesses import missing_attribute
+
+__all__ = ["LoadSummary"]
+
+LATE_SECONDS = 1.0
+
+
+class LoadSummary(Savable, dict[str, float]):
+    """The results of a workload in numbers, as :meth:`Load.summary` returns them.
+
+    It is a dict whose entries are also attributes. An experiment of :func:`distlab.sweep` can return it, which gives a
+    column for each entry.
+
+    Attributes
+    ----------
+    requests : int
+        The number of requests that were sent: the sum of the next four.
+    ok, failed : int
+        The requests that succeeded, and those that failed without an effect.
+    unknown : int
+        The requests that ended with an unknown outcome, such as a client's timeout.
+    unanswered : int
+        The requests that have no response yet.
+    throughput : float
+        Successful responses per second; nan if no time has passed.
+    availability : float
+        The fraction of the requests that have succeeded, however late; nan without requests. :meth:`Load.within` takes
+        a deadline.
+    mean, p50, p99 : float
+        The latency in seconds, as :class:`Latency` defines it.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> raft = dl.Raft(3, seed=1)
+    >>> load = raft.workload(rate=100, arrivals="fixed", start="1s", until="3s")
+    >>> raft.at("2s").crash("n0", "n1").run(until="4s")
+    >>> summary = load.summary()
+    >>> summary.availability, summary["unanswered"], summary.throughput
+    (0.5, 100, 50.0)
+    """
+
+    requests: int
+    ok: int
+    failed: int
+    unknown: int
+    unanswered: int
+    throughput: float
+    availability: float
+    mean: float
+    p50: float
+    p99: float
+
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> float:
+            if name not in self:
+                raise missing_attribute(self, name, {})
+            return self[name]
+
+    def __dir__(self) -> list[str]:
+        return [*super().__dir__(), *self]
+
+    def _rows(self) -> list[list[str]]:
+        """Return the name of each entry, and its value with its unit."""
+
+        def text(name: str, value: float) -> str:
+            if math.isnan(value):
+                return "nan"
+            if name in ("mean", "p50", "p99"):
+                return units.duration_text(value)
+            if name == "availability":  # rounded down, so that 100% means every request
+                return f"{math.floor(round(value * 1e5, 6)) / 1e3:g}%"
+            if name == "throughput":
+                return f"{value:,.1f}/s" if value >= 10 else f"{value:.3g}/s"
+            return f"{value:,}"
+
+        return [[name, text(name, value)] for name, value in self.items()]
+
+    def _remarks(self) -> list[str]:
+        """Return a remark if late responses may hide an outage from the availability."""
+        remark = 'The availability counts late responses too; load.within("1s") takes a deadline.'
+        return [remark] if self["p99"] > LATE_SECONDS and self["ok"] else []
+
+    def __repr__(self) -> str:
+        return "\n".join([*(f"{name:<13}{text:>10}" for name, text in self._rows()), *self._remarks()])
+
+    def _repr_html_(self) -> str:
+        rows, caption = self._rows(), ". ".join(["Summary of a workload", *self._remarks()])
+        return table([name for name, _ in rows], [[text for _, text in rows]], caption)
+
+
+def summarize(
+    outcomes: Mapping[str, Any], begin_ns: int, end_ns: int | None, until_ns: int, now_ns: int
+) -> LoadSummary:
+    """Summarize the operations that were requested from ``begin_ns`` on, and before ``end_ns`` if that is given.
+
+    The throughput counts the responses from ``begin_ns`` to ``until_ns``, whenever they were requested.
+    """
+    called, replied, status = outcomes["called_ns"], outcomes["replied_ns"], outcomes["outcome"]
+    chosen = (called >= begin_ns) & (True if end_ns is None else called < end_ns)
+    served = (status == 0) & (replied >= begin_ns) & (True if end_ns is None else replied < end_ns)
+    called, replied, status = called[chosen], replied[chosen], status[chosen]
+    seconds = np.where(replied >= 0, (replied - called) / units.SECOND, np.nan)
+    latency = Latency(seconds, {"invoked": called / units.SECOND})._as_of(units.seconds(now_ns))
+    ok, failed, unknown = np.bincount(status[replied >= 0], minlength=3).tolist()
+    return LoadSummary(
+        requests=len(called),
+        ok=ok,
+        failed=failed,
+        unknown=unknown,
+        unanswered=latency.unanswered,
+        throughput=int(served.sum()) / units.seconds(until_ns - begin_ns) if until_ns > begin_ns else math.nan,
+        availability=ok / len(called) if len(called) else math.nan,
+        mean=latency.mean(),
+        p50=latency.p50,
+        p99=latency.p99,
+    )

@@ -1,0 +1,91 @@
+"""Client operations and their outcomes."""
+
+from __future__ import annotations
+
+import math
+import reprlib
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any
+
+from ... import units
+
+if TYPE_CHECKING:
+    from ..base import Cluster
+
+__all__ = ["Op"]
+
+
+class Op:
+    """A client operation: a request to a node, and its outcome. It may still be pending.
+
+    Attributes
+    ----------
+    status : str
+        ``"pending"``, ``"ok"``, ``"fail"`` (it never took effect) or ``"info"`` (it may or may not have taken effect).
+    result : object
+        The result; None while there is none.
+    latency : float
+        Seconds from the request to the response; nan while there is no response.
+    invoked, completed : float
+        The times of the request and the response, in seconds; ``completed`` is nan while there is no response.
+    """
+
+    def __init__(self, cluster: Cluster, number: int) -> None:
+        self._cluster = cluster
+        self.number = number
+
+    @property
+    def _row(self) -> Any:
+        return self._cluster._world.op(self.number)
+
+    @property
+    def status(self) -> str:
+        return self._row["outcome"] or "pending"
+
+    @property
+    def result(self) -> Any:
+        return self._row["result"]
+
+    @property
+    def reply(self) -> Any:
+        """The protocol's reply as data; None until it has arrived."""
+        return self._row["reply"]
+
+    @property
+    def invoked(self) -> float:
+        return units.seconds(self._row["called_ns"])
+
+    @property
+    def completed(self) -> float:
+        replied = self._row["replied_ns"]
+        return math.nan if replied is None else units.seconds(replied)
+
+    @property
+    def latency(self) -> float:
+        return self.completed - self.invoked
+
+    def __repr__(self) -> str:
+        row, status = self._row, self.status
+        result = row["result"]
+        if row["kind"] == "txn" and result is not None:  # a transaction's result includes its steps
+            row, result = {**row, "argument": result}, None
+        given = ", ".join(_SHORT.repr(it) for it in (row["key"], row["argument"]) if it is not None)
+        answer = "" if result is None else f" -> {_SHORT.repr(result)}"
+        reason = _reason(row["reply"]) if status in ("fail", "info") and result is None else ""
+        return f"<Op {self.number} of {row['node']}: {row['kind']}({given}){answer}, {status}{reason}>"
+
+
+_SHORT = reprlib.Repr()
+_SHORT.maxstring = _SHORT.maxother = 40
+
+
+def _reason(reply: Any) -> str:
+    """Format the reason in a failure reply such as ``{"bank": {"insufficient": {"balance": 5}}}``, if it has one."""
+    reason = next(iter(reply.values()), None) if isinstance(reply, Mapping) and len(reply) == 1 else None
+    if isinstance(reason, Mapping) and len(reason) == 1:
+        ((kind, details),) = reason.items()
+        if isinstance(details, Mapping):
+            plain = {name: it for name, it in details.items() if isinstance(it, str | int)}
+            details = plain.get("reason") or ", ".join(f"{name} {it}" for name, it in plain.items())
+        reason = details if kind in ("refused", "aborted") and details else f"{kind}, {details}" if details else kind
+    return f": {reason.replace('_', ' ')}" if isinstance(reason, str) else ""

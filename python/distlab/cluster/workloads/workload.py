@@ -1,0 +1,621 @@
+"""Workloads: the operations that clients request, their keys, and their arrival times."""
+
+from __future__ import annotations
+
+import itertools
+import random
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, fields, replace
+from numbers import Integral
+from typing import TYPE_CHECKING, Any, cast
+
+import numpy as np
+
+from ... import _deferred, units
+from ..._core import nanoseconds
+from ..._room import collected
+from ..._setting import Setting
+from ...checkers.history import History
+from ...checkers.records import Latency
+from ...distributions import distribution
+from ...errors import ParameterError, ParameterTypeError
+from ...errors.guesses import missing_attribute
+from ...traffic.polyline import Floats, Polyline, binned
+from ...traffic.rates import MAX_RATE, ChangingRate, changing, frozen_rate
+from ...traffic.trace import KINDS, RequestTrace, TraceSource, trace_of
+from ...units import Duration, Rate
+from .load_summary import LoadSummary, summarize
+
+if TYPE_CHECKING:
+    from ..base import Cluster
+
+__all__ = ["Hotspot", "Keys", "Latest", "Load", "Sequential", "UniformKeys", "Workload", "Zipf"]
+
+
+class Keys(Setting):
+    """The base of all key distributions. Keys are named ``k0, k1, ...``."""
+
+
+@dataclass(frozen=True)
+class UniformKeys(Keys):
+    """Each of ``n`` keys is equally likely."""
+
+    n: int
+
+    def to_data(self) -> dict[str, Any]:
+        return {"uniform": {"n": units.count(self.n, "keys.n")}}
+
+
+@dataclass(frozen=True)
+class Zipf(Keys):
+    """The i-th of ``n`` keys has a probability proportional to ``1 / i ** exponent``; YCSB uses 0.99.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> dl.Zipf(100, 0.99).to_data()
+    {'zipf': {'n': 100, 'exponent': 0.99}}
+    """
+
+    n: int
+    exponent: float = 0.99
+
+    def to_data(self) -> dict[str, Any]:
+        exponent = units.number(self.exponent, "keys.exponent", "a finite number, 0 or more", least=0)
+        return {"zipf": {"n": units.count(self.n, "keys.n"), "exponent": exponent}}
+
+
+@dataclass(frozen=True)
+class Latest(Keys):
+    """The key inserted last is the most likely, then the one before it, ..., as in :class:`Zipf`."""
+
+    n: int
+    exponent: float = 0.99
+
+    def to_data(self) -> dict[str, Any]:
+        exponent = units.number(self.exponent, "keys.exponent", "a finite number, 0 or more", least=0)
+        return {"latest": {"n": units.count(self.n, "keys.n"), "exponent": exponent}}
+
+
+@dataclass(frozen=True)
+class Hotspot(Keys):
+    """A fraction ``hot_fraction`` of ``n`` keys gets the fraction ``hot_probability`` of the requests."""
+
+    n: int
+    hot_fraction: float = 0.2
+    hot_probability: float = 0.8
+
+    def to_data(self) -> dict[str, Any]:
+        return {
+            "hotspot": {
+                "n": units.count(self.n, "keys.n"),
+                "hot_fraction": units.probability(self.hot_fraction, "keys.hot_fraction"),
+                "hot_probability": units.probability(self.hot_probability, "keys.hot_probability"),
+            }
+        }
+
+
+@dataclass(frozen=True)
+class Sequential(Keys):
+    """The ``n`` keys in turn, then from the first again."""
+
+    n: int
+
+    def to_data(self) -> dict[str, Any]:
+        return {"sequential": {"n": units.count(self.n, "keys.n")}}
+
+
+YCSB: Mapping[str, Mapping[str, float]] = {
+    "A": {"read": 0.5, "update": 0.5},
+    "B": {"read": 0.95, "update": 0.05},
+    "C": {"read": 1.0},
+    "D": {"read": 0.95, "insert": 0.05},
+    "E": {"scan": 0.95, "insert": 0.05},
+    "F": {"read": 0.5, "read_modify_write": 0.5},
+}
+"""The operations of the YCSB core workloads and their shares (Cooper et al. 2010, table 2)."""
+
+MACHINES: Mapping[str, Mapping[str, str]] = {
+    "counter": {"read": "count", "add": "add"},
+    "mutex": {"holder": "holder", "acquire": "acquire", "release": "release"},
+    "queue": {"peek": "peek", "enqueue": "enqueue", "dequeue": "dequeue"},
+    "list": {"read": "read", "append": "append"},
+}
+"""The operations of state machines other than the key-value store, by specification; the first of each only reads."""
+
+Commands = Iterable[Any] | Callable[[random.Random], Iterable[Any]]
+"""Commands of your own state machine, or a function that returns them."""
+
+MAX_COMMANDS = 1_000
+"""Number of commands that are taken from a generator if there is no ``limit``."""
+
+
+def _weights(mix: Mapping[str, float], kinds: Mapping[str, str]) -> dict[str, float]:
+    """Validate an operation mix, and return its weights under the simulator's names."""
+    allowed = "non-negative weights, at least one of them above 0"
+    if not isinstance(mix, Mapping):
+        raise ParameterTypeError("mix", mix, f"a mapping of {', '.join(kinds)} to {allowed}")
+    known, weight = tuple(kinds), "a weight, 0 or more"
+    weights = {
+        kinds[units.choice(kind, "mix", known)]: units.number(it, f"mix[{kind!r}]", weight, least=0)
+        for kind, it in mix.items()
+    }
+    if not 0 < sum(weights.values()) < float("inf"):
+        raise ParameterError("mix", mix, allowed)
+    return weights
+
+
+def for_machine(
+    spec: str | type | None,
+    keys: Keys | int | None,
+    reads: float,
+    mix: str | Mapping[str, float] | None,
+    commands: Commands | None,
+    limit: int | None,
+    seed: str,
+) -> dict[str, Any]:
+    """Return the arguments of a workload for a state machine with this specification."""
+    if isinstance(spec, type):
+        for name, given in (("keys", keys), ("mix", mix)):
+            if given is not None:
+                raise ParameterError(name, given, "None for a custom state machine, which takes commands= instead")
+        return {"mix": {"command": 1.0}, "commands": _commands(spec, commands, limit, random.Random(seed))}
+    if commands is not None:
+        raise ParameterError("commands", commands, f"None for {spec}: commands are only for a custom state machine")
+    if spec is None or spec not in MACHINES:
+        return {"keys": keys, "reads": reads, "mix": mix}
+    kinds = MACHINES[spec]
+    if spec == "counter" and keys is not None:
+        raise ParameterError("keys", keys, "None for a counter, which has no keys")
+    if isinstance(mix, str):
+        raise ParameterError("mix", mix, f"weights of {', '.join(kinds)}: YCSB workloads need a key-value store")
+    if mix is None:
+        read_kind, *changes = kinds
+        share = units.probability(reads, "reads")
+        mix = {read_kind: share, **dict.fromkeys(changes, (1.0 - share) / len(changes))}
+    return {"keys": UniformKeys(10) if keys is None else keys, "mix": _weights(mix, kinds)}
+
+
+def trace_for_machine(spec: str | type | None, trace: RequestTrace | None) -> RequestTrace | None:
+    """Return a trace with the operations of a state machine with this specification."""
+    if trace is None:
+        return None
+    if isinstance(spec, type):
+        trace._refuse(("keys", "kinds"), "a custom state machine takes commands= instead")
+    elif spec is not None and spec in MACHINES:
+        trace._refuse(("keys",) if spec == "counter" else (), "a counter has none")
+        return trace._with_kinds(MACHINES[spec], f"a {spec}")
+    return trace
+
+
+def frozen_arrivals(options: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the options of a workload with its rate and trace in forms that are immutable, and need no file."""
+    convert: dict[str, Callable[[Any], Any]] = {"rate": frozen_rate, "trace": trace_of}
+    return {name: convert[name](it) if name in convert else it for name, it in options.items()}
+
+
+def check_trace_options(options: Mapping[str, Any]) -> None:
+    """Reject the options of a workload that its trace would override."""
+    if (trace := options["trace"]) is None:
+        return
+    overridden = {"rate": "times", "keys": "keys", "mix": "kinds", "reads": "kinds", "arrivals": "times"}
+    for name, column in overridden.items():
+        value, default = options[name], getattr(Workload, name)
+        if (column == "times" or trace._distinct(column)) and (type(value) is not type(default) or value != default):
+            raise ParameterError(name, value, f"{default!r}, since the trace has the {column} of the requests")
+
+
+def _commands(machine: type, given: Commands | None, limit: int | None, rng: random.Random) -> list[tuple[str, Any]]:
+    """Return the commands of a state machine as operations. A tuple is taken to be an operation already."""
+    allowed = "a list of commands, or a callable that is given a random.Random and returns them"
+    given = getattr(machine, "commands", None) if given is None else given
+    if given is None:
+        raise ParameterError("commands", given, f"{allowed}: {machine.__name__} has no commands(rng) of its own")
+    made = given(rng) if callable(given) else given
+    if isinstance(made, str | bytes | Mapping) or not isinstance(made, Iterable):
+        raise ParameterTypeError("commands", made, allowed)
+    most = MAX_COMMANDS if limit is None else units.count(limit, "limit")
+    chosen = collected(made if isinstance(made, Sequence) else itertools.islice(made, most), "commands")
+    if not chosen:
+        raise ParameterError("commands", chosen, "at least one command")
+    operations = [command if isinstance(command, tuple) else ("apply", command) for command in chosen]
+    for index, it in enumerate(operations):
+        if len(it) != 2 or it[0] not in ("apply", "query"):
+            raise ParameterError(f"commands[{index}]", it, 'a command, ("apply", command) or ("query", query)')
+    return operations
+
+
+@dataclass(frozen=True)
+class Workload(Setting):
+    """A workload: the operations that clients request, their keys, and their arrival times.
+
+    Parameters
+    ----------
+    clients : sequence of str
+        The nodes that send the requests.
+    rate : float, str, mapping, RateProfile or callable, optional
+        Operations per second of all clients together, such as ``200`` or ``"200/s"``, sent whether or not earlier ones
+        have completed (an open loop). With None, each client waits for a response before its next request (a closed
+        loop). A rate that changes is a dict or list of steps such as ``{0: 100, "10s": 500}``, a :class:`distlab.Ramp`,
+        :class:`distlab.Sine`, :class:`distlab.Curve` or :class:`distlab.Steps`, or a function of seconds, which needs
+        ``until``. Its times count from the start of the workload.
+    arrivals : {"poisson", "fixed"}
+        In an open loop: whether requests come as a Poisson process or at equal intervals.
+    think : Distribution, duration, or pair of durations
+        In a closed loop: the think time before each request; zero by default.
+    keys : Keys or int
+        The key distribution; a number means that many keys, all equally likely. By default 100 keys, equally likely, or
+        for a YCSB workload 1,000 keys with the distribution of that workload.
+    reads : float
+        The fraction of operations that read; the others overwrite.
+    mix : str or mapping, optional
+        Instead of ``reads``: the name of a YCSB core workload, ``"A"`` to ``"F"``, or the weights of ``read,
+        update, insert, scan, read_modify_write, transfer``, and of operations that only some state machines have:
+        ``append, add, count`` (reads a counter), ``acquire, release, holder, enqueue, dequeue, peek, command``.
+    first_value : int
+        The first value that is written. Each further write adds one, so that a read shows which write it saw.
+    width : int or (int, int)
+        The number of distinct keys in a request, or its minimum and maximum. A request with several keys is a
+        transaction, for clients that support them: it reads all, writes all, or reads and then writes all; a transfer
+        moves 1 from the first key to the second.
+    start, until : duration, optional
+        The start and end times of the workload; by default it starts at once and never ends.
+    limit : int, optional
+        The maximum number of operations; unlimited by default.
+    commands : sequence
+        The operations of kind ``command``, for your own state machine: ``("apply", command)`` or ``("query", query)``.
+        They are used in order, cyclically.
+    trace : RequestTrace, path, data frame or array_like, optional
+        Instead of ``rate``: recorded requests to replay in an open loop. This is a :class:`distlab.RequestTrace`, the
+        path of a log or CSV, a data frame or dict of columns, a list of times, or a list of rows (time, key, kind,
+        client). Its times count from the start of the workload.
+    value_size : int or str, optional
+        If given, values are written as text that is padded with zeros to this many bytes, at most 65,535. Each
+        value is a unique number, and one with more digits is not cut; in a reopened live folder it has 11 or more.
+    """
+
+    clients: Sequence[str]
+    rate: Rate | ChangingRate | None = None
+    arrivals: str = "poisson"
+    think: Any = 0.0
+    keys: Keys | int | None = None
+    reads: float = 0.5
+    mix: str | Mapping[str, float] | None = None
+    start: Duration = 0.0
+    until: Duration | None = None
+    limit: int | None = None
+    first_value: int = 0
+    width: int | tuple[int, int] = 1
+    commands: Sequence[tuple[str, Any]] = ()
+    trace: TraceSource | None = None
+    value_size: int | str | None = None
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "rate", frozen_rate(self.rate))
+        object.__setattr__(self, "trace", trace_of(self.trace))
+        self._value_bytes()
+        if callable(self.rate) and self.until is not None:
+            # The times at which the function must be valid are known only when the workload starts.
+            replace(self, rate=1.0)
+        else:
+            super().__post_init__()
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the workload as data for the simulator. A changing rate or a trace is given by its mean rate."""
+        return self._data(0)[0]
+
+    def _data(self, now: int) -> tuple[dict[str, Any], Polyline | None]:
+        """Return the data for a start no earlier than ``now`` nanoseconds, and the line of a changing rate."""
+        check_trace_options({it.name: getattr(self, it.name) for it in fields(self)})
+        begin = max(nanoseconds(self.start, "start"), now)
+        span = None if self.until is None else nanoseconds(self.until, "until") - begin
+        line = changing(self.rate, span)
+        data: dict[str, Any] = {
+            "clients": self._clients(),
+            "arrivals": self._arrivals(line, span),
+            "keys": self._keys().to_data(),
+            "mix": self._mix(),
+            "from": nanoseconds(self.start, "start"),
+            "first_value": units.count(self.first_value, "first_value", least=0),
+            "width": self._width(),
+            "commands": [list(it) for it in units.listed(self.commands, "commands", "a list of operations")],
+        }
+        if self.until is not None:
+            data["until"] = nanoseconds(self.until, "until")
+        if self.limit is not None:
+            data["limit"] = units.count(self.limit, "limit")
+        if self.trace is not None:
+            data["limit"] = min(data.get("limit", len(self.trace)), len(self.trace))
+        return data, line
+
+    def _schedule(self, line: Polyline | None) -> dict[str, Any] | None:
+        """Return the changing rate or the trace as data for the simulator."""
+        if self.trace is not None:
+            return {"trace": self.trace._to_data(self._clients())}
+        return None if line is None else {"rate": line._asdict()}
+
+    def _value_bytes(self) -> int | None:
+        return None if self.value_size is None else units.size(self.value_size, "value_size", most=65_535)
+
+    def _clients(self) -> list[str]:
+        allowed = "a list of names of nodes: at least one, and none twice"
+        names = units.listed(self.clients, "clients", allowed)
+        if not names or len({str(it) for it in names}) < len(names):
+            raise ParameterError("clients", self.clients, allowed)
+        return names
+
+    def _width(self) -> dict[str, int]:
+        least, most = self.width if isinstance(self.width, tuple) and len(self.width) == 2 else (self.width, self.width)
+        return {"min": units.count(least, "width"), "max": units.count(most, "width")}
+
+    def _arrivals(self, line: Polyline | None, span: int | None) -> dict[str, Any]:
+        if isinstance(self.arrivals, Iterable) and not isinstance(self.arrivals, str):
+            raise ParameterTypeError("arrivals", self.arrivals, "'poisson' or 'fixed'; pass recorded times as trace=")
+        units.choice(self.arrivals, "arrivals", ("poisson", "fixed"))
+        think = distribution(self.think, "think")
+        if self.trace is not None:
+            mean = len(self.trace) * units.SECOND / max(int(self.trace._nanoseconds[-1]), 1)
+            return {"fixed": {"rate": min(mean, MAX_RATE)}}
+        if line is not None:
+            length = max(line.times[-1] if span is None else span, 1)
+            is_steady = span is None and not line.repeats and line.rates[-1] > 0
+            mean = line.rates[-1] if is_steady else float(line.expected(length)) * units.SECOND / length
+            return {self.arrivals: {"rate": min(mean or max(line.rates), MAX_RATE)}}
+        if self.rate is None:
+            return {"closed": {"think": think}}
+        return {self.arrivals: {"rate": units.rate(self.rate, "rate")}}
+
+    def _keys(self) -> Keys:
+        if isinstance(self.keys, Keys):
+            return self.keys
+        if isinstance(self.keys, Integral) and not isinstance(self.keys, bool):
+            return UniformKeys(units.count(self.keys, "keys"))
+        if self.keys is not None:
+            allowed = "distlab.Zipf, Hotspot, Sequential, Latest, UniformKeys, or the number of keys"
+            raise ParameterTypeError("keys", self.keys, allowed)
+        if isinstance(self.mix, str) and self.mix in YCSB:
+            return Latest(1_000) if self.mix == "D" else Zipf(1_000)
+        is_recorded = self.trace is not None and self.trace._distinct("keys")
+        return UniformKeys(max(100, self._width()["max"]) if is_recorded else 100)
+
+    def _mix(self) -> dict[str, float]:
+        if self.trace is not None and self.trace._distinct("kinds"):
+            return dict(self.trace._mix())
+        if self.mix is None:
+            reads = units.probability(self.reads, "reads")
+            return {"read": reads, "update": 1.0 - reads}
+        if isinstance(self.mix, str):
+            return dict(YCSB[units.choice(self.mix, "mix", tuple(YCSB))])
+        return _weights(self.mix, KINDS)
+
+
+def is_closed_loop(options: Mapping[str, Any]) -> bool:
+    """Return whether the options of a workload make each client wait for its response."""
+    return options["rate"] is None and options["trace"] is None
+
+
+def think_time(options: Mapping[str, Any]) -> Any:
+    """Return the think time for a system whose requests take no simulated time.
+
+    An unlimited closed loop gets 1 ms by default, because the clock would otherwise never advance.
+    """
+    if options["think"] is not None:
+        return options["think"]
+    return "1ms" if is_closed_loop(options) and options["limit"] is None else 0.0
+
+
+_LOAD_ADVICE = {
+    "availability": 'use summary().availability, or within("300ms") for a deadline',
+    **dict.fromkeys(("describe", "stats", "report", "results"), "use summary()"),
+    **dict.fromkeys(("unanswered", "pending"), "use summary().unanswered"),
+    **dict.fromkeys(("errors", "failed", "failures"), "use summary().failed"),
+    **dict.fromkeys(("to_pandas", "to_frame", "to_dataframe", "df"), "use pandas.DataFrame(load.columns)"),
+    "to_polars": "use polars.DataFrame(load.columns)",
+    **{name: f"use latency.{name}" for name in ("p50", "p90", "p95", "p99", "p999")},
+    **dict.fromkeys(("quantile", "percentile"), "use latency.quantile(0.99)"),
+    "latencies": "use latency",
+}
+"""The right call for each name that users guess."""
+
+
+class Load:
+    """A running workload, with the latencies and outcomes of its operations.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> raft = dl.Raft(3, seed=2)
+    >>> load = raft.workload(clients=4, rate=500, reads=0.9, until="2s")
+    >>> raft.run(until="3s")
+    >>> len(load) > 900, load.counts()["fail"]
+    (True, 0)
+    """
+
+    def __init__(self, cluster: Cluster, number: int) -> None:
+        self._cluster = cluster
+        self.number = number
+
+    @property
+    def history(self) -> History:
+        """The history of its operations."""
+        raw = self._cluster._records()
+        history = History._of(raw, raw["load"] == self.number, self._cluster._spec)
+        return self._cluster._with_replay(history, f"dl.Load(cluster, {self.number}).history")
+
+    @property
+    def columns(self) -> dict[str, Any]:
+        """Its operations as numpy arrays: ``invoked, completed, latency`` (in seconds), ``status, kind``."""
+        raw = self._cluster._world.history()
+        keep = raw["load"] == self.number
+        called, replied = raw["called_ns"][keep], raw["replied_ns"][keep]
+        completed = np.where(replied >= 0, replied / units.SECOND, np.nan)
+        invoked = called / units.SECOND
+        return {
+            "invoked": invoked,
+            "completed": completed,
+            "latency": np.where(replied >= 0, (replied - called) / units.SECOND, np.nan),
+            "status": raw["outcome"][keep].astype(np.uint8),
+            "kind": np.asarray(raw["kinds"], dtype=np.str_)[raw["kind"][keep]] if len(invoked) else np.array([], str),
+        }
+
+    @property
+    def latency(self) -> Latency:
+        """The latencies of its operations, in seconds; nan for those without a response.
+
+        Failed and indeterminate responses count too, and so do the waits of unanswered requests if they raise a
+        statistic. ``latency.only("ok")`` leaves all these out.
+        """
+        columns = self.columns
+        return Latency(columns["latency"], columns)._as_of(self._cluster.now)
+
+    @property
+    def throughput(self) -> float:
+        """Its successful responses per second: ``summary().throughput``."""
+        return self.summary().throughput
+
+    def summary(self, start: Duration | None = None, end: Duration | None = None) -> LoadSummary:
+        """Return the counts of its requests, and their throughput, availability and latency.
+
+        Parameters
+        ----------
+        start, end : duration, optional
+            A time window. The throughput counts the responses in it, and all else the requests that were sent in it. By
+            default it lasts from the start of the workload until now or, once the workload has ended, until its end or
+            its last response, whichever is later.
+
+        Raises
+        ------
+        ParameterError
+            If ``end`` is not after the start.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> raft = dl.Raft(3, seed=1)
+        >>> load = raft.workload(rate=100, arrivals="fixed", start="1s", until="3s")
+        >>> raft.at("2s").crash("n0", "n1").run(until="4s")
+        >>> load.summary(end="2s").availability, load.summary(start="2s").unanswered
+        (1.0, 100)
+        """
+        world = self._cluster._world
+        data, raw, now = world.workloads()[self.number], cast("Mapping[str, Any]", world.outcomes()), world.now
+        own = {name: raw[name][raw["load"] == self.number] for name in ("called_ns", "replied_ns", "outcome")}
+        begin = max(data["from"], 0 if start is None else nanoseconds(start, "start"))
+        if end is not None:
+            if (end_ns := nanoseconds(end, "end")) <= begin:
+                raise ParameterError("end", end, f"a time after the start, {units.seconds(begin):g} s")
+            return summarize(own, begin, end_ns, min(end_ns, now), now)
+        ended = int(own["called_ns"][-1]) if len(own["called_ns"]) == data["limit"] else min(data["until"] or now, now)
+        return summarize(own, begin, None, max(ended, int(own["replied_ns"].max(initial=0))), now)
+
+    @property
+    def status(self) -> Any:
+        """The outcomes of its operations, as a numpy array: 0 is ok, 1 is failed, 2 is unknown or still pending."""
+        outcomes = self._cluster._world.outcomes()
+        return outcomes["outcome"][outcomes["load"] == self.number]
+
+    def counts(self) -> dict[str, int]:
+        """Count the operations by outcome: ``"ok"``, ``"fail"``, and ``"info"`` (unknown or still pending)."""
+        found = np.bincount(self.status, minlength=3).tolist()
+        return dict(zip(("ok", "fail", "info"), found, strict=True))
+
+    def within(self, duration: Duration, start: Duration = 0.0, end: Duration | None = None) -> float:
+        """Return the fraction of operations that succeeded within a deadline: the availability that clients saw.
+
+        Parameters
+        ----------
+        duration : duration
+            The maximum latency. An operation that failed or has exceeded it counts as unavailable. A pending operation
+            that can still meet the deadline is left out.
+        start, end : duration, optional
+            Only operations requested at ``start`` or later and before ``end``; by default all of them.
+
+        Returns
+        -------
+        float
+            From 0 to 1; nan if there were no operations.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> raft = dl.Raft(3, seed=2)
+        >>> load = raft.workload(clients=2, rate=100, until="8s")
+        >>> raft.at("3s").partition(["n0"], ["n1"], ["n2"]).at("6s").heal()
+        >>> raft.run(until="9s")
+        >>> load.within("300ms", "1s", "2.5s"), load.within("300ms", "3s", "5.5s")
+        (1.0, 0.0)
+        """
+        most = nanoseconds(duration, "duration")
+        begin, until = nanoseconds(start, "start"), None if end is None else nanoseconds(end, "end")
+        if until is not None and until <= begin:
+            raise ParameterError("end", end, "a time after start")
+        raw, now = self._cluster._world.outcomes(), self._cluster._world.now
+        called, replied = raw["called_ns"], raw["replied_ns"]
+        counted = (raw["load"] == self.number) & (called >= begin) & ((replied >= 0) | (now - called > most))
+        if until is not None:
+            counted &= called < until
+        in_time = counted & (raw["outcome"] == 0) & (replied >= 0) & (replied - called <= most)
+        count = int(counted.sum())
+        return int(in_time.sum()) / count if count else float("nan")
+
+    def offered(self) -> tuple[Floats, Floats] | None:
+        """Return the offered load of an open loop so far, as the points of a line; None for a closed loop.
+
+        Returns
+        -------
+        times, rates : ndarray of float64
+            Simulated times in seconds, and the requests per second that the workload was set to send then. Two points
+            with the same time make a step. For a trace, and over more than 100 periods, the rates are means over
+            intervals.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> raft = dl.Raft(3, seed=2)
+        >>> load = raft.workload(rate=dl.Ramp(0, 100, over="1s"), start="1s")
+        >>> raft.run(until="3s")
+        >>> times, rates = load.offered()
+        >>> times.tolist()[-3:], rates.tolist()[-3:]
+        ([1.0, 2.0, 3.0], [0.0, 100.0, 100.0])
+        """
+        world = self._cluster._world
+        data, schedule = self._cluster._arrivals_of(self.number)
+        if "closed" in data["arrivals"]:
+            return None
+        outcomes = world.outcomes()
+        sent = outcomes["called_ns"][outcomes["load"] == self.number] - data["from"]
+        span = min(world.now, data["until"] or world.now) - data["from"]
+        if len(sent) == data["limit"]:
+            span = max(int(sent[-1]), 1_000_000)
+        if span <= 0:
+            return np.array([]), np.array([])
+        if "trace" in schedule:
+            counts, edges = np.histogram(sent, min(max(len(sent) // 20, 1), 100), (0, span))
+            times, rates = binned(edges, counts)
+        else:
+            (constant,) = data["arrivals"].values()
+            line = Polyline.of_data(schedule["rate"]) if schedule else Polyline([0], [constant["rate"]])
+            times, rates = line.drawn(span)
+        return times + units.seconds(data["from"]), rates
+
+    def plot(self, ax: Any = None, **options: Any) -> Any:
+        """Plot the latencies over time, with faults and a changing rate: :func:`distlab.plot.latency_series`."""
+        run = self._cluster
+        usual = {"faults": _deferred.plot.fault_intervals(run, run.now, detailed=True), "seed": run.seed}
+        return _deferred.plot.latency_series(self, ax, **{**usual, **options})
+
+    if not TYPE_CHECKING:
+
+        def __getattr__(self, name: str) -> Any:
+            if name in _LOAD_ADVICE:
+                raise missing_attribute(self, name, _LOAD_ADVICE)
+            return object.__getattribute__(self, name)  # raises the original error, which may come from a property
+
+    def __len__(self) -> int:
+        return len(self.status)
+
+    def __repr__(self) -> str:
+        return f"<Load #{self.number}: " + ", ".join(f"{n} {word}" for word, n in self.counts().items()) + ">"
+
+
+MOST_COMMANDS = MAX_COMMANDS  # the former name

@@ -1,0 +1,1 @@
+"""The parts of the pytest plugin, which ``experiments/plugin.py`` imports when a test needs seeds."""

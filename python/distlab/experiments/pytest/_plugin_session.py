@@ -1,0 +1,274 @@
+"""Runs each test with its seeds, shrinks the fault plans of a failure, and reports the runs to pytest as one test."""
+
+from __future__ import annotations
+
+import time
+import warnings
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+import pytest
+
+from ..._usercode.watchdog import was_stopped
+from ..stories.host_reports import report_lines
+from ._plugin_cache import FailedSeeds
+from ._plugin_items import Copies, Spares
+from ._plugin_runs import Run, Runner, Wrapper, can_interrupt, tear_down
+from ._plugin_seeds import command, is_seeded, marker_error, name_from, run_count, seeds, seeds_in_order
+from .artifacts import save_artifacts
+
+if TYPE_CHECKING:
+    from ...cluster.faults.plan import Plan
+
+MAX_RERUNS, MAX_SECONDS, MAX_INTERRUPTED = 400, 30, 3
+"""Limits on shrinking a test's fault plans: runs, seconds of real time, and runs that had to be interrupted."""
+
+MIN_LIMIT_SECONDS, LIMIT_FACTOR = 2.0, 5
+"""While shrinking, a run's time limit is the larger of these seconds and this multiple of the failed run's time."""
+
+MAX_SHOWN = 12
+"""Maximum number of faults that the report lists. A longer plan is only saved to a file."""
+
+REMEMBERED = "this seed is remembered from an earlier failure; it runs first until it passes, or until --cache-clear"
+"""The report line for a failed seed that was in pytest's cache."""
+
+LATE_SEED = pytest.StashKey[int]()
+"""The seed of a test that requested ``dl_seed`` only while it ran."""
+
+
+@dataclass
+class _Result:
+    """The item whose run stands for all runs of a test, and the reports to publish."""
+
+    item: pytest.Item
+    reports: list[pytest.TestReport]
+
+
+class SeededTests:
+    """The hooks of a session that has tests with seeds."""
+
+    NAME = "distlab-seeded-tests"
+
+    def __init__(self, config: pytest.Config) -> None:
+        self._runner, self._spares, self._failed_seeds = Runner(config), Spares(), FailedSeeds(config)
+        self._result: _Result | None = None
+
+    @classmethod
+    def of(cls, config: pytest.Config) -> SeededTests:
+        """Return the instance of a session, and register it on first use."""
+        if not isinstance(found := config.pluginmanager.get_plugin(cls.NAME), cls):
+            found = cls(config)
+            config.pluginmanager.register(_Publisher(found))
+            config.pluginmanager.register(found, cls.NAME)
+        return found
+
+    def seed(self, item: pytest.Item) -> int:
+        """Return the value of ``dl_seed`` for the test that is running."""
+        if self._runner.current is not None:
+            return self._runner.current.seed
+        if run_count(item) > 1:
+            advice = "it requests dl_seed while it runs; mark it with @pytest.mark.distlab to run it with more"
+            warnings.warn(pytest.PytestWarning(f"{item.name} runs with only one seed, because {advice}"), stacklevel=1)
+        item.stash[LATE_SEED] = next(seeds(item, 1))
+        return item.stash[LATE_SEED]
+
+    def take_result(self) -> _Result | None:
+        """Remove and return the result of the test whose runs have just ended; None if there is none."""
+        result, self._result = self._result, None
+        return result
+
+    @pytest.hookimpl(hookwrapper=True, tryfirst=True)
+    def pytest_runtest_protocol(self, item: pytest.Item) -> Wrapper:
+        """Execute a test's runs outside the wrappers of other plugins, so that these apply to each run separately."""
+        if self._runner.current is None and is_seeded(item) and marker_error(item) is None:
+            item.ihook.pytest_runtest_logstart(nodeid=item.nodeid, location=item.location)
+            self._result = self._run_seeds(item)
+        yield
+
+    @pytest.hookimpl(hookwrapper=True, tryfirst=True)
+    def pytest_runtest_makereport(self, item: pytest.Item) -> Wrapper:
+        """Add the seed to the failures of a test that requested it while it ran."""
+        outcome = yield
+        if LATE_SEED in item.stash and outcome.excinfo is None and outcome.get_result().failed:
+            _attach(outcome.get_result(), [command(item, item.stash[LATE_SEED])])
+
+    def pytest_keyboard_interrupt(self) -> None:
+        """Print the command for the run that was interrupted, which may be one that never ends."""
+        if (run := self._runner.unfinished) is None:
+            return
+        if (terminal := run.item.config.pluginmanager.get_plugin("terminalreporter")) is not None:
+            terminal.write_line("\n" + command(run.item, run.seed))
+
+    def _run_seeds(self, item: pytest.Item) -> _Result:
+        """Run a test with each of its seeds until one fails, expectedly or not. It is skipped only if all skip."""
+        if _is_hypothesis(item) and "dl_seed" not in getattr(getattr(item, "callspec", None), "params", ()):
+            # Hypothesis rejects fixtures of function scope and changing class instances, except in parametrized tests.
+            item.add_marker(pytest.mark.parametrize("dl_seed", []))
+        remembered, session = self._failed_seeds.load(item), item.session
+        copies = Copies(item, run_count(item) + len(remembered), self._spares)
+        shown: Run | None = None
+        reruns, seconds, is_vacuous = list[pytest.TestReport](), 0.0, True
+        for seed, is_last in _flag_last(seeds_in_order(item, remembered)):
+            run = self._runner.execute(Run(copies.collected() if is_last else copies.new(), seed))
+            if run.failed:
+                self._failed_seeds.remember(item, seed)
+            elif seed in remembered and run.has_passed:
+                self._failed_seeds.forget(item, seed)
+            reruns += run.reruns
+            seconds += sum(it.duration for it in run.phases if it.when == "call")
+            is_vacuous &= run.is_vacuous or run.is_skipped
+            if shown is None or run.failed or not (run.is_skipped or shown.is_xfailed):
+                shown = run
+            # Stopping at the expected failure of a remembered seed would let the cache hide a failure of another seed.
+            if run.failed or (run.is_xfailed and seed not in remembered) or session.shouldfail or session.shouldstop:
+                break
+        assert shown is not None
+        if shown.failed:
+            self._explain(item, shown, copies, is_remembered=shown.seed in remembered)
+        for report in shown.phases:
+            if report.when == "call":
+                report.duration = seconds
+                vars(report)["distlab_vacuous"] = is_vacuous and report.passed
+        if reruns:  # pytest-rerunfailures reads this from the collected item for --fail-on-flaky
+            vars(item)["execution_count"] = 1 + len(reruns)
+        return _Result(shown.item, [*reruns, *shown.reports])
+
+    def _explain(self, item: pytest.Item, run: Run, copies: Copies, *, is_remembered: bool) -> None:
+        """Add to a failure's report its command, the shrunk plans, the story of hosts, and the folder of artifacts."""
+        config, lines, best = item.config, [command(item, run.seed)], run
+        if is_remembered:
+            lines.append(REMEMBERED)
+        lines += run.watcher.replay_remarks()
+        for report in run.phases:
+            # In this hook, pytest 9 fails a test that has failed subtests. Shrinking would add to their count.
+            config.hook.pytest_report_teststatus(report=report, config=config)
+        if any(plan or plan.schedule or plan.variations for plan in run.watcher.plans):
+            if reason := _why_not_shrunk(run):
+                title = f"fault plan, not shrunk because {reason}"
+            else:
+                shrinker = _Shrinker(self._runner, copies, run)
+                title, best = shrinker.shrink(), shrinker.best
+            for plan in best.watcher.plans:
+                steps = len(plan.schedule or ())
+                size = f"{len(plan.episodes)} faults{f' and {steps:,} steps' if steps else ''}"
+                code = plan.to_code() if len(plan) + steps <= 2 * MAX_SHOWN else f"{size}, in plan.json"
+                lines.append(f"{title}:\n{code}")
+        lines += report_lines(best.watcher.clusters, best.watcher.error, may_repeat=_why_not_shrunk(run) is None)
+        lines += save_artifacts(config, name_from(config.rootpath, item), best.watcher, lines)
+        first, *others = run.failed
+        _attach(first, lines)
+        for report in others:
+            _attach(report, lines[:1])
+
+
+class _Publisher:
+    """Replaces pytest's protocol for a test whose runs have ended."""
+
+    def __init__(self, tests: SeededTests) -> None:
+        self._tests = tests
+
+    @pytest.hookimpl(tryfirst=True)
+    def pytest_runtest_protocol(self, item: pytest.Item, nextitem: pytest.Item | None) -> bool | None:
+        """Publish the reports, and tear down the fixtures that the runs have shared."""
+        if (result := self._tests.take_result()) is None:
+            return None
+
+        def publish(report: pytest.TestReport) -> None:
+            if report.nodeid != item.nodeid:  # a copy lacks the suffix of a pytest-xdist group
+                report.nodeid = item.nodeid
+            item.ihook.pytest_runtest_logreport(report=report)
+
+        last = result.reports.pop() if result.reports and result.reports[-1].when == "teardown" else None
+        for report in result.reports:
+            publish(report)
+        is_ending = item.session.shouldfail or item.session.shouldstop
+        shared = tear_down(result.item, None if is_ending else nextitem)
+        if last is not None:
+            last.sections = shared.sections = [*last.sections, *shared.sections]
+            last.duration += shared.duration
+            shared.user_properties = last.user_properties
+            if shared.passed or not last.passed:
+                publish(last)
+        if not shared.passed:
+            publish(shared)
+        item.ihook.pytest_runtest_logfinish(nodeid=item.nodeid, location=item.location)
+        return True
+
+
+class _Shrinker:
+    """Shrinks the fault plans of a failed run, by running the test with smaller plans while it fails the same way."""
+
+    def __init__(self, runner: Runner, copies: Copies, failed: Run) -> None:
+        self._runner, self._copies, self._failed, self.best = runner, copies, failed, failed
+        self._runs, self._interrupted, self._began, self._is_cut_short = 0, 0, time.monotonic(), False
+
+    def shrink(self) -> str:
+        """Shrink each plan in turn, and return the title under which the report shows the plans of ``best``."""
+        if not self._fails(self._failed.watcher.plans):
+            return "fault plan, not shrunk because the failure did not repeat"
+        for index, plan in enumerate(self._failed.watcher.plans):
+
+            def fails(smaller: Plan, index: int = index, plan: Plan = plan) -> bool:
+                plans = self.best.watcher.plans
+                return smaller == plan or self._fails([*plans[:index], smaller, *plans[index + 1 :]])
+
+            if index < len(self.best.watcher.plans):  # with smaller plans, the test may fail before it applies this one
+                plan.shrink(fails, weaken=True)
+        cut = " (shrinking stopped at its limit)" if self._is_cut_short else ""
+        return f"minimal failing fault plan, found in {self._runs} runs{cut}"
+
+    def _fails(self, plans: list[Plan]) -> bool:
+        is_late = time.monotonic() - self._began > MAX_SECONDS
+        if is_late or self._runs >= MAX_RERUNS or self._interrupted >= MAX_INTERRUPTED:
+            self._is_cut_short = True
+            return False
+        run = Run(self._copies.new(), self._failed.seed, plans)
+        if self._failed.reruns:
+            run.item.add_marker(pytest.mark.flaky(reruns=0), append=False)
+        if can_interrupt():  # a test may wait forever for a repair that shrinking has removed
+            run.limit_seconds = max(MIN_LIMIT_SECONDS, LIMIT_FACTOR * self._failed.seconds)
+            if hasattr(run.item.config.option, "timeout_method"):  # pytest-timeout may end the whole process
+                run.item.add_marker(pytest.mark.timeout(0), append=False)
+        self._runner.execute(run)
+        self._runs += 1
+        self._interrupted += run.was_interrupted
+        is_same = bool(run.failed) and run.failure == self._failed.failure and not run.was_interrupted
+        if is_same:
+            self.best = run
+        return is_same
+
+
+def _flag_last(values: Iterator[int]) -> Iterator[tuple[int, bool]]:
+    """Yield each value, and whether it is the last one."""
+    current = next(values)
+    for following in values:
+        yield current, False
+        current = following
+    yield current, True
+
+
+def _is_hypothesis(item: pytest.Item) -> bool:
+    return bool(getattr(getattr(item, "obj", None), "is_hypothesis_test", False))
+
+
+def _why_not_shrunk(run: Run) -> str | None:
+    """Return the reason for not running a failed test again, if there is one."""
+    config, error = run.item.config, run.watcher.error
+    if _is_hypothesis(run.item):
+        return "Hypothesis shrinks the arguments"
+    if config.getoption("usepdb", False) or config.getoption("trace", False):
+        return "the debugger is on"
+    if was_stopped(error) or (isinstance(error, pytest.fail.Exception) and str(error).startswith("Timeout")):
+        return "the test timed out"
+    return None
+
+
+def _attach(report: pytest.TestReport, lines: list[str]) -> None:
+    """Append lines to the failure's own text. Sections of a report are missing in JUnit XML, and can be hidden."""
+    text = "\n".join(lines)
+    if (add_section := getattr(report.longrepr, "addsection", None)) is not None:
+        add_section("distlab", text)
+    else:
+        report.longrepr = f"{report.longreprtext}\n{text}"
+    vars(report)["distlab_command"] = lines[0]

@@ -1,0 +1,165 @@
+"""The artifacts of a failed test: its fault plan, and each cluster's trace, history, HTML player and replay code."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import re
+import tempfile
+import warnings
+from collections.abc import Callable
+from contextlib import redirect_stderr, redirect_stdout, suppress
+from functools import partial
+from io import StringIO
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from ... import _deferred
+from ..._saved import write_whole, written
+from ..._usercode.watchdog import was_stopped
+from ...cluster.faults.watching import watching
+from ...cluster.real_time import RealTime
+from ...cluster.replay.journal import MANUAL
+from ...cluster.replay.source import Source, refusal
+from ...errors import PropertyViolation
+
+if TYPE_CHECKING:
+    from ...cluster import Cluster
+    from ...cluster.faults.watching import Watcher
+    from ...exploring.counterexample import Counterexample
+
+MAX_EVENTS = 2_500
+"""Number of events, counted from the end of the run, that the saved player shows."""
+
+MAX_NAME_BYTES = 100
+"""Maximum length of the readable part of a folder's name. File systems limit names, and Windows limits whole paths."""
+
+_HANDLER_ERRORS = (Exception, SystemExit, pytest.fail.Exception, pytest.skip.Exception)
+
+
+def save_artifacts(config: Any, test: str, watcher: Watcher, lines: list[str]) -> list[str]:
+    """Write the artifacts into a folder for this test, and return the report lines that point to them.
+
+    A file that cannot be written is reported in these lines, because an error here would hide the test's failure.
+    """
+    if not watcher.clusters and not watcher.plans:
+        return []
+    folder, problems = _empty_folder(config, _folder_name(test))
+    if folder is None:
+        return problems
+    files: dict[str, Callable[[Path], object]] = {"failure.txt": partial(written, "\n".join(lines) + "\n")}
+    files |= {f"plan{number or ''}.json": plan.save for number, plan in enumerate(watcher.plans)}
+    for number, cluster in enumerate(watcher.clusters):
+        prefix = "" if len(watcher.clusters) == 1 else f"{number}-"
+        files[prefix + "trace.jsonl"] = partial(_trace, cluster)
+        files[prefix + "history.jsonl"] = partial(_history, cluster)
+        files[prefix + "replay.py"] = partial(_replay, cluster, error=watcher.error, command=lines[0])
+        if not isinstance(cluster, RealTime):  # a player needs forks
+            files[prefix + "player.html"] = partial(_view, cluster)
+    steps = watcher.error.counterexample if isinstance(watcher.error, PropertyViolation) else None
+    if steps is not None and steps._is_cluster:
+        files["counterexample.html"] = partial(_diagram, steps)
+    saved = []
+    # The player repeats the run, and with it the output and the warnings of the user's handlers.
+    with redirect_stdout(StringIO()), redirect_stderr(StringIO()), warnings.catch_warnings(action="ignore"):
+        for name, write in files.items():
+            try:
+                write(folder / name)
+                saved.append(name)
+            except _HANDLER_ERRORS as error:
+                problems.append(f"no {name}: {_summary(error)}")
+    here = config.invocation_params.dir
+    shown = folder.relative_to(here) if folder.is_relative_to(here) else folder
+    return [f"artifacts kept in {shown}: {', '.join(sorted(saved))}", *problems]
+
+
+def _folder_name(test: str) -> str:
+    """Return a readable folder name. A hash keeps apart tests that differ only in punctuation, case or a cut prefix."""
+    readable = re.sub(r"[^\w.-]+", "-", test).encode()[-MAX_NAME_BYTES:].decode(errors="ignore").strip("-.")
+    return f"{readable}-{hashlib.sha256(test.encode(errors='backslashreplace')).hexdigest()[:8]}"
+
+
+def _empty_folder(config: Any, name: str) -> tuple[Path | None, list[str]]:
+    """Return an empty folder in the first place that is writable, and a report line for each place that is not."""
+    places: dict[str, Callable[[], Path]] = {}
+    if given := config.getoption("dl_artifacts"):
+        places[f"--dl-artifacts={given}"] = lambda: config.invocation_params.dir / os.path.expanduser(given)
+    elif (cache := getattr(config, "cache", None)) is not None:
+        places["pytest's cache"] = lambda: cache.mkdir("distlab")
+    # A fixed name in the temporary folder could belong to another user.
+    places["the temporary folder"] = lambda: Path(tempfile.mkdtemp(prefix="distlab-"))
+    problems: list[str] = []
+    for description, place in places.items():
+        try:
+            folder = place() / name
+            folder.mkdir(parents=True, exist_ok=True)
+            for old in folder.iterdir():
+                if old.is_file():
+                    old.unlink()
+            return folder, problems
+        except (OSError, Warning) as error:  # pytest warns about its cache, and a filter may make that an error
+            problems.append(f"cannot save artifacts in {description}: {_summary(error)}")
+    return None, problems
+
+
+def _summary(error: BaseException) -> str:
+    return f"{type(error).__name__}: {error}".split("\n")[0]
+
+
+def _trace(cluster: Cluster, path: Path) -> None:
+    cluster.trace.to_jsonl(path)
+
+
+def _history(cluster: Cluster, path: Path) -> None:
+    cluster.history.to_jsonl(path)
+
+
+def _replay(cluster: Cluster, path: Path, error: BaseException | None, command: str) -> None:
+    """Write code that fails as the test did. If the test's own code failed, it ends with an error that says so."""
+    code = getattr(error, "replay", None)
+    if not isinstance(code, str) or getattr(error, "seed", None) != cluster.seed:
+        lacks = f"it has repeated the run, but not the code of the test that raised {type(error).__name__}; {command}"
+        code = cluster._run_record().replay + refusal(lacks) + "\n"
+    write_whole(path, code.encode())
+
+
+def _diagram(counterexample: Counterexample, path: Path) -> None:
+    """Write a space-time diagram of a counterexample, whose steps are not part of the explored cluster's own run."""
+    title = f"Counterexample to {counterexample.property}; each second stands for one step"
+    _deferred.widgets.spacetime(counterexample._trace_by_steps(), title=title).to_html(path)
+
+
+def _view(cluster: Cluster, path: Path) -> None:
+    """Write a player. If that fails for Python nodes, as when a handler raises, write a space-time diagram."""
+    try:
+        (_manual_page if cluster.manual else _page)(cluster, path)
+    except _HANDLER_ERRORS as error:
+        record = cluster._run_record()
+        if record.made is None or record.left_out or not cluster._is_all_python or was_stopped(error):
+            raise
+        traced = record._replace(made=(record.made[0], record.made[1] | {"trace": "full"}))
+        with watching() as repeated, suppress(*_HANDLER_ERRORS):
+            traced.again(cluster._world.events + 1)
+        _deferred.widgets.spacetime(repeated.clusters[0], title=path.parent.name).to_html(path)
+
+
+def _manual_page(cluster: Cluster, path: Path) -> None:
+    """Write an HTML player with a step for each call since the cluster entered manual mode."""
+    record = cluster._run_record()
+    first = max((at + 1 for at, it in enumerate(record.deeds) if it.events != MANUAL), default=0)
+    start = record._replace(deeds=record.deeds[:first]).again(cluster._world.events + 1)
+    script = [(it.code(Source()), it.do) for it in record.deeds[first:]]
+    _deferred.widgets.player(start, script=script, events=MAX_EVENTS, title=path.parent.name).to_html(path)
+
+
+def _page(cluster: Cluster, path: Path) -> None:
+    """Write an HTML player of the last events, by repeating the run up to that point and recording the rest."""
+    again = cluster._run_record().again(cluster._world.events - MAX_EVENTS)
+    try:
+        again.watch(False)
+        until, title = max(cluster.now, again.now), path.parent.name
+        _deferred.widgets.player(again, until, events=MAX_EVENTS + 100, title=title).to_html(path)
+    finally:
+        again._release()

@@ -1,0 +1,112 @@
+"""Explains a failure of hosts outside of a swarm: in the exception of ``endure``, and in the report of a test."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, redirect_stderr, redirect_stdout, suppress
+from dataclasses import replace
+from io import StringIO
+from typing import TYPE_CHECKING, cast
+
+from ..._core import World
+from ...checkers.story import Story
+from ...cluster import Cluster
+from ...cluster.faults.plan import _ns
+from ...errors import ConsistencyViolation, DistlabError
+from .host_steps import HostObserver
+from .host_story import host_story
+
+if TYPE_CHECKING:
+    from ...hosts.cluster import Hosts
+
+__all__ = ["FOUND_BY", "explaining", "report_lines", "without_output"]
+
+FOUND_BY = "Found by the strategy"
+"""The beginning of the story in the exception of a swarm."""
+
+MAX_EVENTS = 200_000
+"""The length of the longest run of a test that is repeated for its story."""
+
+
+class _ArrivedError(Exception):
+    """Stops a repeated call where the original one raised an exception."""
+
+
+@contextmanager
+def without_output() -> Iterator[None]:
+    """Discard the output of a repeated run, which the original has already shown."""
+    with redirect_stdout(StringIO()), redirect_stderr(StringIO()):
+        yield
+
+
+@contextmanager
+def explaining(cluster: Cluster) -> Iterator[None]:
+    """Add the story of hosts to the exception of a run, as a note.
+
+    It has no packets: they need a second run, which would repeat the programs' effects on the caller's objects.
+    """
+    events = cluster._world.events
+    try:
+        yield
+    except Exception as error:
+        with suppress(DistlabError):  # the simulator has halted
+            has_run = cluster._forks_by_replay and cluster._world.events > events
+            if has_run and (lines := _recorded_story(cast("Hosts", cluster), error)._lines()):
+                error.add_note("\n".join(lines))
+        raise
+
+
+def report_lines(clusters: Iterable[Cluster], error: BaseException | None, *, may_repeat: bool) -> list[str]:
+    """Return the stories of the hosts of a failed test, unless its exception is a swarm's and has its own."""
+    lines: list[str] = []
+    if any(str(note).startswith(FOUND_BY) for note in getattr(error, "__notes__", ())):
+        return lines
+    for hosts in (cast("Hosts", cluster) for cluster in clusters if cluster._forks_by_replay):
+        try:
+            story = _observed_story(hosts, error) if may_repeat and hosts._world.events <= MAX_EVENTS else None
+            if text := (_recorded_story(hosts, error) if story is None else story)._lines():
+                lines += [f"story of the hosts with seed {hosts.seed}:", *text, ""]
+        except Exception as problem:  # it must not hide the test's failure
+            lines.append(f"no story of the hosts: {type(problem).__name__}: {problem}")
+    return lines
+
+
+def _end_ns(hosts: Hosts, error: BaseException | None) -> int:
+    is_own = isinstance(error, ConsistencyViolation) and error.seed == hosts.seed
+    return _ns(cast("ConsistencyViolation", error).verdict._time(hosts.now)) if is_own else hosts._world.now
+
+
+def _recorded_story(hosts: Hosts, error: BaseException | None) -> Story:
+    return host_story(hosts._world, hosts._site, hosts._run_record().plan, error, _end_ns(hosts, error))
+
+
+def _observed_story(hosts: Hosts, error: BaseException | None) -> Story | None:
+    """Repeat a run from its log, and return its story. Return None if it does not repeat."""
+    log, end_ns = hosts._logged.log().at_trace_level("full"), _end_ns(hosts, error)
+    if any(entry.raised is not None and not issubclass(entry.raised, Exception) for entry in log.entries):
+        return None
+    logged, _ = log._replace(entries=()).replay()
+    world = cast("World", logged)
+
+    def observe() -> None:
+        observer()
+        if entry.raised is not None and logged.position == entry.end:
+            raise _ArrivedError
+
+    with without_output():
+        try:
+            observer = HostObserver(world, logged.site, end_ns)
+            logged.observe(observe)
+            for entry in log.entries:
+                has_effect = entry.raised is None or logged.position != entry.end
+                if has_effect and not logged.repeat(entry._replace(raised=None)):
+                    return None
+                observer()
+            story = host_story(world, logged.site, hosts._run_record().plan, error, end_ns, observer=observer)
+            # Programs that share objects with the test may send the same packets, and yet print or raise otherwise.
+            original = _recorded_story(hosts, error).diagnostics
+            is_same = sorted(text for _, text in original) == sorted(text for _, text in story.diagnostics)
+            return story if is_same else replace(story, diagnostics=original)
+        finally:
+            logged.observe(None)
+            logged.site.close()

@@ -1,0 +1,1 @@
+"""Swarms: runs under random faults, their evidence, and the shrinking of their failures."""

@@ -1,0 +1,228 @@
+"""The runs of a swarm, reduced to tallies: small summaries that can be added up and sent between processes."""
+
+from __future__ import annotations
+
+import pickle
+import re
+from collections import Counter
+from collections.abc import Callable, Generator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from ... import units
+from ..._parallel._payload import payloads
+from ..._parallel._pool import Batches
+from ..._parallel._workers import WorkerDied, Workers
+from ..._process import cores
+from ..._usercode.watchdog import was_stopped
+from ...cluster import Cluster
+from ...cluster.faults.plan import Plan
+from ...cluster.replay.source import Source
+from ...errors import BudgetExceeded, ParameterTypeError
+from ..sweeps._rows import error_text
+from .evidence import Evidence, Expectations
+from .failure import Failure, failure_of
+from .fault_run import validate_setup
+from .run import Outcome, Run
+from .strategies import Attempt, attempt
+
+_WITHOUT_DEFINITIONS = "import distlab as dl\n\ncluster = "
+"""The beginning of a replay that needs none of the user's classes and functions."""
+
+
+@dataclass
+class Tally:
+    """A summary of runs with consecutive seeds, of which only the last may have failed."""
+
+    runs: int = 0
+    evidence: Evidence = field(default_factory=Evidence)
+    seen: Counter[str] = field(default_factory=Counter)
+    strategies: Counter[str] = field(default_factory=Counter)
+    errors: Counter[str] = field(default_factory=Counter)  # unhandled exceptions, by node, type and message
+    reached: set[str] = field(default_factory=set)  # the names of the predicates of `sometimes` that held
+    fingerprints: list[tuple[int, int]] = field(default_factory=list)  # the seed and fingerprint of each cluster
+    expectations: Expectations | None = None  # those of the last cluster
+    failure: Failure | None = None
+    is_unknown: bool = False  # the consistency checker gave up
+    is_stopped: bool = False  # a handler never returned
+
+    def add(self, later: Tally) -> None:
+        """Include the runs that follow these."""
+        self.runs += later.runs
+        self.evidence += later.evidence
+        self.seen.update(later.seen)
+        self.strategies.update(later.strategies)
+        self.errors.update(later.errors)
+        self.reached |= later.reached
+        self.fingerprints += later.fingerprints
+        self.expectations = later.expectations or self.expectations
+        self.failure, self.is_unknown, self.is_stopped = later.failure, later.is_unknown, later.is_stopped
+
+
+@dataclass(frozen=True)
+class Search:
+    """The arguments of a swarm that are needed to make and to summarize its runs."""
+
+    run: Run
+    within: Sequence[str] | None
+    beyond: Sequence[str]
+    wanted: Mapping[str, Callable[[Cluster], object] | None]
+    strategies: Sequence[str] | None = None
+
+    def begin(self, seed: int) -> tuple[Cluster, Attempt]:
+        """Return the cluster of a seed, and the input of its run."""
+        cluster = self.run.make(seed)
+        if not isinstance(cluster, Cluster):
+            raise ParameterTypeError("make(seed)", cluster, "a cluster")
+        try:
+            validate_setup(cluster, self.run.healed, self.run.invariants)
+            return cluster, attempt(cluster, self.run.healed, self.within, self.beyond, self.strategies)
+        except BaseException:
+            cluster._release()
+            raise
+
+    def tally(self, outcome: Outcome, strategy: str) -> Tally:
+        """Summarize one run."""
+        cluster, error = outcome.cluster, outcome.error
+        seen = Counter(outcome.seen)
+        seen.update(cluster.metrics["notes"])
+        return Tally(
+            runs=1,
+            evidence=Evidence.of(cluster),
+            seen=seen,
+            strategies=Counter([strategy]),
+            errors=Counter(f"{node}: {_headline(it)}" for node, it in cluster._unhandled_errors()),
+            fingerprints=[(cluster.seed, cluster.fingerprint)],
+            reached={name for name, holds in self.wanted.items() if holds is not None and holds(cluster)},
+            expectations=Expectations.of(cluster),
+            failure=None if error is None else failure_of(outcome, strategy),
+            is_unknown=isinstance(error, BudgetExceeded) and error.limit == "check",
+            is_stopped=was_stopped(error),
+        )
+
+    def tally_of_seed(self, seed: int) -> Tally:
+        """Make one run, and summarize it."""
+        return self.run_and_tally(seed, *self.begin(seed))
+
+    def run_and_tally(self, seed: int, cluster: Cluster, chosen: Attempt) -> Tally:
+        """Make the run that :meth:`begin` has prepared, summarize it, and release its cluster."""
+        try:
+            return self.tally(self.run(seed, cluster, chosen.plan, adversary=chosen.adversary), chosen.strategy)
+        finally:
+            cluster._release()
+
+
+def _headline(error: BaseException) -> str:
+    """Return the type of an exception and the beginning of its message, without the addresses of objects."""
+    return re.sub(r" at 0x[0-9a-fA-F]+", "", error_text(error).partition("\n")[0])[:200]
+
+
+@dataclass(frozen=True)
+class _Raised:
+    """An exception that ends the swarm, as its text and, if possible, its pickle."""
+
+    text: str
+    pickled: bytes
+
+    def exception(self) -> BaseException:
+        with suppress(Exception):
+            if isinstance(found := pickle.loads(self.pickled), BaseException):
+                return found
+        return RuntimeError(self.text)
+
+
+def on_executor(search: Search, seeds: range, executor: Any) -> Generator[Tally, None, None]:
+    """Yield tallies in the order of their seeds. Clusters are created and run by the workers, and stay there."""
+    early: dict[int, Any] = {}  # the results that wait for earlier ones, by their first position
+    position, count = 0, seeds.stop - seeds.start
+    with Batches(_run_some, search, count, lambda runs: seeds[runs.start : runs.stop], executor) as batches:
+        for done in batches:
+            early.update((runs.start, result) for runs, result in done)
+            while position in early:
+                result = early.pop(position)
+                for part in result if isinstance(result, list) else [result]:
+                    tally = _received(search, seeds[position], part)
+                    position += tally.runs
+                    yield tally
+
+
+def on_own_workers(search: Search, seeds: range, control: tuple[int, int]) -> Generator[Tally, None, int]:
+    """Yield the tallies of all seeds but the first from new processes. Return the number of runs, which may be 0.
+
+    The first seed has already run in this process, with the seed and fingerprint ``control``. The workers are used only
+    if they repeat that run: they lack the changes that were made to modules at run time, for example.
+    """
+    if next(payloads(search), None) is None:
+        return 0
+    with Workers(cores()) as workers:
+        try:
+            repeated = [it.fingerprints for it in on_executor(search, seeds[:1], workers)]
+        except Exception:  # the workers cannot load the user's code
+            return 0
+        if repeated != [[control]]:
+            return 0
+        try:
+            yield from on_executor(search, seeds[1:], workers)
+        finally:
+            workers.shutdown(wait=False, cancel_futures=True)
+    return len(seeds) - 1
+
+
+def _run_some(search: Search, seeds: range, is_overdue: Callable[[], bool]) -> tuple[int, list[Tally | _Raised]]:
+    """Execute a batch in a worker. The result has none of the user's classes and functions."""
+    tallies, count = [Tally()], 0
+    for seed in seeds:
+        count += 1
+        try:
+            one = search.tally_of_seed(seed)
+        except KeyboardInterrupt:
+            raise
+        except BaseException as error:
+            pickled = b""
+            with suppress(Exception):
+                pickled = pickle.dumps(error)
+            return count, [*(it for it in tallies if it.runs), _Raised(error_text(error), pickled)]
+        if one.failure is None:
+            tallies[-1].add(one)
+        else:
+            one.failure = replace(one.failure, run=search.run.without_functions(), _stopped=None)
+            tallies += [one, Tally()]
+        if one.is_stopped or is_overdue():
+            break
+    return count, [it for it in tallies if it.runs]
+
+
+def _received(search: Search, seed: int, part: Tally | _Raised | WorkerDied) -> Tally:
+    """Convert a worker's result that begins at ``seed`` to a tally, and reattach the user's code to its failure."""
+    if isinstance(part, WorkerDied):
+        return Tally(runs=1, failure=_death(search, seed, part))
+    if isinstance(part, _Raised):
+        try:
+            search.tally_of_seed(seed)
+        except Exception as repeated:
+            if type(repeated).__name__ == part.text.partition(":")[0]:
+                raise  # the same exception, but with its own class and traceback
+        error = part.exception()
+        error.add_note(f"raised in a worker, for seed {seed}")
+        raise error
+    if part.failure is None:
+        return part
+    part.failure = replace(part.failure, run=search.run)
+    if part.is_stopped or not part.failure.replay.startswith(_WITHOUT_DEFINITIONS):
+        # A replay contains or imports the user's code, whose source a worker may not have.
+        with suppress(Exception):  # `make` may need something that only the workers have
+            again = search.tally_of_seed(seed)
+            if again.failure is not None and again.failure.broken == part.failure.broken:
+                return again
+    return part
+
+
+def _death(search: Search, seed: int, error: WorkerDied) -> Failure:
+    """Return the failure of a run that killed its worker. The run is not repeated, since it may kill this process."""
+    run, source = search.run, Source()
+    options: dict[str, Any] = {"runs": 1, "seed": seed, "until": units.seconds(run.healed), "within": search.within}
+    options |= {"beyond": search.beyond, "check": run.check, "invariants": run.invariants}
+    options |= {} if search.strategies is None else {"strategies": search.strategies}
+    replay = source.program([f"dl.swarm({source.arguments([run.make], options)})"])
+    return Failure(seed, type(error).__name__, str(error), 0.0, Plan(), replay, run, error)

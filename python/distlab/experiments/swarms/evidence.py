@@ -1,0 +1,114 @@
+"""Counts what fault runs have exercised, to distinguish a real pass from a vacuous one."""
+
+from __future__ import annotations
+
+from collections import Counter
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+import numpy as np
+
+from ..._saved import Savable
+from ...cluster import Cluster
+
+__all__ = ["Evidence"]
+
+MIN_REQUESTS = 10
+"""Minimum number of requests of a kind before it is suspicious that all fail. Fewer may all fail by chance."""
+
+
+class Expectations(NamedTuple):
+    """The properties of a cluster that determine what its runs must have exercised in order not to be vacuous."""
+
+    has_hazards: bool
+    takes_requests: bool
+    has_property: bool
+    is_all_python: bool
+
+    @classmethod
+    def of(cls, cluster: Cluster) -> Expectations:
+        """Return the expectations of a cluster after its run."""
+        tolerance, is_all_python = cluster.tolerance, bool(cluster._is_all_python)
+        takes_requests = bool(cluster._callable_nodes() or tolerance.consistent) or tolerance.load is not None
+        has_property = bool(cluster._checked or tolerance.alike or tolerance.idle) or not is_all_python
+        return cls(bool(tolerance.hazards), takes_requests, has_property, is_all_python)
+
+
+@dataclass(frozen=True)
+class Evidence(Savable):
+    """Counts of the faults and requests of one or more runs.
+
+    Attributes
+    ----------
+    faults : int
+        The number of injected faults, without their repairs.
+    requests, successes : int
+        The number of client requests, and of those that completed with ``"ok"``. If there are workloads, only their
+        requests count.
+    events : int
+        The number of messages, timers and disk writes.
+    requested, succeeded : Counter
+        For nodes written in Python: the same as ``requests`` and ``successes``, by kind of operation.
+    """
+
+    faults: int = 0
+    requests: int = 0
+    successes: int = 0
+    events: int = 0
+    requested: Counter[str] = field(default_factory=Counter, repr=False)
+    succeeded: Counter[str] = field(default_factory=Counter, repr=False)
+
+    @classmethod
+    def of(cls, cluster: Cluster) -> Evidence:
+        """Return the evidence of a cluster's run so far."""
+        ops = cluster._world.outcomes()
+        is_load = ops["load"] >= 0
+        outcomes = ops["outcome"][is_load] if is_load.any() else ops["outcome"]  # skip a system's setup calls
+        events = sum(cluster.metrics[it] for it in ("sent", "timers", "writes"))
+        found = cls(cluster._fault_count(), len(outcomes), int(np.count_nonzero(outcomes == 0)), events)
+        if cluster._world.python_nodes() and cluster.tolerance.consistent:
+            history = cluster._world.history()
+            kinds = np.array(history["kinds"], dtype=object)[history["kind"]]
+            found.requested.update(kinds)
+            found.succeeded.update(kinds[history["outcome"] == 0])
+        return found
+
+    def __add__(self, other: Evidence) -> Evidence:
+        return Evidence(**{name: it + getattr(other, name) for name, it in vars(self).items()})
+
+    def gaps(self, cluster: Cluster, *, expects_faults: bool, has_check: bool) -> str | None:
+        """Return the reason why these runs are vacuous, or None if they tested something.
+
+        Parameters
+        ----------
+        expects_faults : bool
+            False if the caller has asked for runs without faults.
+        has_check : bool
+            Whether the caller checks a property of its own.
+        """
+        return self._gaps(Expectations.of(cluster), expects_faults=expects_faults, has_check=has_check)
+
+    def _gaps(self, expected: Expectations, *, expects_faults: bool, has_check: bool) -> str | None:
+        reasons = []
+        if expects_faults and not self.faults:
+            hint = (
+                "allow one with most_down="
+                if expected.has_hazards
+                else "set cluster.tolerance = dl.Tolerance(hazards=...)"
+            )
+            reasons.append(f"no fault was injected ({hint})")
+        if self.requests and not self.successes:
+            reasons.append(f"none of {self.requests:,} requests succeeded")
+        elif never := [
+            kind for kind, count in self.requested.items() if count >= MIN_REQUESTS and not self.succeeded[kind]
+        ]:
+            reasons.append(f"none of {self.requested[never[0]]:,} requests of the kind {never[0]!r} succeeded")
+        elif self.succeeded.keys() == {"write"}:
+            reasons.append("only writes succeeded, so no history could be inconsistent")
+        elif not self.requests and expected.takes_requests:
+            reasons.append("no request was sent (set Tolerance(load={...}), or start a workload)")
+        elif not self.requests and not has_check and not expected.has_property:
+            reasons.append("no property was checked (declare an invariant, set Tolerance(alike=...), or pass check=)")
+        elif not self.requests and not self.events and expected.is_all_python:
+            reasons.append("the nodes sent no message, had no timer and wrote nothing")
+        return "; ".join(reasons) or None

@@ -1,0 +1,266 @@
+"""A run of a swarm that has failed."""
+
+from __future__ import annotations
+
+import math
+import os
+import time
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, cast
+
+from ... import _deferred, units
+from ..._expect import FLAG, expect
+from ..._parallel._progress import progress_bar
+from ..._saved import Savable
+from ..._usercode.watchdog import was_stopped
+from ...checkers.story import Story
+from ...cluster import Cluster
+from ...cluster.faults.plan import Plan, _ns, brief
+from ...errors import ConsistencyViolation, InvariantViolation
+from ...errors.runs import property_title
+from ...units import Duration
+from ..stories.host_diagnostics import Section, diagnostics, host_of
+from ..stories.host_reports import FOUND_BY
+from .fault_run import violated
+from .replay_code import replay_of
+from .run import Make, Outcome, Run, _not_pickled
+from .shrinking import Shrinker
+from .storytelling import story_of, story_of_hosts
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+
+    from ...hosts.cluster import Hosts
+
+__all__ = ["Failure", "Make", "Outcome", "Run", "failure_of"]
+
+MAX_STEPS = {True: 80, False: 15}
+"""The number of steps in the story of a shrunk failure, and in that of another."""
+
+MAX_REPLAY_STEPS = 60
+"""The longest schedule whose replay is printed with a failure."""
+
+SHRINK_SECONDS = 60
+"""The time limit for shrinking the failure that a swarm raises."""
+
+
+@dataclass(frozen=True)
+class Failure(Savable):
+    """A run that failed, with everything needed to repeat it.
+
+    Attributes
+    ----------
+    seed : int
+        The seed of the cluster.
+    broken : str
+        The violated property: the name of an invariant, a consistency model or an exception, or one of the recovery
+        checks. These are ``"serves again"`` (liveness: requests complete after the last repair), ``"converges"`` (the
+        nodes end up in the same state), and ``"comes to rest"`` (quiescence: no work stays pending). It is
+        ``"WorkerDied"`` if the run ended its worker process; then ``time`` is 0 and ``plan`` is empty.
+    detail : str
+        A description of the violation.
+    time : float
+        The simulated time of the violation, in seconds. For a consistency model, it is when the offending operation
+        completed. For a recovery check or a failed assertion after the run, it is the end of the run.
+    plan : Plan
+        The faults of the run and, in its ``schedule``, the requests, deliveries and timeouts that the search chose.
+    replay : str
+        Code that repeats the run in any process, and ends with the same exception. It imports or contains your classes
+        and functions. If it cannot, it raises an error that names what you must define first. For :class:`Hosts`,
+        it calls your ``make(seed)``.
+    strategy : str
+        The strategy that found the failure: see :func:`swarm`.
+    is_shrunk : bool
+        Whether :meth:`shrink` has returned this failure, and had the time to finish.
+    """
+
+    seed: int
+    broken: str
+    detail: str
+    time: float
+    plan: Plan
+    replay: str
+    run: Run = field(repr=False)
+    _stopped: Exception | None = field(default=None, repr=False, compare=False)  # set if it hung or ended its worker
+    strategy: str = "random"
+    is_shrunk: bool = field(default=False, compare=False)
+    _diagnostics: tuple[Section, ...] | None = field(default=None, repr=False, compare=False)  # set only for hosts
+
+    def _parts(self) -> dict[str, Any]:
+        return {name: part for name, part in super()._parts().items() if part is not None or name != "_diagnostics"}
+
+    def __reduce_ex__(self, protocol: Any) -> tuple[Any, ...]:
+        return Savable.__reduce_ex__(replace(self, run=self.run.picklable()), protocol)
+
+    def shrink(
+        self, *, time_limit: Duration | None = None, progress: bool = False, faults_only: bool = False
+    ) -> Failure:
+        """Find a short run with the same seed that violates the same property.
+
+        This removes faults, clients and requests, shortens the run, and then removes single messages and timeouts as
+        far as the fault model allows. After the time limit or Ctrl+C, it returns the shortest run so far.
+
+        Parameters
+        ----------
+        time_limit : duration, optional
+            The real time after which no further run is tried.
+        progress : bool
+            Whether to show a count of the runs (needs ``tqdm``).
+        faults_only : bool
+            Whether to find only the fewest, shortest and weakest faults, and keep the rest of the run.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> found = dl.swarm(lambda seed: dl.Raft(5, seed=seed, mutant="minority_quorum"), runs=20)
+        >>> first = found.failures[0]
+        >>> len(first.shrink().plan) <= len(first.plan), first.shrink().broken == first.broken
+        (True, True)
+        """
+        expect(FLAG, progress=progress, faults_only=faults_only)
+        limit = math.inf if time_limit is None else units.seconds(units.positive(time_limit, "time_limit"))
+        if self._stopped is not None:
+            return self  # each attempt would take the handler's whole time limit, or end this process
+        with progress_bar(progress, None, "run") as done:
+            shrinker = Shrinker(self.run, self.seed, self.plan, self.broken, time.monotonic() + limit, done)
+            shrinker.shrink(faults_only=faults_only, is_random=self.strategy == "random")
+        try:
+            found = shrinker.run(self.seed, self.run.make(self.seed), shrinker.plan)
+        except KeyboardInterrupt:  # this run gives the result so far, so only a second Ctrl+C ends it
+            found = shrinker.run(self.seed, self.run.make(self.seed), shrinker.plan)
+        try:
+            if found.error is None or violated(found.error) != self.broken:
+                return self
+            return replace(failure_of(found, self.strategy), is_shrunk=shrinker.is_complete)
+        finally:
+            found.cluster._release()
+
+    def story(self, max_steps: int | None = None) -> Story:
+        """Repeat the run, and return the steps that lead to the violation. After :meth:`shrink`, they are few.
+
+        The story of :class:`Hosts` has the faults, exceptions and offending requests of the whole run, the packets
+        around them, and the last steps. Its ``diagnostics`` have the tracebacks and the hosts' last output.
+
+        Parameters
+        ----------
+        max_steps : int, optional
+            The number of last steps to keep; by default 80 of a shrunk failure, and 15 of another. For hosts, it
+            is the number of all steps, by default at most 30.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> found = dl.swarm(lambda seed: dl.Raft(3, seed=seed, mutant="minority_quorum"), max_failures=1)
+        >>> story = found.failures[0].shrink().story()
+        >>> story.culprit == len(story) < 40
+        True
+        """
+        count = MAX_STEPS[self.is_shrunk] if max_steps is None else units.count(max_steps, "max_steps")
+        if self._stopped is not None or self.run.make is _not_pickled:
+            remark = "The steps are not shown, since the run cannot be repeated here."
+            return Story(self._headline, (), (), remark=remark, diagnostics=self._diagnostics or ())
+        schedule, remarks = self.plan.schedule, [f"{FOUND_BY} {self.strategy!r}."]
+        if self._diagnostics is not None:
+            remark = remarks[0] + ("" if self.is_shrunk else " shrink() finds the faults and variations that matter.")
+            limit = None if max_steps is None else count
+            story = story_of_hosts(
+                self.run, self.seed, self.plan, self._headline, self.broken, _ns(self.time), limit, remark
+            )
+            return replace(story, diagnostics=story.diagnostics or self._diagnostics or ())
+        if schedule is not None and "messages" in schedule.controls and self.is_shrunk:
+            remarks.append(f"Other messages are {'lost' if schedule.lossy else 'delayed'}, or change nothing.")
+        remarks += [] if self.is_shrunk else ["These are the last steps; shrink() finds the few that matter."]
+        return story_of(self.run, self.seed, self.plan, self._headline, self.broken, count, " ".join(remarks))
+
+    def to_html(self, path: str | os.PathLike[str]) -> Path:
+        """Write the :meth:`story` as a self-contained page with a diagram, and return its path."""
+        return self.story().to_html(path)
+
+    def _repr_html_(self) -> str:
+        return self.story()._repr_html_()
+
+    def _shrunk_exception(self) -> Exception:
+        """Return the exception of the shrunk run, with its replay code in the message or in a note."""
+        shrunk, error = self, self._stopped
+        repeats = error is None and self.run.make is not _not_pickled
+        if repeats:
+            shrunk = self.shrink(time_limit=SHRINK_SECONDS)
+            found = shrunk.run(self.seed, self.run.make(self.seed), shrunk.plan)
+            found.cluster._release()
+            error = found.error
+        has_story = repeats and error is not None
+        if error is None:
+            error = InvariantViolation(self.broken, self.detail, self.seed, time=self.time, plan=self.plan)
+            if repeats:
+                error.add_note("it did not fail again with the same seed: the code under test is not deterministic")
+        story = shrunk.story() if has_story else Story("", (), (), diagnostics=self._diagnostics or ())
+        if (note := "\n".join(story._lines())) and note not in getattr(error, "__notes__", ()):
+            error.add_note(note)
+        if isinstance(error, InvariantViolation | ConsistencyViolation):
+            error.replay = shrunk.replay
+        else:
+            error.add_note(f"seed {self.seed}, replay:\n{shrunk.replay}")
+        return error
+
+    def cluster(self, trace: str | None = None) -> Cluster:
+        """Repeat the run until the failure is found, and return the cluster. ``trace="full"`` records every message."""
+        cluster = self.run.make(self.seed)
+        if trace is not None:
+            with units.called("trace", "level"):
+                cluster.set_trace(trace, clear=True)  # type: ignore[arg-type]
+        return self.run(self.seed, cluster, self.plan).cluster
+
+    @property
+    def _headline(self) -> str:
+        title = "" if self.detail.startswith(f"not {self.broken}:") else f"{property_title(self.broken)}: "
+        return f"{title}{self.detail} (seed {self.seed}, t = {self.time:.9g} s)"
+
+    @property
+    def _replay_text(self) -> str:
+        if self.plan.schedule is not None and len(self.plan.schedule) > MAX_REPLAY_STEPS:
+            return f"The attribute replay has the code that repeats the run, with {len(self.plan.schedule):,} steps."
+        return f"replay:\n{self.replay}"
+
+    def __str__(self) -> str:
+        story = self.story()
+        return ("\n\n" if story.diagnostics else "\n").join([str(story), self._replay_text])
+
+    def __repr__(self) -> str:
+        episodes = self.plan.episodes
+        faults = [f"  {begin:g} s to {end:g} s: {brief(fault)}" for begin, end, fault in episodes[:MAX_REPLAY_STEPS]]
+        faults += [f"  ... {len(episodes) - len(faults):,} more faults"] if len(faults) < len(episodes) else []
+        return "\n".join([self._headline, *faults, self._replay_text])
+
+    def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
+        """Plot the fault plan and the time of the violation: see :func:`distlab.plot.failure`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> found = dl.swarm(lambda seed: dl.Raft(5, seed=seed, mutant="minority_quorum"), runs=5)
+        >>> found.failures[0].plot().get_xlabel()
+        'time (s)'
+        """
+        return _deferred.plot.failure(self, ax, **options)
+
+
+def failure_of(outcome: Outcome, strategy: str) -> Failure:
+    """Return the failure of a run, with everything needed to repeat it."""
+    error = outcome.error
+    assert error is not None
+    detail = getattr(error, "detail", None)
+    message = detail if isinstance(detail, str) and detail else str(error).split("\n")[0]
+    notes = getattr(error, "__notes__", ())
+    replay, sections = replay_of(outcome), None
+    if outcome.cluster._forks_by_replay:
+        site = cast("Hosts", outcome.cluster)._site
+        sections = diagnostics(site, outcome.plan, error, _ns(outcome.time))
+        if (host := host_of(site, error)) is not None:  # the headline has the time, and the sections have the output
+            notes = [note for note in notes if not note.startswith(("in a handler", "its last output"))]
+            if (place := f"on host {host!r}") not in message:
+                notes.append(place)
+    message = "; ".join([message, *notes])
+    stopped = error if was_stopped(error) else None
+    fields = (outcome.seed, violated(error), message, outcome.time, outcome.plan, replay, outcome.run, stopped)
+    return Failure(*fields, strategy=strategy, _diagnostics=sections)

@@ -1,0 +1,346 @@
+"""Fault runs: run a cluster through a fault plan, repair all faults, and check that it recovers."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from concurrent.futures import CancelledError
+from contextlib import contextmanager, nullcontext, suppress
+from threading import Event
+from typing import Any, TypeVar
+
+from ... import units
+from ..._core import FaultRun, nanoseconds
+from ...checkers.history import History
+from ...cluster import Cluster
+from ...cluster.faults.event_schedule import from_adversary
+from ...cluster.faults.injection import Hazard
+from ...cluster.faults.plan import Plan, _from_core
+from ...cluster.faults.tolerance import Tolerance
+from ...cluster.faults.watching import planned
+from ...cluster.invariants import Invariants, Selection
+from ...errors import BudgetExceeded, ClusterHalted, InvariantViolation, ParameterError, ParameterTypeError
+from ...errors.vacuous import quietly, warn_vacuous
+from ...units import Duration
+from ..stories.host_reports import explaining
+from .evidence import Evidence
+from .random_plans import known_names
+from .recovery import require_reported, require_service
+from .strategies import Attempt, attempt, checked_strategies, has_independent_requests, own_requests
+
+__all__ = ["endure"]
+
+_Cluster = TypeVar("_Cluster", bound=Cluster)
+
+LOAD_AFTER_REPAIR = units.SECOND
+"""The time for which clients keep sending requests after the last repair, in nanoseconds."""
+
+PREFIX_CLOSED = ("linearizable", "sequential", "causal", "serializable", "strict-serializable", "snapshot-isolation")
+"""The consistency models that a history must satisfy at every moment, and not only after the recovery."""
+
+
+def endure(
+    cluster: _Cluster,
+    plan: Iterable[Any] | None = None,
+    *,
+    until: Duration | None = None,
+    within: Sequence[str] | None = None,
+    beyond: Sequence[str] = (),
+    invariants: Invariants = True,
+    strategies: Sequence[str] | None = None,
+) -> _Cluster:
+    """Run a new cluster through faults, repair them all, and check that it recovers.
+
+    The clients of its :class:`distlab.Tolerance` send requests during the whole run; if the cluster already has a
+    workload, only after the repair. Every request after the repair must get a response and one must succeed, the nodes
+    must converge, and the history must satisfy the consistency model. The clients of a workload that sends nothing
+    after the repair are tested with a few more requests, on a fork unless the cluster is a :class:`Hosts`.
+
+    Parameters
+    ----------
+    cluster : Cluster
+        The cluster to test. It runs until it has recovered, or a check fails.
+    plan : Plan, optional
+        The faults and variations; by default those of the run that a swarm makes with the cluster's seed.
+    until : duration, optional
+        The simulated time at which everything is repaired. By default the time of the last fault in ``plan``, or 10 s
+        for random faults. It is never before the end of the plan's schedule.
+    within : sequence of str, optional
+        The kinds of random faults, such as ``"crash"``; by default all that the protocol's fault model includes.
+    beyond : sequence of str
+        Further kinds of random faults, from outside the protocol's fault model.
+    invariants : bool, list of str, or mapping of str to callable
+        The invariants to check after every step, as for :meth:`Cluster.watch`.
+    strategies : sequence of str, optional
+        The ways of choosing random faults, of which the cluster's seed selects one: see :func:`distlab.swarm`.
+
+    Returns
+    -------
+    Cluster
+        The same cluster.
+
+    Raises
+    ------
+    InvariantViolation
+        If an invariant is violated, or after the repair requests get no response or the nodes do not converge.
+    ConsistencyViolation
+        If the history violates the consistency model that the protocol guarantees.
+    BudgetExceeded
+        If the consistency checker gave up, so that the result is unknown.
+
+    Warns
+    -----
+    VacuousWarning
+        If the run tested nothing: it had no fault, no request, or no request that succeeded.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> dl.endure(dl.Raft(3, seed=5), until="4s").has_leader()
+    True
+    >>> try:
+    ...     dl.endure(dl.Raft(5, seed=1, mutant="minority_quorum"), [(1, {"isolate": {"node": "leader"}})])
+    ... except dl.InvariantViolation as found:
+    ...     print(found.invariant)
+    CommittedOnQuorum
+    """
+    if not isinstance(cluster, Cluster):
+        raise ParameterTypeError("cluster", cluster, "a cluster")
+    with units.called("plan", "faults"):
+        given = None if plan is None else Plan(plan)
+    last = given[-1][0] if given else 0.0
+    is_empty = given is None or (not given and given.schedule is None)
+    healed = nanoseconds(("10s" if is_empty else last) if until is None else until, "until")
+    if units.seconds(healed) < last:
+        raise ParameterError("until", until, f"a time at or after the last fault of the plan ({last:g} s)")
+    healed = healed if given is None else repair_time(given, healed)
+    invariants = validate_setup(cluster, healed, invariants)
+    chosen = checked_strategies(strategies)
+    if given is not None and chosen is not None:
+        raise ParameterError("strategies", strategies, "no strategies together with a plan")
+    _, faults, adversary = attempt(cluster, healed, within, beyond, chosen) if given is None else Attempt("", given)
+    # An explicit plan is never vacuous for being empty: shrinking and replays can end with an empty plan.
+    expects_faults = given is None and wants_faults(within, beyond) and not faults
+    faults._warn_of_unused_variations(cluster)
+    applied = planned(faults)
+    with explaining(cluster):
+        run_and_check(cluster, applied, healed, invariants, adversary=adversary if applied is faults else None)
+    if gaps := Evidence.of(cluster).gaps(cluster, expects_faults=expects_faults, has_check=given is not None):
+        warn_vacuous(f"endure is vacuous: {gaps}")
+    return cluster
+
+
+def repair_time(plan: Plan, healed: int) -> int:
+    """Return the time of the final repair: ``healed``, or the end of the plan's schedule if that is later."""
+    return healed if plan.schedule is None else max(healed, nanoseconds(plan.schedule.until, "until"))
+
+
+def wants_faults(within: Sequence[str] | None, beyond: Sequence[str]) -> bool:
+    """Return False if the caller has asked for runs without random faults, by ``within=[]``."""
+    return within is None or bool(within) or bool(beyond)
+
+
+def run_and_check(
+    cluster: Cluster,
+    plan: Plan,
+    healed: int,
+    invariants: Invariants = True,
+    seen: Callable[[dict[str, int]], object] = len,
+    stop_ns: int | None = None,
+    cancelled: Event | None = None,
+    adversary: Mapping[str, Any] | None = None,
+) -> None:
+    """Run a cluster through a plan and the checks after it. Raises an error if a check fails.
+
+    ``seen`` is always called with the coverage: the number of faults that hit each situation. ``stop_ns`` ends the run
+    early, at that time. Once ``cancelled`` is set, an interrupted run raises ``CancelledError`` instead of continuing.
+    With the settings of an ``adversary``, the plan must be empty, and receives its decisions.
+    """
+    invariants = validate_setup(cluster, healed, invariants)
+
+    def again(cluster: Cluster) -> None:
+        _begin(cluster, healed)
+        cluster._plan_faults(plan)
+
+    options = {"until": units.seconds(healed)} | ({} if invariants is True else {"invariants": invariants})
+    with cluster._written("endure", (plan,), options, again):
+        run_plan(cluster, plan, prepare(cluster, healed, invariants), seen, stop_ns, cancelled, adversary)
+
+
+def validate_setup(cluster: Cluster, healed: int, invariants: Invariants) -> Selection:
+    """Return the invariants to check. Reject unknown invariants, a repair time in the past, and a bad tolerance."""
+    cluster._require_fault_runs()
+    _validate(units.instance(cluster.tolerance, "tolerance", Tolerance))
+    if healed < cluster._world.now:
+        allowed = f"a time that is not in the past (now is {cluster.now:g} s)"
+        raise ParameterError("until", units.seconds(healed), allowed)
+    with units.called("invariants", "check_invariants"):
+        return cluster._named_invariants(invariants)
+
+
+def _validate(tolerance: Tolerance) -> None:
+    hazards = tolerance.hazards
+    if isinstance(hazards, Iterable) and not isinstance(hazards, str):
+        hazards = tuple(hazard for hazard in hazards if not isinstance(hazard, Hazard))
+    known_names(hazards, "tolerance.hazards")  # type: ignore[arg-type]
+    for name in ("alike", "idle"):
+        units.listed(getattr(tolerance, name), f"tolerance.{name}", "a tuple of names of status entries")
+    allowed = "a mapping of arguments of workload() other than start and until, or None"
+    if not isinstance(tolerance.load, Mapping | None):
+        raise ParameterTypeError("tolerance.load", tolerance.load, allowed)
+    if tolerance.load and tolerance.load.keys() & {"start", "until"}:
+        raise ParameterError("tolerance.load", tolerance.load, allowed)
+
+
+def prepare(cluster: Cluster, healed: int, invariants: Invariants = True) -> dict[str, Any]:
+    """Set up clients and invariants, but no faults. Return the recovery criteria."""
+    criteria = _begin(cluster, healed)
+    cluster.watch(invariants)
+    return criteria
+
+
+def run_plan(
+    cluster: Cluster,
+    plan: Plan,
+    criteria: dict[str, Any],
+    seen: Callable[[dict[str, int]], object] = len,
+    stop_ns: int | None = None,
+    cancelled: Event | None = None,
+    adversary: Mapping[str, Any] | None = None,
+) -> None:
+    """Run a prepared cluster through a plan and the checks after it. Raises an error if a check fails."""
+
+    def drain(cluster: Cluster) -> None:
+        later = cluster._world.now - criteria["healed"]
+        _run(
+            cluster,
+            Plan(),
+            criteria | {it: criteria[it] + later for it in ("healed", "quiet", "deadline")},
+            len,
+            None,
+            cancelled,
+        )
+        _check_history(cluster)
+
+    _run(cluster, plan, criteria, seen, stop_ns, cancelled, adversary)
+    if stop_ns is not None:
+        _check_prefix(cluster)
+    else:
+        require_reported(cluster)
+        _check_history(cluster)
+        require_service(cluster, criteria["healed"], drain)
+
+
+def _run(
+    cluster: Cluster,
+    plan: Plan,
+    criteria: dict[str, Any],
+    seen: Callable[[dict[str, int]], object],
+    stop_ns: int | None,
+    cancelled: Event | None,
+    adversary: Mapping[str, Any] | None = None,
+) -> None:
+    """Inject the faults, repair them, and run until requests have completed and the nodes have converged."""
+    world, schedule = cluster._world, plan.schedule
+    cluster._is_in_fault_run = True
+    run = world.begin_fault_run(plan._for(cluster), criteria)
+    plan._begin_variations(cluster)
+    if not vars(cluster.tolerance).get("always_responds", True):
+        run.allow_unanswered()
+    if schedule is not None:
+        schedule._begin(cluster)
+    if adversary is not None:
+        if not has_independent_requests(cluster):
+            adversary = {**adversary, "control": {**adversary["control"], "requests": False}}
+        world.begin_adversary(run, adversary, own_requests(cluster))
+
+    def advance(until: int) -> bool:
+        if cancelled is None or not cancelled.is_set():
+            cluster._world.endure(run, until)
+        if cancelled is not None and cancelled.is_set():
+            raise CancelledError
+        return run.over
+
+    end = criteria["deadline"] if stop_ns is None else stop_ns
+    try:
+        if schedule is not None and schedule.controls and (ends := nanoseconds(schedule.until, "until")) < end:
+            cluster._run_with_callbacks(ends, advance)
+            _check_prefix(cluster)  # so that a shrunk run ends with its schedule
+        with nullcontext() if adversary is None else _recording(cluster, run, plan, adversary["control"]):
+            cluster._run_with_callbacks(end, advance)
+    finally:
+        seen(run.seen)
+    if run.broken is not None:
+        raise cluster._violation(*run.broken)
+
+
+@contextmanager
+def _recording(cluster: Cluster, run: FaultRun, plan: Plan, control: Mapping[str, Any]) -> Iterator[None]:
+    """Put the decisions of an adversary into a plan when the block ends. Its many steps are converted on first use."""
+    world = cluster._world
+
+    def fill() -> None:
+        plan._add(_from_core(world.adversary_faults(run)))
+        plan._schedule = lambda: from_adversary(control, world.adversary_steps(run))
+
+    try:
+        yield
+    except BaseException as error:
+        with suppress(ClusterHalted):
+            fill()
+        if isinstance(error, InvariantViolation) and error.seed == cluster.seed:
+            record = cluster._run_record()
+            error.plan, error.replay = record.plan, record.replay
+        raise
+    fill()
+
+
+def _check_prefix(cluster: Cluster) -> None:
+    """Check the history of a run that has not ended, if its consistency model allows that."""
+    if (model := cluster._consistency_model()) in PREFIX_CLOSED:
+        with suppress(BudgetExceeded):
+            _check_model(cluster, cluster.history, model)
+
+
+def _check_history(cluster: Cluster) -> None:
+    cluster._check_results()
+    if (model := cluster._consistency_model()) is not None:
+        _check_model(cluster, cluster._final_history(), model)
+
+
+def _check_model(cluster: Cluster, history: History, model: str) -> None:
+    """Check a history, without those of the fault model's own requests that the workload's data type does not have."""
+    if cluster.tolerance.load is not None and vars(cluster.tolerance).get("requests") and len(history):
+        kinds, is_load = history.columns["kind"], cluster._world.outcomes()["load"] >= 0
+        if len(kinds) == len(is_load):
+            known = {"read", "write", "cas", *(kind for kind, has in zip(kinds, is_load, strict=True) if has)}
+            history = history.select(row for row, kind in enumerate(kinds) if kind in known)
+    if len(history):
+        with quietly():  # Evidence reports a run without results
+            history.check(model).raise_if_bad()
+
+
+def _begin(cluster: Cluster, healed: int) -> dict[str, Any]:
+    """Start the fault model's workload, and return the recovery criteria as data for the simulator."""
+    fault_model, quiet = cluster.tolerance, healed + LOAD_AFTER_REPAIR
+    if fault_model.load is not None:
+        begin = units.seconds(healed) if cluster._loaded else cluster.now
+        cluster._start_fault_workload(begin, units.seconds(quiet))
+    return {
+        "healed": healed,
+        "quiet": quiet,
+        "deadline": quiet + units.positive(fault_model.heals, "heals"),
+        "alike": list(fault_model.alike),
+        "idle": list(fault_model.idle),
+        "amid": [
+            {"words": name, "role": it.role, "fact": it.fact, "above": it.above}
+            for name, it in fault_model.amid.items()
+        ],
+    }
+
+
+def violated(error: Exception) -> str:
+    """Return the name of the property that an exception reports as violated, to recognize the same failure."""
+    if isinstance(error, InvariantViolation):
+        return error.invariant
+    verdict = getattr(error, "verdict", None)
+    return str(getattr(verdict, "model", type(error).__name__))

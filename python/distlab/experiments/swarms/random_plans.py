@@ -1,0 +1,123 @@
+"""Random fault plans from the fault model of a cluster."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Iterable, Sequence
+from typing import Any
+
+from ... import units
+from ...cluster import Cluster
+from ...cluster.faults.injection import HAZARD_KINDS, Hazard
+from ...cluster.faults.plan import Plan
+from ...cluster.faults.variations import variation_names
+from ...cluster.network import Exponential
+from ...errors import ParameterError, ParameterTypeError
+
+__all__ = ["draw", "known_names", "random_plan", "random_variations", "tolerated"]
+
+MIN_NODES = {"ring": 4, "bridge": 3}
+"""The minimum cluster size for the partition shapes that need more than two nodes."""
+
+MILD = {"slow": {"slow": {"factor": 1.0, "extra": 1_000_000}}}
+"""Milder parameters for some hazards. At its default, a slow node builds a backlog that takes too long to drain."""
+
+REDRAWS = 8
+"""Number of further draws, with more frequent faults, if a short run has by chance drawn no fault."""
+
+LONG_FAULT = ("3s", "10s")
+"""The range of the lengths of faults that must outlast the timeouts of real libraries."""
+
+VARIED_SHARE = 0.75
+"""The share of runs that have a given variation. One can hide a bug, as a failed lookup hides a connect that hangs."""
+
+MULTI_NODE = ("partition", "cut", "oneway_cut", "lossy", "duplicates", "corrupt", "delay", "ring", "bridge")
+"""The hazards that affect several nodes, and therefore cannot target a role."""
+
+
+def tolerated(cluster: Cluster, within: Sequence[str] | None) -> tuple[list[str], list[Hazard]]:
+    """Return the hazards of the fault model that ``within`` selects: those given by name, and the others."""
+    names = [it for it in cluster.tolerance.hazards if isinstance(it, str)]
+    own = [it for it in cluster.tolerance.hazards if isinstance(it, Hazard)]
+    if within is None:
+        ends = len(cluster._link_ends())
+        return [name for name in names if name not in MULTI_NODE or ends >= MIN_NODES.get(name, 2)], own
+    names += ["lie"] * cluster.tolerance.liars
+    chosen = known_names(within, "within", [*names, *(it.strike for it in own if isinstance(it.strike, str))])
+    return [name for name in chosen if name in names], [it for it in own if it.strike in chosen]
+
+
+def random_plan(cluster: Cluster, until_ns: int, within: Sequence[str] | None, beyond: Sequence[str] = ()) -> Plan:
+    """Return a random fault plan. The cluster's seed determines the kinds of faults, their rates and durations."""
+    (names, own), size, allows_byzantine = tolerated(cluster, within), len(cluster.nodes), cluster.tolerance.liars
+    wants_byzantine, names = "lie" in names, [name for name in names if name != "lie"]
+    if within is None and names != ["delay"]:  # other strategies delay messages, and these plans stay as they were
+        names = [name for name in names if name != "delay"]
+    rng = random.Random(f"hazards {cluster.seed}")
+
+    def one_of(values: Sequence[Any]) -> Any:
+        return values[int(rng.random() * len(values))]  # unlike choice(), stable across Python versions
+
+    roles = cluster._declared_roles if cluster._world.python_nodes() else cluster._roles
+    hazards, own_length = [], vars(cluster.tolerance).get("lasts")
+    length: Any
+    chosen = [name for name in names if rng.random() < 0.4] or [one_of(names)] if names else []
+    for name in [*chosen, *known_names(beyond, "beyond")]:
+        every, lasts = one_of((0.3, 1.0, 3.0)), one_of((0.03, 0.3, 1.0))
+        role = None if name in MULTI_NODE else one_of((None, *roles))
+        if cluster._has_long_faults and rng.random() < 0.4:
+            every, length = 3.0, LONG_FAULT  # more frequent ones would all overlap
+        else:
+            length = Exponential(lasts)
+        length = length if own_length is None else own_length
+        hazards.append(Hazard(MILD.get(name, name), Exponential(every), length, role=role))
+    hazards += [hazard for hazard in own if rng.random() < 0.5] or ([] if hazards else own)
+    lies = Plan()
+    if wants_byzantine or (allows_byzantine and within is None and rng.random() < 0.5):
+        max_count = (size - 1) // 3  # fewer than a third
+        count = max_count if wants_byzantine else int(rng.random() * (max_count + 1))
+        chosen = sorted(cluster.nodes, key=lambda _: rng.random())[:count]
+        if chosen:
+            hazard = Hazard("lie", Exponential(one_of((0.3, 1.0))), Exponential(one_of((0.3, 1.0, 3.0))), "each")
+            lies = cluster._random_plan([hazard], cluster._world.now, until_ns, chosen, None, (), cluster.seed)
+    if not hazards:
+        return lies
+    plan = lies + draw(cluster, hazards, until_ns, cluster.seed)
+    quarter = Exponential(units.seconds(max((until_ns - cluster._world.now) // 4, 1)))
+    length = quarter if own_length is None else own_length
+    for _ in range(0 if plan or not (names or beyond) else REDRAWS):
+        name = one_of([*names, *beyond])
+        hazards, seed = [Hazard(MILD.get(name, name), quarter, length)], int(rng.random() * 2**32)
+        if plan := draw(cluster, hazards, until_ns, seed):
+            break
+    return plan
+
+
+def random_variations(cluster: Cluster) -> list[str]:
+    """Return some of the variations that the fault model allows. Switching one off does not change the others."""
+    allowed = variation_names(hasattr(cluster._world, "vary") and vars(cluster.tolerance).get("variations", True))
+    return [name for name in allowed if random.Random(f"{name} {cluster.seed}").random() < VARIED_SHARE]
+
+
+def draw(cluster: Cluster, hazards: list[Hazard], until_ns: int, seed: int) -> Plan:
+    """Return random faults from now until ``until_ns``."""
+    start, most_down, ends = cluster._world.now, cluster.tolerance.most_down, cluster._link_ends()
+    if ends == cluster.nodes:
+        return cluster._random_plan(hazards, start, until_ns, ends, most_down, (), seed)
+    plan = Plan()
+    for of_links, nodes in (False, cluster.nodes), (True, ends):
+        if some := [it for it in hazards if (it.strike in MULTI_NODE) == of_links]:
+            plan += cluster._random_plan(some, start, until_ns, nodes, most_down, (), seed ^ of_links << 63)
+    return plan
+
+
+def known_names(names: Sequence[str], parameter: str, known: Sequence[str] = tuple(HAZARD_KINDS)) -> list[str]:
+    """Return a list of names of hazards, all of which must be in ``known``."""
+    if isinstance(names, str) or not isinstance(names, Iterable):
+        raise ParameterTypeError(parameter, names, "a list of hazard names")
+    names = list(names)
+    for name in names:
+        if name not in known:
+            allowed = ", ".join(known) or "no hazard, since the protocol's fault model is empty"
+            raise ParameterError(parameter, name, allowed)
+    return names

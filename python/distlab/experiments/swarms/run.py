@@ -1,0 +1,192 @@
+"""A single run of a swarm, and its outcome."""
+
+from __future__ import annotations
+
+import inspect
+import pickle
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from threading import Event
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from ... import units
+from ...checkers.broadcast import BroadcastReport, BroadcastVerdict
+from ...checkers.verdict import Verdict
+from ...cluster import Cluster
+from ...cluster.faults.plan import Plan
+from ...cluster.invariants import Invariants
+from ...cluster.replay.journal import RunRecord
+from ...errors import (
+    ConsistencyViolation,
+    DistlabError,
+    InvariantViolation,
+    ParameterError,
+    ParameterTypeError,
+    UnknownNode,
+    VacuousWarning,
+)
+from ...exploring.exploration import Exploration
+from .fault_run import prepare, repair_time, run_and_check, run_plan, violated
+
+__all__ = ["Checkpoints", "Make", "Outcome", "Run"]
+
+CHECKPOINT_INTERVAL = units.SECOND // 4
+"""Interval between the checkpoints of a run without faults, from which shrinking resumes, in nanoseconds."""
+
+Make = Callable[[int], Cluster]
+"""A function that creates the cluster for a seed."""
+
+
+RECOVERY_CHECKS = ("serves again", "converges", "comes to rest")
+
+
+@dataclass(frozen=True)
+class Run:
+    """The settings that all runs of a swarm share. ``healed`` is the time of the final repair, in nanoseconds."""
+
+    make: Make
+    healed: int
+    check: Callable[[Cluster], object] | None = None
+    invariants: Invariants = True
+
+    def __call__(
+        self,
+        seed: int,
+        cluster: Cluster,
+        plan: Plan,
+        stop_ns: int | None = None,
+        cancelled: Event | None = None,
+        adversary: Mapping[str, Any] | None = None,
+    ) -> Outcome:
+        """Run a cluster through a plan, optionally stopping at ``stop_ns``. An invalid setup raises its error."""
+        seen: list[dict[str, int]] = []  # empty until the faults are scheduled
+        result: object = None
+        unchecked: RunRecord | None = None
+        try:
+            healed = repair_time(plan, self.healed)
+            run_and_check(cluster, plan, healed, self.invariants, seen.append, stop_ns, cancelled, adversary)
+            if self.check is not None and stop_ns is None:
+                unchecked = cluster._run_record()
+                result = self.check(cluster)
+                raise_if_failed(result)
+        except Exception as error:
+            is_argument = isinstance(error, ParameterError | TypeError | UnknownNode)
+            is_set_up = not seen or str(getattr(error, "parameter", "")).startswith(
+                ("tolerance.", "invariants[", "check()")
+            )
+            is_set_up |= getattr(error, "parameter", "") == "client"  # a client of hosts lacks a method
+            if (is_argument and is_set_up) or isinstance(error, VacuousWarning):
+                raise
+            return Outcome(self, seed, cluster, plan, seen[0] if seen else {}, error, result, unchecked)
+        return Outcome(self, seed, cluster, plan, seen[0], None)
+
+    def picklable(self) -> Run:
+        """Return this run or, if its functions cannot be pickled, a stub that raises an error when it is repeated."""
+        try:
+            pickle.dumps(self)
+        except (pickle.PicklingError, AttributeError, TypeError, DistlabError):
+            return self.without_functions()
+        return self
+
+    def without_functions(self) -> Run:
+        """Return a stub that raises an error when it is repeated."""
+        return Run(_not_pickled, self.healed)
+
+
+def _not_pickled(seed: int) -> Cluster:
+    allowed = "functions defined at the top of a module, to shrink or repeat a failure after pickling"
+    problem = "a lambda or local function was left out of the pickle. Run the code in Failure.replay instead"
+    raise ParameterError("make, check and invariants", seed, allowed, problem)
+
+
+def raise_if_failed(result: object) -> None:
+    """Raise an error if the result of the caller's check indicates a failure."""
+    verdicts = (Verdict, BroadcastReport, BroadcastVerdict, bool)
+    if isinstance(result, list | tuple) and any(isinstance(it, verdicts) and not it for it in result):
+        raise ParameterTypeError("check()", result, "a single result: combine several with all(...)")
+    if inspect.iscoroutine(result) or inspect.isgenerator(result):
+        result.close()
+        raise ParameterTypeError(
+            "check()", result, "a plain function's result: a coroutine or generator would never run"
+        )
+    if isinstance(result, Verdict | BroadcastReport) or (isinstance(result, Exploration) and result.ok is False):
+        result.raise_if_bad()
+    if isinstance(result, BroadcastVerdict) and not result:
+        raise AssertionError(result.explanation)
+    if isinstance(result, bool | np.bool_) and not result:
+        raise AssertionError("the check returned False")
+
+
+class Checkpoints:
+    """Checkpoints of a run without faults, so that shrinking simulates the time before the first fault only once."""
+
+    def __init__(self, run: Run, cluster: Cluster) -> None:
+        self._run = run
+        self._criteria = prepare(cluster, run.healed, run.invariants)
+        self._checkpoints = [cluster]
+        self._end: tuple[Exception, float] | None = None  # the error without any fault, and its time
+
+    def run_plan(self, plan: Plan, stop_ns: int | None) -> tuple[Exception | None, float]:
+        """Run a plan to its end or to ``stop_ns``. Return the exception, if any, and the time reached."""
+        first = min((round(at * units.SECOND) for at, _ in plan), default=self._run.healed)
+        cluster = self._before(first if stop_ns is None else min(first, stop_ns))
+        if cluster is None:
+            assert self._end is not None
+            return self._end
+        try:
+            run_plan(cluster, plan, self._criteria, stop_ns=stop_ns)
+            if self._run.check is not None and stop_ns is None:
+                raise_if_failed(self._run.check(cluster))
+        except Exception as error:
+            return error, cluster.now
+        return None, cluster.now
+
+    def _before(self, time_ns: int) -> Cluster | None:
+        """Return a fork from shortly before ``time_ns``, or None if the run fails by then without any fault."""
+        latest = next((it for it in reversed(self._checkpoints) if it._world.now < time_ns), self._checkpoints[0])
+        target = time_ns - time_ns % CHECKPOINT_INTERVAL - 1
+        if target - latest._world.now < CHECKPOINT_INTERVAL:
+            return latest.fork()
+        if self._end is not None:
+            return None
+        checkpoint = latest.fork()
+        try:
+            checkpoint._run(target, False)
+        except Exception as error:
+            self._end = error, checkpoint.now
+            return None
+        self._checkpoints.append(checkpoint)
+        self._checkpoints.sort(key=lambda it: it._world.now)
+        return checkpoint.fork()
+
+
+class Outcome(NamedTuple):
+    """The outcome of a run. ``error`` is None if it passed, and ``seen`` holds its coverage counts."""
+
+    run: Run
+    seed: int
+    cluster: Cluster
+    plan: Plan
+    seen: dict[str, int]
+    error: Exception | None
+    result: object = None
+    """The result of the caller's check."""
+    unchecked: RunRecord | None = None
+    """The record of the run before the caller's check, if that check failed."""
+
+    @property
+    def time(self) -> float:
+        """The time of the violation, in seconds."""
+        error, time = self.error, self.cluster.now
+        if isinstance(error, ConsistencyViolation):
+            return float(error.verdict._time(time))
+        if isinstance(error, InvariantViolation) and error.seed == self.cluster.seed and error.step:
+            return min(error.time, time)  # one that the caller's code raises may have no time
+        return time
+
+    @property
+    def is_single_step(self) -> bool:
+        """Whether one step has caused the violation, as opposed to a check at the end of the run."""
+        return self.error is not None and self.unchecked is None and violated(self.error) not in RECOVERY_CHECKS

@@ -1,0 +1,346 @@
+"""Shrinks a whole run: its variations, faults, length, clients and requests, and then single messages and timeouts.
+
+Every candidate is run, and stays within the fault model: messages are removed only if it allows losses or delays, and
+timeouts only if it allows any behaviour of clocks.
+"""
+
+from __future__ import annotations
+
+import random
+import re
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from itertools import count, pairwise
+
+from ... import units
+from ...cluster.faults.delta_debugging import minimize
+from ...cluster.faults.event_schedule import EventSchedule, nodes_of
+from ...cluster.faults.plan import Plan, PlanPart, _ns
+from ...errors import ConsistencyViolation
+from ..stories.recording import recorded_schedule
+from .fault_run import PREFIX_CLOSED, violated
+from .random_plans import tolerated
+from .run import Checkpoints, Outcome, Run
+from .strategies import Freedom, has_independent_requests
+
+__all__ = ["Shrinker"]
+
+MAX_KEPT_FAULTS = 3
+"""A random plan that shrinks to at most this many faults keeps them, since they alone cause the failure."""
+
+MAX_FAULT_CANDIDATES = 60
+"""The number of runs after which a plan that still has many faults is converted to a schedule, if that is possible.
+
+Without a schedule, removing a fault changes the timing of the rest of the run, so a rare failure keeps most faults.
+"""
+
+MAX_SCHEDULE = 200_000
+"""The maximum number of events of a run that is converted to a schedule."""
+
+CUTS = 60
+"""The number of attempts in a row to cut a stretch of time out of a run, after which shrinking gives that up."""
+
+GAP = units.SECOND // 100
+"""The longest time between two steps of a shrunk run without clocks, in nanoseconds."""
+
+
+class _TimeIsUpError(Exception):
+    """The time limit of shrinking has passed."""
+
+
+class _TooManyCandidatesError(Exception):
+    """Removing faults has used up its number of runs."""
+
+
+class Shrinker:
+    """Shrinks one failure. ``run`` and ``plan`` always hold the smallest run that is known to fail.
+
+    Parameters
+    ----------
+    deadline : float
+        The value of ``time.monotonic()`` after which no further candidate is run.
+    done : callable
+        Called after each candidate.
+    """
+
+    def __init__(
+        self, run: Run, seed: int, plan: Plan, broken: str, deadline: float, done: Callable[[], object]
+    ) -> None:
+        self.run, self.plan, self.is_complete = run, plan, False
+        self._seed, self._broken, self._deadline, self._done = seed, broken, deadline, done
+        self._message: str | None = None  # that of the caller's check, without numbers
+        self._time_ns = run.healed  # the time of the violation in the last run that failed
+        self._is_early = False  # whether the violation shows without the recovery phase
+        self._kept: list[PlanPart] = []
+
+    def shrink(self, *, faults_only: bool, is_random: bool) -> None:
+        """Shrink until nothing more can be removed, the deadline has passed, or Ctrl+C is pressed."""
+        with suppress(_TimeIsUpError, KeyboardInterrupt):
+            if (first := self._fails(self.plan, None)) is not None:
+                self._shrink(first, faults_only=faults_only, is_random=is_random)
+            self.is_complete = True
+
+    def _shrink(self, first: Outcome, *, faults_only: bool, is_random: bool) -> None:
+        cluster, error = first.cluster, first.error
+        self._message = None if first.unchecked is None else _without_numbers(error)
+        is_prefix = not isinstance(error, ConsistencyViolation) or self._broken in PREFIX_CLOSED
+        self._is_early = is_prefix and first.is_single_step
+        self._is_early = self._is_early and self._fails(self.plan, self._time_ns + 1) is not None
+        fresh = self.run.make(self._seed)
+        self._freedom = Freedom.of(fresh, tolerated(fresh, None)[0])
+        self._has_free_requests = has_independent_requests(cluster)
+        self._begin_ns, self._calls = fresh._world.now, fresh.metrics["calls"]
+        can_convert = not (faults_only or fresh._forks_by_replay or fresh._scheduled)
+        can_convert &= cluster._world.events < MAX_SCHEDULE and self._message not in ("", "the check returned False")
+        fresh._release()
+        can_schedule = can_convert and self._freedom.messages
+        self._shrink_variations()
+        faults = len(self.plan)
+        if self.plan.schedule is None and (is_random or not can_schedule):
+            self._shrink_faults(has_checkpoints=not fresh._forks_by_replay, may_stop=can_schedule)
+            self._kept = self.plan._as_parts() if len(self.plan.episodes) <= MAX_KEPT_FAULTS else []
+        if can_convert and self._convert():
+            self._shrink_steps()
+        elif self.plan.schedule is not None:
+            self._kept = [
+                part for part in self.plan._as_parts() if part.step and (faults_only or "call" in part.step[1])
+            ]
+            minimize(self._removable(), self._try_parts)
+        if len(self.plan) < faults:
+            self._shrink_variations()
+        if not faults_only:
+            self._shorten_recovery()
+
+    # -- running candidates ---------------------------------------------------------------------------
+
+    def _check_time(self) -> None:
+        if time.monotonic() > self._deadline:
+            raise _TimeIsUpError
+        self._done()
+
+    def _is_same(self, error: Exception | None) -> bool:
+        return (
+            error is not None and violated(error) == self._broken and self._message in (None, _without_numbers(error))
+        )
+
+    def _fails(
+        self, plan: Plan, stop_ns: int | None, run: Run | None = None, *, traced: bool = False
+    ) -> Outcome | None:
+        """Run a plan, and return the outcome if it has the same failure."""
+        self._check_time()
+        run = run or self.run
+        cluster = run.make(self._seed)
+        cluster._writes_replays = run.check is not None and stop_ns is None  # only the caller's check could read one
+        try:
+            if traced:
+                cluster._world.set_trace("full")
+            outcome = run(self._seed, cluster, plan, stop_ns)
+        finally:
+            cluster._release()
+        if not self._is_same(outcome.error):
+            return None
+        self._time_ns = _ns(outcome.time)
+        return outcome
+
+    def _try(self, plan: Plan) -> bool:
+        """Make a plan with a schedule the best one if it fails, without those of its steps that had no effect."""
+        schedule = plan.schedule
+        assert schedule is not None
+        outcome = self._fails(plan, _ns(schedule.until) if self._is_early else None, traced=True)
+        if outcome is None:
+            return False
+        self.plan = plan
+        if schedule.controls:
+            effective = self._recorded(outcome, plan, schedule.controls)
+            if effective != plan and self._fails(effective, _ns(effective._end) if self._is_early else None):
+                self.plan = effective
+        return True
+
+    def _recorded(self, outcome: Outcome, plan: Plan, controls: Sequence[str]) -> Plan:
+        """Return the plan of a traced run with a schedule of these controls, up to the violation."""
+        before = plan.schedule
+        end_ns = self._time_ns + 1 if self._is_early else self.run.healed if before is None else _ns(before.until)
+        options = {"lossy": self._freedom.lossy, "any_delay": self._freedom.delays, "calls": self._calls}
+        schedule = recorded_schedule(outcome.cluster._world, self._begin_ns, end_ns, controls, **options)
+        if before is not None and before.controls == schedule.controls:
+            schedule = schedule._with(delays=before.delays or schedule.delays, drawn=before.drawn or schedule.drawn)
+        parts = [part for part in plan._as_parts() if not part.step and _ns(part.time) < end_ns]
+        return Plan._of_parts(parts, None)._with(schedule)
+
+    # -- faults ---------------------------------------------------------------------------------------
+
+    def _shrink_variations(self) -> None:
+        def fails(plan: Plan) -> bool:
+            if is_same := self._fails(plan, None) is not None:
+                self.plan = plan
+            return is_same
+
+        if self.plan.variations:
+            self.plan._shrink_variations(fails)
+
+    def _shrink_faults(self, *, has_checkpoints: bool, may_stop: bool) -> None:
+        """Find the fewest, shortest and weakest faults. Runs resume from checkpoints, unless those mislead."""
+        whole, candidates = self.plan, count()
+        checkpoints = Checkpoints(self.run, self.run.make(self._seed)) if has_checkpoints else None
+
+        def fails(plan: Plan) -> bool:
+            if may_stop and next(candidates) >= MAX_FAULT_CANDIDATES and len(self.plan.episodes) > 2 * MAX_KEPT_FAULTS:
+                raise _TooManyCandidatesError
+            soon = self._time_ns + units.SECOND  # a failure during the faults needs only a short run
+            stop_ns = soon if self._is_early and soon < self.run.healed else None
+            if checkpoints is None:
+                is_same = self._fails(plan, stop_ns) is not None
+            else:
+                self._check_time()
+                error, now = checkpoints.run_plan(plan, stop_ns)
+                if is_same := self._is_same(error):
+                    self._time_ns = _ns(error.verdict._time(now) if isinstance(error, ConsistencyViolation) else now)
+            self.plan = plan if is_same and len(plan) <= len(self.plan) else self.plan
+            return is_same
+
+        try:
+            shrunk = whole._shrink_faults(fails, weaken=True) if fails(whole) else None
+        except _TooManyCandidatesError:
+            shrunk = self.plan
+        self.plan = whole
+        if shrunk is None or self._fails(shrunk, None) is None:
+            if has_checkpoints:
+                self._shrink_faults(has_checkpoints=False, may_stop=may_stop)
+            return
+        self.plan = shrunk
+        # The shrunk plan may fail earlier than the original. Faults after that time have no effect.
+        while len(earlier := self.plan["0s" : f"{self._time_ns + 1}ns"]) < len(self.plan) and self._fails(
+            earlier, None
+        ):
+            self.plan = earlier
+
+    # -- requests, messages and timers ----------------------------------------------------------------
+
+    def _convert(self) -> bool:
+        """Replace the plan with one whose schedule controls as many kinds of events as still repeat the failure."""
+        present = () if self.plan.schedule is None else self.plan.schedule.controls
+        is_free = {
+            "requests": self._has_free_requests,
+            "messages": self._freedom.messages,
+            "timers": self._freedom.timers,
+        }
+        wanted = [name for name in is_free if is_free[name]]
+        plan, outcome = self.plan, self._fails(self.plan, None, traced=True)
+        time_ns = self._time_ns
+        while outcome is not None and wanted and set(present) <= set(wanted):
+            self._time_ns = time_ns
+            recorded = self._recorded(outcome, plan, wanted)
+            # The trace lacks the messages that random omissions have dropped, so these faults must not act again.
+            parts = [part for part in recorded._as_parts() if not (part.faults and "omit" in part.faults[0][1][1])]
+            without_omissions = Plan._of_parts(parts, recorded.schedule)
+            if self._try(recorded) or (
+                "messages" in wanted and without_omissions != recorded and self._try(without_omissions)
+            ):
+                return True
+            wanted.pop()
+        return False
+
+    def _removable(self) -> list[PlanPart]:
+        return [part for part in self.plan._as_parts() if not self._is_kept(part)]
+
+    def _is_kept(self, part: PlanPart) -> bool:
+        return any(
+            part.step == kept.step and [it[1] for it in part.faults] == [it[1] for it in kept.faults]
+            for kept in self._kept
+        )
+
+    def _try_parts(self, parts: list[PlanPart]) -> list[PlanPart] | None:
+        kept = [part for part in self.plan._as_parts() if self._is_kept(part)] if self._kept else []
+        return self._removable() if self._try(self.plan._only([*kept, *parts])) else None
+
+    def _shrink_steps(self) -> None:
+        size = None
+        while size != (size := len(self._removable())):
+            for belongs in self._groups():
+                parts = self._removable()
+                if len(others := [part for part in parts if not belongs(part)]) < len(parts):
+                    self._try_parts(others)
+            assert self.plan.schedule is not None
+            if "timers" not in self.plan.schedule.controls and not self._kept:
+                self._cut_time()
+            minimize(self._removable(), self._try_parts)
+            if self._freedom.timers and "timers" not in self.plan.schedule.controls:
+                self._convert()
+        if self.plan.schedule and "timers" in self.plan.schedule.controls and not self._kept:
+            self._close_gaps()
+
+    def _groups(self) -> Iterator[Callable[[PlanPart], bool]]:
+        """Yield tests for the parts that are likely to be needless together: all of one kind, or of one node."""
+        yield lambda part: part.step is None
+        yield lambda part: part.step is not None and "call" in part.step[1]
+        yield lambda part: part.step is not None and part.step[1].get("deliver", {}).get("duplicate", False)
+        assert self.plan.schedule is not None
+        for node in sorted(self.plan.schedule.nodes, reverse=True):
+            yield lambda part, node=node: part.step is not None and node in nodes_of(part.step)  # type: ignore[misc]
+
+    def _cut_time(self) -> None:
+        """Cut out stretches of time between two steps of the same kind, so that periodic timers keep their phase."""
+        rng, misses = random.Random(self._seed), 0
+        while misses < CUTS and len(steps := self.plan.schedule.steps if self.plan.schedule else ()) > 1:
+            misses += 1
+            first = steps[int(rng.random() ** 2 * len(steps))]
+            alike = [step[0] for step in steps if step[0] > first[0] and _kind(step) == _kind(first)]
+            if alike:
+                begin, end = _ns(first[0]), _ns(alike[int(rng.random() ** 0.5 * len(alike))])
+                parts = [part for part in self.plan._as_parts() if not begin <= _ns(part.time) < end]
+                if self._try(_retimed(parts, self.plan.schedule, [(begin, end)])):
+                    misses = 0
+
+    def _close_gaps(self) -> None:
+        """Move the steps of a run without clocks close together."""
+        assert self.plan.schedule is not None
+        times = sorted({self._begin_ns, *(_ns(at) for at, _ in (*self.plan, *self.plan.schedule.steps))})
+        gaps = [(begin + GAP, end) for begin, end in pairwise(times) if end - begin > GAP]
+        self._try(_retimed(self.plan._as_parts(), self.plan.schedule, gaps))
+
+    def _shorten_recovery(self) -> None:
+        """End the faults as early as the plan allows, if the run still fails."""
+        schedule = self.plan.schedule
+        times = [at for at, _ in (*self.plan, *(() if schedule is None else schedule.steps))]
+        healed = _ns(self.plan._end if self._is_early else max(times, default=0.0)) + 1
+        healed = max(healed, self._begin_ns + 1)
+        if healed < self.run.healed and (schedule is not None or not self._is_early):
+            shorter = replace(self.run, healed=healed)
+            plan = (
+                self.plan
+                if schedule is None or self._is_early
+                else self.plan.copy()._with(schedule._with(until=units.seconds(healed)))
+            )
+            if self._fails(plan, None, shorter) and self._fails(plan, None):
+                self.run, self.plan = shorter, plan
+
+
+def _without_numbers(error: Exception | None) -> str:
+    return re.sub(r"\d+", "", str(error).partition("\n")[0])
+
+
+def _kind(step: tuple[float, object]) -> object:
+    ((kind, fields),) = step[1].items()  # type: ignore[attr-defined]
+    return kind, nodes_of(step), fields.get("kind")  # type: ignore[arg-type]
+
+
+def _retimed(parts: list[PlanPart], schedule: EventSchedule | None, cuts: list[tuple[int, int]]) -> Plan:
+    """Return a plan of these parts, from whose times the intervals ``cuts`` are taken out."""
+    assert schedule is not None
+
+    def earlier(time_ns: int) -> int:
+        return time_ns - sum(min(time_ns, end) - begin for begin, end in cuts if begin < time_ns)
+
+    def at(seconds: float) -> float:
+        return units.seconds(earlier(_ns(seconds)))
+
+    moved = []
+    for part in parts:
+        step = part.step
+        if step is not None and "deliver" in step[1]:
+            step = step[0], {"deliver": {**step[1]["deliver"], "sent": earlier(step[1]["deliver"]["sent"])}}
+        faults = tuple((index, (at(entry[0]), entry[1])) for index, entry in part.faults)
+        moved.append(part._replace(time=at(part.time), step=step and (at(step[0]), step[1]), faults=faults))
+    return Plan._of_parts(moved, schedule._with(until=at(schedule.until)))

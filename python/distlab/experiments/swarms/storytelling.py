@@ -1,0 +1,118 @@
+"""Repeats a failed run, and collects the steps that lead to its violation."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, cast
+
+from ...checkers.story import Story
+from ...cluster import Cluster
+from ...cluster.faults.plan import Plan, _ns
+from ...errors import ConsistencyViolation, DistlabError
+from ..stories.host_reports import without_output
+from ..stories.host_steps import HostObserver
+from ..stories.host_story import host_story
+from ..stories.recording import rows_of
+from ..stories.story_steps import Observer, Step, fault_steps, numbered
+from .fault_run import violated
+from .run import Run
+
+if TYPE_CHECKING:
+    from ...hosts.cluster import Hosts
+
+__all__ = ["story_of", "story_of_hosts"]
+
+INPUTS_PER_STEP = 80
+"""The number of inputs before a violation that are examined for each step that the story may have."""
+
+_NOT_REPEATED = "The run did not fail again: the code under test is not deterministic."
+
+
+def _needed(steps: list[Step], culprit: Step | None) -> list[Step]:
+    """Return the steps that change something, and those that sent the messages of such steps."""
+    needed: set[Step | None] = {culprit}
+    faulty = {step.node for step in steps if step.kind == "fault"}
+    local: set[tuple[str, int]] = set()  # the trace lacks a node's messages to itself, which arrive at once
+    for step in reversed(steps):
+        is_event = step.kind in ("fault", "request") or (step.kind == "start" and step.node in faulty)
+        if is_event or step in needed or step.changes or step.replies or (step.node, step.time_ns) in local:
+            needed |= {step, step.sent_in}
+            if step.sender == step.node:
+                local.add((step.node, step.time_ns))
+    others = [step for step in steps if step in needed and (step.kind != "start" or step is culprit)]
+    involved = {name for step in others for name in (step.node, step.sender)}
+    return [step for step in steps if step in needed and step.node in involved]
+
+
+def _observer(cluster: Cluster, begin_ns: int, end_ns: int) -> Observer:
+    world = cluster._world
+    own = {} if cluster._forks_by_replay else world.python_nodes()
+
+    def state_of(node: str) -> Mapping[str, Any]:
+        return world.state(node, {"state": True})[0] if node in own else cluster.status(node)
+
+    return Observer(world, state_of, begin_ns, end_ns, cluster._protocol)
+
+
+def story_of_hosts(
+    run: Run, seed: int, plan: Plan, title: str, broken: str, end_ns: int, max_steps: int | None, remark: str
+) -> Story:
+    """Repeat a run of hosts that failed at ``end_ns``, and observe all of it."""
+    with without_output(), cast("Hosts", run.make(seed)) as hosts:
+        hosts.set_trace("full")
+        hosts._after_step = observer = HostObserver(hosts._world, hosts._site, end_ns)
+        outcome = run(seed, hosts, plan)
+        if outcome.error is None or violated(outcome.error) != broken:
+            return Story(title, (), (), remark=_NOT_REPEATED)
+        if _ns(outcome.time) != end_ns:
+            return Story(
+                title, (), (), remark="The run failed again at another time: the code under test is not deterministic."
+            )
+        with suppress(DistlabError):
+            observer()  # a step that raises an exception has not been observed
+        story = host_story(
+            hosts._world,
+            hosts._site,
+            plan,
+            outcome.error,
+            end_ns,
+            observer=observer,
+            has_culprit=outcome.is_single_step,
+            max_steps=max_steps,
+        )
+    return replace(story, title=title, remark=remark)
+
+
+def story_of(run: Run, seed: int, plan: Plan, title: str, broken: str, max_steps: int, remark: str) -> Story:
+    """Repeat a failed run twice: first to find the time of its last inputs, and then to observe them."""
+    cluster = run.make(seed).set_trace("full")
+    first = run(seed, cluster, plan)
+    cluster._release()
+    if first.error is None or violated(first.error) != broken:
+        return Story(title, (), (), remark=_NOT_REPEATED)
+    end_ns = _ns(first.time)
+    times = [
+        row.time_ns
+        for row in rows_of(cluster._world)
+        if row.kind in ("deliver", "timer", "call") and row.time_ns <= end_ns
+    ]
+    examined = INPUTS_PER_STEP * max_steps
+    begin_ns = times[-examined] if len(times) > examined else 0
+    cluster = run.make(seed).set_trace("full")
+    cluster._after_step = observer = _observer(cluster, begin_ns, end_ns)
+    run(seed, cluster, plan)
+    with suppress(DistlabError):
+        observer()  # the step that violates an invariant raises before it is observed
+    cluster._release()
+    names = cluster._world.names
+    steps = sorted([*fault_steps(plan, names, begin_ns, end_ns), *observer.steps], key=lambda step: step.time_ns)
+    verdict = first.error.verdict if isinstance(first.error, ConsistencyViolation) else None
+    culprit = steps[-1] if steps and first.is_single_step else None
+    if verdict is not None and culprit is not None:
+        culprit = next((step for step in reversed(steps) if step.replies), culprit)
+    needed = _needed(steps, culprit)
+    shown = needed[-max_steps:]
+    earlier = len(needed) - len(shown) + max(len(times) - examined, 0)
+    return replace(numbered(names, shown, culprit), title=title, earlier=earlier, verdict=verdict, remark=remark)

@@ -1,0 +1,189 @@
+"""The strategies of a swarm: the ways in which a run's faults, requests and deliveries are chosen."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple
+
+from ... import units
+from ...cluster import Cluster
+from ...cluster.faults.event_schedule import EventSchedule
+from ...cluster.faults.injection import Hazard
+from ...cluster.faults.plan import Plan
+from ...cluster.faults.tolerance import CLOCKS, CRASHES, LOSSES
+from ...cluster.network import Exponential
+from ...cluster.workloads.requests import accepting_nodes, request_data
+from ...errors import ParameterError
+from .random_plans import MILD, draw, known_names, random_plan, random_variations, tolerated
+
+__all__ = ["STRATEGIES", "Attempt", "Freedom", "attempt", "checked_strategies"]
+
+STRATEGIES = ("random", "dense", "late", "triggered", "untimed")
+
+CYCLE = (
+    "random",
+    "untimed",
+    "late",
+    "triggered",
+    "untimed",
+    "random",
+    "late",
+    "untimed",
+    "triggered",
+    "random",
+    "dense",
+)
+"""The strategies of consecutive seeds. Its length is a prime, since clusters often vary with ``seed % n``."""
+
+SUBSTITUTES = {"untimed": "triggered", "late": "triggered", "triggered": "dense", "dense": "random"}
+"""The strategy that takes the place of one which the fault model or the cluster does not allow."""
+
+MIN_LENGTH = units.SECOND // 10
+"""The shortest run in which an adversary acts, in nanoseconds."""
+
+OWN_REQUESTS = 20
+"""The mean number of the fault model's own requests in a run that has no adversary."""
+
+_OF_ADVERSARY = (*CRASHES, "pause", "isolate", "partition", "delay", "duplicates")
+
+
+class Attempt(NamedTuple):
+    """The input of one run. If there is an adversary, the plan is empty, and the run fills in its decisions."""
+
+    strategy: str
+    plan: Plan
+    adversary: Mapping[str, Any] | None = None
+
+
+class Freedom(NamedTuple):
+    """The events of a cluster that a search may control without leaving a fault model."""
+
+    messages: bool
+    lossy: bool
+    delays: bool
+    timers: bool
+
+    @classmethod
+    def of(cls, cluster: Cluster, hazards: Sequence[str]) -> Freedom:
+        """Return the freedom that these hazards give."""
+        lossy, delays = any(name in LOSSES for name in hazards), "delay" in hazards
+        lossy |= bool(cluster._world_settings.get("network", {}).get("loss"))
+        messages = (lossy or delays) and not cluster._forks_by_replay and cluster._world.can_schedule_messages
+        return cls(messages, lossy, delays, messages and lossy and delays and set(CLOCKS) <= set(hazards))
+
+
+def has_independent_requests(cluster: Cluster) -> bool:
+    """Return whether each request of the workloads is valid without the earlier ones, unlike the release of a lock."""
+    return not any(load["commands"] or load["mix"]["release"] for load in cluster._world.workloads())
+
+
+def checked_strategies(strategies: Any) -> tuple[str, ...] | None:
+    """Validate the argument ``strategies``."""
+    if strategies is None:
+        return None
+    names = units.members(strategies, "strategies", "a list of names of strategies")
+    if not names:
+        raise ParameterError("strategies", strategies, f"some of {', '.join(STRATEGIES)}")
+    return tuple(units.choice(name, "strategies", STRATEGIES) for name in names)
+
+
+def attempt(
+    cluster: Cluster,
+    until_ns: int,
+    within: Sequence[str] | None,
+    beyond: Sequence[str],
+    strategies: Sequence[str] | None,
+) -> Attempt:
+    """Choose the strategy of a cluster's seed, and prepare its input."""
+    names, own = tolerated(cluster, within)
+    obstacles = _obstacles(cluster, until_ns, names, known_names(beyond, "beyond"))
+    if strategies is None:
+        strategy = CYCLE[cluster.seed % len(CYCLE)]
+        while strategy in obstacles:
+            strategy = SUBSTITUTES[strategy]
+    else:
+        if refused := [name for name in strategies if name in obstacles]:
+            raise ParameterError("strategies", refused[0], f"another strategy: this one needs {obstacles[refused[0]]}")
+        cycle = [name for name in CYCLE if name in strategies]
+        strategy = cycle[random.Random(f"strategy {cluster.seed}").getrandbits(32) % len(cycle)]
+    if strategy not in ("random", "dense"):
+        return Attempt(strategy, Plan(), _adversary(cluster, strategy, until_ns, names))
+    plan = _dense_plan(cluster, until_ns, names, own) if strategy == "dense" else None
+    plan = plan or random_plan(cluster, until_ns, within, beyond)
+    return Attempt(strategy, Plan(plan, _own_requests(cluster, until_ns), random_variations(cluster)))
+
+
+def _obstacles(cluster: Cluster, until_ns: int, names: Sequence[str], beyond: Sequence[str]) -> dict[str, str]:
+    """Return the strategies that cannot be used, each with what it needs."""
+    others = STRATEGIES[1:]
+    if beyond or "lie" in names or vars(cluster.tolerance).get("lasts") is not None:
+        return dict.fromkeys(others, "a swarm without beyond=, Byzantine faults alone, or Tolerance(lasts=)")
+    if not names or until_ns - cluster._world.now < MIN_LENGTH:
+        return dict.fromkeys(others, "hazards that are given by name, and a run of at least 0.1 s")
+    if cluster._forks_by_replay:
+        return dict.fromkeys(others[1:], "a cluster of nodes, not of hosts")
+    freedom, found = Freedom.of(cluster, names), {}
+    can_crash = cluster.tolerance.most_down != 0 and (cluster.tolerance.most_down or len(cluster.nodes) > 2)
+    can_cut = len(cluster.nodes) > 1 and {"isolate", "partition"} & {*names}
+    if not can_cut and not (can_crash and {*CRASHES, "pause"} & {*names}):
+        found["triggered"] = "one of the hazards crash, pause, isolate and partition"
+    if not (freedom.messages and freedom.delays and len(cluster._link_ends()) > 1):
+        found["late"] = found["untimed"] = "the hazard delay, and a network without bandwidth or degraded links"
+    if not freedom.timers:
+        found["untimed"] = f"the hazards delay, {', '.join(CLOCKS)}, and one that loses messages"
+    return found
+
+
+def _adversary(cluster: Cluster, strategy: str, until_ns: int, names: Sequence[str]) -> dict[str, Any]:
+    freedom, tolerance = Freedom.of(cluster, names), cluster.tolerance
+    is_steady = not {"limit", "trace"} & set(tolerance.load or ())  # otherwise the workload's own requests matter
+    control = {"requests": is_steady and not cluster._loaded, "messages": freedom.messages, "lossy": freedom.lossy}
+    most_down = (len(cluster.nodes) - 1) // 2 if tolerance.most_down is None else tolerance.most_down
+    return {
+        "strategy": strategy,
+        "seed": cluster.seed,
+        "until": until_ns,
+        "control": control | {"timers": strategy == "untimed"},
+        "nodes": cluster.nodes,
+        "most_down": units.count(most_down, "most_down", least=0),
+        "allowed": [name for name in names if name in _OF_ADVERSARY],
+    }
+
+
+def _dense_plan(cluster: Cluster, until_ns: int, names: Sequence[str], own: Sequence[Hazard]) -> Plan:
+    """Return frequent and short faults of a few kinds. Half of the kinds of crashes restart their node at once."""
+    rng = random.Random(f"dense {cluster.seed}")
+    hazards, shortest = list(own), units.seconds(until_ns - cluster._world.now) / 100
+    for name in sorted(names, key=lambda name: rng.random() - (name == "delay" or name in CRASHES) / 3)[:4]:
+        every = max(shortest, (1.0 if cluster._has_long_faults else 0.1) * 3 ** rng.random())
+        lasts = 0 if name in CRASHES and rng.random() < 0.5 else Exponential(every * 10 ** -rng.random())
+        hazards.append(Hazard(MILD.get(name, name), Exponential(every), lasts))
+    return draw(cluster, hazards, until_ns, cluster.seed)
+
+
+def own_requests(cluster: Cluster) -> list[tuple[str, Any]]:
+    """Return the fault model's own requests, each with a node that may get it."""
+    requests = vars(cluster.tolerance).get("requests", ())
+    if isinstance(requests, Mapping):
+        pairs = [(cluster._known(node), call) for node, calls in requests.items() for call in calls]
+        return [(node, request_data(cluster, node, call, f"tolerance.requests[{node!r}]")) for node, call in pairs]
+    if requests and cluster._protocol and not cluster._callable_nodes():
+        return accepting_nodes(cluster, requests, "tolerance.requests")
+    if requests and not cluster._callable_nodes():
+        allowed = "a mapping of nodes to their requests, since no node of this cluster defines on_call"
+        raise ParameterError("tolerance.requests", requests, allowed)
+    return [(node, call) for node in cluster._callable_nodes() for call in requests] if requests else []
+
+
+def _own_requests(cluster: Cluster, until_ns: int) -> EventSchedule | None:
+    """Return a schedule of the fault model's own requests at random times, if it has any."""
+    if not (requests := own_requests(cluster)):
+        return None
+    rng, begin = random.Random(f"requests {cluster.seed}"), cluster._world.now
+    steps = []
+    for _ in range(1 + int(2 * OWN_REQUESTS * rng.random())):
+        node, call = requests[int(rng.random() * len(requests))]
+        at = units.seconds(begin + int(rng.random() * (until_ns - begin)))
+        steps.append((at, {"call": {"node": node, "call": call}}))
+    return EventSchedule(steps, units.seconds(until_ns))

@@ -1,0 +1,386 @@
+"""Swarm testing: many runs of a cluster, each under its own random mix of faults."""
+
+from __future__ import annotations
+
+import math
+import time
+import warnings
+from collections import Counter, deque
+from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor, wait
+from contextlib import closing
+from dataclasses import dataclass, field
+from threading import Event
+from typing import TYPE_CHECKING, Any
+
+from ... import _deferred, _hash_seed, units
+from ..._aliases import aliases
+from ..._core import nanoseconds
+from ..._expect import CALLABLE, FLAG, INTEGER, LIST, MAPPING, NONE, expect
+from ..._parallel._executors import checked
+from ..._parallel._progress import progress_bar
+from ..._process import cores
+from ..._saved import Savable
+from ...checkers.records import table
+from ...cluster import Cluster
+from ...cluster.invariants import Invariants, selection
+from ...errors import BudgetExceeded, ParameterTypeError, PropertyViolation
+from ...errors.vacuous import warn_vacuous
+from ...units import Duration
+from ._tally import Search, Tally, on_executor, on_own_workers
+from .evidence import Evidence
+from .failure import Failure, Make, Outcome, Run
+from .fault_run import wants_faults
+from .strategies import STRATEGIES, checked_strategies
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+
+__all__ = ["Failure", "Swarm", "swarm"]
+
+CANCEL_SECONDS = 1.0
+"""Maximum time to wait for the runs in other threads to stop, after Ctrl+C or ``max_failures`` failures."""
+
+WORKER_SECONDS = 2.0
+"""Real time after which a swarm of hosts continues in worker processes, if most of its runs are still to come."""
+
+MAX_RUNS = 2**40
+"""The number of runs of a swarm that only its time limit ends."""
+
+MAX_FINGERPRINTS = 10_000
+"""Number of runs whose fingerprints are kept. Each later run is compared with these to detect identical runs."""
+
+
+@dataclass
+class Swarm(Savable):
+    """The result of :func:`swarm`.
+
+    Attributes
+    ----------
+    runs : int
+        The number of runs.
+    failures : list of Failure
+        The runs that failed, in the order of their seeds.
+    coverage : dict of str to int
+        The number of faults that hit a node in each situation (such as those named in ``Tolerance.amid``), and the
+        number of times that nodes logged each note.
+    missing : list of str
+        The situations in ``sometimes`` that no run reached.
+    unknown : list of Failure
+        The runs in which the consistency checker gave up. They have neither passed nor failed.
+    evidence : Evidence
+        The numbers of ``faults``, ``requests`` and ``successes`` in all runs.
+    vacuous : str or None
+        The reason why the runs tested nothing, such as that no request was sent; None if they are not vacuous.
+    errors : dict of str to int
+        For :class:`Hosts`: how often each exception was left unhandled, by host, type and message. These do not fail a
+        run, unless you pass ``check=lambda hosts: not hosts.errors``.
+    strategies : dict of str to int
+        The number of runs of each strategy.
+    stopped : {"time_limit", "interrupted"} or None
+        The reason why fewer runs were made than asked for, other than ``max_failures``.
+    """
+
+    runs: int = 0
+    failures: list[Failure] = field(default_factory=list)
+    coverage: dict[str, int] = field(default_factory=dict)
+    missing: list[str] = field(default_factory=list)
+    unknown: list[Failure] = field(default_factory=list)
+    evidence: Evidence = field(default_factory=Evidence)
+    vacuous: str | None = None
+    errors: dict[str, int] = field(default_factory=dict)
+    strategies: dict[str, int] = field(default_factory=dict)
+    stopped: str | None = None
+
+    @property
+    def ok(self) -> bool | None:
+        """Whether no run failed, and all of ``sometimes`` happened. None after Ctrl+C, or if a checker gave up."""
+        if self.failures or (self.missing and self.stopped != "interrupted"):
+            return False
+        return None if self.unknown or self.stopped == "interrupted" else True
+
+    def raise_if_bad(self) -> Swarm:
+        """Return the swarm if it is ok, and raise an error otherwise.
+
+        Raises
+        ------
+        InvariantViolation, ConsistencyViolation
+            The error of the first failure, which is shrunk for at most a minute. Its story is in a note.
+        PropertyViolation
+            If no run reached a situation in ``sometimes``.
+        BudgetExceeded
+            If the consistency checker gave up in some run.
+        KeyboardInterrupt
+            If Ctrl+C ended the swarm before it found a failure.
+        """
+        if self.failures:
+            raise self.failures[0]._shrunk_exception()
+        if self.stopped == "interrupted":
+            raise KeyboardInterrupt
+        if self.missing:
+            raise PropertyViolation(self.missing[0])
+        if self.unknown:
+            raise BudgetExceeded("check", f"{self.unknown[0].detail} (seed {self.unknown[0].seed})")
+        return self
+
+    def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
+        """Plot the number of runs that passed, and that failed by violated property: see :func:`distlab.plot.bars`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> swarm = dl.swarm(lambda seed: dl.Raft(3, seed=seed), runs=2, until="1s")
+        >>> [label.get_text() for label in swarm.plot().get_yticklabels()]
+        ['passed']
+        """
+        counts = {"vacuous" if self.vacuous else "passed": self.runs - len(self.failures) - len(self.unknown)}
+        counts |= Counter(f"failed: {it.broken}" for it in self.failures)
+        counts |= Counter("checker gave up" for _ in self.unknown)
+        title = f"never reached: {', '.join(self.missing)}" if self.missing else None
+        defaults: dict[str, Any] = {"xlabel": "runs", "title": title}
+        return _deferred.plot.bars(counts, ax, **(defaults | options))
+
+    def __repr__(self) -> str:
+        if self.vacuous and not self.missing:
+            return f"<Swarm of {self.runs} runs: vacuous, {self.vacuous}{self._errors_text()}>"
+        unknown = f", {len(self.unknown)} unknown" if self.unknown else ""
+        missing = f", never: {', '.join(self.missing)}" if self.missing else ""
+        failures = f"{len(self.failures)} failure{'' if len(self.failures) == 1 else 's'}"
+        counts = f"{failures}{unknown}, {len(self.coverage)} coverage points reached"
+        stopped = {None: "", "time_limit": ", until the time limit"}.get(self.stopped, ", until Ctrl+C")
+        return f"<Swarm of {self.runs} runs{stopped}: {counts}{missing}{self._errors_text()}>"
+
+    def _errors_text(self) -> str:
+        count = sum(self.errors.values())
+        return (
+            f"; {count:,} unhandled error{'' if count == 1 else 's'}, such as {next(iter(self.errors))}"
+            if count
+            else ""
+        )
+
+    def _parts(self) -> dict[str, Any]:
+        return {
+            name: it for name, it in super()._parts().items() if it or name not in ("errors", "strategies", "stopped")
+        }
+
+    def _repr_html_(self) -> str:
+        rows = [[name, str(count)] for name, count in (self.coverage | self.errors).items()]
+        return table(["situation", "times"], rows, repr(self))
+
+
+@aliases(enough="max_failures")
+def swarm(
+    make: Make,
+    runs: int | None = 100,
+    *,
+    seed: int = 0,
+    until: Duration = "10s",
+    within: Sequence[str] | None = None,
+    beyond: Sequence[str] = (),
+    sometimes: Iterable[str] | Mapping[str, Callable[[Cluster], object]] = (),
+    check: Callable[[Cluster], object] | None = None,
+    invariants: Invariants = True,
+    max_failures: int | None = None,
+    executor: Any = None,
+    progress: bool = False,
+    strategies: Sequence[str] | None = None,
+    time_limit: Duration | None = None,
+) -> Swarm:
+    """Run a cluster with many seeds, each with random faults from the protocol's fault model (swarm testing).
+
+    The seed of a run selects its strategy and its mix of faults. Then all faults are repaired, after which requests
+    must complete and the nodes must converge: see :func:`distlab.endure`. Runs use all cores. After Ctrl+C, the result
+    so far is returned.
+
+    Parameters
+    ----------
+    make : callable
+        Returns a new cluster for a seed: ``lambda seed: dl.Raft(5, seed=seed)``.
+    runs : int or None
+        The number of runs, or None for as many as ``time_limit`` allows. Their seeds are ``seed``, ``seed + 1``, ...
+    until : duration
+        The simulated time at which everything is repaired.
+    within, beyond : sequence of str
+        The kinds of faults, as for ``endure``.
+    sometimes : sequence of str, or mapping of str to callable
+        Situations that at least one run must reach, by their names in ``coverage``; or predicates, called with each
+        cluster after its run. Otherwise the swarm is not ok.
+    check : callable, optional
+        Called with each cluster that has passed the other checks. The run fails if it raises an exception, or returns
+        False, a :class:`distlab.Verdict` that is not ok, or a :class:`distlab.Exploration` with a counterexample.
+    invariants : bool, list of str, or mapping of str to callable
+        The invariants to check after every step, as for :meth:`Cluster.watch`.
+    max_failures : int, optional
+        The number of failures after which to stop; by default all runs are made. A handler that never returns stops the
+        swarm at once.
+    executor : concurrent.futures.Executor, optional
+        Makes the runs, as for :func:`distlab.sweep`: a process pool or a ``dask.distributed.Client``, say. The result
+        is the same as without it, and a run that ends its worker process is a failure. By default threads of this
+        process make the runs, and nodes written in Python use one core. Runs of :class:`Hosts` depend on the hash
+        seed, so they use only processes that have the same one. If ``PYTHONHASHSEED`` is set, a swarm of hosts that
+        takes more than a few seconds starts such processes itself; ``make`` and ``check`` then run there.
+    progress : bool
+        Whether to show a progress bar (needs ``tqdm``).
+    strategies : sequence of str, optional
+        The strategies to mix; by default all that the fault model allows.
+
+        - ``"random"``: a few kinds of faults at random times. ``["random"]`` gives the swarm of version 0.3.0.
+        - ``"dense"``: frequent and short faults, with instant restarts.
+        - ``"late"``: messages and duplicates that outlast the protocol's timeouts. It needs the hazard ``"delay"``.
+        - ``"triggered"``: faults and requests right after a node has changed its role or written to its disk.
+        - ``"untimed"``: timeouts and deliveries in any order, in rounds in which some nodes take no part. It needs
+          ``"delay"``, a hazard that loses messages, and all three hazards of clocks.
+    time_limit : duration, optional
+        The real time after which no further run begins.
+
+    Warns
+    -----
+    VacuousWarning
+        If no run failed and the runs tested nothing: there was no fault, no request, or no request that succeeded.
+    RuntimeWarning
+        If two runs are identical, as when ``make`` ignores its seed.
+
+    Returns
+    -------
+    Swarm
+        Its ``failures``, which ``shrink()`` reduces to a few steps, and its ``coverage``.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> found = dl.swarm(lambda seed: dl.Raft(3, seed=seed), runs=10, sometimes=["leader"])
+    >>> found.ok, found.runs, "candidate" in found.coverage
+    (True, 10, True)
+    """
+    expect(INTEGER, *([] if time_limit is None else [NONE]), runs=runs)
+    expect(INTEGER, seed=seed)
+    expect(LIST, NONE, within=within)
+    expect(LIST, beyond=beyond)
+    expect(LIST, MAPPING, sometimes=sometimes)
+    expect(CALLABLE, NONE, check=check)
+    expect(INTEGER, NONE, max_failures=max_failures)
+    expect(FLAG, progress=progress)
+    first, wanted = units.count(units.seed(seed), "seed", least=0), _wanted(sometimes)
+    if not callable(make):
+        raise ParameterTypeError("make", make, "a callable that is given a seed and returns a cluster")
+    limit = None if max_failures is None else units.count(max_failures, "max_failures")
+    seeds = range(first, first + (MAX_RUNS if runs is None else units.count(runs, "runs")))
+    seconds = math.inf if time_limit is None else units.seconds(units.positive(time_limit, "time_limit"))
+    run = Run(make, nanoseconds(until, "until"), check, selection(invariants, "invariants"))
+    settings = Search(run, within, beyond, wanted, checked_strategies(strategies))
+    found = _search(settings, seeds, limit, progress, checked(executor), seconds)
+    if found.vacuous:
+        warn_vacuous(f"the swarm is vacuous: {found.vacuous}{found._errors_text()}")
+    return found
+
+
+def search(
+    run: Run,
+    seeds: range,
+    within: Sequence[str] | None = None,
+    beyond: Sequence[str] = (),
+    max_failures: int | None = None,
+    strategies: Sequence[str] | None = None,
+) -> Swarm:
+    """Make the runs of :func:`swarm` for another experiment: no warning if they are vacuous, and Ctrl+C is raised."""
+    found = _search(Search(run, within, beyond, {}, strategies), seeds, max_failures, False, None, math.inf)
+    if found.stopped:
+        raise KeyboardInterrupt
+    return found
+
+
+def _search(
+    settings: Search, seeds: range, max_failures: int | None, progress: bool, executor: Any, seconds: float
+) -> Swarm:
+    found, total, deadline = Swarm(), Tally(), time.monotonic() + seconds
+    run, within, beyond, wanted = settings.run, settings.within, settings.beyond, settings.wanted
+    known: set[tuple[int, int]] = set()
+    tallies = _on_all_cores(settings, seeds) if executor is None else on_executor(settings, seeds, executor)
+    try:
+        with closing(tallies), progress_bar(progress, None if len(seeds) == MAX_RUNS else len(seeds), "run") as done:
+            for tally in tallies:
+                done(tally.runs)
+                total.add(tally)
+                while total.fingerprints:
+                    _warn_if_duplicate(total.fingerprints.pop(), known)
+                if tally.failure is not None:
+                    (found.unknown if tally.is_unknown else found.failures).append(tally.failure)
+                    if len(found.failures) == max_failures or tally.is_stopped:
+                        break
+                if time.monotonic() > deadline and total.runs < len(seeds):
+                    found.stopped = "time_limit"
+                    break
+    except KeyboardInterrupt:
+        found.stopped = "interrupted"
+    found.strategies = {name: total.strategies[name] for name in STRATEGIES if total.strategies[name]}
+    found.runs, found.evidence = total.runs, total.evidence
+    found.coverage = dict(sorted(total.seen.items(), key=lambda it: (-it[1], it[0])))
+    found.errors = dict(sorted(total.errors.items(), key=lambda it: (-it[1], it[0])))
+    found.missing = [name for name in wanted if name not in total.reached and name not in found.coverage]
+    if not found.failures and total.expectations is not None:
+        expects_faults, has_check = wants_faults(within, beyond), run.check is not None or bool(wanted)
+        found.vacuous = found.evidence._gaps(total.expectations, expects_faults=expects_faults, has_check=has_check)
+    return found
+
+
+def _on_all_cores(settings: Search, seeds: range) -> Generator[Tally, None, None]:
+    """Yield tallies in the order of their seeds. Clusters are created on this thread, and run in a thread pool."""
+    run, threads, cancelled = settings.run, cores(), Event()
+    in_flight: deque[tuple[Cluster, Future[Outcome], str]] = deque()
+    pool = ThreadPoolExecutor(threads)
+    began, may_use_workers = time.monotonic(), threads > 1 and _hash_seed.fixed() is not None
+    try:
+        for seed in seeds:
+            cluster, chosen = settings.begin(seed)
+            if not in_flight and cluster._world.python_nodes():  # Python nodes hold the GIL, so threads gain nothing
+                tally = settings.run_and_tally(seed, cluster, chosen)
+                (control,) = tally.fingerprints
+                yield tally
+                if may_use_workers and cluster._forks_by_replay and _is_long(began, seed, seeds):
+                    may_use_workers = False
+                    if (yield from on_own_workers(settings, range(seed, seeds.stop), control)):
+                        return
+                continue
+            future = pool.submit(run, seed, cluster, chosen.plan, None, cancelled, chosen.adversary)
+            in_flight.append((cluster, future, chosen.strategy))
+            while in_flight and (len(in_flight) > 2 * threads or seed == seeds[-1]):
+                yield settings.tally(in_flight[0][1].result(), in_flight[0][2])
+                in_flight.popleft()
+    finally:
+        cancelled.set()
+        pool.shutdown(wait=False, cancel_futures=True)
+        _interrupt(in_flight)
+
+
+def _is_long(began: float, seed: int, seeds: range) -> bool:
+    """Return whether the runs after ``seed`` will take long enough to repay the start of worker processes."""
+    spent = time.monotonic() - began
+    return spent > WORKER_SECONDS and (seeds.stop - seed - 1) / (seed + 1 - seeds.start) > 2
+
+
+def _interrupt(runs: Sequence[tuple[Cluster, Future[Outcome], str]]) -> None:
+    """Cancel runs repeatedly, since one that is still being set up misses the signal. Checkers are not cancelled."""
+    deadline = time.monotonic() + CANCEL_SECONDS
+    while (left := [it for it in runs if not it[1].done()]) and time.monotonic() < deadline:
+        for cluster, _, _ in left:
+            cluster._world.cancel()
+        wait([future for _, future, _ in left], timeout=0.01)
+
+
+def _warn_if_duplicate(fingerprint: tuple[int, int], known: set[tuple[int, int]]) -> None:
+    if fingerprint in known:
+        text = "runs of this swarm are identical: make(seed) must pass its seed on, as in dl.Raft(5, seed=seed)"
+        warnings.warn(text, RuntimeWarning, stacklevel=5)
+    elif len(known) < MAX_FINGERPRINTS:
+        known.add(fingerprint)
+
+
+def _wanted(sometimes: Any) -> dict[str, Callable[[Cluster], object] | None]:
+    allowed = "a list of situations, or a mapping of names to predicates of a cluster"
+    if isinstance(sometimes, Mapping):
+        if not all(callable(it) for it in sometimes.values()):
+            raise ParameterTypeError("sometimes", sometimes, allowed)
+        return dict(sometimes)
+    if isinstance(sometimes, str) or not isinstance(sometimes, Iterable):
+        raise ParameterTypeError("sometimes", sometimes, allowed)
+    return dict.fromkeys(sometimes)

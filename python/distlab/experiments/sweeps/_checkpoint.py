@@ -1,0 +1,276 @@
+"""The checkpoint file of a sweep: rows are appended as they complete, and read back when the sweep resumes."""
+
+from __future__ import annotations
+
+import codecs
+import json
+import math
+import os
+import re
+import stat
+import sys
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import IO, Any, Self
+
+from ... import units
+from ..._core import __version__
+from ..._usercode.digests import bytecode_identity, identity_of, name_of, text_of
+from ...errors import ParameterError, SaveFileError
+from ...errors.vacuous import warn_at_caller
+from ._keys import is_told_by_text, keys_of, text_key
+from ._rows import Row
+
+if sys.platform == "win32":
+    import msvcrt
+else:
+    import fcntl
+
+FORMAT = "distlab sweep 1"
+
+_BEGINNING = f'{{"format": "{FORMAT}"'.encode()
+"""The first bytes of every checkpoint file."""
+
+_BEFORE: dict[str, str] = {}
+"""Maps an experiment's identity after a sweep to the one before, since runs may change it (with a counter, say)."""
+
+
+class Checkpoint:
+    """The completed runs of a sweep, as a file of JSON lines: a header that identifies the experiment, then the runs.
+
+    A run is identified by its seed and by ``key``, a digest of its parameters, so the grid can be extended. A failed
+    run is repeated, since the cause may have been temporary, such as a full disk. So is a run whose line was truncated,
+    as by a power failure. JSON has no NaN or infinity: such a result is null, and is listed in ``nonfinite`` with its
+    path. Complete lines are never rewritten, and several processes may append to one file.
+    """
+
+    def __init__(
+        self, path: str | os.PathLike[str] | None, experiment: Callable[..., Any], points: Sequence[Mapping[str, Any]]
+    ) -> None:
+        self.results: dict[tuple[int, int], Any] = {}
+        self._path = None if path is None else Path(path)
+        self._points = [] if path is None else points
+        self._keys = keys_of(self._points)
+        self._labels = [_finite(units.json_like(point), [], []) for point in self._points]
+        self._file: IO[bytes] | None = None
+        self._is_regular = False  # a pipe or a device is only written
+        self._experiment = experiment
+        identity = "" if path is None else identity_of(experiment)
+        self._head = {
+            "format": FORMAT,
+            "distlab": __version__,
+            "experiment": name_of(experiment),
+            "identity": _BEFORE.get(identity, identity),
+        }
+
+    def __enter__(self) -> Self:
+        if self._path is None:
+            return self
+        # In this order, the result is right even if another sweep creates the file between the two tests.
+        self._is_regular = not self._path.exists() or self._path.is_file()
+        self._file = self._path.open("a+b", 0) if self._is_regular else self._path.open("ab", 0)
+        try:
+            with _locked(self._file):
+                if not self._is_regular or not self._read(self._path):
+                    self._append(_line(self._head))
+                    _sync_folder(self._path)
+        except BaseException:
+            self._file.close()
+            raise
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        if self._file is not None:
+            _BEFORE[identity_of(self._experiment)] = self._head["identity"]
+            self._file.close()
+
+    def write(self, rows: Iterable[Row]) -> None:
+        """Append rows to the file, and return when they are on disk."""
+        if self._file is not None and (lines := b"".join(map(self._line_of, rows))):
+            with _locked(self._file):
+                self._append(lines)
+
+    def _line_of(self, row: Row) -> bytes:
+        line = {"at": self._labels[row.point], "key": self._keys[row.point], "seed": row.seed}
+        if row.error:
+            return _line(line | {"error": row.error})
+        nonfinite: list[Any] = []
+        line["result"] = _finite(row.result, ["result"], nonfinite)
+        return _line(line | {"nonfinite": nonfinite} if nonfinite else line)
+
+    def _append(self, lines: bytes) -> None:
+        assert self._file is not None
+        try:
+            rest = memoryview((_end_last_line(self._file) if self._is_regular else b"") + lines)
+            while rest:
+                rest = rest[self._file.write(rest) :]
+            if self._is_regular:
+                os.fsync(self._file.fileno())
+        except OSError as error:
+            raise OSError(error.errno, error.strerror, str(self._path)) from error
+
+    def _read(self, path: Path) -> bool:
+        """Read the results of this grid. Return False if the file has no complete header yet."""
+        by_key: dict[str | None, list[int]] = {}
+        for index, key in enumerate(self._keys):
+            by_key.setdefault(key, []).append(index)
+        by_key.pop(None, None)
+        by_text = None
+        with path.open("rb") as file:
+            lines = (line for some in file for line in some.splitlines(keepends=True))  # a line may end with CR
+            first = next(lines, b"").removeprefix(codecs.BOM_UTF8)
+            if _is_cut_short(first) and _BEGINNING.startswith(first.rstrip(b"\0")[: len(_BEGINNING)]):
+                return False
+            if difference := self._difference(head := _header(first, path)):
+                raise ParameterError("keep", str(path), f"a new file, or a file of the same experiment: {difference}")
+            for number, line in enumerate(lines, 2):
+                # After a power failure, a block that was not written reads as zeros.
+                if line.isspace() or b"\0" in line or _is_cut_short(line):
+                    continue
+                try:
+                    row = json.loads(line.decode())
+                    if "key" not in row and by_text is None:
+                        by_text = self._by_text()
+                    indices = by_key.get(row["key"]) if "key" in row else (by_text or {}).get(text_key(row["at"]))
+                    for index in indices if indices and not row.get("error") else ():
+                        self.results[index, _seed(row)] = _result(row)
+                except (LookupError, TypeError, ValueError, RecursionError) as error:
+                    problem = f"{type(error).__name__}: {error}"
+                    raise SaveFileError(f"{path}: damaged in line {number} ({problem}): delete that line") from error
+        if self.results and head.get("distlab") != __version__:
+            warn_at_caller(
+                f"{path} was started by distlab {head.get('distlab')}, and this is {__version__}. Its rows are used, "
+                "but the same seed may give another run now. Use a new file to repeat all runs",
+                RuntimeWarning,
+            )
+        return True
+
+    def _by_text(self) -> dict[str, list[int]]:
+        """Map the text key of each point to its indices, for files of earlier versions. Omit ambiguous points."""
+        found: dict[str, list[int]] = {}
+        for index, point in enumerate(self._points):
+            found.setdefault(text_key(point), []).append(index)
+        return {
+            text: indices
+            for text, indices in found.items()
+            if len({self._keys[it] for it in indices}) == 1 and is_told_by_text(self._points[indices[0]])
+        }
+
+    def _difference(self, head: Mapping[str, Any]) -> str:
+        """Describe how the experiment in a file's header differs from this one; empty if they are the same."""
+        if not re.fullmatch(r"\d+\.\d+\.\d+\S*", str(head.get("distlab"))):
+            return f"it names {head.get('distlab')!r} as its version of distlab"
+        if head.get("experiment") != self._head["experiment"]:
+            return f"its experiment is {head.get('experiment')!r}, but this sweep has {self._head['experiment']!r}"
+        if "identity" not in head:
+            return "" if head.get("code") == text_of(self._experiment) else "its code has changed"
+        is_same = head["identity"] in (self._head["identity"], bytecode_identity(self._experiment))
+        return "" if is_same else "its code or a captured value has changed"
+
+
+def _line(value: Any) -> bytes:
+    return json.dumps(value, ensure_ascii=False, allow_nan=False).encode("utf-8", "backslashreplace") + b"\n"
+
+
+def _finite(value: Any, path: list[str | int], nonfinite: list[Any]) -> Any:
+    """Replace NaN and infinities by None, and add the path and the text of each to ``nonfinite``."""
+    if isinstance(value, float) and not math.isfinite(value):
+        nonfinite.append([path, str(value)])
+        return None
+    if isinstance(value, dict):
+        return {name: _finite(it, [*path, name], nonfinite) for name, it in value.items()}
+    if isinstance(value, list):
+        return [_finite(it, [*path, index], nonfinite) for index, it in enumerate(value)]
+    return value
+
+
+def _result(row: dict[str, Any]) -> Any:
+    """Return the result of a row, with its NaN and infinities put back."""
+    for (*outer, last), text in row.get("nonfinite", ()):
+        place = row
+        for step in outer:
+            place = place[step]
+        place[last] = float(str(text))
+    return row["result"]
+
+
+def _seed(row: Mapping[str, Any]) -> int:
+    if isinstance(seed := row["seed"], float) and not seed.is_integer():
+        raise TypeError(f"the seed {seed!r} is not an integer")
+    return int(seed)
+
+
+def _header(line: bytes, path: Path) -> dict[str, Any]:
+    """Parse the header line, which identifies the experiment."""
+    try:
+        head = json.loads(line.decode())
+    except (ValueError, RecursionError) as error:
+        problem = "damaged in line 1" if line.startswith(_BEGINNING) else "not the rows of a sweep, in UTF-8"
+        raise SaveFileError(f"{path}: {problem}: {error}") from error
+    if not isinstance(head, dict) or head.get("format") != FORMAT:
+        raise SaveFileError(f"{path}: not the rows of a sweep")
+    return head
+
+
+def _is_cut_short(line: bytes) -> bool:
+    """Return whether a line is a truncated last line. A line that lacks only its newline counts as complete."""
+    if line.endswith((b"\n", b"\r")):
+        return False
+    try:
+        json.loads(line.decode("utf-8-sig"))
+    except (ValueError, RecursionError):
+        return True
+    return False
+
+
+def _end_last_line(file: IO[bytes]) -> bytes:
+    """Remove a truncated last line, even on a full disk. Return a newline if a complete last line lacks one."""
+    end, size, tail = file.seek(0, os.SEEK_END), 1, b""
+    while b"\n" not in tail and len(tail) < end:
+        file.seek(max(0, end - size))
+        tail, size = file.read(), 64 * size
+    last = tail.replace(b"\r", b"\n").rpartition(b"\n")[2]
+    if last and _is_cut_short(last):
+        file.truncate(end - len(last))
+        return b""
+    return b"\n" if last else b""
+
+
+@contextmanager
+def _locked(file: IO[bytes]) -> Iterator[None]:
+    """Keep other sweeps from changing the file, where the file system has locks."""
+    with suppress(OSError):
+        _set_lock(file, held=True)
+    try:
+        yield
+    finally:
+        with suppress(OSError):
+            _set_lock(file, held=False)
+
+
+def _set_lock(file: IO[bytes], *, held: bool) -> None:
+    """Wait for the exclusive lock of a file that is open for appending, or release it."""
+    if sys.platform != "win32":
+        fcntl.flock(file, fcntl.LOCK_EX if held else fcntl.LOCK_UN)
+    elif stat.S_ISREG(os.fstat(file.fileno()).st_mode):
+        file.seek(1 << 40)  # a lock also blocks readers there, so it covers a byte far beyond the rows
+        while True:
+            try:
+                msvcrt.locking(file.fileno(), msvcrt.LK_NBLCK if held else msvcrt.LK_UNLCK, 1)
+                return
+            except PermissionError:
+                if not held:
+                    raise
+                time.sleep(0.01)  # the blocking mode gives up after ten seconds
+
+
+def _sync_folder(path: Path) -> None:
+    """Sync the folder of ``path``, so that a new file survives a crash, on systems that can open a folder."""
+    with suppress(OSError):
+        folder = os.open(path.resolve().parent, os.O_RDONLY)
+        try:
+            os.fsync(folder)
+        finally:
+            os.close(folder)

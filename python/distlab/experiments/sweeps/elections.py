@@ -1,0 +1,160 @@
+"""Measure Raft's failover time, the time without a leader, in many runs on all cores."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, NamedTuple, Self
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ... import units
+from ..._aliases import aliases
+from ..._core import nanoseconds
+from ..._expect import FLAG, INTEGER, expect
+from ..._room import fits
+from ...cluster.network import Disk, Exponential, Network
+from ...systems.raft import Raft
+from ...units import Duration
+
+__all__ = ["election_times"]
+
+
+@aliases(servers="nodes")
+def election_times(
+    timeout: Duration | tuple[Duration, Duration] = ("150ms", "300ms"),
+    count: int = 1_000,
+    *,
+    nodes: int = 5,
+    latency: object = "1ms",
+    sync: object = Exponential("3ms"),
+    heartbeat: Duration | None = None,
+    unequal_logs: bool = True,
+    deadline: Duration = "1000s",
+    seed: int = 0,
+) -> NDArray[np.float64]:
+    """Measure how long a Raft cluster has no leader after its leader has crashed, as in figure 16 of the Raft paper.
+
+    Every trial begins with a heartbeat that the leader sends to all followers at once, so that their timers
+    start together and split votes are likely. The leader crashes at a random time within the next heartbeat
+    interval, and the trial ends when another server becomes leader. (Ongaro and Ousterhout 2014, extended
+    version, section 9.3.)
+
+    Parameters
+    ----------
+    timeout : duration or (duration, duration)
+        The range of election timeouts.
+    count : int
+        The number of trials.
+    nodes : int
+        The number of servers, including the leader that crashes.
+    latency : Distribution, duration, or pair of durations
+        How long a message takes, one way.
+    sync : Distribution, duration, or pair of durations
+        How long it takes to write a vote to disk. The paper gives no distributions, only a broadcast time of about
+        15 ms; the defaults of ``latency`` and ``sync`` were chosen to reproduce its figure.
+    heartbeat : duration, optional
+        The leader's heartbeat interval; by default half of the shortest timeout.
+    unequal_logs : bool
+        Whether the logs differ in length, so that some servers cannot win.
+    deadline : duration
+        The simulated time after which a trial is abandoned.
+    seed : int
+        The seed of the random numbers. Trial ``i`` has the seed ``seed * count + i``.
+
+    Returns
+    -------
+    numpy array of float64
+        The seconds without a leader in each trial; nan if the deadline came first.
+
+    Examples
+    --------
+    >>> import distlab as dl, numpy as np
+    >>> times = dl.election_times(("150ms", "300ms"), 200, seed=1)
+    >>> bool(0.1 < np.median(times) < 0.3)
+    True
+    """
+    expect(INTEGER, count=count, nodes=nodes, seed=seed)
+    expect(FLAG, unequal_logs=unequal_logs)
+    fits(200 * units.count(count, "count"), "count", count)
+    scenario = _Scenario.of(timeout, nodes, latency, sync, heartbeat, unequal_logs, units.seed(seed))
+    first = seed * count
+    took = scenario.trials([it % 2**64 for it in range(first, first + count)], deadline)
+    crashed_after = np.random.Generator(np.random.PCG64(seed)).random(count) * scenario.beat_ns
+    return scenario.without_a_leader(took, crashed_after)
+
+
+@aliases(servers="nodes")
+def _of_seeds(
+    seeds: Sequence[int],
+    timeout: Duration | tuple[Duration, Duration] = ("150ms", "300ms"),
+    *,
+    nodes: int = 5,
+    latency: object = "1ms",
+    sync: object = Exponential("3ms"),
+    heartbeat: Duration | None = None,
+    unequal_logs: bool = True,
+    deadline: Duration = "1000s",
+) -> NDArray[np.float64]:
+    """Run one trial per seed, for a sweep. Each seed also determines the time of the leader's crash."""
+    scenario = _Scenario.of(timeout, nodes, latency, sync, heartbeat, unequal_logs)
+    return scenario.without_a_leader(scenario.trials(seeds, deadline), _uniform(seeds) * scenario.beat_ns)
+
+
+election_times.of_seeds = _of_seeds  # type: ignore[attr-defined]
+
+
+def _uniform(seeds: Sequence[int]) -> NDArray[np.float64]:
+    """Return a uniform number in [0, 1) for each seed, by one step of SplitMix64."""
+    mixed: NDArray[np.uint64] = np.array(seeds, np.uint64) + np.uint64(0x9E3779B97F4A7C15)
+    mixed = (mixed ^ (mixed >> np.uint64(30))) * np.uint64(0xBF58476D1CE4E5B9)
+    mixed = (mixed ^ (mixed >> np.uint64(27))) * np.uint64(0x94D049BB133111EB)
+    return np.asarray(((mixed ^ (mixed >> np.uint64(31))) >> np.uint64(11)) * 2.0**-53, np.float64)
+
+
+class _Scenario(NamedTuple):
+    """A cluster whose leader has just crashed, and the heartbeats that the leader sent before."""
+
+    raft: Raft
+    messages: list[Any]
+    beat_ns: int
+
+    @classmethod
+    def of(
+        cls,
+        timeout: Duration | tuple[Duration, Duration],
+        nodes: int,
+        latency: object,
+        sync: object,
+        heartbeat: Duration | None,
+        unequal_logs: bool,
+        seed: int = 0,
+    ) -> Self:
+        units.count(nodes, "nodes", least=2)
+        units.flag(unequal_logs, "unequal_logs")
+        shortest = units.span(timeout, "timeout")["min"]
+        beat = shortest // 2 if heartbeat is None else units.positive(heartbeat, "heartbeat")
+        network, disk = Network(latency=latency), Disk(sync=sync)
+        options: dict[str, Any] = {"election_timeout": timeout, "heartbeat": units.seconds(beat), "trace": "off"}
+        raft = Raft(nodes, seed=seed, network=network, disk=disk, **options)
+        leader, *followers = raft.nodes
+        messages = []
+        for i, follower in enumerate(followers):
+            length = nodes - i if unequal_logs else nodes
+            raft.set_state(follower, term=1, voted_for=leader, leader=leader, log=[1] * length)
+            fields: dict[str, Any] = {"term": 1, "prev_log_index": length, "prev_log_term": 1}
+            fields |= {"entries": [], "leader_commit": 0, "round": 0}
+            messages.append((leader, follower, {"raft": {"append_entries": fields}}))
+        raft.crash(leader)
+        return cls(raft, messages, beat)
+
+    def trials(self, seeds: Sequence[int], deadline: Duration) -> NDArray[np.int64]:
+        """Return for each seed the nanoseconds until a new leader is elected, or -1 if the deadline came first."""
+        limit = nanoseconds(deadline, "deadline")
+        found: NDArray[np.int64] = self.raft._world.trials(seeds, "leader", limit, messages=self.messages)["took_ns"]
+        return found
+
+    @staticmethod
+    def without_a_leader(took: NDArray[np.int64], crashed_after: NDArray[np.float64]) -> NDArray[np.float64]:
+        """Return the seconds from the crash to the election, or nan if the deadline came first."""
+        return np.where(took < 0, np.nan, (took - crashed_after) / units.SECOND)

@@ -1,0 +1,345 @@
+"""Run an experiment at every point of a parameter grid, with many seeds. The result has one row for each run."""
+
+from __future__ import annotations
+
+import copy
+import inspect
+import itertools
+import math
+import os
+import time
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
+from functools import partial
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ... import _deferred, units
+from ..._expect import FLAG, INTEGER, LIST, MAPPING, NONE, PATH, expect
+from ..._parallel._executors import checked
+from ..._parallel._progress import progress_bar
+from ..._room import collected, fits
+from ...checkers.records import table
+from ...errors import ParameterError, ParameterTypeError
+from ...frames import Columns, alike
+from ._checkpoint import Checkpoint
+from ._rows import Row, error_text, execute
+
+__all__ = ["Sweep", "sweep"]
+
+Experiment = Callable[..., Any]
+
+FIRST_BATCH = 256
+"""Size of the first batch of a built-in experiment. Batches double until they take ``BATCH_SECONDS``."""
+
+RUN_BYTES = 500
+"""A lower estimate of the memory in bytes per grid point, and per row of a Python experiment."""
+
+BATCH_SECONDS = 0.3
+"""Target duration of a batch, which makes the progress updates between batches negligible."""
+
+
+class Sweep(Columns):
+    """The result of :func:`sweep`: a dict of columns, which pandas and polars accept as a data frame.
+
+    Every column has one value per run. The columns are the parameters, ``seed``, the results, and ``error``, which
+    holds the exception of a failed run and is empty otherwise. Missing numbers are nan, and a boolean column with
+    missing values has 1 and 0 for True and False. A name that another column has gets an underscore: ``seed_``.
+
+    Attributes
+    ----------
+    grid : dict of str to list
+        The values of each parameter.
+    results : list of str
+        The names of the result columns: the keys of the dicts that the experiment returned, or ``value``.
+
+    Examples
+    --------
+    >>> import distlab as dl, pandas as pd
+    >>> found = dl.sweep(dl.election_times, {"nodes": [3, 5]}, seeds=100)
+    >>> list(found), found["value"].dtype.name, pd.DataFrame(found).groupby("nodes").size().to_dict()
+    (['nodes', 'seed', 'value', 'error'], 'float64', {3: 100, 5: 100})
+    """
+
+    _tables = ()
+
+    def __init__(
+        self, grid: Mapping[str, Sequence[Any]], points: Sequence[Mapping[str, Any]], rows: Sequence[Row]
+    ) -> None:
+        self.grid = {name: list(values) for name, values in grid.items()}
+        found = [row.result if isinstance(row.result, Mapping) else {"value": row.result} for row in rows]
+        names = dict.fromkeys(name for row, it in zip(rows, found, strict=True) if not row.error for name in it)
+        super().__init__()
+        for name in self.grid:
+            self[self._free_name(name, self.grid)] = _column([points[row.point][name] for row in rows])
+        self["seed"] = np.array([row.seed for row in rows], np.uint64)
+        self.results = []
+        for name in list(names) or ["value"]:
+            own = self._free_name(name, names)
+            self[own] = _column(_with_gaps([it.get(name) for it in found]))
+            self.results.append(own)
+        self["error"] = np.array([row.error for row in rows], dtype=np.str_)
+
+    def _free_name(self, name: str, others: Container[str]) -> str:
+        """Return an unused column name: ``name``, or if it is taken, a variant with underscores not in ``others``."""
+        own = name
+        while own in self or own == "error" or (own != name and own in others):
+            own += "_"
+        return own
+
+    def copy(self) -> Sweep:
+        """Return a shallow copy."""
+        return copy.copy(self)
+
+    @classmethod
+    def _of_batches(
+        cls, grid: Mapping[str, Sequence[Any]], seeds: Sequence[int], points: Sequence[Mapping[str, Any]], batches: Any
+    ) -> Sweep:
+        """Build a sweep from the result arrays of a built-in experiment, without creating an object per run."""
+        found = cls(grid, (), ())
+        found.update({name: _column([point[name] for point in points]).repeat(len(seeds)) for name in found.grid})
+        values, errors = zip(*batches, strict=True)
+        found["seed"] = np.tile(np.array(seeds, np.uint64), len(points))
+        found["value"] = np.concatenate(values)
+        found["error"] = np.concatenate(errors)
+        return found
+
+    @property
+    def columns(self) -> Columns:
+        """The sweep itself, which is a dict of columns."""
+        return self
+
+    @property
+    def runs(self) -> int:
+        """The number of runs."""
+        return len(self["seed"])
+
+    @property
+    def errors(self) -> list[str]:
+        """The error messages of runs that failed."""
+        return [str(it) for it in self["error"] if it]
+
+    def frame(self, library: str = "pandas") -> Any:
+        """Return the columns as a data frame of ``"pandas"`` or ``"polars"``."""
+        import importlib
+
+        return importlib.import_module(units.choice(library, "library", ("pandas", "polars"))).DataFrame(self)
+
+    def plot(
+        self, x: str | None = None, y: str | None = None, by: str | None = None, ax: Any = None, **options: Any
+    ) -> Any:
+        """Plot means over seeds: a line for each value of ``by``, or a heat map if ``x`` and ``y`` are both parameters.
+
+        If only one parameter varies, it is the default of ``x``. See :func:`distlab.plot.sweep`.
+        """
+        return _deferred.plot.sweep(self, x, y, by, ax, **options)
+
+    def __repr__(self) -> str:
+        varied = ", ".join(f"{len(values)} {name}" for name, values in self.grid.items())
+        failed = f", {len(self.errors)} failed" if self.errors else ""
+        return f"<Sweep of {self.runs:,} runs ({varied or 'one point'}): {', '.join(self.results)}{failed}>"
+
+    def _repr_html_(self) -> str:
+        shown = range(min(self.runs, 20))
+        return table(list(self), [[str(it[row]) for it in self.values()] for row in shown], repr(self))
+
+
+def sweep(
+    experiment: Experiment,
+    grid: Mapping[str, Iterable[Any]] | None = None,
+    seeds: Iterable[int] | int = 1,
+    *,
+    executor: Any = None,
+    keep: str | os.PathLike[str] | None = None,
+    progress: bool = False,
+) -> Sweep:
+    """Run an experiment for every combination of parameters and every seed. Each run is a row of the result.
+
+    Parameters
+    ----------
+    experiment : callable
+        Called with the parameters and ``seed`` as keyword arguments; returns a number, text, or a dict of these. If it
+        raises an exception, the row has an ``error``. Built-in experiments (:func:`distlab.election_times`) run in
+        native threads on all cores.
+    grid : mapping of str to sequence
+        The values of each parameter; every combination is run.
+    seeds : iterable of int, or int
+        The seeds of the runs for each combination; a number ``n`` means the seeds from 0 to ``n - 1``.
+    executor : concurrent.futures.Executor, optional
+        Runs the experiment: any object with ``submit``, such as ``loky.get_reusable_executor()``, a
+        ``dask.distributed.Client`` or an ``mpi4py.futures.MPIPoolExecutor``. By default a pool of processes on all
+        cores, or threads if the function cannot be sent to another process (such as one defined in a notebook, if
+        cloudpickle is not installed). A run that ends its worker process is a row with an ``error``.
+    keep : path, optional
+        A checkpoint file, to which every row is written as soon as it is ready. If the sweep is interrupted, call it
+        again with the same file to resume: only new and failed runs are executed.
+    progress : bool
+        Whether to show a progress bar (needs ``tqdm``).
+
+    Returns
+    -------
+    Sweep
+        A dict of columns. Rows are in the order of the grid, then of the seeds.
+
+    Raises
+    ------
+    ParameterError
+        If ``keep`` is the file of another experiment, or the experiment's code or captured values have changed; or if
+        the executor's workers cannot load the experiment.
+    ParameterTypeError
+        If the experiment does not take the parameters.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> found = dl.sweep(dl.election_times, {"timeout": [("50ms", "100ms"), ("150ms", "300ms")]}, seeds=200)
+    >>> found
+    <Sweep of 400 runs (2 timeout): value>
+    >>> fast, slow = found["value"].reshape(2, 200).mean(axis=1)
+    >>> bool(fast < slow)
+    True
+    """
+    expect(MAPPING, NONE, grid=grid)
+    expect(LIST, INTEGER, seeds=seeds)
+    expect(PATH, NONE, keep=keep)
+    expect(FLAG, progress=progress)
+    if not callable(experiment):
+        raise ParameterTypeError("experiment", experiment, "a callable")
+    varied, chosen = _grid(grid or {}), _seeds(seeds)
+    combinations = math.prod(len(values) for values in varied.values())
+    batch = getattr(experiment, "of_seeds", None)
+    if batch is not None and executor is not None:
+        raise ParameterError("executor", executor, "None for a built-in experiment, which runs on all cores by itself")
+    native, executor = batch if keep is None else None, checked(executor)
+    total = combinations * len(chosen)
+    fits(RUN_BYTES * combinations + (RUN_BYTES if native is None else 64) * total, "grid points * seeds", total)
+    points = [dict(zip(varied, it, strict=True)) for it in itertools.product(*varied.values())]
+    _check_signature(experiment, points[0])
+    if native is not None:
+        with progress_bar(progress, len(points) * len(chosen), "run") as tick:
+            first = FIRST_BATCH if progress else len(chosen)
+            found = [_batches(native, point, chosen, first, tick) for point in points]
+        return Sweep._of_batches(varied, chosen, points, found)
+    runs = [(point, seed) for point in range(len(points)) for seed in chosen]
+    with Checkpoint(keep, experiment, points) as done:
+        rows = {run: Row(*run, done.results[run], "") for run in runs if run in done.results}
+        left = [run for run in runs if run not in rows]
+        with progress_bar(progress, len(runs), "run", len(rows)) as tick:
+
+            def deliver(some: list[Row]) -> None:
+                fresh = [row for row in some if (row.point, row.seed) not in rows]
+                done.write(fresh)
+                rows.update(((row.point, row.seed), row) for row in fresh)
+                tick(len(fresh))
+
+            if batch is None:
+                execute(experiment, points, left, executor, deliver)
+            else:
+                for some in _built_in_rows(batch, points, left):
+                    deliver(some)
+    return Sweep(varied, points, [rows[run] for run in runs])
+
+
+def _batches(
+    batch: Callable[..., Any], point: dict[str, Any], seeds: list[int], size: int, tick: Callable[..., object]
+) -> tuple[NDArray[Any], NDArray[np.str_]]:
+    """Return a built-in experiment's results and errors at one grid point, in batches that grow from ``size``."""
+    values, errors, done = [], [], 0
+    while done < len(seeds):
+        some, began, error = seeds[done : done + size], time.perf_counter(), ""
+        try:
+            values.append(np.asarray(batch(some, **point)))
+        except (ValueError, TypeError) as problem:
+            error = error_text(problem)
+            values.append(np.full(len(some), np.nan))
+        errors.append(np.array([error]).repeat(len(some)))
+        tick(len(some))
+        done += len(some)
+        size = 2 * size if time.perf_counter() - began < BATCH_SECONDS else size
+    return np.concatenate(values), np.concatenate(errors)
+
+
+def _built_in_rows(
+    batch: Callable[..., Any], points: Sequence[dict[str, Any]], runs: list[tuple[int, int]]
+) -> Iterator[list[Row]]:
+    """Yield the rows of a built-in experiment, batch by batch."""
+    size = FIRST_BATCH
+    for point, group in itertools.groupby(runs, key=lambda it: it[0]):
+        seeds = [seed for _, seed in group]
+        while seeds:
+            some, seeds, began = seeds[:size], seeds[size:], time.perf_counter()
+            try:
+                values = batch(some, **points[point]).tolist()
+            except (ValueError, TypeError) as error:
+                yield [Row(point, seed, None, error_text(error)) for seed in some]
+                continue
+            size = 2 * size if time.perf_counter() - began < BATCH_SECONDS else size
+            yield [Row(point, seed, value, "") for seed, value in zip(some, values, strict=True)]
+
+
+def _check_signature(experiment: Experiment, point: Mapping[str, Any]) -> None:
+    """Check that the experiment accepts the parameters, so that a mismatch is one error and not one per run."""
+    batch = getattr(experiment, "of_seeds", None)
+    function: Any = experiment if batch is None else batch
+    arguments: tuple[Any, ...] = ()
+    options = {**point, "seed" if batch is None else "seeds": 0}
+    if isinstance(function, partial):  # its own signature drops a parameter that it sets by an old name
+        function, arguments, options = function.func, function.args, function.keywords | options
+    try:
+        inspect.signature(function).bind(*arguments, **options)
+    except ValueError:  # a native function without a signature
+        return
+    except TypeError as error:
+        allowed = f"a callable that takes {', '.join([*point, 'seed'])} by name ({error})"
+        raise ParameterTypeError("experiment", experiment, allowed) from None
+
+
+def _grid(grid: Mapping[str, Iterable[Any]]) -> dict[str, list[Any]]:
+    allowed = "a mapping of parameters to the values that they take"
+    if not isinstance(grid, Mapping):
+        raise ParameterTypeError("grid", grid, allowed)
+    found = {}
+    for name, values in grid.items():
+        if not isinstance(name, str) or isinstance(values, str) or not isinstance(values, Iterable):
+            raise ParameterTypeError(f"grid[{name!r}]", values, "a list of values")
+        found[name] = [it.item() if isinstance(it, np.generic) else it for it in collected(values, f"grid[{name!r}]")]
+        if not found[name]:
+            raise ParameterError(f"grid[{name!r}]", values, "at least one value")
+    if "seed" in found:
+        raise ParameterError("grid", "seed", "parameters other than seed: pass seeds as seeds=")
+    return found
+
+
+def _seeds(seeds: Iterable[int] | int) -> list[int]:
+    allowed = "distinct integers from 0 to 2**64 - 1, or the number of seeds"
+    if isinstance(seeds, int | np.integer) and not isinstance(seeds, bool):
+        return collected(range(units.count(int(seeds), "seeds")), "seeds")
+    if isinstance(seeds, str) or not isinstance(seeds, Iterable):
+        raise ParameterTypeError("seeds", seeds, allowed)
+    found = [
+        int(it) if isinstance(it, int | np.integer) and not isinstance(it, bool) else -1
+        for it in collected(seeds, "seeds")
+    ]
+    if not found or len(set(found)) != len(found) or not all(0 <= it < 2**64 for it in found):
+        raise ParameterError("seeds", seeds, allowed)
+    return found
+
+
+def _with_gaps(results: list[Any]) -> list[Any]:
+    """Convert booleans to 1.0 and 0.0 if some results are missing, since only floats have a nan."""
+    known = [it is not None and it == it for it in results]
+    if all(known) or {type(it) for it, is_known in zip(results, known, strict=True) if is_known} != {bool}:
+        return results
+    return [float(it) if is_known else None for it, is_known in zip(results, known, strict=True)]
+
+
+def _column(values: list[Any]) -> Any:
+    """Convert values to a numpy column of numbers (with nan for missing ones), of booleans, or else of text."""
+    cells = alike([list(it) if isinstance(it, tuple) else it for it in values])
+    kinds = {type(it) for it in cells}
+    if kinds <= {int, float, type(None)} and kinds & {int, float}:
+        return np.array([np.nan if it is None else it for it in cells])
+    if kinds == {bool}:
+        return np.array(cells)
+    return np.array(["" if it is None else str(it) for it in cells], dtype=np.str_)

@@ -1,0 +1,1 @@
+"""Patches of event loops, tasks, threads, locks and queues."""

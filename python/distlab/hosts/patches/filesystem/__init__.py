@@ -1,0 +1,1 @@
+"""Patches of files, their names, locks and memory maps."""

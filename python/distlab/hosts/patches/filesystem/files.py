@@ -1,0 +1,358 @@
+"""Wraps ``io.FileIO``, and so ``open``, and the functions of ``os`` that open, write, cut, touch and sync files.
+
+They tell the host's disk of each change to its folder before it is made, and changed files get the host's time. Other
+paths are real and shared. ``os.fsync`` becomes a sync of the engine for any file; no real one is made.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import stat
+import sys
+import warnings
+import weakref
+from collections.abc import Callable
+from functools import partial, wraps
+from io import FileIO
+from operator import index
+from typing import Any, TypeVar
+
+from ....errors import NoEffectWarning
+from ...files.disk import delete_file, in_any_folder, is_any_hosts_file
+from ...files.file_handles import inode_of, revoked, stat_or_none
+from ...files.paths import is_rooted
+from ...files.windows_files import keep_write_time
+from ...interpreter import WINDOWS
+from ...python.script_process import ScriptProcess
+from ...scheduler.current import callers, outside_hosts, running
+from ...scheduler.incarnation import Incarnation
+from ..tools.builtin_classes import set_class_attribute
+from .file_names import resolve, wrap
+
+if sys.platform != "win32":
+    import fcntl
+
+__all__ = ["descriptor_of", "install"]
+
+_R = TypeVar("_R")
+
+_WRITING = os.O_WRONLY | os.O_RDWR
+_TEMPORARY_WRITERS = ("tempfile", "importlib._bootstrap_external")
+_SYNCHRONOUS = getattr(os, "O_SYNC", 0) | getattr(os, "O_DSYNC", 0)
+
+
+def _length(data: Any) -> int:
+    with memoryview(data) as view:
+        return view.nbytes
+
+
+def _describe_copy(source: int, target: int, flags: int, /) -> tuple[int, int | None, int]:
+    return target, None, os.fstat(source).st_size
+
+
+# For each function that writes: its descriptor, its offset or None for the file position, and its greatest length.
+_WRITES: dict[str, Callable[..., tuple[int, int | None, int]]] = {
+    "write": lambda fd, data, /: (fd, None, _length(data)),
+    "pwrite": lambda fd, data, offset, /: (fd, offset, _length(data)),
+    "writev": lambda fd, buffers, /: (fd, None, sum(map(_length, buffers))),
+    "pwritev": lambda fd, buffers, offset, flags=0, /: (fd, offset, sum(map(_length, buffers))),
+    "posix_fallocate": lambda fd, offset, length, /: (fd, offset, 0),
+    "sendfile": lambda out_fd, in_fd, offset, count: (out_fd, None, count),
+    "copy_file_range": lambda src, dst, count, offset_src=None, offset_dst=None: (dst, offset_dst, count),
+    "splice": lambda src, dst, count, offset_src=None, offset_dst=None, flags=0: (dst, offset_dst, count),
+}
+
+
+def install() -> None:
+    """Install the patch."""
+    wrappers: dict[str, Callable[..., Any]] = {
+        "open": _open,
+        "close": _close,
+        "truncate": _truncate,
+        "ftruncate": _truncate,
+        "utime": _set_times,
+        "fsync": _fsync,
+        "fdatasync": _fsync,
+        "sync": lambda real, incarnation: (
+            None if incarnation.ended else incarnation.host.disk.sync(incarnation, list(incarnation.host.disk.files))
+        ),
+        **{name: partial(_write_descriptor, describe) for name, describe in _WRITES.items()},
+    }
+    for name, wrapper in wrappers.items():
+        if hasattr(os, name):
+            wrap(getattr(os, name), wrapper)
+    if sys.platform == "darwin":
+        wrap(sys.modules["posix"]._fcopyfile, partial(_write_descriptor, _describe_copy))  # behind shutil.copyfile
+        wrap(fcntl.fcntl, _control)
+    real, state = FileIO.__init__, running  # local references outlive the module's globals at exit
+
+    @wraps(real)
+    def initialize(self: FileIO, /, *arguments: Any, **options: Any) -> None:
+        incarnation = state.incarnation
+        if incarnation is not None and (switches := incarnation.variations.thread_switches) is not None:
+            switches.at_lock_or_file()
+        if incarnation is None or not (incarnation.ended or incarnation.host.disk.exists):
+            real(self, *arguments, **options)
+            if incarnation is not None and self.writable():
+                _warn_of_real_file(incarnation, self.name, self.fileno())
+            return
+        if len(arguments) < 4 and options.get("opener") is None:
+            options["opener"] = _opener
+        elif len(arguments) == 4 and arguments[3] is None:
+            arguments = (*arguments[:3], _opener)
+        real(self, *arguments, **options)
+        _watch(incarnation, self)
+
+    set_class_attribute(FileIO, "__init__", initialize)
+
+
+def descriptor_of(file: Any) -> int:
+    """Return a descriptor, given as an integer or as an object with ``fileno()``."""
+    if not isinstance(file, int) and not hasattr(file, "fileno"):
+        raise TypeError("argument must be an int, or have a fileno() method.")
+    descriptor = index(file if isinstance(file, int) else file.fileno())
+    if descriptor < 0:
+        raise ValueError(f"file descriptor cannot be a negative integer ({descriptor})")
+    return descriptor
+
+
+# -- opening and closing ----------------------------------------------------------------------------------
+
+
+def _opener(path: Any, flags: int) -> int:
+    return os.open(path, flags, 0o666)
+
+
+def _open(
+    real: Callable[..., int],
+    incarnation: Incarnation,
+    /,
+    path: Any,
+    flags: int,
+    mode: int = 0o777,
+    *,
+    dir_fd: int | None = None,
+) -> int:
+    disk, flags = incarnation.host.disk, index(flags)
+    with outside_hosts():
+        name = resolve(path, dir_fd, follow=True) if incarnation.ended or disk.exists else ""
+    if incarnation.ended and flags & (_WRITING | os.O_CREAT | os.O_TRUNC) and in_any_folder(name):
+        path, flags, dir_fd = os.devnull, os.O_RDWR, None
+    if incarnation.ended or not disk.contains(name):
+        descriptor = real(path, flags, mode, dir_fd=dir_fd)
+        revoked.discard(descriptor)
+        if flags & _WRITING and dir_fd is None:
+            _warn_of_real_file(incarnation, path, descriptor)
+        return descriptor
+    opened: list[int] = []
+
+    def call() -> None:  # the contents must be saved before they are cut
+        opened.append(real(path, flags & ~os.O_TRUNC if flags & _WRITING else flags, mode, dir_fd=dir_fd))
+
+    with outside_hosts():
+        if is_new := bool(flags & os.O_CREAT) and stat_or_none(name) is None:
+            disk.change_name(incarnation, call, partial(delete_file, name))
+        elif (before := _loses_last_byte(incarnation, name, flags)) is not None:
+            _change(incarnation, before, before.st_size - 1, None, call)
+        else:
+            call()
+        descriptor, status = opened[0], os.fstat(opened[0])
+        disk.handles.add(descriptor, inode_of(status))
+        if flags & _WRITING and stat.S_ISREG(status.st_mode) and status.st_nlink:
+            disk.track(name, status, is_new)
+            if WINDOWS:
+                keep_write_time(descriptor)
+            if is_new:
+                os.utime(name if WINDOWS else descriptor, ns=(incarnation.now_ns + incarnation.wall_offset_ns,) * 2)
+            elif flags & os.O_TRUNC:
+                _change(incarnation, status, 0, None, partial(os.ftruncate, descriptor, 0))
+        elif is_new or not status.st_nlink:
+            disk.files.pop(inode_of(status), None)  # of a deleted file whose inode is used again
+    return descriptor
+
+
+def _loses_last_byte(incarnation: Incarnation, name: str, flags: int) -> os.stat_result | None:
+    """Return the status of a file if opening it cuts off a final Ctrl+Z, as the text mode of Windows does."""
+    if sys.platform == "win32" and flags & os.O_RDWR and not flags & os.O_BINARY:
+        disk, status = incarnation.host.disk, stat_or_none(name)
+        if status is not None and stat.S_ISREG(status.st_mode) and status.st_size:
+            disk.track(name, status, is_new=False)
+            return status if disk.read(inode_of(status), status.st_size - 1, 1) == b"\x1a" else None
+    return None
+
+
+def _warn_of_real_file(incarnation: Incarnation, path: Any, descriptor: int) -> None:
+    """Warn once for a cluster if a program opens a file outside its disk for writing, probably without intent."""
+    host, is_script = incarnation.host, isinstance(incarnation.process, ScriptProcess)
+    if host.site.has_warned_of_files or incarnation.ended or isinstance(path, int):
+        return
+    if (is_rooted(os.fsdecode(path)) and not is_script) or not stat.S_ISREG(os.fstat(descriptor).st_mode):
+        return
+    if any(frame.f_globals.get("__name__") in _TEMPORARY_WRITERS for frame in callers()):
+        return
+    host.site.has_warned_of_files = True
+    message = (
+        f"host {host.name!r} writes the real file {os.fsdecode(path)!r}, which all hosts and runs share, and on which "
+        "crashes have no effect. files= of dl.Hosts puts relative paths on each host's disk, and volumes= absolute ones"
+    )
+    try:
+        with outside_hosts(), incarnation.process.suspended():
+            warnings.warn(message, NoEffectWarning, stacklevel=1)
+    except NoEffectWarning as error:  # a filter has made it an error, which the program must not catch
+        incarnation.fail(error)
+
+
+def _close(real: Callable[[int], None], incarnation: Incarnation, /, fd: int) -> None:
+    if not (incarnation.ended and fd in revoked):
+        incarnation.host.disk.handles.discard(fd)
+        real(fd)
+
+
+def _watch(incarnation: Incarnation, file: FileIO) -> None:
+    """Make a file object report its changes. Buffered files look up its methods by name, so they find these."""
+    disk, descriptor = incarnation.host.disk, file.fileno()
+    if file.closefd:
+        disk.handles.set_owner(file)
+    if not file.writable() or _tracked(incarnation, descriptor) is None:
+        return
+    file_reference, incarnation_reference = weakref.ref(file), weakref.ref(incarnation)
+
+    def write(data: Any, /) -> int:
+        file, incarnation = file_reference(), incarnation_reference()
+        if file is None or incarnation is None or incarnation.ended or running.collecting:
+            return _length(data)
+        call = partial(FileIO.write, file, data)
+        return _write(incarnation, file.fileno(), None, _length(data), call)
+
+    def truncate(size: int | None = None, /) -> int:
+        file, incarnation = file_reference(), incarnation_reference()
+        if file is None or incarnation is None or incarnation.ended or running.collecting:
+            return size or 0
+        size = FileIO.tell(file) if size is None else index(size)
+        status, call = _tracked(incarnation, file.fileno()), partial(FileIO.truncate, file, size)
+        return call() if status is None or size < 0 else _change(incarnation, status, size, None, call)
+
+    for method in (write, truncate):
+        if getattr(type(file), method.__name__) is getattr(FileIO, method.__name__):
+            setattr(file, method.__name__, method)
+        else:
+            with outside_hosts():  # a subclass writes unseen
+                disk.map(inode_of(os.fstat(descriptor)))
+
+
+# -- writing ----------------------------------------------------------------------------------------------
+
+
+def _tracked(incarnation: Incarnation, descriptor: int) -> os.stat_result | None:
+    """Return the status of an open file if it has an undo log."""
+    files = incarnation.host.disk.files
+    status = stat_or_none(descriptor) if files else None
+    return status if status is not None and inode_of(status) in files else None
+
+
+def _change(
+    incarnation: Incarnation, status: os.stat_result, start: int, end: int | None, call: Callable[[], _R]
+) -> _R:
+    with outside_hosts():
+        incarnation.host.disk.before_change(incarnation, status, start, end)
+        try:
+            return call()
+        finally:
+            incarnation.host.disk.after_change(incarnation, status, start)
+
+
+def _write(incarnation: Incarnation, descriptor: int, offset: int | None, length: int, call: Callable[[], _R]) -> _R:
+    if (status := _tracked(incarnation, descriptor)) is None:
+        return call()
+    with outside_hosts():
+        if sys.platform == "win32":
+            # The flags cannot be read, but saving too much is harmless. Text mode writes two bytes for a newline.
+            flags, length = 0, 2 * length
+        else:
+            flags = fcntl.fcntl(descriptor, fcntl.F_GETFL)
+        if flags & os.O_APPEND:
+            offset = status.st_size
+        elif offset is None or offset < 0:
+            offset = os.lseek(descriptor, 0, os.SEEK_CUR)
+    result = _change(incarnation, status, offset, offset + length, call)
+    if flags & _SYNCHRONOUS and running.incarnation is incarnation:
+        incarnation.host.disk.sync(incarnation, [inode_of(status)])
+    return result
+
+
+def _is_cut_off(incarnation: Incarnation, descriptor: int) -> bool:
+    """Return whether an ended incarnation, or a finalizer, is using a descriptor that it must not change."""
+    if not incarnation.ended:
+        return False
+    status = stat_or_none(descriptor)
+    return descriptor in revoked or (status is not None and is_any_hosts_file(inode_of(status)))
+
+
+def _write_descriptor(
+    describe: Callable[..., tuple[int, int | None, int]],
+    real: Callable[..., Any],
+    incarnation: Incarnation,
+    /,
+    *arguments: Any,
+    **options: Any,
+) -> Any:
+    try:
+        descriptor, offset, length = describe(*arguments, **options)
+        descriptor, offset, length = index(descriptor), offset if offset is None else index(offset), index(length)
+    except TypeError:
+        return real(*arguments, **options)  # which reports the error
+    if _is_cut_off(incarnation, descriptor):
+        return length
+    return _write(incarnation, descriptor, offset, length, partial(real, *arguments, **options))
+
+
+def _truncate(real: Callable[..., None], incarnation: Incarnation, /, path: Any, length: int) -> None:
+    disk, length = incarnation.host.disk, index(length)
+    if isinstance(path, int):
+        if _is_cut_off(incarnation, path):
+            return None
+        status = _tracked(incarnation, path)
+    else:
+        with outside_hosts():
+            name = resolve(path, follow=True)
+            if incarnation.ended and in_any_folder(name):
+                return None
+            status = stat_or_none(name) if disk.contains(name) else None
+            if status is not None and stat.S_ISREG(status.st_mode):
+                disk.track(name, status, is_new=False)
+    if status is None or inode_of(status) not in disk.files or length < 0:
+        return real(path, length)
+    return _change(incarnation, status, length, None, partial(real, path, length))
+
+
+def _set_times(
+    real: Callable[..., None], incarnation: Incarnation, /, path: Any, times: Any = None, **options: Any
+) -> None:
+    if times is None and "ns" not in options and incarnation.host.disk.exists:
+        with outside_hosts():
+            name = resolve(path, options.get("dir_fd"))
+        if incarnation.host.disk.contains(name) or (isinstance(path, int) and _tracked(incarnation, path)):
+            options["ns"] = (incarnation.now_ns + incarnation.wall_offset_ns,) * 2
+    real(path, times, **options)
+
+
+def _fsync(real: Callable[..., None], incarnation: Incarnation, /, fd: Any) -> None:
+    descriptor = descriptor_of(fd)
+    if incarnation.ended:
+        return
+    if descriptor in incarnation.descriptors:
+        raise OSError(errno.EINVAL, os.strerror(errno.EINVAL))
+    status = os.fstat(descriptor)
+    if stat.S_ISREG(status.st_mode) or stat.S_ISDIR(status.st_mode):
+        incarnation.host.disk.sync(incarnation, [inode_of(status)])
+    else:
+        real(descriptor)
+
+
+def _control(real: Callable[..., Any], incarnation: Incarnation, fd: Any, command: int, /, *arguments: Any) -> Any:
+    """Treat ``F_FULLFSYNC``, which programs on macOS use in place of ``os.fsync``, as a sync."""
+    if command != getattr(fcntl, "F_FULLFSYNC", None):
+        return real(fd, command, *arguments)
+    _fsync(lambda descriptor: real(descriptor, command), incarnation, fd)
+    return 0

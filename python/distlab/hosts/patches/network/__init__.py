@@ -1,0 +1,1 @@
+"""Patches of sockets, selectors and name resolution."""

@@ -1,0 +1,1 @@
+"""The techniques with which patches replace functions, methods and classes."""

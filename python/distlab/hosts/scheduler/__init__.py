@@ -1,0 +1,1 @@
+"""Runs the event loop and the threads of an incarnation, one at a time, until all of them wait."""

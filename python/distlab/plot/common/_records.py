@@ -1,0 +1,168 @@
+"""The input of plots: the columns of workloads and traces."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ..._saved import savable
+from ...checkers.records import Latency
+from ...cluster import Cluster
+from ...errors import ParameterError, ParameterTypeError
+from ._sources import trace_of
+
+Floats = NDArray[np.float64]
+
+OK, FAIL, INFO = 0, 1, 2
+"""The codes in a workload's ``status`` column: succeeded, failed, and unknown outcome."""
+
+NO_NODE = 0xFFFF_FFFF
+"""Sentinel for "no node", as in the ``peer`` column of a trace row that involves only one node."""
+
+LEADERSHIP = ("follower", "candidate", "leader")
+"""The roles of Raft."""
+
+UP = ("start", "recover")
+"""The kinds of trace row after which a node is up."""
+
+
+@savable
+class FaultInterval(NamedTuple):
+    """A fault and its duration.
+
+    Attributes
+    ----------
+    start : float
+        The start time, in seconds.
+    end : float
+        The end time in seconds: ``start`` for an instantaneous fault, and infinity if it never ended.
+    label : str
+        A description, such as "n0 crashed".
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> dl.plot.FaultInterval(5.0, 8.0, "n0 crashed").end
+    8.0
+    """
+
+    start: float
+    end: float
+    label: str
+
+
+def columns_of(source: Any, parameter: str) -> Mapping[str, Any]:
+    """Return ``source`` if it is a mapping, and its ``columns`` otherwise."""
+    columns = source if isinstance(source, Mapping) else getattr(source, "columns", None)
+    if not isinstance(columns, Mapping):
+        raise ParameterTypeError(parameter, source, "a mapping of columns, or an object with columns, or a cluster")
+    return columns
+
+
+def column(columns: Mapping[str, Any], name: str, default: Any = None) -> Any:
+    """Return a column, or ``default`` if it is missing. Without a default, a missing column is an error."""
+    found = columns.get(name, default)
+    if found is None:
+        raise ParameterError(name, None, f"a column {name!r}", f"there is no column {name!r}")
+    return found
+
+
+@dataclass(frozen=True)
+class Load:
+    """The operations of a workload as columns of equal length. Times are in seconds."""
+
+    invoked: Floats
+    completed: Floats
+    latency: Floats
+    status: NDArray[np.uint8]
+    kind: NDArray[np.str_]
+
+    @classmethod
+    def of(cls, source: Any) -> Load:
+        """Read the columns of ``source``, and check that they have equal lengths."""
+        if isinstance(source, Load):
+            return source
+        source = source.history if isinstance(source, Cluster) else source
+        source = source._operations() if isinstance(source, Latency) else columns_of(source, "load")
+        invoked = np.asarray(column(source, "invoked"), dtype=np.float64)
+        arrays = (
+            invoked,
+            np.asarray(column(source, "completed"), dtype=np.float64),
+            np.asarray(column(source, "latency"), dtype=np.float64),
+            np.asarray(column(source, "status"), dtype=np.uint8),
+            np.asarray(column(source, "kind", np.full(invoked.shape, "operation")), dtype=np.str_),
+        )
+        lengths = {len(it) for it in arrays}
+        if len(lengths) != 1:
+            raise ParameterError("load", sorted(lengths), "columns of one length")
+        return cls(*arrays)
+
+    def pick(self, chosen: NDArray[np.bool_]) -> Load:
+        """Return the operations that a mask selects."""
+        return Load(*(getattr(self, name)[chosen] for name in self.__dataclass_fields__))
+
+    @property
+    def answered(self) -> NDArray[np.bool_]:
+        """A mask of the operations that got a response, with any status: those that :class:`Latency` counts."""
+        return np.isfinite(self.latency)
+
+    def quantile(self, q: Any) -> Any:
+        """Return quantiles of the latency, as :meth:`Latency.quantile` defines them."""
+        return Latency(self.latency[self.answered]).quantile(q)
+
+
+@dataclass(frozen=True)
+class Trace:
+    """The rows of a trace, with kinds and labels as strings."""
+
+    time: Floats
+    kind: NDArray[np.str_]
+    node: NDArray[np.int64]
+    peer: NDArray[np.int64]
+    id: NDArray[np.uint64]
+    label: NDArray[np.str_]
+    names: tuple[str, ...]
+
+    @classmethod
+    def of(cls, source: Any) -> Trace:
+        """Read the columns of ``source``, and decode their kinds and labels."""
+        if isinstance(source, Trace):
+            return source
+        source = columns_of(trace_of(source), "trace")
+        node = np.asarray(column(source, "node"), dtype=np.int64)
+        seen = int(node[node != NO_NODE].max(initial=-1)) + 1
+        names = tuple(str(it) for it in column(source, "names", [f"n{i}" for i in range(seen)]))
+        return cls(
+            time=np.asarray(column(source, "time"), dtype=np.float64),
+            kind=_decode(column(source, "kind"), column(source, "kinds", ())),
+            node=node,
+            peer=np.asarray(column(source, "peer"), dtype=np.int64),
+            id=np.asarray(column(source, "id"), dtype=np.uint64),
+            label=_decode(column(source, "label"), column(source, "labels", ())),
+            names=names,
+        )
+
+    def without_notes(self, but: Collection[str] | None) -> Trace:
+        """Return the trace without notes, except those with a label in ``but``. None keeps all notes."""
+        if but is None:
+            return self
+        keep = (self.kind != "note") | np.isin(self.label, list(but))
+        columns = {name: getattr(self, name)[keep] for name in self.__dataclass_fields__ if name != "names"}
+        return Trace(**columns, names=self.names)
+
+    def name(self, node: int) -> str:
+        """Return the name of a node."""
+        return self.names[node] if 0 <= node < len(self.names) else f"n{node}"
+
+
+def _decode(codes: Any, words: Sequence[str]) -> NDArray[np.str_]:
+    """Look up ``codes`` in the table ``words``. Codes that are strings already are returned unchanged."""
+    codes = np.asarray(codes)
+    if codes.dtype.kind in "UO":
+        return np.asarray(codes, dtype=np.str_)
+    table = np.asarray([*words, ""], dtype=np.str_)
+    return np.asarray(table[np.minimum(codes.astype(np.int64), len(table) - 1)], dtype=np.str_)

@@ -1,0 +1,171 @@
+"""Plot of a parameter sweep: means over seeds with their spread, or a heat map over two parameters."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ..._expect import NONE, TEXT, expect, instance_of
+from ...errors import ParameterError
+from . import _arguments as given
+from . import _style as style
+from ._empty import nothing_to_draw
+from ._heatmap import heatmap
+from ._text import literal_text
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+
+    from ...experiments import Sweep
+
+SPREAD = (10, 90)
+"""The percentiles of the runs that bound the shaded band."""
+
+
+@literal_text
+def sweep(
+    found: Sweep,
+    x: str | None = None,
+    y: str | None = None,
+    by: str | None = None,
+    ax: Axes | None = None,
+    *,
+    value: str | None = None,
+    **options: Any,
+) -> Axes:
+    """Plot one result of a parameter sweep against one parameter, or against two as a heat map.
+
+    Parameters
+    ----------
+    found : Sweep
+        The result of :func:`distlab.sweep`.
+    x : str, optional
+        The parameter on the horizontal axis. It can be left out if only one parameter varies, besides ``y`` and ``by``.
+    y : str, optional
+        The result to plot: its mean over all seeds, with the middle 80 % of the runs shaded; by default the first
+        result. Or a second parameter, for a heat map of the mean.
+    by : str, optional
+        Another parameter: draw one line for each of its values.
+    ax : matplotlib.axes.Axes, optional
+        The axes to draw on; by default those of a new figure.
+    value : str, optional
+        The result that a heat map shows; the first one by default.
+    **options
+        Options of the heat map: see :func:`distlab.plot.heatmap`.
+
+    Returns
+    -------
+    matplotlib.axes.Axes
+        ``ax``, or the new one.
+
+    Raises
+    ------
+    ParameterError
+        If there is no such parameter or result, or the result is not a number.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> grid = {"timeout": [("50ms", "100ms"), ("150ms", "300ms")], "nodes": [3, 5]}
+    >>> found = dl.sweep(dl.election_times, grid, seeds=100)
+    >>> ax = found.plot(x="nodes", by="timeout")
+    >>> ax = found.plot(x="timeout", y="nodes")
+    """
+    from ...experiments import Sweep  # only this plot needs the experiments
+
+    expect(instance_of(Sweep), found=found)
+    expect(TEXT, NONE, x=x, y=y, by=by, value=value)
+    given.check_common(ax)
+    x = _only_parameter(found, (y, by)) if x is None else _one_of(x, "x", found.grid)
+    if y is not None and y in found.grid:
+        return _surface(found, x, y, _one_of(value or found.results[0], "value", found.results), ax, options)
+    if options:
+        raise ParameterError("options", sorted(options), "none, unless x and y are two parameters")
+    result = _numbers(found, _one_of(y or value or found.results[0], "y", [*found.results, *found.grid]))
+    positions, ticks = _positions(found.grid[x])
+    ax = style.axes(ax)
+    at = _value_indices(found, x)
+    lines = [None] if by is None else list(range(len(found.grid[_one_of(by, "by", found.grid)])))
+    of = None if by is None else _value_indices(found, by)
+    for number, line in enumerate(lines):
+        mine = np.ones(len(at), bool) if line is None or of is None else of == line
+        groups = [result[mine & (at == place) & ~np.isnan(result)] for place in range(len(positions))]
+        mean = [np.mean(it) if len(it) else np.nan for it in groups]
+        low, high = ([np.percentile(it, q) if len(it) else np.nan for it in groups] for q in SPREAD)
+        colour = style.PALETTE[number % len(style.PALETTE)]
+        name = None if line is None or by is None else f"{by} {_format_value(found.grid[by][line])}"
+        ax.plot(positions, mean, marker="o", markersize=3.5, color=colour, label=name)
+        ax.fill_between(positions, low, high, color=colour, alpha=0.15, linewidth=0)
+    ax.set(xlabel=x, ylabel=y or value or found.results[0])
+    if ticks is not None:
+        ax.set_xticks(positions, ticks)
+    if by is not None:
+        style.legend(ax)
+    if np.isnan(result).all():
+        nothing_to_draw(ax, f"Every value of {ax.get_ylabel()!r} is nan or missing. Plot another result of the sweep.")
+    runs = found.runs // max(len(positions) * len(lines), 1)
+    style.caption(ax, f"mean of {runs:,} runs each; shaded: from the {SPREAD[0]}th to the {SPREAD[1]}th percentile")
+    return ax
+
+
+def _only_parameter(found: Sweep, taken: tuple[str | None, ...]) -> str:
+    """Return the one parameter that is left for the horizontal axis. Those with a single value come last."""
+    free = [name for name in found.grid if name not in taken]
+    varied = [name for name in free if len(found.grid[name]) > 1] or free
+    if len(varied) > 1:
+        example = f"plot(x={varied[0]!r}, by={varied[1]!r})"
+        raise ParameterError("x", None, f"{' or '.join(map(repr, varied))}, since several parameters vary: {example}")
+    if not varied:
+        raise ParameterError("x", None, "a parameter of the grid, which has none besides y and by")
+    return varied[0]
+
+
+def _surface(found: Sweep, x: str, y: str, value: str, ax: Axes | None, options: dict[str, Any]) -> Axes:
+    if x == y:
+        raise ParameterError("y", y, "a parameter other than x")
+    result, across, up = _numbers(found, value), _value_indices(found, x), _value_indices(found, y)
+    surface = np.full((len(found.grid[y]), len(found.grid[x])), np.nan)
+    for row, column in np.ndindex(*surface.shape):
+        runs = result[(across == column) & (up == row) & ~np.isnan(result)]
+        surface[row, column] = runs.mean() if len(runs) else np.nan
+    named = {"xlabel": x, "ylabel": y, "label": value} | options
+    columns, rows = ([_format_value(it) for it in found.grid[name]] for name in (x, y))
+    return heatmap(columns, rows, surface, ax, **named)  # type: ignore[arg-type]
+
+
+def _one_of(name: str, parameter: str, known: Any) -> str:
+    if name not in known:
+        raise ParameterError(
+            parameter, name, " or ".join(repr(it) for it in known) or "nothing, since the grid has no parameters"
+        )
+    return name
+
+
+def _numbers(found: Sweep, name: str) -> NDArray[np.float64]:
+    column = np.asarray(found[name])
+    if column.dtype.kind not in "biuf":
+        raise ParameterError("y", name, "a column of numbers")
+    return column.astype(np.float64)
+
+
+def _value_indices(found: Sweep, name: str) -> NDArray[np.int64]:
+    """Return, for each run, the index of its value of the parameter ``name`` in the grid."""
+    sizes = [len(values) for values in found.grid.values()]
+    points = int(np.prod(sizes))
+    point = np.repeat(np.arange(points), found.runs // points)
+    return np.unravel_index(point, sizes)[list(found.grid).index(name)].astype(np.int64)
+
+
+def _positions(values: list[Any]) -> tuple[list[float], list[str] | None]:
+    """Return x positions and tick labels. Numbers are their own positions; other values are spaced evenly."""
+    if all(isinstance(it, int | float) and not isinstance(it, bool) for it in values):
+        return [float(it) for it in values], None
+    return [float(it) for it in range(len(values))], [_format_value(it) for it in values]
+
+
+def _format_value(value: Any) -> str:
+    if isinstance(value, tuple | list):
+        return "-".join(map(_format_value, value))
+    return f"{value:g}" if isinstance(value, float) else str(value)

@@ -1,0 +1,1 @@
+"""Space-time diagrams: their arrows, the contents of messages, and overlays of causality."""

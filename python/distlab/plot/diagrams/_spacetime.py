@@ -1,0 +1,436 @@
+"""Plot of a space-time diagram: a line for each node, an arrow for each message, and time to the right."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Iterable
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ... import units
+from ..._expect import FLAG, INTEGER, LIST, NONE, TEXT, expect
+from ...checkers import records
+from ...errors import DistlabError, ParameterError, ParameterTypeError
+from ..common import _arguments as given
+from ..common import _style as style
+from ..common._empty import nothing_to_draw, outside_window
+from ..common._kind_colours import colours_of
+from ..common._records import NO_NODE, UP, FaultInterval, Trace
+from ..common._sources import TRACE_OFF, trace_of
+from ..common._text import literal_text
+from ..runs._changes import fault_intervals
+from ._arrows import DENSE, FAINT, Lines, Messages, draw_messages, lines_of, messages_of
+from ._causality import chain_of, cuts_of, event_of, order_of
+from ._contents import Contents, contents_of
+from ._message_text import wordings
+from ._overlays import cone_of, draw_chain, draw_cone, draw_cuts
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+
+    from ...checkers.causality import Causality
+
+#: The marker, colour and legend entry of each kind of local event.
+MARKS = {
+    "timer": ("v", style.BLACK, "timer"),
+    "call": ("o", style.GREEN, "request"),
+    "reply": ("s", style.GREEN, "response"),
+    "write": ("|", style.PURPLE, "disk write"),
+    "sync": ("D", style.PURPLE, "disk sync"),
+    "note": ("*", style.ORANGE, "note"),
+}
+
+
+#: Above this number of notes, they are marked but not labelled.
+MAX_LABELLED_NOTES = 60
+MAX_LANE_LABELS = 100
+
+MAX_CONTENTS = 60
+"""Above this number of messages in the window, arrows are not labelled with their contents."""
+
+
+class TooManyArrows(DistlabError, ValueError):
+    """The time window contains more messages than the limit for drawing.
+
+    Attributes
+    ----------
+    messages : int
+        The number of messages in the window.
+    limit : int
+        The maximum number of messages to draw.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> str(dl.plot.TooManyArrows(12_345, 2_000))
+    '12,345 messages in the window, at most 2,000 are drawn: narrow window, nodes or labels, or raise limit'
+    """
+
+    __module__ = "distlab.plot"
+
+    def __init__(self, messages: int, limit: int) -> None:
+        super().__init__(messages, limit)
+        self.messages = messages
+        self.limit = limit
+
+    def __str__(self) -> str:
+        counts = f"{self.messages:,} messages in the window, at most {self.limit:,} are drawn"
+        return f"{counts}: narrow window, nodes or labels, or raise limit"
+
+
+@literal_text
+def spacetime(
+    trace: Any,
+    window: tuple[units.Duration, units.Duration] | None = None,
+    ax: Axes | None = None,
+    *,
+    nodes: Collection[str] | None = None,
+    kinds: Collection[str] = ("timer", "call", "reply", "note"),
+    labels: Collection[str] | None = None,
+    notes: Collection[str] | None = None,
+    axis: str = "time",
+    cut: Any = None,
+    cone: int | None = None,
+    chain: Any = None,
+    limit: int = 50_000,
+    contents: bool = True,
+    seed: int | None = None,
+) -> Axes:
+    """Plot the space-time diagram of a trace: a horizontal line for each node, and an arrow for each message.
+
+    Arrows lead from sender to receiver and are coloured by the kind of message. A lost message ends in a cross, one
+    still in flight at the end of the trace is dashed, and a duplicate made by the network is dotted. More than 400
+    messages are drawn as thin lines. A node's line is interrupted while the node is down, and dotted while it is
+    paused. Network faults are shaded. If there are at most 60 notes, they are labelled where there is space. With more
+    than 100 nodes, only some lanes are labelled.
+
+    If the window has at most 60 messages, arrows are labelled with their contents, which are shortened where room is
+    scarce. Equal messages that a node sends at once share one label.
+
+    Parameters
+    ----------
+    trace : Cluster, Trace or mapping
+        The run; messages need ``trace="full"``. A mapping has the columns ``time`` (seconds), ``kind, node, peer, id,
+        label``; the lists ``kinds`` and ``labels``, if those columns hold indices into them; and the list ``names``.
+        Its optional ``payloads`` maps the ids of messages to their contents.
+    window : (duration, duration), optional
+        The start and end of the part to draw (Lamport timestamps with ``axis="order"``); by default the whole trace.
+    ax : matplotlib.axes.Axes, optional
+        The axes to draw on; by default those of a new figure.
+    nodes : collection of str, optional
+        The nodes to draw, from top to bottom; all by default. Messages from or to other nodes are left out.
+    kinds : collection of str
+        The kinds of local events to mark: any of ``timer, call, reply, write, sync, note``.
+    labels : collection of str, optional
+        The kinds of messages to draw; all by default.
+    notes : collection of str, optional
+        The labels of the notes to mark; all by default.
+    axis : {"time", "order"}
+        "time" places events at their true time, "order" at their Lamport timestamp: the length of the longest chain of
+        events that leads to them. Network faults are not drawn then.
+    cut : mapping of str to int, sequence of int, array of bool, set of int, or mapping of str to any of these, optional
+        A cut to draw, as :meth:`Causality.cut` takes it, or a set of rows; or several cuts by name. Messages that make
+        a cut inconsistent are red.
+    cone : int, optional
+        The row of an event whose causal past and future to shade. Messages outside of both are faint.
+    chain : True, int or sequence of int, optional
+        A causal chain to highlight: True for the one that ends in the last event, a row for the one that ends there, or
+        the rows of the chain itself. See :meth:`Causality.critical_path`.
+    limit : int
+        The maximum number of messages to draw.
+    contents : bool
+        Whether to label the arrows of a small diagram. A trace does not store contents, so the run is repeated in a
+        child process, where your handlers' output and their changes to your variables are discarded.
+    seed : int, optional
+        The seed of the run, for the caption.
+
+    Returns
+    -------
+    matplotlib.axes.Axes
+        ``ax``, or the new one.
+
+    Raises
+    ------
+    TooManyArrows
+        If the window contains more than ``limit`` messages. None are silently left out.
+    ParameterError
+        If the window is empty, or a node, kind of event, kind of message or row is not known.
+    ParameterTypeError
+        If an argument has the wrong type.
+
+    See Also
+    --------
+    distlab.spacetime : the interactive version, with zoom and filters.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> rows = {"time": [0.001, 0.004], "kind": ["send", "deliver"], "node": [0, 1], "peer": [1, 0],
+    ...         "id": [1, 1], "label": ["ping", "ping"], "names": ["a", "b"]}
+    >>> ax = dl.plot.spacetime(rows, window=(0, 0.01), cone=1)
+    >>> [label.get_text() for label in ax.get_yticklabels()]
+    ['a', 'b']
+    """
+    expect(LIST, NONE, window=window, nodes=nodes, labels=labels, notes=notes)
+    expect(LIST, kinds=kinds)
+    expect(TEXT, axis=axis)
+    expect(INTEGER, NONE, cone=cone)
+    expect(INTEGER, limit=limit)
+    expect(FLAG, contents=contents)
+    given.check_common(ax, seed)
+    trace = trace_of(trace)
+    rows, order = Trace.of(trace), None
+    true_time = rows.time
+    limit = _limit(limit)
+    units.choice(axis, "axis", ("time", "order"))
+    if axis == "order" or any(it is not None for it in (cut, cone, chain)):
+        order = order_of(trace)
+    if axis == "order" and order is not None:
+        rows = replace(rows, time=lamport_timestamps(rows, order))
+    begin, end = _window(rows, window, axis)
+    lanes = _lanes(rows, nodes)
+    _check_names("kinds", kinds, MARKS)
+    for parameter, chosen in (("labels", labels), ("notes", notes)):
+        if chosen is not None:
+            _check_names(parameter, chosen, sorted(set(rows.label.tolist())))
+    messages = messages_of(rows, begin, end, lanes, labels)
+    if len(messages.sent) > limit:
+        raise TooManyArrows(len(messages.sent), limit)
+    around = None if cone is None or order is None else cone_of(order, event_of(order, cone, "cone"), rows.time)
+    said = _contents(trace, rows, messages, true_time) if contents else Contents({})
+    ax = style.axes(ax, _figure_size(len(lanes), has_contents=any(said.fields.values())))
+    ax.set(
+        xlim=(begin, end),
+        ylim=(max(len(lanes), 1) - 0.5, -1.0 if "note" in kinds and (rows.kind == "note").any() else -0.5),
+    )
+    _draw_lanes(ax, rows, lanes, begin, end)
+    colours = colours_of(rows.label[np.isin(rows.kind, ["send", "duplicate"])])
+    lines = lines_of(messages, lanes, (end - begin) / 20)
+    faint = np.zeros(len(messages.sent), np.bool_) if around is None else ~around.touches(messages.row, messages.fate)
+    draw_messages(ax, messages, lines, faint, colours)
+    size = 1.0 if len(messages.sent) <= DENSE else 0.6
+    has_marks = _draw_marks(ax, rows.without_notes(notes), lanes, begin, end, kinds, size)
+    if around is not None:
+        draw_cone(ax, around, rows, lanes)
+    if order is not None:
+        draw_chain(ax, chain_of(order, chain), rows, order, lanes)
+        draw_cuts(ax, cuts_of(order, cut), rows, order, lanes)
+    _name_lanes(ax, [rows.name(it) for it in lanes])
+    ax.set(xlabel="time (s)" if axis == "time" else "Lamport timestamp")
+    if axis == "time":
+        style.shade_faults(ax, network_faults(trace, end), fills=False)
+    style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
+    style.caption(ax, said.problem, style.seed_text(seed))
+    _label_arrows(ax, messages, lines, [said.fields.get(it) for it in rows.id[messages.row].tolist()], faint, colours)
+    _explain(ax, trace, rows, (begin, end), has_events=has_marks or bool(len(messages.sent)))
+    return ax
+
+
+def _figure_size(lanes: int, *, has_contents: bool) -> tuple[float, float]:
+    pitch = 0.9 if has_contents else 0.65
+    return 10.0 if has_contents else 8.0, 0.9 + pitch * min(max(lanes, 2), 8) + 0.3 * min(max(lanes - 8, 0), 40)
+
+
+def _name_lanes(ax: Axes, names: list[str]) -> None:
+    named = range(0, len(names), math.ceil(len(names) / MAX_LANE_LABELS) or 1)
+    ax.set_yticks(named, [names[lane] for lane in named])
+    ax.tick_params(axis="y", length=0)
+    ax.spines["left"].set_visible(False)
+
+
+def _contents(trace: Any, rows: Trace, messages: Messages, true_time: NDArray[np.float64]) -> Contents:
+    """Return the contents of the messages, if they are few enough to label."""
+    if not 0 < len(messages.row) <= MAX_CONTENTS:
+        return Contents({})
+    kinds = dict(zip(rows.id[messages.row].tolist(), messages.label.tolist(), strict=True))
+    return contents_of(trace, kinds, float(true_time[messages.row].min()))
+
+
+def _label_arrows(
+    ax: Axes,
+    messages: Messages,
+    lines: Lines,
+    contents: list[list[tuple[str, str]] | None],
+    faint: NDArray[np.bool_],
+    colours: dict[str | None, str],
+) -> None:
+    """Write each content on its arrow, or on one of the arrows of equal messages that a node sends at once."""
+    from ._arrow_labels import ArrowLabels, Label
+
+    alike: dict[tuple[Any, ...], list[int]] = {}
+    left, right = ax.get_xlim()
+    for at, content in enumerate(contents):
+        if content and left <= (lines.x0[at] + lines.x1[at]) / 2 <= right:
+            alike.setdefault(
+                (str(messages.label[at]), tuple(content), messages.source[at], messages.sent[at]), []
+            ).append(at)
+    is_whole = ~messages.lost & np.isfinite(messages.arrived)
+    alike = {key: [it for it in arrows if is_whole[it]] or arrows for key, arrows in alike.items()}
+    labels = [
+        Label(wordings(list(content)), arrows, colours.get(kind, style.GREY), 3 * FAINT if faint[arrows].all() else 1.0)
+        for (kind, content, *_), arrows in alike.items()
+    ]
+    if labels:
+        ArrowLabels(ax, labels, lines)
+
+
+def _explain(ax: Axes, trace: Any, rows: Trace, window: tuple[float, float], *, has_events: bool) -> None:
+    """Say why the diagram has no messages, and warn if it has no other events either."""
+    gap = trace.gap if isinstance(trace, records.Trace) else None
+    if has_events:
+        if gap is not None:
+            style.notice(ax, gap)
+        return
+    times = rows.time[rows.kind != "start"]
+    if getattr(trace, "level", None) == "off" and not len(rows.time):
+        reason = TRACE_OFF.format("full")
+    elif not len(times) or not times.any():
+        reason = "The trace has no event yet. Run the cluster first, and send it a request if it is idle."
+    elif not ((times >= window[0]) & (times <= window[1])).any():
+        reason = outside_window(window, float(times.min()), float(times.max()), "event")
+    else:
+        reason = "No event in the window matches nodes, kinds, labels and notes. Select more of them."
+    if gap is not None and len(rows.time):
+        reason = f"{gap} {reason}" if window[0] > rows.time.max() or not rows.time.any() else gap
+    nothing_to_draw(ax, reason)
+
+
+def _limit(limit: Any) -> int:
+    if isinstance(limit, bool) or not isinstance(limit, int | np.integer):
+        raise ParameterTypeError("limit", limit, "a number of messages")
+    if limit < 0:
+        raise ParameterError("limit", int(limit), "a number of messages, 0 or more")
+    return int(limit)
+
+
+def _check_names(parameter: str, given: Any, known: Collection[str]) -> None:
+    """Raise an error unless ``given`` is a collection of names that are all in ``known``."""
+    if isinstance(given, str) or not isinstance(given, Collection):
+        raise ParameterTypeError(parameter, given, "a collection of names")
+    if unknown := sorted(str(it) for it in given if it not in known):
+        raise ParameterError(parameter, unknown, f"some of {', '.join(known)}")
+
+
+def lamport_timestamps(rows: Trace, order: Causality) -> NDArray[np.float64]:
+    """Return the Lamport timestamp of each row. A duplicate takes that of its node's previous event, or 0."""
+    found = order.lamport.astype(np.float64)
+    for i in np.flatnonzero(rows.kind == "duplicate"):
+        before = found[:i][(rows.node[:i] == rows.node[i]) & (rows.kind[:i] != "drop")]
+        found[i] = before[-1] if len(before) else 0.0
+    return found
+
+
+def _window(rows: Trace, window: Any, axis: str) -> tuple[float, float]:
+    if window is None:
+        begin, end = (float(rows.time.min()), float(rows.time.max())) if len(rows.time) else (0.0, 1.0)
+        margin = 0.02 * (end - begin) or 1e-3
+        return begin - margin, end + margin
+    if axis == "order" and any(isinstance(it, str) for it in window):
+        raise ParameterTypeError("window", window, "two Lamport timestamps, since axis is 'order'")
+    begin, end = given.window(window)
+    if not math.isfinite(end - begin):
+        raise ParameterError("window", window, "(from, until) in finite times, from < until")
+    return begin, end
+
+
+def _lanes(rows: Trace, nodes: Collection[str] | None) -> list[int]:
+    """Return the indices of the nodes to draw, from top to bottom."""
+    if nodes is None:
+        return list(range(len(rows.names)))
+    _check_names("nodes", nodes, rows.names)
+    index = {name: i for i, name in enumerate(rows.names)}
+    return [index[name] for name in dict.fromkeys(nodes)]
+
+
+def lane_breaks(rows: Trace) -> list[tuple[int, int, int, str]]:
+    """Return the outages as (node, first row, last row or -1 if it has not ended, "down" or "paused")."""
+    found: list[tuple[int, int, int, str]] = []
+    begun: dict[int, tuple[int, str]] = {}
+    for i in np.flatnonzero(np.isin(rows.kind, ["crash", "pause", "resume", *UP]) & (rows.node != NO_NODE)).tolist():
+        node, kind = int(rows.node[i]), str(rows.kind[i])
+        if node in begun:
+            since, state = begun.pop(node)
+            found.append((node, since, i, state))
+        if kind in ("crash", "pause"):
+            begun[node] = (i, "down" if kind == "crash" else "paused")
+    return sorted(found + [(node, since, -1, state) for node, (since, state) in begun.items()], key=lambda it: it[1])
+
+
+def _draw_lanes(ax: Axes, rows: Trace, lanes: list[int], begin: float, end: float) -> None:
+    """Draw each node's line: solid while it is up, dotted while it is paused, and absent while it is down."""
+    breaks: dict[int, list[tuple[int, int, str]]] = {}
+    for node, first, last, state in lane_breaks(rows):
+        breaks.setdefault(node, []).append((first, last, state))
+    stretches: dict[str, list[tuple[int, float, float]]] = {"up": [], "paused": [], "down": []}
+    for lane, node in enumerate(lanes):
+        since = begin
+        for first, last, state in breaks.get(node, ()):
+            start, stop = (min(float(rows.time[it]), end) if it >= 0 else end for it in (first, last))
+            stretches["up"].append((lane, since, start))
+            stretches[state].append((lane, max(start, since), stop))
+            since = max(since, stop)
+        stretches["up"].append((lane, since, end))
+    width = min(1.2, 0.13 * style.height(ax) / max(len(lanes), 1))  # thinner when the lanes are close
+    for state, line in (("up", "-"), ("paused", (0, (1, 2)))):
+        drawn = [it for it in stretches[state] if it[2] > it[1]]
+        look: dict[str, Any] = {"color": "0.55", "linewidth": width, "linestyle": line, "zorder": 1}
+        if len(drawn) > MAX_LANE_LABELS:
+            ax.hlines(*zip(*drawn, strict=True), **look)
+        for lane, start, stop in drawn if len(drawn) <= MAX_LANE_LABELS else ():
+            ax.plot([start, stop], [lane, lane], **look)
+    crashed = np.flatnonzero((rows.kind == "crash") & (rows.time >= begin) & (rows.time <= end))
+    crashed = crashed[np.isin(rows.node[crashed], lanes)]
+    if len(crashed):
+        y = [lanes.index(int(it)) for it in rows.node[crashed]]
+        mark: dict[str, Any] = {"markersize": 8, "linestyle": "none", "zorder": 5, "label": "crash"}
+        ax.plot(rows.time[crashed], y, "X", color=style.VERMILLION, **mark)
+
+
+def _draw_marks(
+    ax: Axes, rows: Trace, lanes: list[int], begin: float, end: float, kinds: Iterable[str], scale: float
+) -> bool:
+    """Mark the local events of the given kinds. Returns whether the window has such an event, or a fault."""
+    inside = (rows.time >= begin) & (rows.time <= end) & (rows.node != NO_NODE)
+    for kind in kinds:
+        marker, colour, name = MARKS[kind]
+        here = np.flatnonzero(inside & (rows.kind == kind) & np.isin(rows.node, lanes))
+        if not len(here):
+            continue
+        y = [lanes.index(int(rows.node[i])) for i in here]
+        size = scale * (6.0 if kind == "note" else 3.5)
+        if kind == "note" and (
+            unlabelled := _write_notes(ax, rows, here, lanes) if len(here) <= MAX_LABELLED_NOTES else len(here)
+        ):
+            name = f"note ({unlabelled} not labelled)"
+        ax.plot(rows.time[here], y, marker, color=colour, markersize=size, linestyle="none", zorder=3, label=name)
+    for node, first, last, _ in lane_breaks(rows):
+        if node in lanes and rows.time[first] <= end and rows.time[last] >= begin:  # row -1 is the end of the trace
+            return True
+    return bool((inside & np.isin(rows.node, lanes) & np.isin(rows.kind, [*kinds, "fault"])).any())
+
+
+def _write_notes(ax: Axes, rows: Trace, notes: NDArray[np.int64], lanes: list[int]) -> int:
+    """Write the labels of the notes above their lanes. Return the number of labels that did not fit."""
+    bottom, top = ax.get_ylim()
+    gap = style.height(ax) / (bottom - top)
+    levels, unlabelled = max(int((gap - 10) / 8), 1), 0
+    for lane, node in enumerate(lanes):
+        mine = notes[rows.node[notes] == node]
+        times, words = rows.time[mine].tolist(), rows.label[mine].tolist()
+        found = style.places(ax, times, words, levels)
+        unlabelled += found.count(None)
+        for time, text, place in zip(times, words, found, strict=True):
+            if place is not None:
+                offset = (3.0 * place.away, 5.0 + 8.0 * place.level)
+                look: dict[str, Any] = {"color": style.BROWN, "fontsize": style.SMALL - 1, "path_effects": style.halo()}
+                style.write(ax, text, (time, lane), offset, ha=place.side, **look)
+    return unlabelled
+
+
+def network_faults(trace: Any, end: float) -> list[FaultInterval]:
+    """Return the faults other than crashes and pauses, which the nodes' lines already show."""
+    faults = style.readable_faults(fault_intervals(trace, end, detailed=bool(getattr(trace, "_timeline", None))))
+    return [FaultInterval(*it) for it in faults if not it[2].endswith((" crashed", " paused"))]

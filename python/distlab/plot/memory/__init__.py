@@ -1,0 +1,1 @@
+"""Plots of virtual memory: access times, TLBs, page walks and page faults."""

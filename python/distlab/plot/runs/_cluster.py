@@ -1,0 +1,238 @@
+"""Plot of a cluster at one moment: nodes in a ring or in columns, messages in flight, queues and logs."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, cast
+
+from ... import units
+from ..._expect import FLAG, MAPPING, NONE, expect, instance_of
+from ...cluster.nodes.portrait import LogSummary, NodeSummary
+from ..common import _arguments as given
+from ..common import _style as style
+from ..common._kind_colours import colours_of
+from ..common._text import literal_text
+from . import _node_columns
+from ._logs import draw_boxes
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+
+    from ...cluster import Cluster
+
+#: Fill colour of a node by `NodeSummary.tone`. Roles without a tone take a colour from `ROLES`.
+TONES = {"leading": style.BLUE, "running": style.ORANGE, "calm": "#F6F7F9"}
+ROLES = (style.GREEN, style.PURPLE, style.SKY, style.GREY)
+
+RADIUS = 0.17
+"""Radius of a node, relative to a ring of radius 1."""
+
+MAX_NODES = 60
+"""Above this number of nodes, they are drawn as dots."""
+
+
+@literal_text
+def cluster_ring(
+    cluster: Cluster, ax: Axes | None = None, *, sent: Mapping[int, units.Duration] | None = None, logs: bool = True
+) -> Axes:
+    """Plot the current state of a cluster: nodes in a ring with roles and timers, messages in flight, cut links.
+
+    Nodes whose :class:`distlab.NodeSummary` has a column, such as those of a pool, are drawn in columns, with their
+    queues. More than 60 nodes are drawn as dots, coloured by role.
+
+    Parameters
+    ----------
+    cluster : Cluster
+        The cluster to draw. Its simulation does not advance.
+    ax : matplotlib.axes.Axes, optional
+        The axes to draw on; by default those of a new figure.
+    sent : mapping of int to duration, optional
+        The send time of each message in flight, by message id. By default it is read from the cluster's
+        trace. A message with an unknown send time is drawn halfway.
+    logs : bool
+        Whether to draw the nodes' replicated logs below the ring.
+
+    Returns
+    -------
+    matplotlib.axes.Axes
+        ``ax``, or the new one.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> raft = dl.Raft(5, seed=7)
+    >>> raft.run_until(raft.has_leader)
+    >>> ax = dl.plot.cluster_ring(raft)
+    """
+    from ...cluster import Cluster  # only this plot needs the simulator
+
+    expect(instance_of(Cluster), cluster=cluster)
+    expect(MAPPING, NONE, sent=sent)
+    expect(FLAG, logs=logs)
+    given.check_common(ax)
+    names = cluster._world.names
+    summaries = {name: cluster.node_summary(name) for name in names}
+    with_logs = [name for name in cluster.nodes if summaries[name].log is not None] if logs else []
+    ax = given.axes(ax, (6.4, 4.4 + 0.28 * len(with_logs)))
+    ax.set(xticks=[], yticks=[], aspect="equal", xlim=(-2.1 if len(names) == len(cluster.nodes) else -2.75, 2.1))
+    ax.spines[:].set_visible(False)
+    columns = _node_columns.columns_of(summaries)
+    positions = _node_columns.positions(columns) if columns else _positions(cluster)
+    waiting = cluster._world.pending(False)
+    _draw_cuts(ax, cluster, positions)
+    times = _send_times(cluster) if sent is None else {id: style.seconds(it, "sent") for id, it in sent.items()}
+    _draw_messages(ax, cluster, positions, waiting, times)
+    if columns:
+        roles = _role_colours(summaries)
+        colours = {name: TONES.get(it.tone) or roles.get(it.role, TONES["calm"]) for name, it in summaries.items()}
+        _node_columns.draw(ax, columns, summaries, {name: it for name, it in colours.items() if cluster.up(name)})
+    elif len(names) > MAX_NODES:
+        _draw_dots(ax, cluster, summaries, positions)
+    for name in names if len(names) <= MAX_NODES and not columns else ():
+        _draw_node(ax, cluster, name, summaries[name], positions[name], _role_colours(summaries))
+    low = -1.45
+    if with_logs:
+        low = -1.65 - 0.24 * len(with_logs)
+        _draw_logs(ax, {name: summaries[name].log for name in with_logs}, -1.6)
+    ax.set_ylim(low, 1.6)
+    style.caption(ax, f"at {cluster.now:.6g} s", style.seed_text(cluster.seed))
+    return ax
+
+
+def _positions(cluster: Cluster) -> dict[str, tuple[float, float]]:
+    """Return the position of each node: servers on a ring, and clients and other nodes in a column to its left."""
+    n, found = len(cluster.nodes), {}
+    for i, name in enumerate(cluster.nodes):
+        angle = math.pi / 2 - 2 * math.pi * i / n
+        found[name] = (math.cos(angle), math.sin(angle)) if n > 1 else (0.0, 0.0)
+    others = [name for name in cluster._world.names if name not in found]
+    apart = min(0.7, 2.4 / max(len(others), 1))
+    for i, name in enumerate(others):
+        found[name] = (-2.45, ((len(others) - 1) / 2 - i) * apart)
+    return found
+
+
+def _role_colours(summaries: Mapping[str, NodeSummary]) -> dict[str, str]:
+    """Return a colour for each role that has no ``NodeSummary.tone``, and so no fixed colour."""
+    roles = dict.fromkeys(it.role for it in summaries.values() if it.role and not it.tone)
+    return {role: ROLES[i % len(ROLES)] for i, role in enumerate(roles)}
+
+
+def _send_times(cluster: Cluster) -> dict[int, float]:
+    """Return the send time of each message in the cluster's trace, by message id."""
+    columns = cluster.trace.columns
+    leaves = columns["kind"] == list(columns["kinds"]).index("send")
+    return dict(zip(columns["id"][leaves].tolist(), columns["time"][leaves].tolist(), strict=True))
+
+
+def _draw_dots(
+    ax: Axes, cluster: Cluster, summaries: Mapping[str, NodeSummary], positions: Mapping[str, tuple[float, float]]
+) -> None:
+    """Draw the nodes as dots, with the number of nodes in each role in the legend."""
+    roles, groups = _role_colours(summaries), dict[tuple[str, str], list[str]]()
+    for name, summary in summaries.items():
+        up = cluster.up(name)
+        colour = (TONES.get(summary.tone) or roles.get(summary.role, style.GREY)) if up else style.VERMILLION
+        groups.setdefault(("down" if not up else summary.role or "up", colour), []).append(name)
+    for (role, colour), named in groups.items():
+        x, y = zip(*(positions[name] for name in named), strict=True)
+        look: dict[str, Any] = {"marker": "x" if role == "down" else "o", "zorder": 4}
+        look["color"] = style.GREY if colour == TONES["calm"] else colour
+        ax.scatter(x, y, s=12, label=f"{len(named):,} {role}", **look)
+    style.legend(ax, loc="center")
+
+
+def _draw_node(
+    ax: Axes, cluster: Cluster, name: str, summary: NodeSummary, position: tuple[float, float], roles: Mapping[str, str]
+) -> None:
+    from matplotlib.patches import Circle
+
+    (x, y), up, paused = position, cluster.up(name), cluster._world.is_paused(name)
+    radius = RADIUS if name in cluster.nodes else 0.6 * RADIUS
+    colour = TONES.get(summary.tone) or roles.get(summary.role, TONES["calm"]) if up else "white"
+    edge = style.GREY if colour == TONES["calm"] else colour
+    outline = {"edgecolor": edge, "linewidth": 1.4} if up else {"edgecolor": style.VERMILLION, "linestyle": "--"}
+    ax.add_patch(Circle((x, y), radius, facecolor=colour, zorder=4, **cast("dict[str, Any]", outline)))
+    ink = "white" if colour == style.BLUE else style.BLACK
+    bold: dict[str, Any] = {"ha": "center", "va": "center", "fontsize": style.SMALL, "weight": "bold", "zorder": 6}
+    if not up:
+        ax.plot([x], [y], "x", color=style.VERMILLION, markersize=14, zorder=5)
+    elif name in cluster.nodes:
+        ax.text(x, y, summary.badge or name, color=ink, **bold)
+    if paused:
+        ax.text(x + 0.16, y - 0.16, "II", color=style.BROWN, **bold)
+    role = "down" if not up else "paused" if paused else summary.role
+    timer = _timer_text(cluster, name, summary) if up and not paused and name in cluster.nodes else None
+    inside = up and name in cluster.nodes and not summary.badge
+    words = "\n".join(filter(None, (None if inside else name, role, timer)))
+    side = 0 if abs(x) < 0.3 or name not in cluster.nodes else math.copysign(1, x)
+    dx, dy = (side * 0.28, 0.0) if side else (0.0, radius + 0.1 if y > 0 and name in cluster.nodes else -radius - 0.06)
+    align = {0: "center", 1: "left", -1: "right"}[int(side)]
+    vertical = "center" if side else "bottom" if dy > 0 else "top"
+    ax.text(x + dx, y + dy, words, ha=align, va=vertical, fontsize=style.SMALL, zorder=6)
+
+
+def _timer_text(cluster: Cluster, name: str, summary: NodeSummary) -> str | None:
+    """Return the name and remaining time of the timer that the portrait names, or else the next one; or ``None``."""
+    armed = [row for row in cluster._world.pending(False) if row["kind"] == "timer" and row["dst"] == name]
+    chosen = [row for row in armed if row["label"] == summary.timer] if summary.timer else armed
+    if not chosen:
+        return None
+    first = min(chosen, key=lambda row: row["at_ns"])
+    return f"{first['label']} in {style.duration(max(units.seconds(first['at_ns']) - cluster.now, 0.0))}"
+
+
+def _draw_cuts(ax: Axes, cluster: Cluster, positions: Mapping[str, tuple[float, float]]) -> None:
+    """Draw each cut link as a dashed line with a cross in the middle."""
+    for a, b in sorted({(min(it), max(it)) for it in cluster.cuts}):
+        if a in positions and b in positions:
+            (x0, y0), (x1, y1) = positions[a], positions[b]
+            ax.plot([x0, x1], [y0, y1], "--", color=style.VERMILLION, linewidth=0.8, alpha=0.6, zorder=1)
+            ax.plot([(x0 + x1) / 2], [(y0 + y1) / 2], "x", color=style.VERMILLION, markersize=6, zorder=1)
+
+
+def _draw_messages(
+    ax: Axes,
+    cluster: Cluster,
+    positions: Mapping[str, tuple[float, float]],
+    waiting: Any,
+    sent: Mapping[int, float],
+) -> None:
+    import numpy as np
+
+    in_flight = [row for row in waiting if row["kind"] == "message" and row["src"] != row["dst"]]
+    colours = colours_of(np.asarray([row["label"] for row in in_flight], np.str_)) if in_flight else {}
+    for row in in_flight:
+        (x0, y0), (x1, y1) = positions[row["src"]], positions[row["dst"]]
+        begin, end = sent.get(row["id"]), units.seconds(row["at_ns"])
+        share = 0.5 if begin is None or end <= begin else min(max((cluster.now - begin) / (end - begin), 0.0), 1.0)
+        length = math.hypot(x1 - x0, y1 - y0)
+        ux, uy = (x1 - x0) / length, (y1 - y0) / length
+        along, bend = RADIUS + share * (length - 2 * RADIUS), 0.28 * share * (1 - share) * length
+        colour = colours.get(row["label"], style.GREY)
+        ax.annotate(
+            "",
+            (x0 + ux * along + uy * bend, y0 + uy * along - ux * bend),
+            (x0 + ux * (along - 0.16) + uy * bend, y0 + uy * (along - 0.16) - ux * bend),
+            arrowprops={"arrowstyle": "-|>", "color": colour, "linewidth": 1.2, "shrinkA": 0, "shrinkB": 0},
+            zorder=3,
+        )
+    for label in dict.fromkeys(row["label"] for row in in_flight):
+        ax.plot([], [], ">-", color=colours.get(label, style.GREY), markersize=4, label=label)
+    style.legend(ax, loc="upper right", bbox_to_anchor=(1.0, 1.02))
+
+
+def _draw_logs(ax: Axes, logs: Mapping[str, LogSummary | None], top: float) -> None:
+    """Draw the last entries of each log as a row of boxes, in the coordinates of the ring."""
+    size, columns = 0.19, 18
+    last = max(log.last for log in logs.values() if log is not None)
+    first = max(1, last - columns + 1)
+    small: dict[str, Any] = {"ha": "center", "va": "bottom", "fontsize": 6, "color": style.GREY}
+    for index in range(first, last + 1):
+        ax.text(-1.55 + (index - first + 0.5) * size, top + 0.02, str(index), **small)
+    for i, (name, log) in enumerate(logs.items()):
+        assert log is not None
+        y = top - 0.24 * (i + 1)
+        ax.text(-1.65, y + size / 2, name, ha="right", va="center", fontsize=style.SMALL)
+        draw_boxes(ax, log, y, size, (first, last), lambda index: -1.55 + (index - first) * size)

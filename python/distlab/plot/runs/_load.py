@@ -1,0 +1,501 @@
+"""Plots of client operations: distributions of latency, latency over time, and throughput."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Literal
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ... import units
+from ..._expect import INTEGER, LIST, MAPPING, NONE, NUMBER, expect
+from ...checkers.records import Latency
+from ...cluster import Cluster
+from ...cluster.workloads.workload import Load as RunningLoad
+from ...errors import ParameterError
+from ..common import _arguments as given
+from ..common import _style as style
+from ..common._empty import nothing_to_draw
+from ..common._named import is_load, named_loads
+from ..common._records import FAIL, INFO, OK, Floats, Load
+from ..common._sources import why_no_operations
+from ..common._style import Faults
+from ..common._text import literal_text
+from ._changes import fault_intervals
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+
+#: Above this number of operations, quantiles are drawn instead of points.
+MAX_POINTS = 5_000
+
+#: The maximum number of time bins in a plot.
+MAX_BINS = 1_000_000
+
+_OFFERED: dict[str, Any] = {"color": "0.25", "linewidth": 1.1, "linestyle": (0, (4, 2)), "label": "offered rate"}
+
+
+@literal_text
+def latency_cdf(
+    load: Any,
+    ax: Axes | None = None,
+    *,
+    by: Literal["kind"] | None = None,
+    quantiles: Sequence[float] = (0.5, 0.99, 0.999),
+    scale: Literal["linear", "logit"] = "linear",
+    seed: int | None = None,
+) -> Axes:
+    """Plot the cumulative distribution of latency: the fraction of operations that completed within a given time.
+
+    Parameters
+    ----------
+    load : Load, Cluster, History, Latency or mapping
+        The operations; of a cluster, all in its history. A mapping has the columns ``invoked, completed, latency``
+        (seconds; nan while pending), ``status`` (0 ok, 1 failed, 2 unknown) and ``kind`` (text). Every operation with a
+        response counts, as in :meth:`distlab.Latency.quantile`; the legend says how many of them did not succeed. Pass
+        ``load.latency.only("ok")`` to leave those out. A mapping of names to any of these, such as
+        ``{"measured": load, "simulated": guess}``, draws a curve for each name.
+    ax : matplotlib.axes.Axes, optional
+        The axes to draw on; by default those of a new figure.
+    by : "kind", optional
+        Draw one curve for each kind of operation; by default one for all.
+    quantiles : sequence of float
+        The quantiles to mark, from 0 to 1.
+    scale : {"linear", "logit"}
+        "logit" stretches the tail: 0.99 and 0.999 are as far apart as 0.9 and 0.99.
+    seed : int, optional
+        The seed of the run, for the caption.
+
+    Returns
+    -------
+    matplotlib.axes.Axes
+        ``ax``, or the new one.
+
+    Examples
+    --------
+    >>> import distlab as dl, numpy as np
+    >>> latency = np.random.default_rng(7).lognormal(-5, 0.5, 1_000)
+    >>> load = {"invoked": np.arange(1_000) / 100, "completed": np.arange(1_000) / 100 + latency,
+    ...         "latency": latency, "status": np.zeros(1_000), "kind": np.repeat("put", 1_000)}
+    >>> ax = dl.plot.latency_cdf(load, seed=7)
+    >>> ax.get_xlabel()
+    'latency'
+    """
+    expect(LIST, quantiles=quantiles)
+    given.check_common(ax, seed)
+    sources = named_loads(load)
+    loads = [(prefix, Load.of(source)) for prefix, source in sources]
+    latency = np.concatenate([it.latency for _, it in loads])
+    units.choice(scale, "scale", ("linear", "logit"))
+    if by not in (None, "kind"):
+        raise ParameterError("by", by, "'kind' or None")
+    ax = given.axes(ax)
+    groups = []
+    for prefix, whole in loads:
+        kinds = [(f"{prefix}{kind}: ", part) for kind, part in _by_kind(whole)] if by else []
+        groups += kinds or [(prefix, whole)]
+    for colour, (prefix, group) in zip(_cycle(), groups, strict=False):
+        _cdf_curve(ax, group, prefix, colour, quantiles, alone=len(groups) == 1)
+    hidden = _log_latencies(ax.xaxis, latency, sources[0][1])
+    if scale == "logit":
+        ax.set(yscale="logit", ylim=(0.01, 1 - 0.5 / max(100, *(len(it.latency) for _, it in loads))))
+        ticks = [0.01, 0.1, 0.5, *(1 - 10.0**-i for i in range(1, 8))]
+        shown = [it for it in ticks if it <= ax.get_ylim()[1]]
+        ax.set_yticks(shown, [f"{it:.7g}" for it in shown])
+        ax.set_yticks([], minor=True)
+    else:
+        ax.set(ylim=(0, 1.02))
+    ax.set(xlabel="latency", ylabel="fraction of completed operations")
+    ax.grid(axis="both", color="0.92")
+    style.legend(ax, loc="upper left" if scale == "logit" else "lower right")
+    style.caption(ax, hidden, style.seed_text(seed))
+    return ax
+
+
+def _log_latencies(axis: Any, latency: Floats, source: Any) -> str | None:
+    """Make the axis of latencies logarithmic, and say why if it can show none. Returns a caption if it hides some."""
+    ax, count = axis.axes, len(latency)
+    if not (latency > 0).any():
+        if not getattr(ax.dataLim, f"{axis.axis_name}1") > 0:  # no earlier curve gives the axis a range
+            ax.set(**{f"{axis.axis_name}lim": (1e-3, 1.0)})
+        if not count:
+            reason = why_no_operations(source)
+        elif np.isnan(latency).all():
+            reason = f"None of the {count:,} operations has a response. Run the cluster longer, or repair its faults."
+        else:
+            reason = (
+                "Every response took 0 s, which a logarithmic axis cannot show. Give the nodes a service time, as in "
+                'service="1ms", or the network a latency.'
+            )
+        nothing_to_draw(ax, reason)
+    style.log_durations(axis)
+    zeros = np.count_nonzero(latency == 0)
+    return f"{zeros:,} of the latencies are 0 s, which is off the axis" if zeros else None
+
+
+def _faults(sources: list[tuple[str, Any]], given: Faults) -> Faults:
+    """Return the faults to shade: those given, or else those of the clusters. One that only some have is named."""
+    if not isinstance(given, tuple) or given:
+        return given
+    own = {prefix: fault_intervals(it, it.now, detailed=True) for prefix, it in sources if isinstance(it, Cluster)}
+    return [
+        it if all(it in others for others in own.values()) else (it.start, it.end, prefix + it.label)
+        for prefix, faults in own.items()
+        for it in faults
+    ]
+
+
+def _cdf_curve(ax: Axes, load: Load, prefix: str, colour: str, quantiles: Sequence[float], *, alone: bool) -> None:
+    latency = np.sort(load.latency[load.answered])
+    unanswered = len(load.latency) - len(latency)
+    unsuccessful = np.count_nonzero(load.status[load.answered])
+    missing = f" ({unsuccessful:,} not ok)" if unsuccessful else ""
+    missing += f", {unanswered:,} without a response" if unanswered else ""
+    marked = [(q, f"p{100 * q:g}", float(load.quantile(q))) for q in quantiles if len(latency)]
+    values = "" if alone else "".join(f", {name} {style.duration(value)}" for _, name, value in marked)
+    text = f"{prefix}{len(latency):,} operations{missing}{values}"
+    if not len(latency):
+        ax.plot([], [], color=colour, label=text)
+        return
+    shown = _thin(len(latency))
+    ax.step(latency[shown], (shown + 1) / len(latency), where="post", color=colour, linewidth=1.5, label=text)
+    for i, (q, name, value) in enumerate(marked):
+        ax.plot([value], [q], "o", color=colour, markersize=4, zorder=3)
+        if alone and value > 0:
+            ax.axvline(value, color="0.75", linewidth=0.8, linestyle=(0, (2, 2)), zorder=0)
+            at = (value, 0.04 + 0.24 * (i % 3))
+            words = f"{name}  {style.duration(value)}"
+            style.write(ax, words, at, (-2, 0), ("data", "axes fraction"), rotation=90, ha="right")
+
+
+@literal_text
+def latency_steps(
+    groups: Any,
+    ax: Axes | None = None,
+    *,
+    quantile: float | None = 0.5,
+    seed: int | None = None,
+) -> Axes:
+    """Plot the cumulative distributions of latency of several runs on the same axes.
+
+    Parameters
+    ----------
+    groups : mapping of str to load or array_like, or a single load
+        For each name a load (as for :func:`latency_cdf`), a :class:`distlab.Latency`, or latencies in seconds.
+        Operations without a response (nan) are counted, so a curve that has some ends below 1.
+    ax : matplotlib.axes.Axes, optional
+        The axes to draw on; by default those of a new figure.
+    quantile : float, optional
+        The quantile of the completed operations to mark with a dot and show in the legend, or None.
+    seed : int, optional
+        The seed of the run, for the caption.
+
+    Returns
+    -------
+    matplotlib.axes.Axes
+        ``ax``, or the new one.
+
+    Raises
+    ------
+    ParameterError
+        If there is no group, a latency is negative, or ``quantile`` is not from 0 to 1.
+    ParameterTypeError
+        If an argument has the wrong type.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> ax = dl.plot.latency_steps({"3 servers": [0.010, 0.012, 0.011], "5 servers": [0.015, 0.012, float("nan")]})
+    >>> [it.get_text() for it in ax.get_legend().get_texts()]
+    ['3 servers: p50 11 ms', '5 servers: p50 13.5 ms, 1 without a response']
+    """
+    if isinstance(groups, Latency) or (is_load(groups) and not isinstance(groups, Mapping)):
+        groups = {"all": groups}
+    expect(MAPPING, groups=groups)
+    expect(NUMBER, NONE, quantile=quantile)
+    given.check_common(ax, seed)
+    if not groups:
+        raise ParameterError("groups", groups, "at least one group")
+    if quantile is not None:
+        units.probability(quantile, "quantile")
+    found = {str(name): _latencies(it, f"groups[{name!r}]") for name, it in groups.items()}
+    ax = given.axes(ax)
+    for colour, (name, latency) in zip(_cycle(), found.items(), strict=False):
+        answered = np.sort(latency[np.isfinite(latency)])
+        missing = len(latency) - len(answered)
+        details = [f"{missing:,} without a response"] if missing else []
+        if quantile is not None and len(answered):
+            at = float(Latency(answered).quantile(quantile))
+            details.insert(0, f"p{100 * quantile:g} {style.duration(at)}")
+            ax.plot([at], [np.searchsorted(answered, at, "right") / len(latency)], "o", color=colour, markersize=4)
+        text, shown = f"{name}: {', '.join(details)}" if details else name, _thin(len(answered))
+        share = (shown + 1) / max(len(latency), 1)
+        ax.step(answered[shown], share, where="post", color=colour, linewidth=1.5, label=text)
+    hidden = _log_latencies(ax.xaxis, np.concatenate(list(found.values())), next(iter(groups.values())))
+    ax.set(ylim=(0, 1.02), xlabel="latency", ylabel="fraction of operations")
+    ax.grid(axis="both", color="0.92")
+    style.legend(ax, loc="lower right")
+    style.caption(ax, hidden, style.seed_text(seed))
+    return ax
+
+
+def _latencies(source: Any, parameter: str) -> Floats:
+    """Return the latencies in seconds, with nan for operations without a response."""
+    if is_load(source):
+        return Load.of(source).latency
+    found = given.numbers(source, parameter, "a load, or latencies in seconds")
+    if found.ndim != 1:
+        raise ParameterError(parameter, found.shape, "a one-dimensional array of latencies")
+    if (found < 0).any() or np.isinf(found).any():
+        raise ParameterError(parameter, source, "finite latencies of 0 or more, or nan")
+    return found
+
+
+def _thin(count: int) -> NDArray[np.int64]:
+    """Return the indices of the sorted values to draw: evenly spaced ones, and more of them towards the tail."""
+    if count <= 2_000:
+        return np.arange(count)
+    even = np.linspace(0, count - 1, 1_000)
+    tail = count - 1 - np.geomspace(1, count - 1, 1_000)
+    return np.unique(np.concatenate([even, tail, [count - 1]]).astype(np.int64))
+
+
+@literal_text
+def latency_series(
+    load: Any,
+    ax: Axes | None = None,
+    *,
+    faults: Faults = (),
+    draw: Literal["auto", "points", "quantiles"] = "auto",
+    bins: int = 100,
+    seed: int | None = None,
+) -> Axes:
+    """Plot the latency of operations over time, with the faults of the run shaded.
+
+    Parameters
+    ----------
+    load : Load, Cluster, History or mapping
+        As for :func:`latency_cdf`; named loads have a colour each. Operations that failed or are indeterminate are
+        marked with crosses. One without a response is a triangle at the time that it has waited so far, which is a
+        lower bound of its latency. If a :class:`distlab.Load` has a changing rate or a trace, its offered rate is drawn
+        on a second axis.
+    ax : matplotlib.axes.Axes, optional
+        The axes to draw on; by default those of a new figure.
+    faults : iterable of (start, end, label)
+        The faults to shade; see :func:`fault_intervals`. For a cluster, by default its own.
+    draw : {"auto", "points", "quantiles"}
+        "points" draws one point for each operation, "quantiles" the median and the 99th percentile of each time bin.
+        "auto" draws points for up to 5,000 operations.
+    bins : int
+        The number of time bins for the quantiles.
+    seed : int, optional
+        The seed of the run, for the caption.
+
+    Returns
+    -------
+    matplotlib.axes.Axes
+        ``ax``, or the new one.
+
+    Examples
+    --------
+    >>> import distlab as dl, numpy as np
+    >>> t = np.linspace(0, 10, 500)
+    >>> load = {"invoked": t, "completed": t + 0.002, "latency": np.full(500, 0.002),
+    ...         "status": np.zeros(500), "kind": np.repeat("get", 500)}
+    >>> ax = dl.plot.latency_series(load, faults=[(4.0, 6.0, "n0 crashed")])
+    >>> ax.get_ylabel()
+    'latency'
+    """
+    from matplotlib.transforms import offset_copy
+
+    expect(INTEGER, bins=bins)
+    given.check_common(ax, seed)
+    sources = named_loads(load)
+    loads = [Load.of(source) for _, source in sources]
+    if draw not in ("auto", "points", "quantiles"):
+        raise ParameterError("draw", draw, "'auto', 'points' or 'quantiles'")
+    if not 1 <= bins <= MAX_BINS:
+        raise ParameterError("bins", bins, f"at least 1 and at most {MAX_BINS:,}")
+    ax = given.axes(ax, (7.2, 3.4))
+    has_points = draw == "points" or (draw == "auto" and all(it.answered.sum() <= MAX_POINTS for it in loads))
+    for colour, (prefix, source), columns in zip(_cycle(), sources, loads, strict=False):
+        good = columns.pick(columns.answered)
+        if has_points:
+            groups = (
+                [(colour, (prefix.removesuffix(": "), good))] if prefix else zip(_cycle(), _by_kind(good), strict=False)
+            )
+            for shade, (name, group) in groups:
+                ax.plot(group.invoked, group.latency, ".", color=shade, markersize=2.5, alpha=0.6, label=name)
+        else:
+            _quantile_band(ax, good, bins, prefix, colour)
+        _mark_unsuccessful(ax, columns, _now(source, columns), prefix, colour if prefix else "0.2")
+    hidden = _log_latencies(ax.yaxis, np.concatenate([it.latency for it in loads]), sources[0][1])
+    ax.set(xlabel="time of the request (s)", ylabel="latency")
+    ax.grid(axis="y", color="0.92")
+    has_second_axis = _offered_on_second_axis(ax, _offered(sources))
+    style.shade_faults(ax, _faults(sources, faults))
+    beside = offset_copy(ax.transAxes, ax.figure.figure, x=52 if has_second_axis else 0, units="points")
+    style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5), bbox_transform=beside, markerscale=2)
+    style.caption(ax, hidden, style.seed_text(seed))
+    return ax
+
+
+def _changing_rate(load: Any) -> tuple[Floats, Floats] | None:
+    """Return the times and rates offered by a workload, or by a cluster's only one, unless the rate is constant."""
+    if isinstance(load, Cluster) and load._loaded == 1:
+        load = RunningLoad(load, 0)
+    line = load.offered() if isinstance(load, RunningLoad) else None
+    return line if line is not None and len(np.unique(line[1])) > 1 else None
+
+
+def _offered(sources: list[tuple[str, Any]]) -> list[tuple[Floats, Floats, dict[str, Any]]]:
+    """Return the times, rates and style of each changing offered rate. If all are equal, they share a line."""
+    lines = [
+        (*line, _OFFERED | {"color": colour, "label": f"{prefix}offered rate"})
+        for colour, (prefix, source) in zip(_cycle(), sources, strict=False)
+        if (line := _changing_rate(source)) is not None
+    ]
+    is_shared = len(lines) == len(sources) and all(np.array_equal(it[:2], lines[0][:2]) for it in lines)
+    return [(*lines[0][:2], _OFFERED)] if is_shared else lines
+
+
+def _offered_on_second_axis(ax: Axes, lines: list[tuple[Floats, Floats, dict[str, Any]]]) -> bool:
+    """Draw changing offered rates with an axis on the right, and return whether there is one."""
+    if not lines:
+        return False
+    top = 1.15 * max(rates.max() for _, rates, _ in lines)
+    # The lines are drawn on `ax` itself, so that they are in the legend, and pyplot's current axes stay the same.
+    for times, rates, look in lines:
+        ax.plot(times, rates / top, transform=ax.get_xaxis_transform(), scaley=False, **look)
+    right = ax.inset_axes((1, 0, 1e-6, 1), xticks=[], ylim=(0, top))
+    right.yaxis.tick_right()
+    right.yaxis.set_label_position("right")
+    right.set_ylabel("offered rate (requests / s)")
+    return True
+
+
+def _quantile_band(ax: Axes, load: Load, bins: int, prefix: str, colour: str) -> None:
+    edges = _edges(load.invoked, bins)
+    middle = (edges[1:] + edges[:-1]) / 2
+    which = np.clip(np.searchsorted(edges, load.invoked, side="right") - 1, 0, bins - 1)
+    order = np.argsort(which, kind="stable")
+    parts = np.split(load.latency[order], np.searchsorted(which[order], np.arange(1, bins)))
+    rows = [Latency(part).quantile((0.5, 0.99)) if len(part) else (math.nan, math.nan) for part in parts]
+    median, p99 = np.asarray(rows, dtype=np.float64).T
+    tail: dict[str, Any] = {"color": colour, "linestyle": ":"} if prefix else {"color": style.VERMILLION}
+    ax.plot(middle, p99, linewidth=1.2, marker=".", markersize=3, label=f"{prefix}p99", **tail)
+    ax.plot(middle, median, color=colour, linewidth=1.5, marker=".", markersize=3, label=f"{prefix}median")
+    ax.fill_between(middle, median, p99, color=colour, alpha=0.12, linewidth=0)
+
+
+def _mark_unsuccessful(ax: Axes, load: Load, now: float, prefix: str, colour: str) -> None:
+    """Mark the operations that did not succeed. One without a response is at the time that it has waited ``now``."""
+    waited = np.where(load.answered, load.latency, now - load.invoked)
+    for chosen, name, marker in (
+        (load.answered & (load.status == FAIL), "failed ({:,})", "x"),
+        (load.answered & (load.status == INFO), "indeterminate ({:,})", "+"),
+        (~load.answered, "no response ({:,}),\nat the time waited so far", "^"),
+    ):
+        if count := np.count_nonzero(chosen):
+            shown = np.flatnonzero(chosen)[:: math.ceil(count / MAX_POINTS)]
+            look: dict[str, Any] = {"markersize": 3.5, "markeredgewidth": 0.6, "markerfacecolor": "none", "zorder": 3}
+            ax.plot(load.invoked[shown], waited[shown], marker, color=colour, label=prefix + name.format(count), **look)
+
+
+def _now(source: Any, load: Load) -> float:
+    """Return the time up to which a load was observed: that of its cluster, or else the last one in its columns."""
+    cluster = source._cluster if isinstance(source, RunningLoad) else source
+    times = np.concatenate([load.invoked, load.completed[np.isfinite(load.completed)]])
+    return cluster.now if isinstance(cluster, Cluster) else float(times.max(initial=0.0))
+
+
+@literal_text
+def throughput(
+    load: Any,
+    ax: Axes | None = None,
+    *,
+    bin_width: units.Duration | None = None,
+    faults: Faults = (),
+    seed: int | None = None,
+) -> Axes:
+    """Plot the rate of successful operations over time, and that of failed or indeterminate ones.
+
+    Parameters
+    ----------
+    load : Load, Cluster, History or mapping
+        As for :func:`latency_cdf`; named loads have a colour each. If a :class:`distlab.Load` has a changing rate or a
+        trace, its offered rate is drawn too.
+    ax : matplotlib.axes.Axes, optional
+        The axes to draw on; by default those of a new figure.
+    bin_width : duration, optional
+        The width of the time bins; a hundredth of the run by default.
+    faults : iterable of (start, end, label)
+        The faults to shade; see :func:`fault_intervals`. For a cluster, by default its own.
+    seed : int, optional
+        The seed of the run, for the caption.
+
+    Returns
+    -------
+    matplotlib.axes.Axes
+        ``ax``, or the new one.
+
+    Examples
+    --------
+    >>> import distlab as dl, numpy as np
+    >>> t = np.linspace(0, 10, 500)
+    >>> load = {"invoked": t, "completed": t + 0.002, "latency": np.full(500, 0.002),
+    ...         "status": np.zeros(500), "kind": np.repeat("get", 500)}
+    >>> dl.plot.throughput(load, bin_width="500ms").get_ylabel()
+    'operations / s'
+    """
+    given.check_common(ax, seed)
+    sources = named_loads(load)
+    loads = [Load.of(source) for _, source in sources]
+    width = None if bin_width is None else style.seconds(bin_width, "bin_width")
+    if width is not None and not (math.isfinite(width) and width > 0):
+        raise ParameterError("bin_width", bin_width, "a positive number of seconds, or text such as '100ms'")
+    ax = given.axes(ax, (7.2, 2.8))
+    offered = _offered(sources)
+    times = [*(it.invoked for it in loads), *(it.completed[np.isfinite(it.completed)] for it in loads)]
+    edges = _edges(np.concatenate([*times, *(it[0] for it in offered)]), 100, width)
+    for colour, (prefix, _), columns in zip(_cycle(), sources, loads, strict=False):
+        succeeded = np.histogram(columns.completed[columns.answered & (columns.status == OK)], edges)[0]
+        ax.stairs(succeeded / np.diff(edges), edges, color=colour, linewidth=1.3, label=f"{prefix}succeeded")
+        if (lost := np.histogram(columns.invoked[columns.status != OK], edges)[0]).any():
+            look: dict[str, Any] = {"color": colour, "linestyle": ":"} if prefix else {"color": style.VERMILLION}
+            ax.stairs(lost / np.diff(edges), edges, linewidth=1.3, label=f"{prefix}failed or indeterminate", **look)
+    for at, rates, look in offered:
+        ax.plot(at, rates, **look)
+    ax.set(xlabel="time (s)", ylabel="operations / s", xlim=(edges[0], edges[-1]))
+    ax.set_ylim(bottom=0)
+    if not any(len(it.invoked) for it in loads):
+        nothing_to_draw(ax, why_no_operations(sources[0][1]))
+    ax.grid(axis="y", color="0.92")
+    style.shade_faults(ax, _faults(sources, faults))
+    style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
+    style.caption(ax, style.seed_text(seed))
+    return ax
+
+
+def _edges(times: Floats, bins: int, width: float | None = None) -> Floats:
+    """Return the edges of bins that cover ``times``."""
+    low, high = (float(times.min()), float(times.max())) if len(times) else (0.0, 1.0)
+    if high <= low:
+        high = low + 1.0
+    if width is None:
+        return np.linspace(low, high, bins + 1)
+    if (high - low) / width > MAX_BINS:
+        raise ParameterError("bin_width", width, f"a width that gives at most {MAX_BINS:,} bins")
+    return np.arange(max(math.ceil((high - low) / width), 1) + 1, dtype=np.float64) * width + low
+
+
+def _by_kind(load: Load) -> Iterator[tuple[str, Load]]:
+    for name in np.unique(load.kind):
+        yield str(name), load.pick(load.kind == name)
+
+
+def _cycle() -> Iterator[str]:
+    while True:
+        yield from style.PALETTE

@@ -1,0 +1,302 @@
+"""Draws the states of nodes over time together with a run's faults: as labelled bars in its timeline, or as curves."""
+
+from __future__ import annotations
+
+import math
+from bisect import bisect_left
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import replace
+from datetime import timedelta
+from itertools import cycle, pairwise
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import numpy as np
+
+from ... import units
+from ..._core import nanoseconds
+from ..._expect import LIST, NONE, NUMBER, expect
+from ...cluster import Cluster
+from ...errors import ParameterError
+from ...systems._replay import Change, Past, Reader, past_of
+from ..common import _arguments as given
+from ..common import _style as style
+from ._lanes import BAR, Lanes
+from ._run import DOWN, PAUSED, Run
+from ._timeline import MAX_HEIGHT, _limits, _rows, timeline
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+
+#: Light colours, on which black text is legible.
+BLUE, ORANGE, GREEN, PINK, YELLOW, RED = "#8CC8EE", "#F5BE5B", "#7FD0B5", "#E6AFCE", "#F1E77F", "#F08F6B"
+VIOLET, CYAN = "#B9AEEA", "#7FDDE3"
+LIGHT = (BLUE, ORANGE, GREEN, PINK, YELLOW, RED, VIOLET, "#C4D67A", "#D2B48C", CYAN)
+
+MAX_STEPS = 48
+"""Up to this number of changes, each can get the same room on the x axis."""
+
+MIN_SHARE = 0.03
+"""The share of the time axis below which a bar counts as too short to be read."""
+
+MAX_LABELS = 400
+"""The maximum number of bars that get a label."""
+
+MAX_NAMED_CURVES = 14
+"""The maximum number of curves that have a colour and a name in the legend."""
+
+
+class Phase(NamedTuple):
+    """The look of a node's bar. Bars of one ``kind`` share a colour and a legend entry; without one they are grey."""
+
+    kind: str = ""
+    text: str = ""
+
+
+class _Bar(NamedTuple):
+    start: float
+    end: float
+    node: str
+    phase: Phase
+
+
+class Picture:
+    """The plot of one cluster. The options are those of :func:`distlab.plot.timeline`."""
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        ax: Axes | None = None,
+        *,
+        faults: Iterable[tuple[float, float, str]] = (),
+        until: units.Duration | None = None,
+        window: tuple[units.Duration, units.Duration] | None = None,
+        nodes: Collection[str] | None = None,
+        seed: int | None = None,
+    ) -> None:
+        expect(LIST, faults=faults)
+        expect(LIST, NONE, window=window, nodes=nodes)
+        given.check_common(ax, seed)
+        self.cluster, self.ax, self.faults, self.seed = cluster, ax, list(faults), seed
+        self.options: dict[str, Any] = {"until": until, "window": window, "nodes": nodes, "seed": seed}
+        if isinstance(until, str | timedelta | np.timedelta64):
+            until = units.seconds(nanoseconds(until, "until"))
+        expect(NUMBER, NONE, until=until)
+        begin, end = _limits(window, until)
+        if begin > 0 and begin >= cluster.now:
+            raise ParameterError("window", window, f"a window that begins before the end of the run, {cluster.now:g} s")
+        self.window = begin, cluster.now if end is None else end
+        self.is_axis_given = end is not None or bool(self.faults)
+        self.run = Run.of(cluster.trace)
+        self.rows, self.servers = _rows(self.run, nodes), set(cluster.nodes)
+
+    @property
+    def is_empty(self) -> bool:
+        """Whether there is nothing to draw. :meth:`timeline` then explains why."""
+        has_acted = self.cluster.manual and not self.is_axis_given and bool(self.cluster._recorded_calls)
+        is_unrecorded = any(a <= self.window[0] and self.window[1] <= b for a, b in self.run.gaps)
+        return not self.run.spans or is_unrecorded or (min(self.window[1], self.cluster.now) <= 0 and not has_acted)
+
+    def timeline(self) -> Axes:
+        """Draw only the roles and faults."""
+        return timeline(self.cluster, self.ax, faults=self.faults, **self.options)
+
+    def past(self, read: Reader, *, sampled: bool = False) -> Past:
+        """Return the values that ``read`` has had for the rows that are not clients."""
+        nodes = [it for it in self.rows if it in self.servers]
+        return past_of(self.cluster, read, nodes, self.window, sampled=sampled) if nodes else Past()
+
+    def bars(
+        self,
+        past: Past,
+        colours: Mapping[str, str],
+        *,
+        marks: Sequence[tuple[int, str]] = (),
+        remark: str | None = None,
+        over_outages: bool = False,
+        to_scale: bool = False,
+    ) -> Axes:
+        """Draw the timeline with a bar for each :class:`Phase` in ``past``.
+
+        ``colours`` has the colours of known kinds. Each of ``marks`` is a labelled line at the change with that index.
+        With ``over_outages``, the bars are narrow, and also cover the times at which a node is down. With
+        ``to_scale``, the x axis shows time even if that hides short bars.
+        """
+        ax = style.axes(self.ax, (9.0, min(1.7 + 0.42 * max(len(self.rows), 3), MAX_HEIGHT)))
+        axis = _Axis(self, past.changes, to_scale or self.is_axis_given)
+        axis.label(ax)
+        ax.spines["left"].set_visible(False)
+        lanes = Lanes(ax, axis.outages(self.run), self.rows)
+        bars = axis.bars(self.rows)
+        _fill(lanes, bars, colours, over_outages)
+        remarks = lanes.draw(labels=not self.faults)
+        _write_labels(lanes, bars, () if over_outages else (DOWN, PAUSED))
+        for index, text in marks:
+            _mark(ax, axis.places[index], text)
+        style.shade_faults(ax, self.faults)
+        style.caption(ax, remark, past.remark, *remarks, style.seed_text(self.seed))
+        return ax
+
+    def curves(self, past: Past, ylabel: str, *, remark: str | None = None, steps: bool = True) -> Axes:
+        """Draw a curve for each node from the numbers in ``past``, and shade the faults."""
+        ax = style.axes(self.ax, (8.0, 3.6))
+        by_node: dict[str, list[Change]] = {}
+        for change in past.changes:
+            by_node.setdefault(change.node, []).append(change)
+        is_named, (begin, end) = len(by_node) <= MAX_NAMED_CURVES, self.window
+        for index, (node, changes) in enumerate(by_node.items()):
+            first = max((at for at, it in enumerate(changes) if it.time <= begin), default=0)
+            shown = [it for it in changes[first:] if it.time <= end] or changes[:1]
+            times = [*(it.time for it in shown), max(min(end, self.cluster.now), shown[-1].time)]
+            look: dict[str, Any] = {"color": style.BLUE, "alpha": 0.4, "linewidth": 0.8}
+            if is_named:
+                # Earlier curves are wider, so that they stay visible where replicas agree.
+                width = 1.3 + 2.4 * (1 - (index + 1) / len(by_node)) * (len(past.changes) < 100 * len(by_node))
+                look = {"color": style.PALETTE[index % 7], "linestyle": "-" if index < 7 else "--", "linewidth": width}
+            look |= {"drawstyle": "steps-post" if steps else "default", "label": node if is_named else None}
+            look |= {"marker": "o", "clip_on": False} if times[0] == times[-1] == end else {}
+            ax.plot(times, [*(it.value for it in shown), shown[-1].value], **look)
+        ax.set(xlim=(begin, end or 1e-3), xlabel="time (s)", ylabel=ylabel)
+        if all(isinstance(it.value, int) for it in past.changes):
+            ax.locator_params(axis="y", integer=True)
+        style.shade_faults(ax, self.faults or self.run.faults(self.cluster.now))
+        style.legend(ax, loc="upper left", bbox_to_anchor=(1.0, 1.0))
+        count = None if is_named else f"{len(by_node):,} nodes"
+        style.caption(ax, remark, count, past.remark, style.seed_text(self.seed))
+        return ax
+
+
+class _Axis:
+    """The x axis of bars: time or, if that would hide some of a few changes, their order."""
+
+    def __init__(self, picture: Picture, changes: Sequence[Change], to_scale: bool) -> None:
+        self.changes, self.window, self.now = changes, picture.window, picture.cluster.now
+        self.places = [it.time for it in changes]
+        self.ticks: list[float] = []  # the time at each whole position, if the axis shows the order
+        firsts = {it.node: index for index, it in reversed(list(enumerate(changes)))}
+        later = [index for index, it in enumerate(changes) if firsts[it.node] != index or it.time > 0]
+        lengths = [it.end - it.start for it in self.bars(firsts) if it.phase != Phase()]
+        is_hidden = self.now == 0 or min(lengths, default=math.inf) < MIN_SHARE * self.now
+        faults = {time for it in picture.run.faults(self.now) for time in it[:2] if 0 < time < self.now}
+        faults -= set(self.places)
+        if is_hidden and not to_scale and len(later) + len(faults) <= MAX_STEPS:
+            self._arrange(later, faults, {*firsts.values()})
+
+    def _arrange(self, later: Sequence[int], faults: Collection[float], firsts: Collection[int]) -> None:
+        """Give each change and each fault a position of its own. First values at one time share theirs."""
+        self.ticks, self.places = [0.0], [0.0] * len(self.changes)
+        for time, index in sorted([*((self.changes[it].time, it) for it in later), *((it, -1) for it in faults)]):
+            if index not in firsts or time != self.ticks[-1]:
+                self.ticks.append(time)
+            if index >= 0:
+                self.places[index] = len(self.ticks) - 1.0
+        self.now = len(self.ticks) - 1 + max(1.0, 0.16 * len(self.ticks))  # room for the label of the last bar
+        self.window = 0.0, self.now
+
+    def place(self, time: float) -> float:
+        """Return the position of a time. Of several at that time, it is the first."""
+        if not self.ticks or time == math.inf:
+            return time
+        return min(bisect_left(self.ticks, time), len(self.ticks) - 0.5)
+
+    def label(self, ax: Axes) -> None:
+        """Set the limits, ticks and label."""
+        ax.set(xlim=(self.window[0], self.window[1] or 1e-3), xlabel="time (s)")
+        if self.ticks:
+            shown: dict[int, str] = {}
+            apart = 9 * self.now / style.characters(ax) * 1.3
+            for place, time in enumerate(self.ticks):
+                text = f"{time:.4g} s" if time >= 1 else style.duration(time)
+                if text not in shown.values() and place - max(shown, default=-math.inf) >= apart:
+                    shown[place] = text
+            ax.set_xticks(list(shown), list(shown.values()), fontsize=style.SMALL)
+            ax.set_xlabel("events in order (time is not to scale)")
+
+    def outages(self, run: Run) -> Run:
+        """Return the run on this axis, without its roles."""
+
+        def moved(periods: Iterable[Any]) -> list[Any]:
+            return [it._replace(start=self.place(it.start), end=self.place(it.end)) for it in periods]
+
+        spans = {name: moved(it for it in found if it.state in (DOWN, PAUSED)) for name, found in run.spans.items()}
+        gaps = [(self.place(a), self.place(b)) for a, b in run.gaps]
+        return replace(
+            run, now=self.now, spans=spans, episodes=moved(run.episodes), splits=moved(run.splits), gaps=gaps
+        )
+
+    def bars(self, rows: Iterable[str]) -> list[_Bar]:
+        """Return the bars of these rows within the window."""
+        by_node: dict[str, list[tuple[float, Phase]]] = {name: [] for name in rows}
+        for place, change in zip(self.places, self.changes, strict=True):
+            if change.node in by_node:
+                by_node[change.node].append((place, change.value))
+        begin, end = self.window[0], min(self.window[1], self.now)
+        return [
+            _Bar(max(start, begin), min(stop, end), node, phase)
+            for node, found in by_node.items()
+            for (start, phase), (stop, _) in pairwise([*found, (self.now, Phase())])
+            if start <= end and (stop > begin or start >= begin)
+        ]
+
+
+def _fill(lanes: Lanes, bars: Sequence[_Bar], known: Mapping[str, str], over_outages: bool) -> None:
+    """Draw the bars, and add their kinds to the legend."""
+    by_kind: dict[str, list[_Bar]] = {}
+    for bar in sorted(bars, key=lambda it: it.start):
+        by_kind.setdefault(bar.phase.kind, []).append(bar)
+    others = [it for it in by_kind if it and it not in known]
+    spare = [it for it in LIGHT if it not in known.values()]
+    colours = {"": style.PALE, **known, **dict(zip(others, cycle(spare)))}
+    unnamed = set(others) if len(others) > len(spare) else set()  # their colours repeat
+    is_few = max(Counter(it.node for it in bars).values(), default=0) <= MAX_STEPS + 1 and not lanes.is_dense
+    height, level = (0.6 * lanes.bar, 3.2) if over_outages else (lanes.bar, 2.8)
+    by_kind[""] = [_Bar(lanes.left, lanes.end, name, Phase()) for name in lanes.row]
+    for kind in (it for it in colours if it in by_kind):
+        half = (height if kind else lanes.bar) / 2
+        # A bar is at least one point wide, so that no short phase is invisible.
+        spans = [(it.start, max(it.end, it.start + lanes.point), lanes.row[it.node]) for it in by_kind[kind]]
+        boxes = [(start, end, row - half, row + half) for start, end, row in spans]
+        look = {"facecolor": colours[kind], "zorder": level if kind else 1}
+        lanes._fill(boxes, kind if kind and kind not in unnamed else None, **look)
+    alike = [b for a, b in pairwise(bars) if (a.node, a.phase.kind) == (b.node, b.phase.kind)]
+    if is_few and (edges := [(it.start, lanes.row[it.node]) for it in alike]):
+        starts, rows = np.array(edges).T
+        lanes.ax.vlines(starts, rows - height / 2, rows + height / 2, color="white", linewidth=0.8, zorder=level)
+
+
+def _write_labels(lanes: Lanes, bars: Sequence[_Bar], hidden_by: Collection[str]) -> None:
+    """Write each bar's text into its widest free part, on one or two lines, if it fits."""
+    per_character = 0.62 * (style.SMALL - 1) * lanes.point * 1.2  # the legend will take some of the width
+    labelled = [it for it in bars if it.phase.text and it.end - it.start >= per_character]
+    for bar in labelled if not lanes.is_dense and len(labelled) <= MAX_LABELS else ():
+        row = lanes.row[bar.node]
+        taken = [it[:2] for it in lanes.run.spans.get(bar.node, ()) if it.state in hidden_by]
+        inside = sorted(it for it in [*taken, *lanes.occupied.get(row, ())] if it[0] < bar.end and it[1] > bar.start)
+        edges = [bar.start, *(edge for it in inside for edge in it), bar.end]
+        start, end = max(zip(edges[::2], edges[1::2], strict=True), key=lambda it: it[1] - it[0])
+        text = _fitted(bar.phase.text, int((end - start) / per_character), lanes.pitch * BAR >= 15)
+        if text:
+            place: dict[str, Any] = {"ha": "center", "va": "center", "linespacing": 0.95, "zorder": 6}
+            lanes.ax.text((start + end) / 2, row, text, fontsize=style.SMALL - 1, **place)
+
+
+def _fitted(text: str, room: int, has_two_lines: bool) -> str:
+    """Fit a text into ``room`` characters for each line. A newline in it marks where it may be broken."""
+    lines = text.split("\n")
+    if len(text) <= room or not has_two_lines:
+        lines = [" ".join(lines)]
+    if max(map(len, lines)) <= room:
+        return "\n".join(lines)
+    return "\n".join(it if len(it) <= room else it[: room - 1] + "…" for it in lines) if room >= 9 else ""
+
+
+def _mark(ax: Axes, place: float, text: str) -> None:
+    """Draw a vertical line with a label at its foot."""
+    left, right = ax.get_xlim()
+    if left <= place <= right:
+        bottom, top = ax.get_ylim()
+        ax.set_ylim(bottom + 0.4, top)
+        ax.axvline(place, color=style.BLACK, linewidth=1, linestyle=":", zorder=0.9)  # behind the bars and their text
+        is_late = place > left + 0.75 * (right - left)
+        look: dict[str, Any] = {"ha": "right" if is_late else "left", "va": "center", "weight": "bold"}
+        style.write(ax, text, (place, bottom + 0.1), (-3 if is_late else 3, 0), **look)

@@ -1,0 +1,1 @@
+"""Plots that belong to one system."""

@@ -1,0 +1,158 @@
+"""Plot of the latency of balancing policies against load, beside the predictions of queueing theory."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import replace
+from itertools import cycle
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from ... import units
+from ...checkers.records import Latency
+from ...errors import ParameterError, ParameterTypeError
+from ...queueing.prediction import Prediction
+from ..common import _arguments as given
+from ..common import _style as style
+from ..common._empty import nothing_to_draw
+from ..common._records import Floats
+from ..common._text import literal_text
+from ._queueing import UTILIZATION
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+
+    from ...systems.load_balancer import TraceComparison
+
+MAX_BINS, REQUESTS_PER_BIN = 60, 300
+
+MIN_P99_BINS, REQUESTS_PER_P99_BIN = 10, 1_500
+"""A long trace gets wider bins for p99, because the p99 of 300 requests is that of the three slowest: mostly noise."""
+
+_LABELS = {"mean": "mean latency", "p50": "median latency", "p99": "p99 latency", "failed": "requests failed (%)"}
+
+
+@literal_text
+def policies(found: Any, ax: Axes | None = None, *, quantity: str = "mean") -> Axes:
+    """Plot the latency of balancing policies against the utilization, or for a trace against time.
+
+    Points are measured, and dashed lines are formulas. A point at which requests failed has a ring and their share
+    beside it, because its latency is that of the successful requests only.
+
+    Parameters
+    ----------
+    found : PolicyComparison or TraceComparison
+        The result of :func:`distlab.compare_policies`.
+    ax : matplotlib.axes.Axes, optional
+        The axes to draw on; by default those of a new figure.
+    quantity : {"mean", "p50", "p99", "failed"}
+        The statistic of latency to draw, or the share of requests that failed.
+
+    Returns
+    -------
+    matplotlib.axes.Axes
+        ``ax``, or the new one.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> found = dl.compare_policies(["random", "least-connections"], [0.3, 0.6], requests=300)
+    >>> [it.get_text() for it in dl.plot.policies(found).get_legend().get_texts()]
+    ['random', 'formula: M/M/1', 'least-connections']
+    """
+    from ...systems.load_balancer import PolicyComparison, TraceComparison
+
+    if not isinstance(found, PolicyComparison | TraceComparison):
+        raise ParameterTypeError("found", found, "the result of distlab.compare_policies")
+    quantity = units.choice(quantity, "quantity", tuple(_LABELS))
+    if isinstance(found, TraceComparison):
+        return _over_time(found, ax, quantity)
+    ax = given.axes(ax, (7.6, 4.2))
+    order = np.argsort(found.utilization)
+    loads, measured = found.utilization[order], getattr(found, quantity)
+    for name, colour, marker in zip(measured, cycle(style.PALETTE), cycle("osD^v"), strict=False):
+        values = measured[name][order] * (100 if quantity == "failed" else 1)
+        curve = _formula(found.predictions.get(name), found.utilization, quantity)
+        line = "none" if curve else "-"
+        ax.plot(loads, values, marker=marker, markersize=4.5, linestyle=line, linewidth=1, color=colour, label=name)
+        if curve:
+            ax.plot(*curve, "--", linewidth=1.2, color=colour, label=f"formula: {found.predictions[name].model}")
+        if quantity != "failed":
+            _mark_failures(ax, loads, values, found.failed[name][order], colour)
+    ax.set(xlabel=UTILIZATION, ylabel=_LABELS[quantity])
+    if quantity != "failed" and any((it > 0).any() for it in measured.values()):
+        style.log_durations(ax.yaxis)
+    elif quantity != "failed":
+        nothing_to_draw(ax, "No request succeeded, so there is no latency to draw.")
+    if loads[-1] >= 1:
+        ax.axvline(1, color=style.GREY, linewidth=0.8, linestyle=":", label="utilization 1")
+    ax.grid(color="0.92")
+    style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
+    style.caption(ax, f"{found.requests:,} requests for each point", style.seed_text(found.seed))
+    return ax
+
+
+def _over_time(found: TraceComparison, ax: Axes | None, quantity: str) -> Axes:
+    """Draw a quantity of each policy by the time of the requests, in front of their rate."""
+    ax = given.axes(ax, (8.4, 4.0))
+    count = int(np.clip(len(found.times) // REQUESTS_PER_BIN, 1, MAX_BINS))
+    edges = np.linspace(0, found.times[-1] or 1, count + 1)
+    rates = np.histogram(found.times, edges)[0] / np.diff(edges)
+    peak = f"{rates.max():.3g}" if rates.max() < 999 else f"{rates.max():,.0f}"
+    label = f"arrivals, on their own scale\n(peak {peak} / s)"
+    ax.stairs(0.3 * rates / rates.max(), edges, fill=True, color="0.9", transform=ax.get_xaxis_transform(), label=label)
+    if quantity == "p99":
+        count = min(count, max(len(found.times) // REQUESTS_PER_P99_BIN, MIN_P99_BINS))
+        edges = np.linspace(0, edges[-1], count + 1)
+    cuts, middle = np.searchsorted(found.times, edges[1:-1]), (edges[1:] + edges[:-1]) / 2
+    failed = found.failed
+    for name, colour, marker in zip(found.latency, cycle(style.PALETTE), cycle("osD^v"), strict=False):
+        values = [_statistic(part, quantity) for part in np.split(found.latency[name], cuts)]
+        label = f"{name} ({failed[name]:.1%} failed)" if failed[name] else name
+        ax.plot(middle, values, marker=marker, markersize=3, linewidth=1, color=colour, label=label)
+    ax.set(xlabel="time of the request (s)", ylabel=_LABELS[quantity], xlim=(0, edges[-1]))
+    if quantity != "failed" and any((values > 0).any() for values in found.latency.values()):
+        style.log_durations(ax.yaxis)
+    elif quantity != "failed":
+        nothing_to_draw(ax, "No request succeeded, so there is no latency to draw.")
+    style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
+    style.caption(ax, f"{len(found.times):,} recorded requests", style.seed_text(found.seed))
+    return ax
+
+
+def _statistic(latency: Floats, quantity: str) -> float:
+    succeeded = latency[~np.isnan(latency)]
+    if quantity == "failed":
+        return 100 * (1 - len(succeeded) / len(latency)) if len(latency) else np.nan
+    if not len(succeeded):
+        return np.nan
+    return float(succeeded.mean() if quantity == "mean" else Latency(succeeded).quantile(int(quantity[1:]) / 100))
+
+
+def _formula(found: Prediction | None, loads: Floats, quantity: str) -> tuple[Floats, Floats] | None:
+    """Return the predicted curve over the range of the stable loads, or None if there is no formula."""
+    if found is None or not found.stable.any():
+        return None
+    model, low, high = found._models[0], loads.min(), loads[found.stable].max()
+    x = np.linspace(low if low < high else 0.9 * low, high, 80, dtype=np.float64)
+    curve = Prediction("", tuple(replace(model, rate=model.rate * it / loads[0]) for it in x.tolist()), x.shape)
+    if quantity == "failed":
+        return x, 100 * curve.refused
+    with suppress(ParameterError):  # the model predicts only means
+        y = curve.latency if quantity == "mean" else curve.quantile(0.5 if quantity == "p50" else 0.99)
+        return (x, y) if np.isfinite(y).all() else None
+    return None
+
+
+def _mark_failures(ax: Axes, loads: Floats, values: Floats, failed: Floats, colour: str) -> None:
+    for load, value, share in zip(loads, values, failed, strict=True):
+        if share >= 0.001:
+            label = None if any(it.get_gid() == "failed" for it in ax.lines) else "share of requests failed"
+            is_known = bool(np.isfinite(value))
+            at, where = ((load, value), ax.transData) if is_known else ((load, 0.95), ax.get_xaxis_transform())
+            ring: dict[str, Any] = {"markersize": 10, "fillstyle": "none", "gid": "failed", "transform": where}
+            ax.plot(*at, "o", color=style.GREY, label=label, **ring)
+            coords = "data" if is_known else ("data", "axes fraction")
+            text = f"{share:.1%}" if share < 0.1 else f"{share:.0%}"
+            style.write(ax, text, at, (-6, 4), coords, ha="right", color=colour, path_effects=style.halo())

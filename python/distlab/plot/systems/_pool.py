@@ -1,0 +1,257 @@
+"""Plot of a run of a load balancer: the outcomes and latency of requests, and the load of each server."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ... import units
+from ...checkers.records import Latency
+from ...errors import ParameterError, ParameterTypeError
+from ..common import _arguments as given
+from ..common import _style as style
+from ..common._empty import nothing_to_draw
+from ..common._records import FAIL, INFO, OK, Floats, Load
+from ..common._text import literal_text
+from ..runs._changes import fault_intervals
+from ..runs._node_load import BUSIEST, GROUPS, MAX_ROWS, draw_heat_map
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+
+    from ...cluster.nodes.node_load import NodeLoad
+    from ...systems.load_balancer import LoadBalancer
+
+PANELS = ("outcomes", "latency", "requests", "queue_length", "utilization", "served")
+_BY_SERVER = PANELS[2:]
+
+_TITLES = {"requests": "requests sent", "served": "requests served"}
+
+MAX_BINS, REQUESTS_PER_BIN = 100, 30
+"""The maximum number of time bins, and the mean number of requests that a bin should at least have."""
+
+OVERDUE = 10
+"""The multiple of the median latency from which a request without a response is drawn."""
+
+MAX_FAULT_LINES = 6
+"""The maximum number of faults that are marked in heat maps. More lines would hide the colours."""
+
+
+@literal_text
+def load_balancer(pool: Any, ax: Axes | None = None, *, show: str | Sequence[str] | None = None) -> Axes:
+    """Plot a run of a :class:`distlab.LoadBalancer`, in panels over a common time axis with the faults shaded.
+
+    Parameters
+    ----------
+    pool : LoadBalancer
+        A pool that has run.
+    ax : matplotlib.axes.Axes, optional
+        The axes on which to draw one panel; by default a new figure.
+    show : str or list of str, optional
+        The panels. ``"outcomes"`` is the rate of requests, divided by how they ended, with their retries on top.
+        ``"latency"`` has the mean and p99 of the successful requests, the time to failure of the others, and
+        :meth:`distlab.LoadBalancer.prediction` up to the first fault, if a formula applies. ``"requests"`` (the tries
+        that are sent to a server), ``"queue_length"``, ``"utilization"`` and ``"served"`` are heat maps by server
+        (:func:`node_load`). By default the first four; with ``ax``, the latency.
+
+    Returns
+    -------
+    matplotlib.axes.Axes
+        ``ax``, or the first panel of the new figure.
+
+    Warns
+    -----
+    VacuousWarning
+        If no request was sent. The plot gives the reason too.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> pool = dl.LoadBalancer(4, policy="random", network=dl.Network(latency=0))
+    >>> pool.workload(rate=200, until="2s")
+    >>> ax = dl.plot.load_balancer(pool.run(), show="latency")
+    >>> ax.get_legend().get_texts()[-1].get_text().splitlines()
+    ['predicted mean: 20 ms', '(M/M/1)']
+    """
+    from ...systems.load_balancer import LoadBalancer
+
+    if not isinstance(pool, LoadBalancer):
+        raise ParameterTypeError("pool", pool, "a distlab.LoadBalancer")
+    given.check_common(ax)
+    names, requests = _panel_names(show, only_one=ax is not None), _requests(pool)
+    if not len(requests.invoked) or not pool.now:
+        ax = given.axes(ax)
+        ax.set(xlabel="time (s)", yticks=[])
+        nothing_to_draw(ax, "The pool has had no request yet: start a workload, and run it.")
+        return ax
+    forwards = pool._forwards()
+    names = ["served" if name == "requests" and forwards is None else name for name in names]
+    loads = {name: _node_load(pool, name, forwards) for name in names if name in _BY_SERVER}
+    if show is None and ax is None:
+        names = [it for it in names if it not in loads or loads[it].busiest(_quantity(it)) is not None]
+    panels = [given.axes(ax)] if ax is not None else _new_panels(names, len(pool.servers))
+    maps = [panel for panel, name in zip(panels, names, strict=True) if name in _BY_SERVER]
+    edges = np.linspace(0, pool.now, int(np.clip(len(requests.invoked) // REQUESTS_PER_BIN, 10, MAX_BINS)) + 1)
+    for panel, name in zip(panels, names, strict=True):
+        if name in _BY_SERVER:
+            draw_heat_map(panel, loads[name], _quantity(name))
+            title = panel.get_title("left").replace("requests", _TITLES.get(name, "requests"), 1)
+            panel.set_title(title, loc="left", fontsize=style.SMALL + 1)
+            panel.set_ylabel(panel.get_ylabel().replace(", or ", ", or\n"))
+        elif name == "outcomes":
+            _outcomes(panel, requests, edges, forwards)
+        else:
+            _latency(panel, requests, edges)
+            _prediction(panel, pool)
+    _finish(panels, maps, pool)
+    return panels[0]
+
+
+def _panel_names(show: Any, *, only_one: bool) -> list[str]:
+    if show is None:
+        return ["latency"] if only_one else list(PANELS[:4])
+    listed = [show] if isinstance(show, str) else units.listed(show, "show", "the name of a panel, or a list of them")
+    names = [units.choice(it, "show", PANELS) for it in listed]
+    if not names or len(set(names)) < len(names):
+        raise ParameterError("show", show, "at least one panel, and none twice")
+    if only_one and len(names) > 1:
+        raise ParameterError("show", show, "a single panel if ax is given")
+    return names
+
+
+def _requests(pool: LoadBalancer) -> Load:
+    """Return the requests of all clients, without the calls that configure the pool."""
+    raw = pool._world.history()
+    kind = np.asarray([*raw["kinds"], ""], dtype=np.str_)[raw["kind"]]
+    invoked = raw["called_ns"] / units.SECOND
+    completed = np.where(raw["replied_ns"] >= 0, raw["replied_ns"] / units.SECOND, np.nan)
+    return Load(invoked, completed, completed - invoked, raw["outcome"].astype(np.uint8), kind).pick(kind == "request")
+
+
+def _new_panels(names: Sequence[str], servers: int) -> list[Axes]:
+    rows = servers if servers <= MAX_ROWS else BUSIEST + GROUPS
+    heights = [max(1.1, 0.135 * rows) if it in _BY_SERVER else 1.2 if it == "outcomes" else 1.8 for it in names]
+    figure = style.pyplot().figure(figsize=(8.4, 1.2 + sum(heights) + 0.3 * len(names)), layout="constrained")
+    return [style.axes(it) for it in figure.subplots(len(names), squeeze=False, height_ratios=heights)[:, 0]]
+
+
+def _quantity(panel: str) -> str:
+    return "requests" if panel == "served" else panel
+
+
+def _node_load(pool: LoadBalancer, panel: str, forwards: NDArray[np.int64] | None) -> NodeLoad:
+    """Return the load of the servers. Under the policy "queue", the balancers have a queue length too."""
+    has_queue = panel == "queue_length" and pool.settings.policy == "queue"
+    load = pool.node_load(nodes=pool.nodes if has_queue else pool.servers)
+    if panel == "requests" and forwards is not None:
+        rows = {name: row for row, name in enumerate(load.nodes)}
+        servers = np.array([rows.get(name, -1) for name in pool._world.names])[forwards[:, 3]]
+        sent, _, _ = np.histogram2d(servers, forwards[:, 0] / units.SECOND, [np.arange(len(rows) + 1), load.edges])
+        load._sums["requests"] = sent.astype(np.int64)
+    return load
+
+
+def _outcomes(ax: Axes, requests: Load, edges: Floats, forwards: NDArray[np.int64] | None) -> None:
+    """Draw the rate of requests by the time at which they were sent, stacked by outcome, and their further tries."""
+    below = np.zeros(len(edges) - 1)
+    for chosen, name, colour in (
+        (requests.answered & (requests.status == OK), "succeeded", style.SKY),
+        (requests.answered & (requests.status == FAIL), "failed", style.BLACK),
+        (requests.answered & (requests.status == INFO), "timed out or lost", style.VERMILLION),
+        (~requests.answered, "no response yet", style.GREY),
+    ):
+        if chosen.any():
+            top = below + np.histogram(requests.invoked[chosen], edges)[0] / np.diff(edges)
+            ax.stairs(top, edges, baseline=below, fill=True, color=colour, label=f"{name} ({chosen.sum():,})")
+            below = top
+    if forwards is not None and len(repeated := forwards[forwards[:, 1] > 1]):
+        _, firsts = np.unique(repeated[:, 1:3], axis=0, return_index=True)  # a try may have several forwards
+        top = below + np.histogram(repeated[firsts, 0] / units.SECOND, edges)[0] / np.diff(edges)
+        label = f"retries and hedges ({len(firsts):,})"
+        ax.stairs(top, edges, baseline=below, fill=True, color=style.PURPLE, alpha=0.55, label=label)
+        below = top
+    ax.set(xlabel="time of the request (s)", ylabel="requests / s", ylim=(0, 1.08 * below.max()))
+
+
+def _by_bin(times: Floats, values: Floats, edges: Floats) -> Floats:
+    """Return two rows: the mean and the p99 of the values in each time bin, or nan. ``times`` is sorted."""
+    parts = np.split(values, np.searchsorted(times, edges[1:-1]))
+    return np.array([(it.mean(), Latency(it).quantile(0.99)) if len(it) else (np.nan, np.nan) for it in parts]).T
+
+
+def _latency(ax: Axes, requests: Load, edges: Floats) -> None:
+    """Draw the latency of successful requests, the time to failure, and the age of requests that are overdue."""
+    middle, sent = (edges[1:] + edges[:-1]) / 2, requests.invoked
+    ok = requests.answered & (requests.status == OK)
+    at_once, age = ~ok & (requests.latency == 0), edges[-1] - sent
+    failed = requests.answered & ~ok & ~at_once
+    overdue = ~requests.answered & (age > (OVERDUE * np.median(requests.latency[ok]) if ok.any() else 0))
+    if ok.any():
+        mean, p99 = np.maximum(_by_bin(sent[ok], requests.latency[ok], edges), 1e-9)  # the axis is logarithmic
+        line: dict[str, Any] = {"marker": ".", "markersize": 2.5}
+        ax.plot(middle, p99, color=style.PURPLE, linewidth=1, label="p99 of successes", **line)
+        ax.plot(middle, mean, color=style.BLUE, label="mean of successes", **line)
+    if failed.any():
+        to_failure = _by_bin(sent[failed], requests.latency[failed], edges)[0]
+        ax.plot(middle, to_failure, "x", color=style.VERMILLION, ms=4, label=f"time to failure ({failed.sum():,})")
+    if at_once.any():
+        at = middle[np.histogram(sent[at_once], edges)[0] > 0]
+        edge: dict[str, Any] = {"transform": ax.get_xaxis_transform(), "label": f"failed at once ({at_once.sum():,})"}
+        ax.plot(at, np.full(len(at), 0.025), "v", color=style.BLACK, markersize=3, gid="at once", **edge)
+    if overdue.any():
+        waiting = _by_bin(sent[overdue], age[overdue], edges)[0]
+        ax.plot(middle, waiting, "^", color=style.GREY, markersize=3, label="age of overdue requests")
+    ax.set(xlabel="time of the request (s)", ylabel="latency")
+    ax.grid(axis="y", color="0.92")
+
+
+def _prediction(ax: Axes, pool: LoadBalancer) -> None:
+    """Draw the predicted mean latency over the part of the run to which it applies, and scale the axis."""
+    from ...systems.load_balancer.theory import steady_load, undisturbed_until
+
+    try:
+        found, (_, start, end) = pool.prediction(), steady_load(pool)
+    except ParameterError:  # no formula applies
+        pass
+    else:
+        faults = [it.start for it in fault_intervals(pool, pool.now, detailed=True)]
+        end = min(end, pool.now, undisturbed_until(pool), *faults)
+        if start < end and np.isfinite(found.latency):
+            label = f"predicted mean: {style.duration(found.latency)}\n({found.model})"
+            ax.plot([start, end], [found.latency] * 2, "--", color=style.BLACK, label=label, gid="prediction")
+    if any(it.get_gid() != "at once" for it in ax.lines):
+        style.log_durations(ax.yaxis)
+    else:
+        ax.set_yticks([])
+
+
+def _finish(panels: Sequence[Axes], maps: Sequence[Axes], pool: LoadBalancer) -> None:
+    """Align the time axes, and add the faults, the legends and the caption."""
+    faults = fault_intervals(pool, pool.now, detailed=True)
+    curves = [it for it in panels if it not in maps]
+    for ax in curves:
+        ax.set_xlim(0, pool.now)
+        if ax is curves[0]:
+            style.shade_faults(ax, faults)
+        else:
+            for start, end, _ in faults:
+                ax.axvspan(start, end, color=style.ORANGE, alpha=0.16, linewidth=0, zorder=0)
+        if maps:  # the legend takes the place that a heat map has for its bars
+            ax.set_xticks(maps[0].get_xticks())
+            ax.set_xlim(maps[0].get_xlim())
+            ax.spines["bottom"].set_bounds(0, pool.now)
+            ax.grid(visible=False)
+        style.legend(ax, loc="center left", bbox_to_anchor=(pool.now / ax.get_xlim()[1], 0.5))
+    for ax in maps if len(faults) <= MAX_FAULT_LINES else ():
+        for time in {it for start, end, _ in faults for it in (start, end) if 0 < it < pool.now}:
+            ax.axvline(time, color=style.ORANGE, linewidth=0.8)
+    for ax in panels[:-1]:
+        ax.set_xlabel("")
+    load, count = pool.offered_load(), len(pool.servers)
+    offered = None if np.isnan(load) else f"offered load {load:.3g}" + (" (overloaded)" if load >= 1 else "")
+    untraced = "faults are not traced" if pool.trace.level == "off" else None
+    servers = f"{count:,} server{'s' * (count != 1)}"
+    style.caption(panels[-1], servers, pool.policy, offered, untraced, style.seed_text(pool.seed))

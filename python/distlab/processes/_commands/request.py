@@ -1,0 +1,97 @@
+"""Validates the arguments of a run, builds its programs, and starts the search."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import sys
+import uuid
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from ... import _core, units
+from ..._parallel._executors import checked
+from ...errors import ParameterError
+from ...units import Duration
+from .. import go_build
+from ..command import Command, _interpreter, _is_file, _words
+from .folders import private_folder
+from .progress import reporting
+from .result import CommandRuns
+from .search import Search
+from .tracing import Job, Monitor, identity
+from .variables import checked_variables, variable_flags, with_environments
+
+SEEDS = 100
+TIME_LIMIT = "1h"
+CPU_LIMIT = "60s"
+MAX_JOBS = 1024
+
+
+@dataclass(frozen=True, kw_only=True)
+class Request:
+    """The arguments of :func:`distlab.run_command`."""
+
+    command: Command
+    seeds: int
+    seed: int
+    env: Mapping[str, str]
+    time_limit: Duration
+    cpu_limit: Duration
+    max_failures: int | None
+    yields: bool
+    jobs: int | None
+    cwd: str | os.PathLike[str] = "."
+    executor: Any = None
+    inherits: bool = True
+
+    def run(self, progress: Callable[[str], object], echo: Callable[[str], object] | None = None) -> CommandRuns:
+        """Return the result, which is partial after Ctrl+C. ``echo`` receives the output as it is written."""
+        words, cwd, given = _words(self.command), _folder(self.cwd), checked_variables(self.env)
+        first = units.seed(self.seed)
+        seeds = range(first, first + units.count(self.seeds, "seeds", most=min(2**64 - first, sys.maxsize)))
+        limits = units.positive(self.time_limit, "time_limit"), units.positive(self.cpu_limit, "cpu_limit")
+        max_failures = None if self.max_failures is None else units.count(self.max_failures, "max_failures")
+        jobs = None if self.jobs is None else units.count(self.jobs, "jobs", most=MAX_JOBS)
+        yields, executor = units.flag(self.yields, "yields"), checked(self.executor)
+        if problem := _core.Router.virtual_clock_problem():
+            raise ParameterError("command", words, problem=problem)
+        command = _executable(words, cwd, given.get("PATH"))
+        with private_folder("build") as folder:
+            with reporting(progress, "building; the first build also compiles Go's standard library"):
+                built = go_build.build(command, cwd, folder, yields=yields)
+            targets = [go_build.Target("", command, cwd, {})] if built is None else built
+            targets, named = with_environments(targets, given, inherits=self.inherits)
+            result = CommandRuns([*self._flags(), *variable_flags(named), "--", *words])
+            job = Job(targets, *limits, folder / uuid.uuid4().hex, identity(folder.parent))
+            job.marker.touch()
+            Search(job, result, executor, jobs, Monitor(echo), progress).run(seeds, max_failures)
+        return result
+
+    def _flags(self) -> list[str]:
+        """Return the flags of ``distlab run`` on which the run of a seed depends."""
+        flags = [] if self.yields else ["--no-yields"]
+        limits = ("--time-limit", self.time_limit, TIME_LIMIT), ("--cpu-limit", self.cpu_limit, CPU_LIMIT)
+        for flag, value, default in limits:
+            if (limit_ns := units.positive(value, flag)) != units.positive(default, flag):
+                flags += [flag, value if isinstance(value, str) else f"{units.seconds(limit_ns):.15g}"]
+        return flags
+
+
+def _folder(value: object) -> Path:
+    if not (folder := units.path(value, "cwd")).is_dir():
+        raise ParameterError("cwd", value, "a folder that exists")
+    return folder.absolute()
+
+
+def _executable(words: list[str], cwd: Path, search_path: str | None) -> list[str]:
+    """Return a command that a shell can execute. Paths stay relative, so that they are the same in a copy of cwd."""
+    program, *arguments = words
+    if "/" not in program and shutil.which(program, path=search_path):
+        return words
+    if not _is_file(str(cwd / program)):
+        advice = ", with its arguments as separate words" if " " in program else ""
+        raise ParameterError("command", program, f"a file that exists or a program on the PATH{advice}")
+    return [*_interpreter(str(cwd / program)), program if "/" in program else f"./{program}", *arguments]

@@ -1,0 +1,178 @@
+"""Runs one seed of a command under the tracer."""
+
+from __future__ import annotations
+
+import codecs
+import mmap
+import platform
+import shutil
+import signal
+from collections.abc import Callable
+from contextlib import closing, suppress
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+from ... import _core, units
+from ..fixed_paths import FixedPaths, package_root
+from ..go_build import Target
+from .folders import private_folder
+from .messages import ran_no_tests
+from .output import Output
+from .result import Outcome, SeedRun
+from .variables import for_run
+
+MAX_OUTPUT = 1_000_000_000
+"""The number of characters after which a run ends, since a loop that prints takes hardly any virtual time."""
+
+STACK_DUMP_NS = 2_000_000_000
+"""The virtual time in which a runtime must print its stacks."""
+
+
+class Cancelled(Exception):
+    """The result of a run is no longer needed."""
+
+
+@dataclass(frozen=True)
+class Job:
+    """The inputs of a run except its seed. It can be sent to another process."""
+
+    targets: list[Target]
+    """The programs that each seed runs in turn, each with its whole environment."""
+    limit_ns: int
+    cpu_limit_ns: int
+    marker: Path
+    """A file whose removal cancels the runs, also in other processes that can see it."""
+    marker_place: object
+    """The :func:`identity` of the temporary folder above the marker's, by which a worker knows that it can."""
+
+
+def identity(folder: Path) -> object:
+    """Return a value that differs if a path means another folder, as on another machine or in a container."""
+    with suppress(OSError):
+        return platform.node(), folder.stat().st_dev, folder.stat().st_ino
+    return None
+
+
+@dataclass
+class Monitor:
+    """The state that runs on threads share with their caller."""
+
+    echo: Callable[[str], object] | None = None
+    """Receives the output as it is written."""
+    times: dict[int, float] = field(default_factory=dict)
+    """The virtual time of each running seed, in seconds."""
+    is_cancelled: bool = False
+
+
+def run_seed(job: Job, seed: int, monitor: Monitor | None = None) -> SeedRun:
+    """Run the targets until one fails. A target without tests is ignored if another has some."""
+    monitor = monitor or Monitor()
+    result = SeedRun(seed, "no tests", "no tests ran")
+    for target in job.targets:
+        try:
+            run = _Trace(job, target, seed, monitor).run()
+        finally:
+            monitor.times.pop(seed, None)
+        if run.outcome == "no tests" and result.outcome == "passed":
+            continue
+        result = replace(run, notices=result.notices + run.notices)
+        if run.outcome in ("failed", "unsupported"):
+            return replace(result, message=f"{target.name}: {run.message}") if len(job.targets) > 1 else result
+    return result
+
+
+class _Trace:
+    """The run of one program."""
+
+    def __init__(self, job: Job, target: Target, seed: int, monitor: Monitor) -> None:
+        self._job, self._target, self._seed, self._monitor = job, target, seed, monitor
+        self._paths = FixedPaths(target.command, target.environment, cwd=target.cwd, root=package_root(target.cwd))
+        self._unfinished_path = ""
+        self._sees_marker = identity(job.marker.parents[1]) == job.marker_place
+        self._decoder = codecs.getincrementaldecoder("utf-8")("backslashreplace")
+        self._output = Output()
+        self._notices: list[str] = []
+        self._now_ns = 0
+
+    def run(self) -> SeedRun:
+        job, target = self._job, self._target
+        with private_folder(self._seed) as folder, private_folder(("links", self._seed)) as links:
+            variables = for_run(self._paths.environment, folder)
+            words, mounts = self._paths.command(), self._paths.mounts(links)
+            command = _core.TracedCommand(words, str(target.cwd), variables, self._seed, job.cpu_limit_ns, mounts)
+            with closing(command):
+                state, detail = self._advance(command, job.limit_ns)
+                time = units.seconds(job.limit_ns if state == "time limit" else self._now_ns)
+                notices = tuple(self._notices)
+                threads = tuple(command.threads()) if state in ("deadlock", "time limit") else ()
+                if threads and (request := _stack_signal(target, threads[0])):
+                    self._write(f"\n[distlab: stacks after {request.name}]\n")
+                    command.signal(request)
+                    self._advance(command, self._now_ns + STACK_DUMP_NS)
+        self._write(self._decoder.decode(b"", final=True), final=True)
+        outcome, message = self._verdict(state, detail)
+        output = "" if outcome == "passed" else self._output.text()
+        return SeedRun(self._seed, outcome, message, time, output, threads, notices)
+
+    def _advance(self, command: _core.TracedCommand, limit_ns: int) -> tuple[str, str]:
+        while True:
+            self._check()
+            state, detail, self._now_ns, output, self._notices = command.advance(limit_ns, self._check)
+            self._monitor.times[self._seed] = units.seconds(self._now_ns)
+            self._write(self._decoder.decode(output))
+            if state != "running":
+                return state, detail
+            if self._output.length > MAX_OUTPUT:
+                return "flood", ""
+
+    def _check(self) -> None:
+        if self._monitor.is_cancelled or (self._sees_marker and not self._job.marker.exists()):
+            raise Cancelled
+
+    def _write(self, text: str, *, final: bool = False) -> None:
+        text = self._unfinished_path + text
+        text, self._unfinished_path = (text, "") if final else self._paths.split_unfinished(text)
+        text = self._paths.real_text(text)
+        self._output.add(text)
+        if text and self._monitor.echo:
+            self._monitor.echo(text)
+
+    def _verdict(self, state: str, detail: str) -> tuple[Outcome, str]:
+        if state == "deadlock":
+            return "failed", "deadlock: all threads wait, and none has a timeout"
+        if state == "time limit":
+            limit = units.duration_text(units.seconds(self._job.limit_ns))
+            return "failed", f"time limit: still running after {limit} of virtual time (--time-limit)"
+        if state == "flood":
+            return "unsupported", f"the program printed over {MAX_OUTPUT:,} characters, perhaps in an endless loop"
+        if state == "unsupported":
+            problem = detail.partition("; use the real clock")[0]
+            advice = (
+                "if it is no endless loop, raise --cpu-limit" if "CPU time" in problem else "run it without distlab"
+            )
+            return "unsupported", f"the program {problem}; {advice}"
+        status = int(detail)
+        if ran_no_tests(self._output.text(), status):
+            return "no tests", "no tests ran"
+        return ("failed", self._output.message(status)) if status else ("passed", "")
+
+
+def _stack_signal(target: Target, first_thread: str) -> signal.Signals | None:
+    """Return the signal that makes the program print its stacks without writing a core file, if one is known."""
+    import resource  # only on Unix
+
+    if "(python" in first_thread or "(pytest)" in first_thread:
+        return signal.SIGABRT if resource.getrlimit(resource.RLIMIT_CORE)[0] == 0 else None
+    return signal.SIGQUIT if "(java)" in first_thread or _is_go(target) else None
+
+
+def _is_go(target: Target) -> bool:
+    name = target.command[0]
+    path = name if "/" in name else shutil.which(name, path=target.environment.get("PATH")) or name
+    with (
+        suppress(OSError, ValueError),
+        (target.cwd / path).open("rb") as file,
+        mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as content,
+    ):
+        return content.find(b"\xff Go buildinf:") >= 0
+    return False

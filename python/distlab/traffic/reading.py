@@ -1,0 +1,323 @@
+"""Turns the rows of a file or a table into the sorted, compact columns of a trace, one batch at a time."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from functools import partial
+from itertools import compress
+from typing import Any, NamedTuple
+
+import numpy as np
+from numpy.typing import NDArray
+
+from .. import units
+from ..errors import DistlabError, ParameterError, TraceError
+from ..errors.vacuous import warn_at_caller
+from .access_log import UNNAMED_INTEGER, AccessLog, is_access_line
+from .columns import AUTO, is_guess, is_missing, unit_in
+from .costs import CostColumn, checked_cost_unit
+from .csv_file import CsvFile, named_header
+from .json_lines import JsonLines, is_json_document, object_in
+from .labels import LabelColumn, folded, kind_names, renamed
+from .records import MAX_ROWS, Batch, Column, FileRecords, Records
+from .spreading import grid_of, spread_out, tick_of
+from .text import opened
+from .times import MAX_TIME, UNITS, BadCell, Nanoseconds, TimeColumn, is_time, is_timestamp
+
+__all__ = ["Options", "fields_of", "file_records"]
+
+_REQUEST_LINE = re.compile(r"\s*([A-Z][A-Z_-]+) (/\S*|\S+(?= HTTP/))(?: HTTP/[\d.]+)?\s*")
+_TIME_OF_DAY = re.compile(r"\s*\d\d?:\d\d")
+_ABSENT = (None, "", "-")
+
+
+class Options(NamedTuple):
+    """The validated options that all ways of making a trace share. Durations are in nanoseconds."""
+
+    unit: str | None
+    origin: Any
+    speed: float
+    kinds: dict[str, str]
+    cost_unit: int | None
+    spread: int | bool | None
+
+    @classmethod
+    def of(
+        cls,
+        unit: Any = None,
+        origin: Any = None,
+        speed: Any = 1.0,
+        rename: Any = None,
+        cost_unit: Any = None,
+        spread: Any = None,
+    ) -> Options:
+        """Validate the arguments of :class:`distlab.RequestTrace`."""
+        if spread is not None:
+            spread = bool(spread) if isinstance(spread, bool | np.bool_) else units.positive(spread, "spread")
+            if spread > 24 * UNITS["h"]:
+                raise ParameterError("spread", units.seconds(spread), "True, False, or a duration of at most 24 h")
+        return cls(
+            None if unit is None else units.choice(unit, "unit", tuple(UNITS)),
+            origin,
+            units.number(speed, "speed", "a finite number above 0"),
+            kind_names(rename),
+            checked_cost_unit(cost_unit),
+            spread,
+        )
+
+
+@contextmanager
+def file_records(path: Any, wanted: Mapping[str, Any], delimiter: Any, encoding: Any) -> Iterator[Records]:
+    """Open a file, and yield a reader for the format of its first lines."""
+    if delimiter is not None and (len(units.text(delimiter, "delimiter")) != 1 or delimiter in '"\r\n\0'):
+        raise ParameterError("delimiter", delimiter, "one character other than a quote or a line break")
+    with opened(path, encoding) as text:
+        if delimiter is None and is_json_document(text.head):
+            fix = "write one object per line, or pass a list of objects to RequestTrace.from_columns"
+            raise text.error(1, f"the file is one JSON document, not JSON lines; {fix}")
+        # Servers may print other lines before the first request, and the cells of a CSV file may look like a log.
+        filled = (it for it in text.head if it.strip())
+        formats = (JsonLines if object_in(it) else AccessLog if is_access_line(it) else None for it in filled)
+        found = None if delimiter is not None else next(formats, None)
+        if found is None and delimiter is None and not named_header(text.head, wanted["time"], None):
+            found = next(filter(None, formats), None) if isinstance(wanted["time"], str) else None
+        yield CsvFile(text, wanted, delimiter) if found is None else found(text, wanted)
+
+
+def fields_of(records: Records, wanted: Mapping[str, Any] | None, options: Options) -> dict[str, Any]:
+    """Read all rows, and return the fields of a trace. ``wanted`` is the choice of columns, or None for arrays."""
+    reader = _Reader(records, wanted, options)
+    for batch in records.batches():
+        reader.add(batch)
+    fields = reader.finish()
+    for message in reader.warnings:
+        warn_at_caller(message, RuntimeWarning)
+    return fields
+
+
+def _is_date(cell: Any) -> bool:
+    return is_timestamp(cell if isinstance(cell, str) else str(cell)[:10])
+
+
+class _Reader:
+    """Collects the batches of one source. Its warnings wait until the end, since an error would make them noise."""
+
+    def __init__(self, records: Records, wanted: Mapping[str, Any] | None, options: Options) -> None:
+        self.records, self.options, self.is_arrays = records, options, wanted is None
+        self.names = {role: records.header[it] for role, it in records.positions.items()}
+        self.auto = {role for role, it in (wanted or {}).items() if isinstance(it, str) and it == AUTO}
+        self.guessed = {
+            role for role in self.auto & self.names.keys() if records.is_log or is_guess(self.names[role], role)
+        } - {"time"}
+        self.times = TimeColumn(options.unit or unit_in(self.names["time"]), partial(records.bad_cell, "time"))
+        self.labels: dict[str, LabelColumn] = {}
+        self.costs = CostColumn() if "cost" in self.names else None
+        self.has_request_lines: bool | None = None
+        self.count = 0
+        self.warnings: list[str] = []
+        if self.costs is None and options.cost_unit is not None:
+            problem = (
+                f"there are no costs to apply it to; {'pass costs=' if self.is_arrays else 'name a column with cost='}"
+            )
+            raise ParameterError("cost_unit", units.seconds(options.cost_unit), "None", problem)
+
+    def add(self, batch: Batch) -> None:
+        """Append the requests of a batch."""
+        places, cells = self._requests(batch)
+        if not places:
+            return
+        self.count += len(places)
+        if self.count > MAX_ROWS:
+            raise ParameterError("path", self.records.name, f"a file of at most {MAX_ROWS:,} requests")
+        if (dates := cells.pop("date", None)) is not None:
+            cells["time"] = self._with_dates(dates, cells["time"])
+        for role, column in cells.items():
+            try:
+                if role == "time":
+                    self.times.add(column, places)
+                elif role != "cost":
+                    self._label_column(role).add(column)
+                elif self.costs is not None:
+                    self.costs.add(column)
+            except BadCell as error:
+                failure = self.records.bad_cell(role, places[error.row], column[error.row], error.allowed)
+                if role == "time" and dates is not None and not _is_date(date := dates[error.row]):
+                    failure = self.records.bad_cell("date", places[error.row], date, 'a date such as "2024-05-01"')
+                if role != "cost":
+                    raise failure from None
+                self._give_up_costs(failure)
+
+    def finish(self) -> dict[str, Any]:
+        """Return the fields of the trace."""
+        self._report_skipped()
+        times, first_reading = self.times.finish(self.options.origin)
+        order = np.argsort(times, kind="stable")
+        times = times[order]
+        if interval := self._interval(times, first_reading):
+            times = spread_out(times, interval)
+        if int(times[-1]) / (speed := self.options.speed) > MAX_TIME:
+            raise ParameterError("speed", speed, "a factor with which the trace lasts at most 100 years")
+        times = times if speed == 1 else np.rint(times / speed)
+        fields: dict[str, Any] = {"_times": times.astype("<i8", copy=False).tobytes(), "_spread": interval}
+        del times
+        for role in ("key", "kind", "client"):
+            fields[f"_{role}s"] = self.labels.pop(role).finish(order) if role in self.labels else None
+        if (recorded := fields["_kinds"]) is not None:
+            is_http = self.records.is_http or self.has_request_lines  # an unknown method is not known to be safe
+            kinds = tuple(self.options.kinds.get(folded(it), "update" if is_http else it) for it in recorded[0])
+            if kinds != recorded[0]:
+                fields |= {"_kinds": renamed(recorded, kinds), "_recorded_kinds": recorded}
+        if (costs := self._seconds()) is not None:
+            fields["_costs"] = costs[order].astype("<f8", copy=False).tobytes()
+        if fields["_keys"] is None and "key" in self.auto:
+            self._report_unused_text()
+        return fields | {"_guessed": tuple(sorted(f"{it}s" for it in self.guessed if fields.get(f"_{it}s")))}
+
+    # -- rows ---------------------------------------------------------------------------------------------
+
+    def _requests(self, batch: Batch) -> Batch:
+        """Return the rows that are requests, with request lines such as ``GET / HTTP/1.1`` split into kind and key."""
+        places, cells = batch
+        is_open = self.has_request_lines is None and "key" in self.guessed and not self.records.is_http
+        if is_open and (first := [it for it in cells["key"][:1_000] if not is_missing(it)]):
+            self.has_request_lines = 2 * sum(bool(_REQUEST_LINE.fullmatch(str(it))) for it in first) >= len(first)
+        keep, shown = [True] * len(places), dict(cells)
+        if self.has_request_lines:
+            found = [_REQUEST_LINE.fullmatch(str(it)) for it in cells["key"]]
+            keep, cells["key"] = list(map(bool, found)), [it and it[2] for it in found]
+            if "kind" in self.auto and "kind" not in self.names:
+                cells["kind"] = [it and it[1] for it in found]
+                self.guessed.add("kind")
+        if self.records.is_log and not self.records.is_http:
+            # Servers also log events that are no requests. Those have a time, but neither a key nor a kind.
+            for roles in ({"time"}, cells.keys() & {"key", "kind"}):
+                if roles and all(any(it in cells[role] for it in _ABSENT) for role in roles):
+                    rows = zip(*(cells[role] for role in roles), strict=True)
+                    keep = [was and any(it not in _ABSENT for it in row) for was, row in zip(keep, rows, strict=True)]
+        if all(keep):
+            return batch
+        for row in np.flatnonzero(np.logical_not(keep)).tolist():
+            fields = {self.names[role]: it[row] for role, it in shown.items() if role in ("time", "key", "kind")}
+            self.records.skip(places[row], ", ".join(f"{name}={it or '-'}" for name, it in fields.items()))
+        return Batch(list(compress(places, keep)), {role: list(compress(it, keep)) for role, it in cells.items()})
+
+    def _with_dates(self, dates: Column, times: Column) -> Column:
+        """Join a column of dates and one of times of day."""
+        if _TIME_OF_DAY.match(str(times[0])) or (self.count > len(times) and not is_timestamp(times[0])):
+            days = (it.strip() if isinstance(it, str) else str(it)[:10] for it in dates)
+            return [f"{day} {str(time).strip()}" for day, time in zip(days, times, strict=True)]
+        if "time" in self.auto and is_timestamp(times[0]):
+            return times
+        names = f"{self.names['date']!r} and {self.names['time']!r}"
+        problem = (
+            f"both {names} could be this column, and {str(times[0])[:40]!r} is no time of day; choose one with time="
+        )
+        raise ParameterError("time", times[0], "one column", problem)
+
+    def _label_column(self, role: str) -> LabelColumn:
+        if role not in self.labels:
+            is_optional = self.records.is_log or role in self.guessed
+            self.labels[role] = LabelColumn(strip=isinstance(self.records, FileRecords), optional=is_optional)
+        return self.labels[role]
+
+    def _report_skipped(self) -> None:
+        records = self.records
+        if records.first_skipped is None:
+            return
+        place, text = records.first_skipped
+        text = text if len(text) <= 120 else f"{text[:117]}..."
+        example = f"the first is {records.where(place)}: {text!r}"
+        if not self.count:
+            raise TraceError("path", records.name, problem=f"no line of {records.name} is a request; {example}")
+        rows = "lines" if isinstance(records, FileRecords) else "rows"
+        counts = f"{records.skipped:,} of {records.skipped + self.count:,} {rows}"
+        self.warnings.append(f"{records.name}: skipped {counts} that are no requests; {example}")
+
+    def _report_unused_text(self) -> None:
+        """Warn of columns that may hold the keys, since a workload would otherwise invent keys."""
+        records, unused = self.records, []
+        for position in sorted(set(range(len(records.header))) - set(records.positions.values())):
+            cell = next((it for it in records.sample(position) if not is_missing(it)), None)
+            if isinstance(cell, str) and not is_time(cell):
+                unused.append(records.header[position] or position)
+        if unused:
+            self.warnings.append(
+                f"{records.name} has no column with a usual name for keys, so a workload draws keys at random. "
+                f"Its unused text columns are {', '.join(map(repr, unused[:10]))}; pass key={unused[0]!r} or another "
+                "of them to RequestTrace.read or from_columns, or key=None"
+            )
+
+    # -- coarse times -------------------------------------------------------------------------------------
+
+    def _interval(self, times: Nanoseconds, first_reading: int | None) -> int:
+        """Return the nanoseconds within which the sorted times are spread out; 0 if they are exact."""
+        if (spread := self.options.spread) is not None and spread is not True:
+            return int(spread)
+        grid, is_clock = grid_of(times), first_reading is not None
+        tick = tick_of(times, first_reading or 0) if is_clock or spread else None
+        interval = grid.interval if grid else tick or 0
+        if self.records.is_http:  # these formats never round to more than seconds
+            interval = min(interval, units.SECOND)
+        if spread or (is_clock and not self.is_arrays):
+            return interval
+        # Other times may be bursts that were written on purpose, so they need more evidence.
+        if grid and isinstance(self.records, FileRecords) and (grid.is_uneven or interval == units.SECOND):
+            return interval
+        if grid and grid.is_uneven:
+            self.warnings.append(
+                f"the times of {self.records.name} look rounded to {units.seconds(interval):g} s, so its requests "
+                "arrive in bursts. Pass spread=True to RequestTrace to spread them out, or spread=False if the times "
+                "are exact"
+            )
+        return 0
+
+    # -- costs --------------------------------------------------------------------------------------------
+
+    def _give_up_costs(self, error: DistlabError) -> None:
+        """Raise an error about the costs, or only warn if the column was found by its name."""
+        if "cost" not in self.auto or self.options.cost_unit is not None:
+            raise error from None
+        self.costs = None
+        self.warnings.append(f"the column {self.names['cost']!r} is not used as costs (cost=None says so): {error}")
+
+    def _seconds(self) -> NDArray[np.float64] | None:
+        """Return the cost of each row, with the median in place of missing ones."""
+        if self.costs is not None and self.records.cost_error is not None:
+            self._give_up_costs(self.records.cost_error)
+        unit = None if self.costs is None else self._cost_unit(self.costs)
+        if self.costs is None or unit is None:
+            return None
+        costs, name = self.costs.seconds(unit), self.names["cost"]
+        missing = np.isnan(costs)
+        if missing.all() or np.isinf(costs).any():
+            problem = "all its values are missing" if missing.all() else "a cost is above 100 years; check cost_unit="
+            self._give_up_costs(ParameterError("costs" if self.is_arrays else "cost", name, "costs", problem))
+            return None
+        if count := np.count_nonzero(missing):
+            costs[missing] = median = np.median(costs[~missing])
+            self.warnings.append(
+                f"{self.records.name}: {count:,} of {len(costs):,} requests have no value in {name!r}; they get the "
+                f"median cost, {median * 1e3:.6g} ms"
+            )
+        return costs
+
+    def _cost_unit(self, costs: CostColumn) -> int | None:
+        """Return the nanoseconds of one unit: as given, from the column's name, from the format, or from the values."""
+        name = self.names["cost"]
+        if self.options.cost_unit is not None:
+            return self.options.cost_unit
+        if unit := "s" if self.is_arrays else unit_in(name) or self.records.cost_unit:
+            return UNITS[unit]
+        if name == UNNAMED_INTEGER and self.records.is_http:
+            self.warnings.append(
+                f"{self.records.name}: the number at the end of each line is taken as the cost in microseconds, as "
+                "Apache's %D is; pass cost_unit='us' to confirm that, another unit, or cost=None"
+            )
+            return UNITS["us"]
+        if costs.look_like_seconds(name):
+            return units.SECOND
+        problem = f'the unit of {name!r} is not known; pass the duration of one unit, such as cost_unit="1ms"'
+        self._give_up_costs(ParameterError("cost_unit", None, "a duration", problem))
+        return None

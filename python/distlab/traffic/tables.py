@@ -1,0 +1,96 @@
+"""Reads the rows of arrays and tables in memory."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import Any
+
+import numpy as np
+
+from .._room import collected
+from ..errors import DistlabError, ParameterError, ParameterTypeError
+from .columns import find_columns
+from .records import MAX_ROWS, Batch, Column, Records
+
+__all__ = ["Arrays", "Table", "cells_of", "is_table"]
+
+
+class Arrays(Records):
+    """Columns in memory. ``named`` has for each role the name of its parameter, and its values."""
+
+    name = "the trace"
+
+    def __init__(self, named: Mapping[str, tuple[str, Any]]) -> None:
+        self._parameters = {role: name for role, (name, _) in named.items()}
+        self.header, self.positions = list(self._parameters.values()), {role: n for n, role in enumerate(named)}
+        self._columns = {role: cells_of(it, name) for role, (name, it) in named.items()}
+        if not 1 <= (count := len(self._columns["time"])) <= MAX_ROWS:
+            raise ParameterError(*named["time"], f"from 1 to {MAX_ROWS:,} times")
+        for role, cells in self._columns.items():
+            if len(cells) != count:
+                raise ParameterError(named[role][0], len(cells), f"{count:,} values, one for each time")
+
+    def batches(self) -> Iterator[Batch]:
+        yield Batch(range(len(self._columns["time"])), dict(self._columns))
+
+    def bad_cell(self, role: str, place: int, cell: Any, allowed: str) -> DistlabError:
+        return ParameterError(f"{self._parameters[role]}[{place}]", cell, allowed)
+
+
+class Table(Arrays):
+    """The chosen columns of a data frame, a dict of columns, a structured array, or a list of dicts."""
+
+    name = "the table"
+
+    def __init__(self, source: Any, wanted: Mapping[str, Any]) -> None:
+        header, self._column = _table(source)
+        positions = find_columns(header, wanted)
+        super().__init__(
+            {role: (f"columns[{header[it]!r}]", self._column(header[it])) for role, it in positions.items()}
+        )
+        self.header, self.positions = header, positions
+
+    def sample(self, position: int) -> Column:
+        column = self._column(self.header[position])
+        if hasattr(column, "__array__") and getattr(column, "ndim", 1) == 1:
+            return list(np.asarray(column[:100], object))
+        return column[:100] if isinstance(column, list | tuple) else []
+
+
+def is_table(source: Any) -> bool:
+    """Return whether a value has named columns."""
+    is_rows = isinstance(source, list | tuple) and len(source) > 0 and isinstance(source[0], Mapping)
+    has_fields = isinstance(source, np.ndarray) and source.dtype.names is not None
+    return is_rows or has_fields or isinstance(source, Mapping) or hasattr(source, "columns")
+
+
+def _table(source: Any) -> tuple[list[Any], Callable[[Any], Any]]:
+    """Return the names of a table's columns, and a function that returns a column by its name."""
+    if not is_table(source):
+        raise ParameterTypeError("columns", source, "a dict of columns, a data frame, or a list of dicts")
+    if isinstance(source, list | tuple):
+        return list(source[0]), lambda name: [it.get(name) if isinstance(it, Mapping) else None for it in source]
+    if isinstance(source, np.ndarray):
+        return list(source.dtype.names or ()), source.__getitem__
+    if isinstance(getattr(source, "columns", None), Mapping):  # a history or a load
+        source = source.columns
+    names = source if isinstance(source, Mapping) else getattr(source, "column_names", source.columns)
+    index = getattr(source, "index", None)  # pandas often keeps the times there
+    has_times = getattr(getattr(index, "dtype", None), "kind", "") in ("m", "M")
+    label = getattr(index, "name", None) or ("time" if has_times else None)
+    if label is None or label in names:
+        return list(names), source.__getitem__
+    return [*names, label], lambda name: index if name == label else source[name]
+
+
+def cells_of(column: Any, parameter: str) -> Column:
+    """Return a column as a list, or as an array with one dimension."""
+    if isinstance(column, str | bytes | Mapping | set | frozenset) or not isinstance(column, Iterable):
+        raise ParameterTypeError(parameter, column, "a list or an array, with one value for each request")
+    if not hasattr(column, "__array__"):
+        return collected(column, parameter)
+    is_zoned = getattr(getattr(column, "dtype", None), "tz", None) is not None  # pandas would make slow objects
+    array = np.asarray(column, "M8[ns]" if is_zoned else None)
+    if array.ndim != 1:
+        raise ParameterError(parameter, array.shape, "an array with one dimension")
+    return array

@@ -1,0 +1,404 @@
+"""Recorded requests that a workload replays."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Self
+
+import numpy as np
+from numpy.typing import NDArray
+
+from .. import units
+from .._saved import Savable
+from ..errors import ParameterError, ParameterTypeError
+from ..errors.vacuous import warn_at_caller
+from ..units import Duration
+from .columns import AUTO, check_wanted
+from .labels import KINDS, Labels, folded, indices, kind_names, values
+from .reading import Options, fields_of, file_records
+from .tables import Arrays, Table, cells_of, is_table
+from .times import Nanoseconds
+
+__all__ = ["KINDS", "RequestTrace", "TraceSource", "trace_of"]
+
+_COLUMNS = ("keys", "kinds", "clients")
+_ACCESSES = tuple(KINDS)[:6]  # the simulator calls the others "only"
+_EXACT_SECONDS = 2**50  # up to this many nanoseconds, seconds in a float are exact
+
+TraceSource = Any
+"""A :class:`RequestTrace`, the path of a log or CSV file, a data frame or dict of columns, or a sequence of times."""
+
+
+@dataclass(frozen=True, init=False, repr=False)
+class RequestTrace(Savable):
+    """Recorded requests for ``workload(trace=...)``: arrival times, and optionally keys, kinds, clients and costs.
+
+    :meth:`read` reads them from a log or a CSV file. The rows are sorted by time; those with equal times keep their
+    order. The workload generates what is not recorded.
+
+    Parameters
+    ----------
+    times : array_like
+        The arrival times: numbers, durations such as ``"150ms"``, timedeltas, dates (objects, text in ISO 8601, or
+        ``"17/May/2015:10:05:03 +0000"``), or times of day such as ``"12:00:00.250"``. Dates in text and Unix timestamps
+        in floats are exact to a microsecond.
+    keys : array_like, optional
+        The key of each request. Integers become text.
+    kinds : array_like, optional
+        The kind of each request, as in the ``mix`` of :class:`distlab.Workload`, in upper or lower case. ``r`` and the
+        safe HTTP methods, such as ``GET``, mean ``read``; ``write``, ``set``, ``w`` and the other HTTP methods mean
+        ``update``. Any other name is kept, and is refused by a system that must execute it.
+    clients : array_like, optional
+        The client of each request. One that has the name of a client of the workload is that client; the others are
+        assigned to the workload's clients in turn. Without this column, the requests are assigned in turn.
+    costs : array_like, optional
+        The time that a server of a :class:`distlab.LoadBalancer` works on each request: numbers or durations. A missing
+        one (None, nan or ``"-"``) becomes the median of the others, with a warning.
+    unit : {"s", "ms", "us", "ns", "min", "h"}, optional
+        The unit of times that are plain numbers; seconds by default. That of Unix timestamps is detected.
+    cost_unit : duration or str, optional
+        The duration of one unit of costs that are plain numbers, such as ``"2ms"`` for a token, or ``"us"``; one second
+        by default.
+    origin : "first" or time, optional
+        The recorded time at which the workload starts. By default this is 0 for numbers and durations, and the first
+        request for dates, times of day, and Unix timestamps (numbers that are all above 10**8 seconds).
+    speed : float
+        The factor by which the replay is faster than the recording. It does not change the costs.
+    spread : bool or duration, optional
+        Whether times that were rounded, for example to whole seconds, are spread out like random arrivals within their
+        interval. The result is always the same, and keeps the order. True detects the interval, and a duration gives
+        it. By default, timestamps in files and tables are spread; arrays are exact, with a warning if they look
+        rounded.
+    rename : mapping of str to str, optional
+        The kinds that other recorded names stand for, such as ``{"lookup": "read"}``.
+
+    Attributes
+    ----------
+    times : ndarray of float64
+        The arrival times in seconds after the start of the workload.
+    keys, kinds, clients : list of str, or None
+        The other columns, if they were recorded.
+    costs : ndarray of float64, or None
+        The cost of each request in seconds, if it was recorded.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> trace = dl.RequestTrace([1.0, 1.5, 1.2], keys=["cart", "cart", "stock"], kinds=["PUT", "GET", "GET"])
+    >>> trace
+    <RequestTrace of 3 requests until 1.5 s: 2 keys, 2 kinds>
+    >>> raft = dl.Raft(3, seed=1)
+    >>> load = raft.workload(trace=trace)
+    >>> raft.run(until="2s")
+    >>> [(it.invoked, it.kind, it.key) for it in load.history]
+    [(1.0, 'write', 'cart'), (1.2, 'read', 'stock'), (1.5, 'read', 'cart')]
+    """
+
+    # The fields are immutable plain data, so that a trace can be compared, hashed, and saved with a cluster.
+    _times: bytes
+    _keys: Labels | None
+    _kinds: Labels | None
+    _clients: Labels | None
+    _costs: bytes | None = None
+    _recorded_kinds: Labels | None = field(default=None, compare=False)  # such as "GET"; None if they are `_kinds`
+    _spread: int = field(default=0, compare=False)  # the nanoseconds within which the recorded times were spread
+    _guessed: tuple[str, ...] = field(default=(), compare=False)  # columns that were found, rather than asked for
+
+    def __init__(
+        self,
+        times: Any,
+        keys: Any = None,
+        kinds: Any = None,
+        clients: Any = None,
+        *,
+        costs: Any = None,
+        unit: str | None = None,
+        cost_unit: Duration | None = None,
+        origin: Any = None,
+        speed: float = 1.0,
+        spread: bool | Duration | None = None,
+        rename: Mapping[str, str] | None = None,
+    ) -> None:
+        if isinstance(times, str | os.PathLike) or hasattr(times, "read"):
+            raise ParameterTypeError("times", times, "a list or an array; read a file with RequestTrace.read(path)")
+        given = {"time": times, "key": keys, "kind": kinds, "client": clients, "cost": costs}
+        arrays = Arrays({role: (f"{role}s", it) for role, it in given.items() if it is not None or role == "time"})
+        fields = fields_of(arrays, None, Options.of(unit, origin, speed, rename, cost_unit, spread))
+        vars(self).update(vars(self._made_of(fields)))
+
+    @classmethod
+    def read(
+        cls,
+        path: Any,
+        *,
+        time: str | int | tuple[str | int, str | int] = AUTO,
+        key: str | int | None = AUTO,
+        kind: str | int | None = AUTO,
+        client: str | int | None = AUTO,
+        cost: str | int | None = AUTO,
+        unit: str | None = None,
+        cost_unit: Duration | None = None,
+        origin: Any = None,
+        speed: float = 1.0,
+        spread: bool | Duration | None = None,
+        rename: Mapping[str, str] | None = None,
+        delimiter: str | None = None,
+        encoding: str | None = None,
+    ) -> Self:
+        r"""Read a trace of at most 20,000,000 requests from an access log, JSON lines or a CSV file.
+
+        The content tells the format (nginx, Apache, Envoy, JSON lines, CSV) and the compression (gzip, bzip2, xz). A
+        warning counts the lines of a log that are no requests. In a CSV file, titles above the header, empty rows and
+        comments that start with ``#`` are ignored, and a single column needs no header.
+
+        Parameters
+        ----------
+        path : str, path or file
+            The path of the file, or an open file.
+        time, key, kind, client, cost : str or int, optional
+            As for :meth:`from_columns`. Nested JSON fields have names such as ``"request.uri"``. An access log has
+            ``time``, ``method``, ``url``, ``path`` (without the query), ``address``, ``status``, ``bytes`` and more.
+        unit, cost_unit, origin, speed, spread, rename
+            As for :class:`RequestTrace`. By default a unit is that in the column's name, as in ``time_ms``, or that of
+            the log's format.
+        delimiter : str, optional
+            The separator of a CSV file. By default the comma, semicolon, tab, bar or space of the header. With
+            semicolons, numbers may have a decimal comma.
+        encoding : str, optional
+            By default UTF-8, or UTF-16 after a byte order mark.
+
+        Raises
+        ------
+        TraceError
+            If a row cannot be read. It names the file, the line and the column.
+
+        Examples
+        --------
+        >>> import io
+        >>> import distlab as dl
+        >>> log = io.StringIO(
+        ...     '192.0.2.1 - - [01/May/2024:12:00:00 +0000] "POST /cart HTTP/1.1" 201 17 "-" "curl/8.5.0" 0.120\n'
+        ...     '192.0.2.2 - - [01/May/2024:12:00:02 +0000] "GET /cart HTTP/1.1" 200 512 "-" "curl/8.5.0" 0.008\n'
+        ... )
+        >>> trace = dl.RequestTrace.read(log)
+        >>> trace.times.tolist(), trace.kinds, trace.costs.tolist()
+        ([0.0, 2.0], ['update', 'read'], [0.12, 0.008])
+        """
+        options = Options.of(unit, origin, speed, rename, cost_unit, spread)
+        wanted = check_wanted({"time": time, "key": key, "kind": kind, "client": client, "cost": cost})
+        with file_records(path, wanted, delimiter, encoding) as records:
+            return cls._made_of(fields_of(records, wanted, options))
+
+    from_csv = read
+
+    @classmethod
+    def from_columns(
+        cls,
+        columns: Any,
+        *,
+        time: str | int | tuple[str | int, str | int] = AUTO,
+        key: str | int | None = AUTO,
+        kind: str | int | None = AUTO,
+        client: str | int | None = AUTO,
+        cost: str | int | None = AUTO,
+        unit: str | None = None,
+        cost_unit: Duration | None = None,
+        origin: Any = None,
+        speed: float = 1.0,
+        spread: bool | Duration | None = None,
+        rename: Mapping[str, str] | None = None,
+    ) -> Self:
+        """Read a trace from a table in memory.
+
+        Columns that are not chosen are ignored, with a warning if they hold text and no column of keys was found.
+
+        Parameters
+        ----------
+        columns : mapping or data frame
+            A dict of columns, a table of pandas, polars or pyarrow, a structured array, or a list of dicts.
+        time, key, kind, client, cost : str or int, optional
+            The name of each column, or its position from 0. None leaves it out. ``"auto"`` finds it by its usual names,
+            such as ``timestamp``, ``url``, ``method``, ``user`` and ``duration_ms``, in any case. ``time`` may be a
+            pair of columns with the date and the time of day.
+        unit, cost_unit, origin, speed, spread, rename
+            As for :class:`RequestTrace`. By default a unit is that in the column's name, as in ``time_ms``. Without
+            one, costs need ``cost_unit`` unless they are fractions of a second.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> table = {"time_ms": [250, 500], "url": ["/a", "/b"], "tokens": [100, 40]}
+        >>> trace = dl.RequestTrace.from_columns(table, cost="tokens", cost_unit="2ms")
+        >>> trace.times.tolist(), trace.keys, trace.costs.tolist()
+        ([0.25, 0.5], ['/a', '/b'], [0.2, 0.08])
+        """
+        options = Options.of(unit, origin, speed, rename, cost_unit, spread)
+        wanted = check_wanted({"time": time, "key": key, "kind": kind, "client": client, "cost": cost})
+        return cls._made_of(fields_of(Table(columns, wanted), wanted, options))
+
+    @property
+    def times(self) -> NDArray[np.float64]:
+        return self._nanoseconds / units.SECOND
+
+    @property
+    def keys(self) -> list[str] | None:
+        return values(self._keys)
+
+    @property
+    def kinds(self) -> list[str] | None:
+        return values(self._kinds)
+
+    @property
+    def clients(self) -> list[str] | None:
+        return values(self._clients)
+
+    @property
+    def costs(self) -> NDArray[np.float64] | None:
+        return None if self._costs is None else np.frombuffer(self._costs, "<f8").astype(np.float64)
+
+    def without(self, *columns: str) -> Self:
+        """Return the trace without some of its columns: ``"keys"``, ``"kinds"``, ``"clients"`` or ``"costs"``.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.RequestTrace([0.1, 0.2], keys=["a", "b"]).without("keys")
+        <RequestTrace of 2 requests until 0.2 s>
+        """
+        names = [units.choice(it, "columns", (*_COLUMNS, "costs")) for it in columns]
+        changes = dict.fromkeys([*(f"_{it}" for it in names), *(["_recorded_kinds"] if "kinds" in names else [])])
+        return self._made_of(
+            self._parts() | changes | {"_guessed": tuple(it for it in self._guessed if it not in names)}
+        )
+
+    def __len__(self) -> int:
+        return len(self._nanoseconds)
+
+    def __repr__(self) -> str:
+        counts = [(len(found[0]), it) for it in _COLUMNS if (found := self._recorded(it))]
+        details = [f"{count:,} {name if count > 1 else name[:-1]}" for count, name in counts]
+        if (costs := self.costs) is not None:
+            mean = float(costs.mean())
+            details.append(f"mean cost {mean * 1e3:.3g} ms" if mean < 0.9995 else f"mean cost {mean:,.2f} s")
+        if self._spread:
+            details.append(f"times spread within {units.seconds(self._spread):g} s")
+        requests = f"{len(self):,} request{'s' if len(self) > 1 else ''} until {self.times[-1]:g} s"
+        return f"<RequestTrace of {requests}{': ' if details else ''}{', '.join(details)}>"
+
+    # -- for workloads ------------------------------------------------------------------------------------
+
+    @property
+    def _nanoseconds(self) -> Nanoseconds:
+        return np.frombuffer(self._times, "<i8")
+
+    def _distinct(self, column: str) -> tuple[str, ...]:
+        """Return the distinct values of a column; none if it was not recorded."""
+        labels = getattr(self, f"_{column}")
+        return () if labels is None else tuple(labels[0])
+
+    def _recorded(self, column: str) -> tuple[tuple[str, ...], NDArray[np.uint32]] | None:
+        """Return the distinct values of a column as they were recorded, such as "GET", and the index for each row."""
+        labels = (self._recorded_kinds if column == "kinds" else None) or getattr(self, f"_{column}")
+        return None if labels is None else (tuple(labels[0]), indices(labels))
+
+    def _refuse(self, columns: Collection[str], reason: str) -> None:
+        """Raise an error if one of these columns was recorded."""
+        if found := [it for it in columns if getattr(self, f"_{it}") is not None]:
+            options, names = ", ".join(f"{it[:-1]}=None" for it in found), ", ".join(map(repr, found))
+            fix = f"leave them out with distlab.RequestTrace.read(path, {options}), or trace.without({names})"
+            problem = f"it has {' and '.join(found)}, but {reason}; {fix}"
+            raise ParameterError("trace", self, f"a trace without {' and '.join(found)}", problem)
+
+    def _without_guessed(self, columns: Collection[str]) -> Self:
+        """Return the trace without those of these columns that a reader found on its own, such as the URLs of a log."""
+        found = [it for it in columns if it in self._guessed]
+        return self.without(*found) if found else self
+
+    def _with_kinds(self, names: Mapping[str, str], owner: str) -> Self:
+        """Return the trace with its kinds translated. It may have only those in ``names``."""
+        if self._kinds is None:
+            return self
+        if unknown := [it for it in self._kinds[0] if it not in names]:
+            raise ParameterError("trace.kinds", unknown[0], f"operations of {owner}: {', '.join(names)}")
+        kinds = (tuple(names[it] for it in self._kinds[0]), self._kinds[1])
+        return self._made_of(self._parts() | {"_kinds": kinds, "_recorded_kinds": self._recorded_kinds or self._kinds})
+
+    def _mix(self) -> dict[str, float]:
+        """Return the number of requests of each kind. The simulator must know all of them."""
+        if unknown := [it for it in self._distinct("kinds") if it not in KINDS]:
+            fix = f'translate it with RequestTrace.read(path, rename={{{unknown[0]!r}: "read"}}), or pass kind=None'
+            problem = f"{unknown[0]!r} is neither an HTTP method nor one of {', '.join(KINDS)}; {fix}"
+            raise ParameterError("trace.kinds", unknown[0], "a kind of operation", problem)
+        mix = dict.fromkeys(self._distinct("kinds"), 0.0)
+        for kind, count in zip(self._distinct("kinds"), np.bincount(indices(self._kinds)).tolist(), strict=True):
+            mix[kind] += count
+        return mix
+
+    def _to_data(self, clients: Sequence[str]) -> dict[str, Any]:
+        """Return the trace as data for the simulator, for a workload with these clients.
+
+        A pool takes the costs out before this call, so any that are left have no effect.
+        """
+        if self._costs is not None and "costs" not in self._guessed:
+            problem = "the costs of the trace have no effect, since only a LoadBalancer uses them"
+            warn_at_caller(f"{problem}; leave them out with cost=None, or trace.without('costs')", RuntimeWarning)
+        known, recorded = {name: index for index, name in enumerate(clients)}, self._distinct("clients")
+        free = sorted(set(known.values()) - {known.get(it) for it in recorded}) or list(known.values())
+        others = {name: free[turn % len(free)] for turn, name in enumerate(it for it in recorded if it not in known)}
+        places = np.array([known.get(it, others.get(it)) for it in recorded], dtype=np.int64)
+        return {
+            "times": self._nanoseconds.tolist(),
+            "clients": places[indices(self._clients)].tolist(),
+            "keys": indices(self._keys).tolist(),
+            "distinct_keys": list(self._distinct("keys")),
+            "kinds": indices(self._kinds).tolist(),
+            "distinct_kinds": [it if it in _ACCESSES else {"only": it} for it in self._distinct("kinds")],
+        }
+
+    def _as_code(self, _listed: Any) -> str:
+        """Return code that creates the trace. It contains all rows, since a file may change or be missing."""
+        times = self._nanoseconds
+        if times[-1] < _EXACT_SECONDS:
+            arguments = [repr(self.times.tolist())]
+        else:
+            arguments = [repr(times.tolist()), "unit='ns'", "origin=0"]
+        columns = {"keys": self._keys, "kinds": self._recorded_kinds or self._kinds, "clients": self._clients}
+        recorded = {name: values(labels) for name, labels in columns.items() if labels is not None}
+        arguments += [f"{name}={it!r}" for name, it in recorded.items()]
+        kinds, usual = dict(zip(recorded.get("kinds") or (), self.kinds or (), strict=True)), kind_names(None)
+        if rename := {name: it for name, it in kinds.items() if usual.get(folded(name), name) != it}:
+            arguments.append(f"rename={rename!r}")
+        if (costs := self.costs) is not None:
+            arguments.append(f"costs={costs.tolist()!r}")
+        if not np.diff(times).all():  # equal times must not be taken for rounded ones
+            arguments.append("spread=False")
+        return f"dl.RequestTrace({', '.join(arguments)})"
+
+
+def trace_of(source: TraceSource) -> RequestTrace | None:
+    """Return the trace for the ``trace`` option of a workload."""
+    if source is None or isinstance(source, RequestTrace):
+        return source
+    if isinstance(source, str) and source in ("off", "summary", "full") and not os.path.exists(source):
+        problem = f"there is no file {source!r} of recorded requests; the level of tracing is an option of the cluster"
+        raise ParameterError("trace", source, "recorded requests", problem)
+    if isinstance(source, str | os.PathLike) or hasattr(source, "read"):
+        return RequestTrace.read(source)
+    if is_table(source):
+        return RequestTrace.from_columns(source)
+    if isinstance(source, bytes) or not isinstance(source, Iterable):
+        allowed = "the path of a log or CSV file, a list of times, a data frame, a dict of columns, or a RequestTrace"
+        raise ParameterTypeError("trace", source, allowed)
+    rows = source.tolist() if isinstance(source, np.ndarray) and source.ndim == 2 else cells_of(source, "trace")
+    columns: Sequence[Any] = [rows]
+    if len(rows) and isinstance(rows[0], tuple | list):
+        for index, row in enumerate(rows):
+            if not isinstance(row, tuple | list) or not 1 <= len(row) == len(rows[0]) <= 4:
+                raise ParameterError(
+                    f"trace[{index}]", row, "rows (time, key, kind, client) of one length, from 1 to 4"
+                )
+        columns = list(zip(*rows, strict=True))
+    arrays = Arrays({role: ("trace", it) for role, it in zip(("time", "key", "kind", "client"), columns, strict=False)})
+    return RequestTrace._made_of(fields_of(arrays, None, Options.of()))
