@@ -37,10 +37,11 @@ from .command_differences import causes
 from .commands.running import Command, Words, checked_command, is_command, type_line
 from .differences import complete_trace, explain, explain_commands
 from .files.initial_files import Files, checked_files
-from .host import Host, Site
+from .host import Host
 from .launching import Job, describe
 from .ownership import Owner
 from .patches import install
+from .patches.site import PatchedSite
 from .python.command_line import CommandLine, parse_command_line
 from .python.script_process import ScriptProcess, write_input
 from .replaying import LoggedWorld, WorldLog, refuse_lies
@@ -150,7 +151,7 @@ class Hosts(Cluster):
             served_by = checks.checked_client(client, disks[None], self._folder)
         ips = checks.checked_addresses(addresses, self._servers)
         limit = None if handler_time_limit is None else _seconds(handler_time_limit, "handler_time_limit")
-        self._new_site = partial(Site, served_by, _seconds(timeout, "timeout"), packages, limit, disks, ips)
+        self._new_site = partial(PatchedSite, served_by, _seconds(timeout, "timeout"), packages, limit, disks, ips)
         if self._made is not None:  # the caller may change its mapping later
             given = {name: it for name, it in self._made[1].items() if name != "programs"}
             given |= {"variations": self._variations} if self._variations else {}

@@ -17,7 +17,6 @@ from .commands.machine import HostMachine
 from .files.disk import Crash, HostDisk
 from .files.initial_files import InitialFiles
 from .launching import Program, start_program
-from .patches import map_volumes, separate_loggers, separate_modules_for
 from .scheduler.current import outside_hosts, running
 from .scheduler.finalizers import finalizers
 from .scheduler.incarnation import Incarnation
@@ -47,12 +46,9 @@ class Site:
         self.time_limit = time_limit  # real seconds for one turn of a host
         self.files = files or {None: InitialFiles()}  # by host; under None for the other hosts
         self.volumes = self.files[None].volumes
-        if self.volumes:
-            with between_turns():
-                map_volumes()
         self.addresses = Addresses.shared(addresses) if isinstance(addresses, int) else Addresses.chosen([*addresses])
         self.shares_address = isinstance(addresses, int)
-        self.has_warned_of_files = self._has_scripts = False
+        self.has_warned_of_files = False
         self.hosts: dict[str, Host] = {}
         self.errors: list[tuple[str, BaseException]] = []
         self.jobs: dict[int, Callable[[Incarnation], object]] = {}  # functions of execute that have not started yet
@@ -62,8 +58,6 @@ class Site:
         self.has_generator_hooks = False  # whether the present run has set them for all its turns
         self.has_roles = False  # whether the status of any host has had a role
         self.spare_random = random.Random(0)  # for status functions, whose calls must not affect the run
-        if private:
-            separate_modules_for(self)
         self._promotions = finalizers.promotions
         self.may_have_garbage = False  # whether a program has run since the last full collection
         finalizers.open_sites.add(self)
@@ -82,11 +76,7 @@ class Site:
         return self.files.get(host, self.files[None])
 
     def prepare_for_scripts(self) -> None:
-        """Install the patches that only scripts need."""
-        if not self._has_scripts:
-            self._has_scripts = True
-            separate_modules_for(self)
-            separate_loggers()
+        """Called before a script starts, so that a subclass can install the patches that only scripts need."""
 
     def unhandled(self) -> list[tuple[str, BaseException]]:
         """Return the reported exceptions, and then those of tasks that no code has asked for, with their hosts."""

@@ -1,6 +1,7 @@
 """Rules for the files of the package that import-linter cannot express."""
 
 import ast
+from collections import Counter
 from pathlib import Path
 
 import pytest
@@ -91,3 +92,9 @@ def test_only_listed_modules_are_deferred():
         assert getattr(_deferred, name).__name__ == full_name
     assert _deferred.plot is dl.plot
     assert not hasattr(_deferred, "cli")
+
+
+def test_no_folder_has_more_than_30_source_files():
+    counts = Counter(path.parent for path in PACKAGE.rglob("*") if path.suffix in (".py", ".pyi", ".js"))
+    assert len(counts) > 20
+    assert {folder: count for folder, count in counts.items() if count > 30} == {}

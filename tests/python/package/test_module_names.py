@@ -8,12 +8,14 @@ import subprocess
 import sys
 from functools import partial
 from importlib import import_module
+from importlib.util import find_spec
 from operator import itemgetter
 
 import pytest
 
 import distlab as dl
 from distlab._core import encode
+from distlab._moved import REGROUPED, stored_module
 from distlab._usercode.digests import identity_of, name_of, saved_name
 from support.paths import RELEASES, ROOT
 
@@ -92,6 +94,24 @@ def test_the_source_of_a_class_can_be_inspected():
 def test_the_checkers_are_found_in_judging(name):
     assert import_module(f"distlab.judging.{name}") is import_module(f"distlab.checkers.{name}")
     assert getattr(dl.judging, name) is getattr(dl.checkers, name)
+
+
+def test_modules_in_subfolders_keep_their_old_paths_and_stored_names():
+    for old, new in REGROUPED.items():
+        if not new.startswith("hosts.patches."):  # some of those are only for one platform
+            assert import_module(f"distlab.{old}") is import_module(f"distlab.{new}")
+        assert find_spec(f"distlab.{new}") and stored_module(f"distlab.{new}") == f"distlab.{old}"
+
+
+def test_modules_in_subfolders_are_attributes_of_their_old_packages():
+    script = """
+import distlab as dl
+assert dl.cluster.plan.Plan is dl.Plan and dl.hosts.disk.HostDisk and dl.experiments.failure.Failure is dl.Failure
+from distlab.cluster.faults import *
+from distlab.cluster.arrivals.rates import *
+from distlab.experiments.swarm import Swarm
+assert Hazard is dl.Hazard and dl.experiments.swarm is dl.swarm"""
+    subprocess.run([sys.executable, "-c", script], check=True, timeout=100)
 
 
 def test_an_unknown_module_is_reported_by_the_name_that_was_imported():
