@@ -1,7 +1,7 @@
 # `make help` lists the targets. Python packages are installed into .venv, and Rust builds into target/.
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help demo test test-all test-rust test-python lint lint-rust lint-python verify verify-rest platforms fix lab servers notebooks pictures site docs api wheel bench clean
+.PHONY: help demo test test-all test-rust test-python lint lint-rust lint-python verify verify-rest platforms fix lab servers notebooks pictures site docs api crates wheel bench clean
 
 PYTHON ?= python3
 # The Cargo profile of the native module and of the Rust tests. After an edit, PROFILE=dev rebuilds fastest.
@@ -44,7 +44,7 @@ test: test-rust test-python ## test every area, in Rust and Python, with few see
 test-all: export DISTLAB_TESTS := all
 # Slow tests are neighbours, so an idle worker takes some from the queue of a busy one.
 test-all: PYTEST_FLAGS := --dist=worksteal --durations=30
-test-all: .venv/extra-dev .venv/extra-test-all .venv/native-packages servers test-rust test-python docs platforms ## add thousands of seeds, all notebooks, real servers, editors, other platforms, and the lowest and newest versions
+test-all: .venv/extra-dev .venv/extra-test-all .venv/native-packages servers test-rust test-python docs crates platforms ## add thousands of seeds, all notebooks, real servers, editors, other platforms, and the lowest and newest versions
 	$(BIN)/python .ci/versions
 
 test-rust: $(CORE)
@@ -101,6 +101,10 @@ docs: ## build the Rust reference in ./target/doc
 
 api: $(CORE) .venv/extra-dev ## check that the Python API of every released version is still there
 	$(BIN)/python .ci/api tests/released/*
+
+crates: ## package the Rust crates in ./target/package, and build each from its package; needs Rust 1.90
+	CARGO_PROFILE_DEV_OPT_LEVEL=0 CARGO_PROFILE_DEV_DEBUG=false CARGO_INCREMENTAL=0 \
+	  cargo package --locked --allow-dirty --no-metadata --workspace --exclude distlab-benches --exclude distlab-union-tests
 
 wheel: $(BIN)/maturin ## build a portable Linux wheel in ./dist
 	.ci/wheel

@@ -1,5 +1,8 @@
-//! Real processes, pipes and clocks behind a simulated world. This is the only crate of the core that performs
-//! I/O or reads the wall clock.
+//! Real processes, pipes and clocks behind a simulated world. In the core, only this crate and
+//! `distlab-tracer` perform I/O or read the wall clock.
+//!
+//! `router` drives programs in any language, and `cluster` the nodes of a protocol. Those talk over `links`, keep
+//! their disks in `storage`, and convert their data with a `codec` that the bindings implement.
 #![allow(clippy::disallowed_types)] // for the wall clock
 
 #[cfg(unix)]
@@ -18,5 +21,3 @@ pub mod real_time;
 pub mod router;
 #[cfg(unix)]
 pub mod storage;
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-pub mod virtual_time;

@@ -7,7 +7,7 @@ const MAX_FILE_LINES: usize = 1_000;
 const MAX_FUNCTION_LINES: usize = 70;
 
 /// The layers of crates, lowest first. A crate depends only on lower layers; its tests may depend on any.
-const LAYERS: [&[&str]; 12] = [
+const LAYERS: [&[&str]; 13] = [
     &["derive"],
     &["data"],
     &["sim"],
@@ -16,6 +16,7 @@ const LAYERS: [&[&str]; 12] = [
     &["protocols", "check"],
     &["maelstrom"],
     &["live"],
+    &["tracer"],
     &["py-convert", "py-serde"],
     &["py-tools", "py-cluster"],
     &["distlab"],
@@ -99,10 +100,11 @@ fn python_only_in_py(file: &File) -> Vec<String> {
 }
 
 /// Checks that the core uses no randomly ordered collection and no wall clock. The bindings are exempt,
-/// because they need the wall clock to poll for Ctrl-C, and so is `live`, which runs in real time.
+/// because they need the wall clock to poll for Ctrl-C, and so are `live` and `tracer`, which run real processes.
 fn ordered_collections(file: &File) -> Vec<String> {
     let words = ["HashMap", "HashSet", "RandomState", "Instant", "SystemTime"];
-    let is_exempt = file.is_binding() || file.path.starts_with("src/live/");
+    let is_exempt =
+        file.is_binding() || file.path.starts_with("src/live/") || file.path.starts_with("src/tracer/");
     if !file.path.starts_with("src/") || !file.is_rust() || is_exempt {
         vec![]
     } else {

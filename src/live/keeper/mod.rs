@@ -10,7 +10,7 @@ use std::os::fd::{AsRawFd, OwnedFd, RawFd};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{self, Child, Command};
 use std::time::Duration;
 
@@ -21,8 +21,6 @@ use nix::unistd::Pid;
 
 use crate::outbox::Outbox;
 
-const SCRIPT: &str = include_str!("../../../python/distlab/_keeper.py");
-
 /// The time that a keeper has to clean up before it is killed.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -30,6 +28,15 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 const WATCHER: &str = "import _socket, contextlib, os, sys, time
 while os.getppid() == int(sys.argv[1]): time.sleep(0.2)
 with contextlib.suppress(OSError): _socket.socket(fileno=0).shutdown(_socket.SHUT_WR)";
+
+/// The Python that runs keepers on this host.
+#[derive(Clone, Debug)]
+pub struct Interpreter {
+    /// The path of the executable.
+    pub path: PathBuf,
+    /// The path of `_keeper.py`.
+    pub keeper_script: PathBuf,
+}
 
 /// The child that a keeper starts. Paths refer to the keeper's host.
 #[derive(Clone, Copy, Debug)]
@@ -97,12 +104,9 @@ pub struct Keeper {
 
 impl Keeper {
     /// Starts `job` on this host, under a keeper that the interpreter `python` runs.
-    pub fn local(python: &Path, job: Job<'_>, streams: Streams) -> io::Result<Self> {
-        let mut command = Command::new(python);
-        // As an argument, the script would fill the output of `ps`.
-        command.env("DISTLAB_KEEPER", SCRIPT);
-        command.args(["-I", "-S", "-c", "import os; exec(os.environ.pop('DISTLAB_KEEPER'))"]);
-        command.arg(process::id().to_string());
+    pub fn local(python: &Interpreter, job: Job<'_>, streams: Streams) -> io::Result<Self> {
+        let mut command = Command::new(&python.path);
+        command.args(["-I", "-S"]).arg(&python.keeper_script).arg(process::id().to_string());
         let mut keeper = match streams {
             Streams::Relayed => Self::spawn(command, job, "relay")?,
             Streams::Direct { input, output } => {

@@ -1,7 +1,6 @@
 //! Tests of the keeper with shell scripts. The end of the owner is tested from Python, in `test_cleanup.py`.
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
-use std::path::PathBuf;
 use std::sync::LazyLock;
 use std::time::Instant;
 
@@ -14,9 +13,10 @@ use super::*;
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The interpreter itself: `python3` may be a slow wrapper.
-pub(crate) static PYTHON: LazyLock<PathBuf> = LazyLock::new(|| {
+pub(crate) static PYTHON: LazyLock<Interpreter> = LazyLock::new(|| {
     let output = Command::new("python3").args(["-Sc", "import sys; print(sys.executable)"]).output().unwrap();
-    String::from_utf8(output.stdout).unwrap().trim_end().into()
+    let keeper_script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../python/distlab/_keeper.py").into();
+    Interpreter { path: String::from_utf8(output.stdout).unwrap().trim_end().into(), keeper_script }
 });
 
 pub(crate) fn shell(script: &str) -> Vec<OsString> {
@@ -74,7 +74,7 @@ fn the_child_gets_its_arguments_folder_and_log() {
 #[test]
 fn a_keeper_works_through_a_command_that_only_forwards_bytes() {
     let mut transport = Command::new("/bin/sh");
-    transport.args(["-c", r#"cat | "$0" -ISc "$1" | cat"#]).arg(&*PYTHON).arg(SCRIPT);
+    transport.args(["-c", r#"cat | "$0" -IS "$1" | cat"#]).arg(&PYTHON.path).arg(&PYTHON.keeper_script);
     let mut keeper = Keeper::remote(transport, job(&shell("exec cat"))).unwrap();
     let line = vec![0xff; 200_000];
     keeper.send_input(&line).unwrap();

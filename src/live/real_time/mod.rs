@@ -4,7 +4,6 @@
 //! [`Program::advance`] normally costs one `read`, and one `write` if there is input, for any number of messages.
 use std::io::{self, ErrorKind, Read};
 use std::os::fd::{AsRawFd, OwnedFd};
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use distlab_sim::Time;
@@ -13,7 +12,7 @@ use mio::unix::pipe::{Receiver, Sender};
 use mio::{Interest, Registry, Token};
 use nix::sys::signal::Signal;
 
-use crate::keeper::{Event, Job, Keeper, Streams};
+use crate::keeper::{Event, Interpreter, Job, Keeper, Streams};
 use crate::outbox::Outbox;
 use crate::program::{Failure, Launch, Launcher, MAX_UNREAD_BYTES, Program};
 
@@ -29,7 +28,7 @@ const REPORT_INTERVAL: Time = 20_000_000;
 
 /// Starts programs that run freely on the real clock.
 pub struct RealLauncher {
-    python: PathBuf,
+    python: Interpreter,
     registry: Arc<Registry>,
 }
 
@@ -37,7 +36,7 @@ impl RealLauncher {
     /// Creates a launcher whose keepers run with the interpreter `python`. Each program registers its descriptors
     /// under `Token(launch.node)`. Advance it on that token, after sending to it, after continuing it, and at the time
     /// that it returns.
-    pub fn new(python: PathBuf, registry: Registry) -> Self {
+    pub fn new(python: Interpreter, registry: Registry) -> Self {
         Self { python, registry: Arc::new(registry) }
     }
 

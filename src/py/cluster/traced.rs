@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use distlab_live::program::{Failure, Launch};
-use distlab_live::virtual_time::{Progress, TracedCommand};
 use distlab_py_convert::errors::class::LiveError;
 use distlab_sim::{Purpose, Rng, Time};
+use distlab_tracer::{Progress, TracedCommand};
 use pyo3::prelude::*;
 
 /// The state, its detail, the virtual time, the new output, and the notices.

@@ -1,7 +1,9 @@
-"""Tests that the build compiles nothing twice."""
+"""Tests that the build compiles nothing twice, and that the crates can be packaged."""
 
+import re
 import shutil
 import subprocess
+import tomllib
 
 import pytest
 
@@ -23,3 +25,18 @@ def test_the_module_and_the_rust_tests_enable_the_same_features():
     shared = [name for name in module.keys() & tests.keys() if not name.startswith("distlab v")]
     assert len(shared) > 50
     assert {name: (module[name], tests[name]) for name in shared if module[name] != tests[name]} == {}
+
+
+def test_each_crate_has_a_version_and_includes_no_file_from_outside():
+    """A package needs both. ``make crates`` builds the packages themselves."""
+    workspace = tomllib.loads((ROOT / "Cargo.toml").read_text("utf-8"))["workspace"]
+    crates = [crate for name, crate in workspace["dependencies"].items() if name.startswith("distlab-")]
+    assert {crate.get("version") for crate in crates} == {"=" + workspace["package"]["version"]}
+    included = [
+        (folder, (source.parent / name).resolve())
+        for folder in (ROOT / crate["path"] for crate in crates)
+        for source in folder.rglob("*.rs")
+        if "tests" not in source.relative_to(folder).as_posix()
+        for name in re.findall(r'include_\w+!\((?:concat!\()?"(.*?)"', source.read_text("utf-8"))
+    ]
+    assert included and [path for folder, path in included if not path.is_relative_to(folder)] == []

@@ -102,8 +102,7 @@ impl Owner {
         for (&id, member) in &mut self.members {
             let phase = &mut member.incarnation.phase;
             let has_work = is_ready || member.supervisor.is_busy();
-            while has_work
-                && let Some(change) = member.supervisor.poll(self.settings.python.as_ref(), &self.registry)
+            while has_work && let Some(change) = member.supervisor.poll(&self.settings.python, &self.registry)
             {
                 match change {
                     Change::Listening(address) => {

@@ -26,6 +26,7 @@ use self::process::KEEPERS;
 pub use self::process::Placement;
 use super::control::{self, Cleanup, Command, Failure, Query};
 use crate::codec::Codec;
+use crate::keeper::Interpreter;
 use crate::links::{Key, Links, OWNER, random_key};
 use crate::pacing::{Driver, Error};
 
@@ -34,8 +35,8 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The settings of a live cluster.
 pub struct Settings {
-    /// The path of the interpreter on this host.
-    pub python: String,
+    /// The interpreter on this host.
+    pub python: Interpreter,
     /// The nodes that are processes, by name. All others run in the owner.
     pub processes: BTreeMap<String, Placement>,
     /// Whether outputs wait for syncs.
@@ -234,7 +235,7 @@ impl Owner {
         let began = Instant::now();
         while self.members.values().any(|it| it.supervisor.is_busy()) && began.elapsed() < CLOSE_TIMEOUT {
             for member in self.members.values_mut() {
-                member.supervisor.poll(self.settings.python.as_ref(), &self.registry);
+                member.supervisor.poll(&self.settings.python, &self.registry);
             }
             thread::sleep(Duration::from_millis(2));
         }

@@ -14,7 +14,7 @@ use mio::{Interest, Registry, Token};
 use nix::sys::signal::Signal;
 
 use crate::cluster::control::{self, Announcement, Boot, Cleanup, Failure, Task, VERSION};
-use crate::keeper::{Event, Job, Keeper, Streams};
+use crate::keeper::{Event, Interpreter, Job, Keeper, Streams};
 use crate::storage;
 
 /// The token of all keepers, which are rarely ready.
@@ -112,7 +112,7 @@ impl Supervisor {
     }
 
     /// Starts the next task if none is running, and returns the next event.
-    pub fn poll(&mut self, python: &Path, registry: &Registry) -> Option<Change> {
+    pub fn poll(&mut self, python: &Interpreter, registry: &Registry) -> Option<Change> {
         let change = self.try_poll(python, registry).unwrap_or_else(|error| {
             let command = self.placement.host_command.as_ref().map(|it| format!(" (started by {it:?})"));
             Some(Change::Ended(Some(
@@ -126,7 +126,7 @@ impl Supervisor {
         change
     }
 
-    fn try_poll(&mut self, python: &Path, registry: &Registry) -> io::Result<Option<Change>> {
+    fn try_poll(&mut self, python: &Interpreter, registry: &Registry) -> io::Result<Option<Change>> {
         loop {
             let Some(process) = &mut self.current else {
                 let Some(task) = self.waiting.pop_front() else { return Ok(None) };
@@ -171,7 +171,7 @@ impl Supervisor {
         text.lines().last().map_or(format!("see {path}"), |line| format!("{path} ends with: {line:.500}"))
     }
 
-    fn spawn(&self, task: &Task, python: &Path, registry: &Registry) -> io::Result<Process> {
+    fn spawn(&self, task: &Task, python: &Interpreter, registry: &Registry) -> io::Result<Process> {
         let mut words = vec![OsString::new()];
         words.extend(self.placement.arguments.iter().map(OsString::from));
         let here = Path::new(".");
@@ -180,11 +180,11 @@ impl Supervisor {
             let mut command = Command::new(program);
             command.args(arguments).args(["-P", "-m", "distlab._keeper"]);
             Keeper::remote(command, Job { command: &words, folder: here, log: "/dev/null".as_ref() })?
-                .watch_owner(python)?
+                .watch_owner(&python.path)?
         } else {
             let folder = Path::new(&self.placement.folder);
             storage::create_folder(folder).map_err(io::Error::other)?;
-            words[0] = python.into();
+            words[0] = python.path.clone().into();
             Keeper::local(
                 python,
                 Job { command: &words, folder: here, log: &folder.join("stderr") },

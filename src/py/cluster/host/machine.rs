@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use distlab_live::program::Launch;
-use distlab_live::virtual_time::{Machine, Moment, Request, VirtualLauncher};
 use distlab_protocols::sockets::Address;
 use distlab_py_convert::fault;
 use distlab_sim::{Cx, Time};
+use distlab_tracer::{Machine, Moment, Request, VirtualLauncher};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 

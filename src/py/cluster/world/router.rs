@@ -43,14 +43,15 @@ impl Carrier for Actor {
 /// Returns the launcher for virtual time, or the reason why there is none.
 fn virtual_launcher() -> Result<Box<dyn Launcher>, String> {
     #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-    return Ok(Box::new(distlab_live::virtual_time::VirtualLauncher::new()?));
+    return Ok(Box::new(distlab_tracer::VirtualLauncher::new()?));
     #[cfg(not(all(target_os = "linux", target_arch = "x86_64")))]
     Err("the virtual clock needs Linux on x86-64".into())
 }
 
 #[cfg(unix)]
 fn real_launcher(settings: &Settings, waiter: &Waiter) -> PyResult<Box<dyn Launcher>> {
-    Ok(Box::new(distlab_live::real_time::RealLauncher::new(settings.python.clone(), waiter.registry()?)))
+    let python = super::live::interpreter(settings.python.clone())?;
+    Ok(Box::new(distlab_live::real_time::RealLauncher::new(python, waiter.registry()?)))
 }
 
 #[cfg(not(unix))]

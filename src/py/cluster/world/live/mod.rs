@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use distlab_live::cluster::node::replay;
 use distlab_live::cluster::owner::{Owner, Settings};
+use distlab_live::keeper::Interpreter;
 use distlab_live::pacing::{Driver, Error, Waiter};
 use distlab_live::storage;
 use distlab_py_convert::bridge::from_python;
@@ -55,6 +56,12 @@ fn load_live_disk(world: &Bound<'_, PyWorld>, node: &Object<'_>, folder: PathBuf
 #[pyclass(frozen, module = "distlab._core", name = "Live")]
 struct PyLive(Py<PyWorld>);
 
+/// Returns the interpreter at `path`, with this package's script for keepers.
+pub(super) fn interpreter(path: PathBuf) -> PyResult<Interpreter> {
+    let keeper_script = Python::attach(|py| py.import("distlab._keeper")?.filename()?.extract())?;
+    Ok(Interpreter { path, keeper_script })
+}
+
 #[pymethods]
 impl PyLive {
     fn __traverse__(&self, visit: pyo3::PyVisit<'_>) -> Result<(), pyo3::PyTraverseError> {
@@ -66,7 +73,7 @@ impl PyLive {
         let (py, engine) = (world.py(), &world.get().0);
         let history_file: Option<PathBuf> = settings.get_item("history_file")?.extract()?;
         let settings = Settings {
-            python: settings.get_item("python")?.extract()?,
+            python: interpreter(settings.get_item("python")?.extract()?)?,
             processes: from_python(&settings.get_item("processes")?, None, "processes")?,
             fsync: settings.get_item("fsync")?.extract()?,
             payload: settings.get_item("payload")?.extract()?,

@@ -7,6 +7,12 @@
 //! 2. No thread waits in the kernel. Sleeps and futexes are emulated. Any other call that would block is
 //!    interrupted, and is restarted after each event that could let it complete.
 //! 3. Clocks, random numbers, ids and the order of threads depend only on the seed, the input and the program.
+//!
+//! `choices.rs` makes every seeded choice, and `syscalls.rs` and `passed.rs` list every system call. `spinning.rs`
+//! preempts a thread that spins on memory: real time decides when that is noticed, but never where the thread stops.
+//! `command.rs` serves `distlab run`, and `host/` the commands of hosts. On other platforms this crate is empty.
+#![cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#![allow(clippy::disallowed_types)] // for the wall clock
 mod affinity;
 mod blocking;
 mod buffers;
@@ -39,9 +45,9 @@ mod watchdog;
 
 use std::time::Duration;
 
+use distlab_live::program::{self, Failure, Launch, Launcher, MAX_UNREAD_BYTES, Program};
 use distlab_sim::Time;
 
-use crate::program::{Failure, Launch, Launcher, MAX_UNREAD_BYTES, Program};
 use affinity::PinnedCaller;
 pub use command::{Progress, TracedCommand};
 use files::FileTimes;
