@@ -1,4 +1,8 @@
-"""The interface that the clusters of all protocols share: time, network, disks, faults and workloads."""
+"""The interface that the clusters of all protocols share: time, network, disks, faults and workloads.
+
+``base.py`` combines the mixins of this folder. ``options.py`` declares the options of all clusters once, and
+``workload_options.py`` those of ``workload()``.
+"""
 
 from .. import _moved
 from .base import Cluster, load
