@@ -27,11 +27,11 @@ from .._core import encode
 from .._moved import stored_module
 from .._saved import Savable
 from ..errors import SerializationError
-from .closures import closure_of
 from .registry import keeping_nothing
 from .shared_lists import functions_of
 from .sorted_sets import SortedFrozenSet
 from .syntax import syntax_of
+from .walker import closure_of
 
 PLAIN = (type(None), bool, int, float, complex, str)
 

@@ -4,10 +4,15 @@ from __future__ import annotations
 
 import sys
 import sysconfig
-from functools import lru_cache
+from functools import cache, lru_cache
 from pathlib import Path
+from types import FunctionType, ModuleType
+from typing import Any
 
-__all__ = ["is_installed", "is_users"]
+__all__ = ["is_installed", "is_library", "is_users"]
+
+_HEAP_TYPE = 1 << 9
+"""The type flag of mutable classes (``Py_TPFLAGS_HEAPTYPE``)."""
 
 
 def is_users(module: str) -> bool:
@@ -23,3 +28,22 @@ def is_installed(file: str) -> bool:
     path = Path(file).resolve()
     folders = (Path(sysconfig.get_path(it)).resolve() for it in ("stdlib", "purelib", "platlib"))
     return not {"site-packages", "dist-packages"}.isdisjoint(path.parts) or any(map(path.is_relative_to, folders))
+
+
+def is_library(it: Any) -> bool:
+    """Return whether a function, class or module belongs to distlab, the standard library or an installed package."""
+    if isinstance(it, type) and not it.__flags__ & _HEAP_TYPE:
+        return True
+    names = [it.__name__ if isinstance(it, ModuleType) else it.__module__]
+    if isinstance(it, FunctionType):  # a wrapper copies the module name of the wrapped function
+        names.append(it.__globals__.get("__name__"))
+    return all(isinstance(it, str) and it != "builtins" and _is_in_package(it.partition(".")[0]) for it in names)
+
+
+@cache
+def _is_in_package(name: str) -> bool:
+    if name in sys.stdlib_module_names or name == __name__.partition(".")[0]:
+        return True
+    file = getattr(sys.modules.get(name), "__file__", None)
+    paths = sysconfig.get_paths()
+    return file is not None and any(Path(paths[it]) in Path(file).parents for it in ("purelib", "platlib"))

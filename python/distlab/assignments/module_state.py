@@ -21,7 +21,7 @@ from typing import Any
 
 import numpy as np
 
-from .._usercode.closures import cells_of
+from .._usercode.walker import cells_of
 
 _ATOMS = (type(None), int, float, complex, str, bytes, range, CodeType)
 _CODE = (ModuleType, type, FunctionType, BuiltinFunctionType)

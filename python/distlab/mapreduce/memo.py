@@ -7,16 +7,14 @@ import sys
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
-from functools import cache
-from pathlib import Path
-from sysconfig import get_paths
 from types import FunctionType, GetSetDescriptorType, MemberDescriptorType, MethodType, ModuleType
 from typing import Any, TypeVar
 from weakref import WeakValueDictionary
 
 from .._core import encode
 from .._process import ProcessLock
-from .._usercode.closures import closure_of, names_in
+from .._usercode.modules import is_library
+from .._usercode.walker import closure_of, names_in
 from ..errors import SerializationError
 
 __all__ = ["TaskCache", "clear_cache", "forget", "is_installed", "memoized", "task_cache"]
@@ -44,8 +42,6 @@ EXTERNAL_NAMES = frozenset(
     )
 )
 """Functions that use one of these names may depend on external state, such as files, and are never cached."""
-HEAP_TYPE = 1 << 9
-"""The type flag of mutable classes (``Py_TPFLAGS_HEAPTYPE``)."""
 
 T = TypeVar("T")
 Snapshot = dict[tuple[str, ...], Any]
@@ -197,7 +193,7 @@ class _Walker:
     def visit(self, it: Any, where: tuple[str, ...], names: Iterable[str] = ()) -> None:
         """Record an object. Of a module, record only the attributes in ``names``."""
         if isinstance(it, FunctionType | type | ModuleType):
-            if is_installed(it):
+            if is_library(it):
                 self.found[where] = _ByIdentity(it)
                 return
         elif not isinstance(it, MethodType):
@@ -275,26 +271,8 @@ def _imported(name: str, function: FunctionType) -> ModuleType | None:
     return sys.modules.get(name) or sys.modules.get(f"{package}.{name}")
 
 
-def is_installed(it: Any) -> bool:
-    """Return True if an object belongs to the standard library or an installed package, and so will not change."""
-    if isinstance(it, type) and not it.__flags__ & HEAP_TYPE:
-        return True
-    names = [it.__name__ if isinstance(it, ModuleType) else it.__module__]
-    if isinstance(it, FunctionType):  # a wrapper copies the module name of the wrapped function
-        names.append(it.__globals__.get("__name__"))
-    return all(isinstance(it, str) and it != "builtins" and _is_in_package(it.partition(".")[0]) for it in names)
-
-
-@cache
-def _is_in_package(name: str) -> bool:
-    if name in sys.stdlib_module_names or name == __name__.partition(".")[0]:
-        return True
-    file = getattr(sys.modules.get(name), "__file__", None)
-    paths = get_paths()
-    return file is not None and any(Path(paths[it]) in Path(file).parents for it in ("purelib", "platlib"))
-
-
 # The names in version 0.2.0.
 Drawer = TaskCache
 drawer = task_cache
+is_installed = is_library
 recalled = memoized

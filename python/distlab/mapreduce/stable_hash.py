@@ -10,9 +10,9 @@ from functools import partial
 from types import CellType, FunctionType, MethodType
 from typing import Any
 
-from .._usercode.closures import cells_of, closure_of, names_in
+from .._usercode.modules import is_library
+from .._usercode.walker import cells_of, closure_of, names_in
 from .keys import default_partition
-from .memo import is_installed
 
 __all__ = ["with_stable_hash"]
 
@@ -36,7 +36,7 @@ def with_stable_hash(function: Any, callers: tuple[Any, ...] = ()) -> Any:
         is_same = inner is function.func and all(a is b for a, b in zip(arguments, function.args, strict=True))
         return function if is_same else partial(inner, *arguments, **function.keywords)
     if isinstance(function, FunctionType):
-        return function if function in callers or is_installed(function) else _rebound(function, (*callers, function))
+        return function if function in callers or is_library(function) else _rebound(function, (*callers, function))
     if isinstance(function, type) or not callable(function):
         return function
     method = function if isinstance(function, MethodType) else function.__call__

@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from .._usercode.closures import cells_of, names_in
+from .._usercode.walker import cells_of, names_in
 from .keys import ATOMS
 from .memo import is_installed
 

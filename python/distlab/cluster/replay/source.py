@@ -19,9 +19,9 @@ from pathlib import Path
 from typing import Any
 
 from ..._aliases import with_new_names
-from ..._usercode.closures import closure_of
 from ..._usercode.modules import is_installed, is_users
 from ..._usercode.syntax import parse
+from ..._usercode.walker import closure_of
 from ...exploring._definitions import Definitions
 from ..nodes.inspection import attributes_of
 from .patches import patches_of_class, patches_of_module

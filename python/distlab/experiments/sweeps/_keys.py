@@ -19,9 +19,9 @@ import numpy as np
 from ... import units
 from ..._moved import stored_module
 from ..._saved import Savable
-from ..._usercode.closures import closure_of
 from ..._usercode.digests import identity_of, name_of
 from ..._usercode.modules import is_users
+from ..._usercode.walker import closure_of
 
 _SCALARS = (type(None), bool, float, complex, str)
 

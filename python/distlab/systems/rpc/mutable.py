@@ -20,7 +20,7 @@ from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
 from weakref import WeakKeyDictionary
 
-from ..._usercode.closures import closure_of
+from ..._usercode.walker import closure_of
 
 __all__ = ["assigned_attributes"]
 
