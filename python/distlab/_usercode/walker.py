@@ -91,7 +91,7 @@ def in_user_code(reached: Reached) -> Iterable[Reference]:
         return found
     if issubclass(kind, type | ModuleType):
         return ()
-    given = ("wrapped", "argument", "self", "key", "item")
+    given = ("closure", "default", "wrapped", "argument", "self", "key", "item")
     return ((via, name, target) for via, name, target in found if via in given or name == "__wrapped__")
 
 
