@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 else:
     Loader = object  # importing importlib.abc takes ten times as long as importing this package
 
-__all__ = ["MOVED", "REGROUPED", "SPLIT", "install", "keep_names", "stored_module"]
+__all__ = ["MOVED", "REGROUPED", "SPLIT", "install", "keep_names", "stored_module", "ungrouped_module"]
 
 MOVED = {
     "_set_order": "_usercode.set_warnings",
@@ -197,6 +197,16 @@ def stored_module(module: str) -> str:
     if last in SPLIT.get(package, ()):
         return _PREFIX + package
     return f"{_PREFIX}judging.{last}" if package == "checkers" else module
+
+
+def ungrouped_module(module: str) -> str:
+    """Return the name that a module had before it moved into a subfolder for its job.
+
+    Digests store this name where they read it from the module itself, or from a repr or pickle.
+    """
+    if module.removeprefix(_PREFIX) in ("cluster.faults.injection", "hosts.commands.running"):
+        return stored_module(module)
+    return _renamed(module, _STORED) or module
 
 
 def _renamed(module: str, names: dict[str, str]) -> str | None:

@@ -19,21 +19,18 @@ import sys
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from types import CodeType, FunctionType, MemberDescriptorType, MethodType, ModuleType
+from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
 from zlib import crc32
 
 from .._core import encode
-from .._moved import stored_module
+from .._moved import stored_module, ungrouped_module
 from .._saved import Savable
 from ..errors import SerializationError
 from .registry import keeping_nothing
-from .shared_lists import functions_of
 from .sorted_sets import SortedFrozenSet
 from .syntax import syntax_of
-from .walker import closure_of
-
-PLAIN = (type(None), bool, int, float, complex, str)
+from .walker import ATOMS, closure_of, functions_of, reduced, slots_of, unfold
 
 FROM_SOURCE = "#source-"
 """Precedes the checksum in a saved name if that checksum is the same on every Python."""
@@ -69,9 +66,7 @@ def _attributes(owner: Any) -> dict[str, Any]:
     """Return an object's attributes and slots, without the special ones, which differ between Pythons."""
     if isinstance(owner, ModuleType):  # a built-in function's owner is its module, which varies by process
         return {}
-    classes = [it for it in type(owner).__mro__ if "__slots__" in vars(it)]
-    slots = [name for kind in classes for name, it in vars(kind).items() if isinstance(it, MemberDescriptorType)]
-    found = {**{name: getattr(owner, name, None) for name in slots}, **getattr(owner, "__dict__", {})}
+    found = {**{name: getattr(owner, name, None) for name in slots_of(owner)}, **getattr(owner, "__dict__", {})}
     return {name: it for name, it in found.items() if not name.startswith("__")}
 
 
@@ -151,20 +146,16 @@ def bytecode_identity(experiment: Callable[..., Any]) -> str:
 
 
 def _identity(experiment: Callable[..., Any], parts_of: Callable[[Any], list[Any]]) -> str:
-    digest, seen, todo = hashlib.sha256(), dict[int, tuple[int, Any]](), list[Any]([experiment])
-    while todo:
-        value, parts = todo.pop(), list[Any]()
-        if isinstance(value, bytes):
-            fact = value
-        elif type(value) in PLAIN:
-            fact = repr(value).encode()
-        elif id(value) in seen:
-            fact = b"again %d" % seen[id(value)][0]
+    def parts(whole: Any) -> list[Any]:  # a subclass of bytes counts as plain bytes
+        return [bytes.__bytes__(part) if isinstance(part, bytes) else part for part in parts_of(whole)]
+
+    digest = hashlib.sha256()
+    for value, size, earlier in unfold(experiment, parts):
+        if type(value) in ATOMS:
+            fact = value if type(value) is bytes else repr(value).encode()
         else:
-            seen[id(value)] = len(seen), value  # keep it alive, so that its id is not reused
-            fact, parts = type(value).__qualname__.encode(), parts_of(value)
-        digest.update(b"%d %d " % (len(fact), len(parts)) + fact)
-        todo += reversed(parts)
+            fact = type(value).__qualname__.encode() if earlier is None else b"again %d" % earlier
+        digest.update(b"%d %d " % (len(fact), size) + fact)
     return digest.hexdigest()[:16]
 
 
@@ -191,7 +182,7 @@ def _generated_methods(kind: type) -> list[FunctionType]:
 def _parts(value: Any) -> list[Any]:
     """Return the components of a value to hash recursively, in an order that is the same in every process."""
     if isinstance(value, ModuleType):
-        return [value.__name__]
+        return [ungrouped_module(value.__name__)]
     if isinstance(value, type) or (isinstance(value, FunctionType) and str(value.__module__).startswith("distlab.")):
         return [stored_module(str(value.__module__)), value.__qualname__]
     if isinstance(value, FunctionType):
@@ -220,12 +211,12 @@ def _pickled_parts(value: Any) -> list[Any]:
     methods = functions_of(type(value)).values() if callable(value) else ()
     try:
         with keeping_nothing():
-            found = value.__reduce_ex__(4)
+            found = reduced(value, uses_copyreg=False)
     except Exception:
         return [*methods]
     if isinstance(found, str):
         return [found, *methods]
-    return [*found[1:3], *(list(it) for it in found[3:5] if it is not None), *methods]
+    return [*found[1:3], *(items for items in found[3:] if items is not None), *methods]
 
 
 def _code(code: CodeType) -> list[Any]:

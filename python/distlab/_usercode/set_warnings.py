@@ -17,7 +17,8 @@ from typing import Any, NamedTuple
 from weakref import WeakSet
 
 from . import shared_lists
-from .shared_lists import functions_of, parsed
+from .shared_lists import parsed
+from .walker import functions_of
 
 __all__ = ["look_at"]
 

@@ -12,12 +12,12 @@ import textwrap
 import warnings
 from collections.abc import Iterator
 from types import FunctionType
-from typing import Any
 from weakref import WeakSet
 
 from .syntax import parse
+from .walker import functions_of
 
-__all__ = ["changes", "functions_of", "look_at", "parsed"]
+__all__ = ["changes", "look_at", "parsed"]
 
 _MUTATING_METHODS = {
     *("add", "append", "appendleft", "clear", "discard", "extend", "insert", "pop", "popitem", "popleft", "remove"),
@@ -83,15 +83,6 @@ def _mutated(it: ast.AST) -> Iterator[ast.AST]:
             yield target.value if isinstance(target, ast.Subscript) else target
         case ast.Assign(targets=targets) | ast.Delete(targets=targets):
             yield from (target.value for target in targets if isinstance(target, ast.Subscript))
-
-
-def functions_of(owner: type) -> dict[str, FunctionType]:
-    """Return the methods of a class that the user defined, without those inherited from distlab or builtins."""
-    found: dict[str, Any] = {}
-    for base in reversed(owner.__mro__):
-        if base.__module__.partition(".")[0] not in ("builtins", "distlab", "typing", "abc"):
-            found |= {name: it for name, it in vars(base).items() if isinstance(it, FunctionType)}
-    return found
 
 
 def parsed(function: FunctionType) -> tuple[ast.FunctionDef, int] | None:

@@ -20,14 +20,27 @@ import operator
 from collections.abc import Callable, Iterable, Iterator
 from enum import Enum
 from sys import getrefcount
-from types import CodeType, FunctionType, ModuleType
+from types import FunctionType
 from typing import Any, ClassVar
 
-from .shared_lists import functions_of
+from .modules import is_library
+from .walker import (
+    ATOMS,
+    DEFINITIONS,
+    Reached,
+    Reference,
+    attributes_of,
+    functions_of,
+    items_of,
+    names_in,
+    references,
+    unnamed,
+    walk,
+    wrapped_by,
+)
 
 __all__ = ["Tracked", "track"]
 
-_SCALARS = frozenset((type(None), bool, int, float, str, bytes))
 _MAX_DEPTH = 20
 """The depth of nesting from which an entry counts as aliased."""
 _MAX_SEARCHED = 64
@@ -246,30 +259,19 @@ def _is_aliased(parts: list[Any], depth: int, *, is_exposed: bool) -> bool:
     """Return whether a mutable object in ``parts``, a new list of an object's parts, can be reached in another way."""
     for position in range(len(parts)):
         kind = type(parts[position])
-        if kind in _SCALARS or issubclass(kind, Enum):
+        if kind in ATOMS or issubclass(kind, Enum):
             continue
         is_shared = is_exposed or _references(parts, position) > 1
         if depth == 0 or (is_shared and not _is_frozen(kind)):
             return True
-        if _is_aliased(_parts(parts[position]), depth - 1, is_exposed=is_shared):
+        inner = items_of(parts[position]) or list(attributes_of(parts[position]).values())
+        if _is_aliased(inner, depth - 1, is_exposed=is_shared):
             return True
     return False
 
 
 def _is_frozen(kind: type) -> bool:
     return issubclass(kind, tuple | frozenset) or getattr(getattr(kind, "__dataclass_params__", None), "frozen", False)
-
-
-def _parts(value: Any) -> list[Any]:
-    if isinstance(value, dict):
-        return [*value, *value.values()]
-    return list(value if isinstance(value, list | tuple | set | frozenset) else _attributes(value).values())
-
-
-def _attributes(value: Any) -> dict[str, Any]:
-    state: Any = object.__getstate__(value)
-    own, slots = state if isinstance(state, tuple) else (state, {})
-    return {**(own or {}), **slots}
 
 
 def track(node: Any, address: int) -> None:
@@ -288,35 +290,45 @@ def track(node: Any, address: int) -> None:
 
 
 def _may_notice(classes: Iterable[type]) -> bool:
-    """Return whether methods of these classes, or functions that they name, may treat a subclass differently."""
-    functions = [function for owner in classes for function in functions_of(owner).values()]
-    for function in functions:
-        names = _names(function.__code__)
+    """Return whether methods of these classes, or functions that they reach, may treat a subclass differently."""
+    methods = [function for owner in classes for function in functions_of(owner).values()]
+    for reached in walk(methods, _callees):
+        if getattr(reached.value, "__module__", None) in _NEEDS_EXACT_TYPE:
+            return True
+        names = set(names_in(reached.value.__code__) if _is_nodes_code(reached) else ())
         if names & _NEEDS_EXACT_TYPE or (names & _REVEALS_TYPE and names & {"list", "dict"}):
             return True
-        for value in filter(callable, map(function.__globals__.get, names)):
-            if getattr(value, "__module__", None) in _NEEDS_EXACT_TYPE:
-                return True
-            if isinstance(value, FunctionType) and value.__globals__ is function.__globals__ and value not in functions:
-                functions.append(value)
     return False
 
 
-def _names(code: CodeType) -> set[str]:
-    return set(code.co_names).union(*(_names(inner) for inner in code.co_consts if isinstance(inner, CodeType)))
+def _is_nodes_code(reached: Reached) -> bool:
+    """Return whether an object is a method of the node, or a function of the user or of its caller's module."""
+    function, caller = reached.value, reached.source
+    if type(function) is not FunctionType:
+        return False
+    return caller is None or not is_library(function) or function.__module__ == getattr(caller.value, "__module__", "")
+
+
+def _callees(reached: Reached) -> Iterable[Reference]:
+    found = references(reached.value) if _is_nodes_code(reached) else unnamed("wrapped", wrapped_by(reached.value))
+    return [(via, name, target) for via, name, target in found if callable(target)]
 
 
 def _places(node: Any, address: int) -> tuple[list[tuple[Any, Any]], list[Any]]:
     """Return the objects and dicts that refer to the object at ``address``, each with its key; and that in a list."""
-    holders, places, found = [node], [], []
-    for holder in itertools.islice(holders, _MAX_SEARCHED):
-        items = holder if type(holder) is dict else _attributes(holder)
+    places, found = [], list[Any]()
+
+    def follow(reached: Reached) -> Iterator[Reference]:
+        holder = reached.value
+        items = holder if type(holder) is dict else attributes_of(holder)
         for key, value in itertools.islice(items.items(), _MAX_SEARCHED):
             if id(value) == address:
                 places.append((holder, key))
-                found = [value]
-            elif _is_holder(value) and all(value is not known for known in holders):
-                holders.append(value)
+                found[:] = [value]
+            elif _is_holder(value):
+                yield "item", "", value
+
+    list(itertools.islice(walk([node], follow), _MAX_SEARCHED + 1))
     return places, found
 
 
@@ -324,4 +336,4 @@ def _is_holder(value: Any) -> bool:
     if type(value) is dict:
         return len(value) <= _MAX_SEARCHED
     has_attributes = hasattr(value, "__dict__") or hasattr(type(value), "__slots__")
-    return has_attributes and not isinstance(value, type | ModuleType | FunctionType | Tracked | Enum)
+    return has_attributes and not isinstance(value, (*DEFINITIONS, Tracked, Enum))

@@ -12,7 +12,7 @@ from __future__ import annotations
 import copyreg
 import gc
 import sys
-from collections import OrderedDict, deque
+from collections import OrderedDict, defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import cache, cached_property, partial, partialmethod
@@ -23,6 +23,7 @@ from types import (
     CodeType,
     FunctionType,
     GetSetDescriptorType,
+    MappingProxyType,
     MemberDescriptorType,
     MethodType,
     MethodWrapperType,
@@ -38,6 +39,7 @@ ATOMS = frozenset((type(None), bool, int, float, complex, str, bytes))
 CONTAINERS = (list, tuple, OrderedDict, dict, set, frozenset, deque)
 DEFINITIONS = (FunctionType, type, ModuleType)
 WRAPPERS = (MethodType, staticmethod, classmethod, property, cached_property, partial, partialmethod)
+_TRANSPARENT = frozenset((*CONTAINERS, defaultdict, SimpleNamespace, MappingProxyType))
 
 Via = Literal[
     "root",
@@ -87,7 +89,7 @@ def in_user_code(reached: Reached) -> Iterable[Reference]:
     """
     value, kind = reached.value, type(reached.value)
     found = references(value, reached.names)
-    if kind in (*CONTAINERS, SimpleNamespace) or not is_library(value if issubclass(kind, DEFINITIONS) else kind):
+    if kind in _TRANSPARENT or not is_library(value if issubclass(kind, DEFINITIONS) else kind):
         return found
     if issubclass(kind, type | ModuleType):
         return ()
@@ -152,7 +154,8 @@ def _of_namespace(owner: Any) -> Iterator[Reference]:
     """Yield the bases and members of a class or module, without the data and the descriptors that Python adds."""
     yield from unnamed("class", owner.__bases__ if issubclass(type(owner), type) else ())
     for name, member in attributes_of(owner).items():
-        is_added = name.startswith(("__", "_abc_")) and type(member) not in (FunctionType, *WRAPPERS)
+        is_special = str(name).startswith("_abc_") or str(name)[:2] == str(name)[-2:] == "__"
+        is_added = is_special and type(member) not in (FunctionType, *WRAPPERS)
         if not is_added and type(member) not in (GetSetDescriptorType, MemberDescriptorType):
             yield "attribute", name, member
 
@@ -176,8 +179,8 @@ def _of_object(value: Any) -> Iterator[Reference]:
         return
     attributes = attributes_of(value)
     yield from chain(_of_container(value), _named("attribute", attributes), unnamed("class", [kind]))
-    if not issubclass(kind, CONTAINERS + WRAPPERS):
-        listed = {id(kind), id(dict_of(value)), *map(id, attributes.values())}
+    if not issubclass(kind, WRAPPERS):
+        listed = set(map(id, (kind, dict_of(value), *attributes.values(), *items_of(value))))
         yield from unnamed("native", (held for held in gc.get_referents(value) if id(held) not in listed))
 
 
@@ -221,6 +224,15 @@ def wrapped_by(value: Any) -> list[Any]:
     if isinstance(value, property):
         return [value.fget, value.fset, value.fdel]
     return [value.__func__ if isinstance(value, MethodType | staticmethod | classmethod) else value.func]
+
+
+def functions_of(owner: type) -> dict[str, FunctionType]:
+    """Return the methods of a class that the user defined, without those inherited from distlab or builtins."""
+    found: dict[str, Any] = {}
+    for base in reversed(owner.__mro__):
+        if base.__module__.partition(".")[0] not in ("builtins", "distlab", "typing", "abc"):
+            found |= {name: it for name, it in vars(base).items() if isinstance(it, FunctionType)}
+    return found
 
 
 def cells_of(function: FunctionType) -> dict[str, CellType]:

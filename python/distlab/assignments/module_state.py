@@ -10,20 +10,19 @@ import os
 import random
 import sys
 from array import array
-from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from enum import Enum
 from functools import _lru_cache_wrapper, partial
 from mmap import mmap
-from types import BuiltinFunctionType, CodeType, FunctionType, ModuleType
+from types import BuiltinFunctionType, CodeType, FunctionType, ModuleType, SimpleNamespace
 from typing import Any
 
 import numpy as np
 
-from .._usercode.walker import cells_of
+from .._usercode.walker import ATOMS, Reached, Reference, cells_of, references, walk
 
-_ATOMS = (type(None), int, float, complex, str, bytes, range, CodeType)
+_ATOMS = (*ATOMS, range, CodeType)
 _CODE = (ModuleType, type, FunctionType, BuiltinFunctionType)
 _OPAQUE = {"_abc", "_pytest", "dataclasses", "distlab", "logging", "pathlib", "re", "typing"}
 """Packages whose objects change their internal caches in ordinary use."""
@@ -39,34 +38,33 @@ class ModuleState:
 
     def __init__(self) -> None:
         self._own: set[str] = set()
-        self._seen: dict[int, object] = {}  # holds the objects, so that their ids are not reused
-        self._copies: list[tuple[str, Callable[[], Parts], Parts]] = []
+        self._copies: dict[int, tuple[Reached, Callable[[], Parts], Parts]] = {}  # by the id of the object
 
     def add(self, modules: Mapping[str, ModuleType]) -> None:
         """Record the present state of these modules."""
         self._own |= modules.keys()
-        queue = deque[tuple[str, object]]([*modules.items(), ("builtins", builtins), ("os.environ", os.environ)])
-        while queue:
-            path, value = queue.popleft()
-            if type(value) in _ATOMS or id(value) in self._seen:
-                continue
-            self._seen[id(value)] = value
-            is_foreign = self._is_foreign(value)
-            read = partial(_public_data if is_foreign else _reader(value), value)
-            parts = read()
-            self._copies.append((path, read, parts))
-            if not is_foreign:
-                queue += ((_extended(path, key), it) for key, it in parts.items())
+        list(walk([SimpleNamespace(**{**modules, "builtins": builtins, "os.environ": os.environ})], self._copy))
+
+    def _copy(self, reached: Reached) -> Iterable[Reference]:
+        """Record the parts of an object, unless an earlier call has. Return those whose contents are compared too."""
+        value = reached.value
+        if type(value) in _ATOMS or id(value) in self._copies:
+            return ()
+        is_foreign = self._is_foreign(value)
+        read = partial(_public_data if is_foreign else _reader(value), value)
+        parts = read()
+        self._copies[id(value)] = reached, read, parts
+        return () if is_foreign else [("item", key if type(key) is str else "", part) for key, part in parts.items()]
 
     def changed(self) -> str | None:
         """Return the name of a variable that has changed, or None."""
-        for path, read, before in self._copies:
+        for reached, read, before in self._copies.values():
             now = read()
             for key, value in now.items():
                 if key not in before or (value is not before[key] and not _is_equal_atom(value, before[key])):
-                    return _extended(path, key)
+                    return _path(reached, key)
             if len(now) != len(before):
-                return path
+                return _path(reached)
         return None
 
     def _is_foreign(self, value: object) -> bool:
@@ -75,8 +73,13 @@ class ModuleState:
         return isinstance(value, type | FunctionType) and value.__module__ not in self._own
 
 
-def _extended(path: str, key: object) -> str:
-    return f"{path}.{key}" if isinstance(key, str) else path
+def _path(reached: Reached, key: object = None) -> str:
+    """Return the dotted name of an object, or of its part ``key``."""
+    names = [key]
+    while reached.source is not None:
+        names.append(reached.name)
+        reached = reached.source
+    return ".".join(name for name in reversed(names) if name and isinstance(name, str))
 
 
 def _is_equal_atom(one: object, other: object) -> bool:
@@ -101,10 +104,9 @@ def _public_data(owner: object) -> Parts:
 
 
 def _namespace(owner: object) -> Parts:
-    """Return the bases and attributes of a class or module, without Python's caches, such as ``__slotnames__``."""
-    return _numbered(getattr(owner, "__bases__", ())) | {
-        name: it for name, it in vars(owner).items() if isinstance(it, FunctionType) or not name[:1] == name[-1:] == "_"
-    }
+    """Return the parts of a class or module, without the caches of enums, such as ``_value2member_map_``."""
+    parts = _object_parts(owner).items()
+    return {key: part for key, part in parts if callable(part) or not str(key)[0] == str(key)[-1] == "_"}
 
 
 def _function_parts(function: FunctionType) -> Parts:
@@ -115,8 +117,9 @@ def _function_parts(function: FunctionType) -> Parts:
 
 
 def _object_parts(value: object) -> Parts:
-    attributes = getattr(value, "__dict__", {})  # first, because creating this dict changes the referents
-    return {**attributes, **_numbered(it for it in gc.get_referents(value) if it is not attributes)}
+    """Return the attributes of an object by name, and all else that it refers to by position."""
+    found = enumerate(references(value))
+    return {name if via == "attribute" else position: part for position, (via, name, part) in found}
 
 
 def _cache_parts(cached: Any) -> Parts:
@@ -142,7 +145,6 @@ def _file_parts(file: io.IOBase) -> Parts:
 _READERS: list[tuple[Any, Callable[[Any], Parts]]] = [
     (ModuleType | type | Enum, _namespace),
     (FunctionType, _function_parts),
-    (dict, lambda it: _numbered([*it, *it.values()])),
     (_lru_cache_wrapper, _cache_parts),
     (bytearray | array | memoryview | mmap, lambda it: {0: bytes(it)}),
     (np.ndarray, lambda it: {0: it.tobytes()}),

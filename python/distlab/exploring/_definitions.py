@@ -21,9 +21,8 @@ from typing import Any
 
 import numpy as np
 
-from .._usercode.shared_lists import functions_of
 from .._usercode.syntax import lambda_of, parse, source_of_class
-from .._usercode.walker import closure_of
+from .._usercode.walker import closure_of, functions_of
 
 _MAIN = ("__main__", "__mp_main__")
 """The module names of notebooks and scripts, from which a test cannot import."""

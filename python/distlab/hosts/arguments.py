@@ -13,6 +13,7 @@ from typing import Any, cast
 
 from .. import units
 from .._core import Kernel
+from .._usercode.walker import names_in
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from .commands.running import checked_command, is_command
 from .files.initial_files import InitialFiles
@@ -178,7 +179,7 @@ def check_methods(client: Any, methods: Iterable[str]) -> None:
         return
     # A method may also be an attribute that the constructor sets.
     functions = [it for base in kind.__mro__ for it in vars(base).values() if inspect.isfunction(it)]
-    assigned = {name for it in functions if it.__name__ == "__init__" for name in it.__code__.co_names}
+    assigned = {name for it in functions if it.__name__ == "__init__" for name in names_in(it.__code__)}
     for method in methods:
         if not hasattr(kind, method) and not assigned & {method, "setattr", "__dict__"}:
             raise lacks_method(kind, method)

@@ -2,19 +2,28 @@
 
 from __future__ import annotations
 
-import copyreg
-import sys
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
-from types import FunctionType, GetSetDescriptorType, MemberDescriptorType, MethodType, ModuleType
+from types import FunctionType
 from typing import Any, TypeVar
 from weakref import WeakValueDictionary
 
 from .._core import encode
 from .._process import ProcessLock
 from .._usercode.modules import is_library
-from .._usercode.walker import closure_of, names_in
+from .._usercode.walker import (
+    ATOMS,
+    DEFINITIONS,
+    WRAPPERS,
+    Reached,
+    Reference,
+    names_in,
+    reduced,
+    references,
+    unnamed,
+    walk,
+)
 from ..errors import SerializationError
 
 __all__ = ["TaskCache", "clear_cache", "forget", "is_installed", "memoized", "task_cache"]
@@ -44,7 +53,7 @@ EXTERNAL_NAMES = frozenset(
 """Functions that use one of these names may depend on external state, such as files, and are never cached."""
 
 T = TypeVar("T")
-Snapshot = dict[tuple[str, ...], Any]
+Snapshot = list[Any]
 
 
 class _ByIdentity:
@@ -173,102 +182,52 @@ def _store(entry: _Entry, functions: list[Any]) -> None:
 
 
 def _snapshot(functions: Iterable[Any]) -> Snapshot | None:
-    """Return a snapshot of the functions and all that they reference, by path; None if that is impossible."""
-    walker = _Walker()
+    """Return a comparable description of the functions and all that they reach; None if that is impossible."""
+    found: Snapshot = []
+    numbers: dict[int, int] = {}  # of the objects that the walk visits, by their ids
+
+    def record(reached: Reached) -> Iterator[Reference]:
+        fact, parts = _content(reached)
+        found.append(fact)
+        for via, name, part in parts:
+            if (summary := _summary(part)) is None:
+                summary = numbers.setdefault(id(part), len(numbers))
+                yield via, name, part
+            found.append((via, name, summary))
+
     try:
-        for position, function in enumerate(functions):
-            walker.visit(function, (str(position),))
+        list(walk([list(functions)], record))
     except Exception:  # copying a user's object may raise any exception
         return None
-    return walker.found
+    return found
 
 
-class _Walker:
-    """Walks the object graph of functions, and records a comparable value for each path."""
-
-    def __init__(self) -> None:
-        self.found: Snapshot = {}
-        self._seen: dict[int, tuple[Any, tuple[str, ...]]] = {}  # holds each object, so that its id is not reused
-
-    def visit(self, it: Any, where: tuple[str, ...], names: Iterable[str] = ()) -> None:
-        """Record an object. Of a module, record only the attributes in ``names``."""
-        if isinstance(it, FunctionType | type | ModuleType):
-            if is_library(it):
-                self.found[where] = _ByIdentity(it)
-                return
-        elif not isinstance(it, MethodType):
-            try:
-                self.found[where] = encode(it)
-                return
-            except (SerializationError, ValueError):
-                pass
-        if id(it) in self._seen:
-            self.found[where] = self._seen[id(it)][1]
-            return
-        self._seen[id(it)] = (it, where)
-        if isinstance(it, FunctionType):
-            self._function(it, where)
-        elif isinstance(it, ModuleType):
-            self._all({name: vars(it)[name] for name in names if name in vars(it)}, where, names)
-        elif isinstance(it, type):
-            self._class(it, where)
-        elif type(it) is dict:
-            self._all({str(position): pair for position, pair in enumerate(it.items())}, where)
-        elif type(it) in (list, tuple):
-            self._all({str(position): inner for position, inner in enumerate(it)}, where)
-        else:
-            self._object(it, where)
-
-    def _all(self, items: dict[str, Any], where: tuple[str, ...], names: Iterable[str] = ()) -> None:
-        self.found[where] = len(items)
-        for name, inner in items.items():
-            self.visit(inner, (*where, name), names)
-
-    def _function(self, it: FunctionType, where: tuple[str, ...]) -> None:
-        if not EXTERNAL_NAMES.isdisjoint(names_in(it.__code__)):
-            raise ValueError(f"{it.__qualname__} may depend on external state")
-        self.found[where] = it.__code__
-        self.visit((it.__defaults__, it.__kwdefaults__, vars(it)), (*where, "its own"))
-        for name, inner in closure_of(it).items():
-            self.visit(inner, (*where, name), names_in(it.__code__))
-        for name in names_in(it.__code__):
-            if name in it.__globals__:
-                self.visit(it.__globals__[name], (*where, name), names_in(it.__code__))
-            elif (module := _imported(name, it)) is not None:
-                self.visit(module, (*where, name), names_in(it.__code__))
-
-    def _class(self, it: type, where: tuple[str, ...]) -> None:
-        self.found[where] = _ByIdentity(it)
-        for position, base in enumerate(it.__mro__[1:]):
-            self.visit(base, (*where, str(position)))
-        for name, value in vars(it).items():
-            inner = getattr(value, "__func__", value)
-            if isinstance(inner, property):
-                inner = (inner.fget, inner.fset)
-            own = name.startswith(("__", "_abc_")) and not isinstance(inner, FunctionType)
-            if not own and not isinstance(inner, GetSetDescriptorType | MemberDescriptorType):
-                self.visit(inner, (*where, name))
-
-    def _object(self, it: Any, where: tuple[str, ...]) -> None:
-        """Record an object through its pickle representation."""
-        if hasattr(type(it), "load_from"):
-            raise ValueError("the cache would keep this cluster alive")
-        reduce = copyreg.dispatch_table.get(type(it))
-        made = it.__reduce_ex__(4) if reduce is None else reduce(it)
-        if isinstance(made, str) and hasattr(it, "__wrapped__"):  # a memoized function
-            self.found[where] = it.cache_info().currsize if hasattr(it, "cache_info") else None
-            self.visit(it.__wrapped__, (*where, "wrapped"))
-        elif isinstance(made, str):  # a global that is pickled by name, and is assumed to be immutable
-            self.found[where] = _ByIdentity(it)
-        else:
-            parts = [list(part) if isinstance(part, Iterator) else part for part in made]
-            self._all({str(position): part for position, part in enumerate(parts)}, where)
+def _summary(value: Any) -> object:
+    """Return a comparable form of plain data or of a library's code, and None for an object that must be visited."""
+    if isinstance(value, DEFINITIONS):
+        return _ByIdentity(value) if is_library(value) else None
+    with suppress(SerializationError, ValueError):
+        return None if isinstance(value, WRAPPERS) else encode(value)
+    return repr(value) if type(value) in ATOMS else None
 
 
-def _imported(name: str, function: FunctionType) -> ModuleType | None:
-    """Return the already loaded module that a function may import under this name when it is called."""
-    package = function.__globals__.get("__package__")
-    return sys.modules.get(name) or sys.modules.get(f"{package}.{name}")
+def _content(reached: Reached) -> tuple[object, Iterable[Reference]]:
+    """Return a comparable fact about an object, and its parts. Raise an error if it rules out caching."""
+    value = reached.value
+    if isinstance(value, FunctionType):
+        if not EXTERNAL_NAMES.isdisjoint(names_in(value.__code__)):
+            raise ValueError(f"{value.__qualname__} may depend on external state")
+        return value.__code__, references(value)
+    if isinstance(value, DEFINITIONS + WRAPPERS) or type(value) in (dict, list, tuple):
+        return _ByIdentity(value if isinstance(value, type) else type(value)), references(value, reached.names)
+    if hasattr(type(value), "load_from"):
+        raise ValueError("the cache would keep this cluster alive")
+    if not isinstance(parts := reduced(value), str):
+        return None, unnamed("native", parts)
+    if hasattr(value, "__wrapped__"):  # a memoized function
+        size = value.cache_info().currsize if hasattr(value, "cache_info") else None
+        return size, unnamed("wrapped", [value.__wrapped__])
+    return _ByIdentity(value), ()  # a global that is pickled by name, and is assumed to be immutable
 
 
 # The names in version 0.2.0.

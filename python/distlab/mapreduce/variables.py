@@ -9,17 +9,27 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from functools import partial
-from itertools import chain
+from functools import _lru_cache_wrapper
 from operator import is_
-from types import CellType, FunctionType, MethodType, ModuleType, SimpleNamespace
+from types import CellType, FunctionType, ModuleType, SimpleNamespace
 from typing import Any, NamedTuple
 
 import numpy as np
 
-from .._usercode.walker import cells_of, names_in
-from .keys import ATOMS
-from .memo import is_installed
+from .._usercode.modules import is_library
+from .._usercode.walker import (
+    DEFINITIONS,
+    Reached,
+    Reference,
+    attributes_of,
+    cells_of,
+    dict_of,
+    in_user_code,
+    items_of,
+    names_in,
+    slots_of,
+    walk,
+)
 
 __all__ = ["Variable", "shared_variables"]
 
@@ -35,9 +45,9 @@ class Variable(NamedTuple):
     name : str
         The name by which the user's code reaches it.
     holder : object
-        A closure cell, a container, or a module's globals or a class.
+        A closure cell, a container, a module's globals, a class, or an object with slots.
     key : str or None
-        The name of the global or class attribute; None for the other holders.
+        The name of the global, class attribute or slot; None for the other holders.
     contents : list
         The objects that it held.
     """
@@ -63,14 +73,15 @@ class Variable(NamedTuple):
         holder, key, contents = self.holder, self.key, self.contents
         if not self.has_changed():
             return
-        if isinstance(holder, dict) and key is not None:
+        base: Any = type(holder) if isinstance(holder, type) else object  # the slots of a frozen object are set too
+        if type(holder) is dict and key is not None:
             holder[key] = contents[0]
             if contents[0] is _UNSET:
                 del holder[key]
         elif key is not None and contents[0] is _UNSET:
-            delattr(holder, key)
+            base.__delattr__(holder, key)
         elif key is not None:
-            setattr(holder, key, contents[0])
+            base.__setattr__(holder, key, contents[0])
         elif isinstance(holder, np.ndarray):
             holder[...] = np.frombuffer(contents[0], holder.dtype).reshape(holder.shape)
         elif isinstance(holder, dict):
@@ -89,76 +100,68 @@ def _contents(holder: Any, key: str | None) -> list[Any]:
             return [holder.cell_contents]
         return [_UNSET]
     if key is not None:
-        return [(holder if isinstance(holder, dict) else vars(holder)).get(key, _UNSET)]
+        return [(holder if type(holder) is dict else attributes_of(holder)).get(key, _UNSET)]
     if isinstance(holder, np.ndarray):
         return [holder.tobytes()]
-    if isinstance(holder, dict):
-        return list(chain.from_iterable(holder.items()))
-    return list(holder)
+    return list(holder) if isinstance(holder, bytearray) else items_of(holder)
 
 
 def shared_variables(functions: Iterable[Any]) -> list[Variable]:
     """Return the mutable locations that functions can reach in the user's own code, with their current contents."""
     found: dict[tuple[int, str | None], Variable] = {}
-    seen: dict[int, Any] = {}  # holds each object, so that its id is not reused
-    todo: deque[tuple[str, Any, tuple[str, ...]]] = deque(("self", it, ()) for it in functions)
-    while todo:
-        name, value, used = todo.popleft()
-        if id(value) in seen and type(value) is not ModuleType:
-            continue
-        seen[id(value)] = value
-        inner: list[tuple[str, Any]] = []
+    labels: dict[int, str] = {}  # by the id of an object
+    for reached in walk(functions, _resettable):
+        label = labels[id(reached.value)] = _label(reached, labels)
         with suppress(Exception):  # inspecting a user's object may raise any exception
-            inner += _constants(name, value)
-            for label, holder, key in _places(name, value, used):
-                if (id(holder), key) not in found:
-                    variable = found[id(holder), key] = Variable(label, holder, key, _contents(holder, key))
-                    if not ATOMS.issuperset(map(type, variable.contents)):
-                        inner += [(label, it) for it in variable.contents]
-        used = names_in(value.__code__) if type(value) is FunctionType else used
-        todo += [(label, it, used) for label, it in inner if type(it) not in ATOMS]
+            for name, holder, key in _places(label, reached):
+                found.setdefault((id(holder), key), Variable(name, holder, key, _contents(holder, key)))
     return list(found.values())
 
 
-def _places(name: str, value: Any, used: tuple[str, ...]) -> Iterator[tuple[str, Any, str | None]]:
-    """Yield the name, holder and key of an object's mutable locations; for a module, only the names in ``used``."""
-    if isinstance(value, FunctionType | type | ModuleType) and is_installed(value):
+def _resettable(reached: Reached) -> Iterable[Reference]:
+    """Return the references of an object, unless it is a library's decorator, whose cache could not be reset."""
+    value = reached.value
+    is_decorator = is_library(value) if type(value) is FunctionType else type(value) is _lru_cache_wrapper
+    return () if is_decorator else in_user_code(reached)
+
+
+def _label(reached: Reached, labels: dict[int, str]) -> str:
+    """Return the name by which the user's code reaches an object. ``labels`` has that of its holder."""
+    if reached.source is None:
+        return "self"
+    holder = reached.source.value
+    match reached.via:
+        case "global" | "closure":
+            return reached.name
+        case "default":
+            return f"a default argument of {holder.__name__}"
+        case "argument":
+            return "an argument of a partial"
+        case "attribute" if type(holder) is FunctionType:
+            return f"an attribute of {holder.__name__}"
+        case "attribute" if issubclass(type(holder), DEFINITIONS):
+            return f"{holder.__name__}.{reached.name}"
+    return labels[id(holder)]
+
+
+def _places(name: str, reached: Reached) -> Iterator[tuple[str, Any, str | None]]:
+    """Yield the name, holder and key of an object's mutable locations, including globals that are not yet assigned."""
+    value = reached.value
+    if isinstance(value, DEFINITIONS) and is_library(value):
         return
     if isinstance(value, FunctionType):
         yield from ((variable, cell, "cell_contents") for variable, cell in cells_of(value).items())
         yield from ((it, value.__globals__, it) for it in names_in(value.__code__))
         yield f"an attribute of {value.__name__}", vars(value), None
-    elif isinstance(value, ModuleType):
-        yield from ((f"{value.__name__}.{it}", vars(value), it) for it in used)
-    elif isinstance(value, type):
-        yield from ((f"{value.__name__}.{it}", value, it) for it in vars(value) if not it.startswith(("__", "_abc_")))
+    elif isinstance(value, ModuleType | type):
+        keys = reached.names or [key for key in vars(value) if not key.startswith(("__", "_abc_"))]
+        yield from ((f"{value.__name__}.{key}", value if isinstance(value, type) else vars(value), key) for key in keys)
     elif isinstance(value, np.ndarray):
         if type(value) is np.ndarray and value.flags.writeable and not value.dtype.hasobject:
             yield name, value, None
     elif isinstance(value, list | dict | set | deque | bytearray):
         yield name, value, None
-    elif hasattr(value, "__dict__") and (isinstance(value, SimpleNamespace) or not is_installed(type(value))):
-        yield name, vars(value), None
-
-
-def _constants(name: str, value: Any) -> Iterator[tuple[str, Any]]:
-    """Yield the objects that ``value`` refers to immutably, such as tuple items and defaults, with a name for each."""
-    if isinstance(value, FunctionType):
-        if not is_installed(value):
-            defaults = (*(value.__defaults__ or ()), *(value.__kwdefaults__ or {}).values())
-            yield from ((f"a default argument of {value.__name__}", it) for it in defaults)
-    elif isinstance(value, partial):
-        yield name, value.func
-        yield from (("an argument of a partial", it) for it in (*value.args, *value.keywords.values()))
-    elif isinstance(value, MethodType):
-        yield from ((name, value.__func__), (name, value.__self__))
-    elif isinstance(value, staticmethod | classmethod):
-        yield name, value.__func__
-    elif isinstance(value, tuple):
-        yield from ((name, it) for it in value)
-    elif isinstance(value, type):
-        if not is_installed(value):
-            methods = (it for it in vars(value).values() if isinstance(it, FunctionType))
-            yield from ((name, it) for it in (*value.__bases__, *methods))
-    else:
-        yield name, type(value)
+    if isinstance(value, SimpleNamespace) or not (isinstance(value, DEFINITIONS) or is_library(type(value))):
+        yield from ((name, value, slot) for slot in slots_of(value))
+        if dict_of(value) is not None:
+            yield name, vars(value), None

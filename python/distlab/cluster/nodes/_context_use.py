@@ -7,7 +7,8 @@ from collections.abc import Mapping
 from types import FunctionType
 from weakref import WeakKeyDictionary
 
-from ..._usercode.shared_lists import functions_of, parsed
+from ..._usercode.shared_lists import parsed
+from ..._usercode.walker import functions_of
 from .inspection import HANDLERS
 from .node import Node
 

@@ -19,7 +19,8 @@ from weakref import WeakKeyDictionary, WeakSet
 
 import numpy as np
 
-from ..._usercode.shared_lists import functions_of, parsed
+from ..._usercode.shared_lists import parsed
+from ..._usercode.walker import attributes_of, functions_of, names_in, nested_code
 from ..._usercode.watchdog import time_limit
 from ...errors import HandlerError, ParameterTypeError
 from .node import Node
@@ -151,9 +152,9 @@ def _has_summary(node: object) -> bool:
 
 
 def _mentions_role(code: CodeType) -> bool:
-    constants = [it for value in code.co_consts for it in (value if isinstance(value, tuple) else [value])]
-    is_named = "role" in code.co_names or any(type(it) is str and it == "role" for it in constants)
-    return is_named or any(_mentions_role(it) for it in constants if isinstance(it, CodeType))
+    values = (value for inner in nested_code(code) for value in inner.co_consts)
+    constants = (it for value in values for it in (value if isinstance(value, tuple) else [value]))
+    return "role" in names_in(code) or any(type(it) is str and it == "role" for it in constants)
 
 
 def role_of(node: Any) -> tuple[str, int] | None:
@@ -191,12 +192,6 @@ def facts_of(node: object) -> list[tuple[str, object]]:
         with suppress(RecursionError):  # a value that contains itself cannot be compared
             facts.append((str(name), _comparable(value)))
     return facts
-
-
-def attributes_of(node: object) -> dict[str, Any]:
-    """Return the attributes of an object, in its ``__dict__`` and in its slots."""
-    state: Any = object.__getstate__(node)
-    return {**(state[0] or {}), **state[1]} if isinstance(state, tuple) else dict(state or {})
 
 
 def _class_defaults(node: object) -> dict[str, Any]:

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-import copyreg
 import dataclasses
 import hashlib
 import inspect
 import json
+import sys
 import threading
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from enum import Enum
 from functools import cached_property
 from types import CodeType, FunctionType, MethodType, ModuleType
@@ -17,13 +18,11 @@ from typing import Any
 import numpy as np
 
 from ... import units
-from ..._moved import stored_module
+from ..._moved import ungrouped_module
 from ..._saved import Savable
 from ..._usercode.digests import identity_of, name_of
 from ..._usercode.modules import is_users
-from ..._usercode.walker import closure_of
-
-_SCALARS = (type(None), bool, float, complex, str)
+from ..._usercode.walker import ATOMS, closure_of, items_of, reduced, unfold, wrapped_by
 
 _LOCKS = (type(threading.Lock()), type(threading.RLock()))
 
@@ -33,10 +32,13 @@ def keys_of(points: Sequence[Mapping[str, Any]]) -> list[str | None]:
 
     The digests are stored in files: if they change, finished runs are repeated.
     """
-    digests = _Digests()
+    code: dict[int, tuple[str, CodeType]] = {}
     values = {id(it): it for point in points for it in point.values()}
-    known = {key: digests.of_value(it) for key, it in values.items()}
-    found = [{name: known[id(it)] for name, it in point.items()} for point in points]
+    known: dict[int, str] = {}
+    for key, value in values.items():
+        with suppress(Exception):  # a part of it cannot be pickled
+            known[key] = _digest_of(value, code)
+    found = [{name: known.get(id(it)) for name, it in point.items()} for point in points]
     return [None if None in it.values() else _digest([json.dumps(it, sort_keys=True).encode()]) for it in found]
 
 
@@ -44,50 +46,42 @@ def _digest(parts: Iterable[bytes]) -> str:
     return hashlib.sha256(b"".join(hashlib.sha256(it).digest() for it in parts)).hexdigest()[:24]
 
 
-class _Digests:
-    """Computes digests of values. Unlike the identity of an experiment, they cover the attributes of classes."""
+def _digest_of(root: Any, code: dict[int, tuple[str, CodeType]]) -> str:
+    """Return the digest of a value. Unlike the identity of an experiment, it covers the attributes of classes.
 
-    def __init__(self) -> None:
-        self._path: dict[int, int] = {}  # the depth of each object that is being visited, by its id
-        self._code: dict[int, tuple[str, CodeType]] = {}  # finding the source of code is slow
-
-    def of_value(self, value: Any) -> str | None:
-        """Return the digest of a value, or None if a part of it cannot be pickled."""
-        self._path.clear()
-        try:
-            return self._of(value)
-        except Exception:
-            return None
-
-    def _of(self, value: Any) -> str:
-        kind = type(value)
-        if kind in _SCALARS or kind is int:
-            return hex(value) if kind is int else ascii(value)
+    ``code`` caches the digests of code objects by their ids, because finding their source is slow.
+    """
+    result: list[str] = []
+    path: list[tuple[type, int, list[str]]] = [(object, -1, result)]  # each open object's type, size and digested parts
+    for value, size, depth in unfold(root, _parts, repeats_shared=True):
+        kind, siblings = type(value), path[-1][2]
         if kind in (bytes, bytearray):
-            return kind.__name__ + _digest([value])
-        if kind is CodeType:
-            if id(value) not in self._code:
-                self._code[id(value)] = identity_of(value), value
-            return self._code[id(value)][0]
-        if id(value) in self._path:
-            return f"cycle {self._path[id(value)]}"
-        self._path[id(value)] = len(self._path)
-        if isinstance(value, set | frozenset):
-            parts = sorted(map(self._of, value))
+            siblings.append(kind.__name__ + _digest([value]))
+        elif kind in ATOMS:
+            siblings.append(hex(value) if kind is int else ascii(value))
+        elif kind is CodeType:
+            if id(value) not in code:
+                code[id(value)] = identity_of(value), value
+            siblings.append(code[id(value)][0])
+        elif depth is not None:
+            siblings.append(f"cycle {depth}")
+        elif len(path) > sys.getrecursionlimit():  # the paths through a large graph are too many to list
+            raise RecursionError
         else:
-            parts = list(map(self._of, _parts(value)))
-        del self._path[id(value)]
-        return _digest([kind.__qualname__.encode(), "\n".join(parts).encode()])
+            path.append((kind, size, []))
+        while len(path[-1][2]) == path[-1][1]:
+            kind, _, parts = path.pop()
+            text = "\n".join(sorted(parts) if issubclass(kind, set | frozenset) else parts)
+            path[-1][2].append(_digest([kind.__qualname__.encode(), text.encode()]))
+    return result[0]
 
 
 def _parts(value: Any) -> Sequence[Any]:
     """Return everything that distinguishes a value from others of its type."""
-    if type(value) in (list, tuple):
-        return list(value)
-    if type(value) is dict:
-        return [part for item in value.items() for part in item]
+    if type(value) in (list, tuple, dict, bytearray, CodeType) or isinstance(value, set | frozenset):
+        return items_of(value)
     if isinstance(value, ModuleType):
-        return [value.__name__]
+        return [ungrouped_module(value.__name__)]
     if isinstance(value, type):
         return [name_of(value), *value.__bases__, _attributes(value)] if _is_written(value) else [name_of(value)]
     if isinstance(value, FunctionType):
@@ -108,22 +102,17 @@ def _parts(value: Any) -> Sequence[Any]:
 def _object_parts(value: Any) -> Sequence[Any]:
     if isinstance(value, _LOCKS) or inspect.ismemberdescriptor(value) or inspect.isgetsetdescriptor(value):
         return []
-    if isinstance(value, staticmethod | classmethod):
-        return [value.__func__]
-    if isinstance(value, property):
-        return [value.fget, value.fset]
-    if isinstance(value, cached_property):
-        return [value.func]
-    reduce = copyreg.dispatch_table.get(type(value))
-    found: Any = value.__reduce_ex__(4) if reduce is None else reduce(value)
+    if isinstance(value, staticmethod | classmethod | property | cached_property):
+        return wrapped_by(value)[:2]  # the stored digests leave out a property's deleter
+    found = reduced(value)
     if isinstance(found, str):  # a global, such as a built-in function or one in functools.cache
         return [name_of(value), found, getattr(value, "__wrapped__", None)]
-    return [type(value), *found[:3], *(None if it is None else list(it) for it in found[3:5])]
+    return [type(value), *found]
 
 
 def _is_written(code: type | FunctionType) -> bool:
     """Return whether a class or function is user code or generated, so that its name alone does not identify it."""
-    module = stored_module(str(code.__module__))
+    module = str(code.__module__)
     if isinstance(code, type):  # make_dataclass() and exec() give a class the module "types" or "builtins"
         is_named = getattr(inspect.getmodule(code), code.__qualname__.partition(".")[0], None) is not None
         return is_users(module) or not is_named

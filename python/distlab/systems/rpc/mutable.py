@@ -12,15 +12,15 @@ import dis
 import inspect
 import os
 import sys
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from dataclasses import is_dataclass
-from functools import cached_property, partial, partialmethod
+from functools import partial
 from pathlib import Path
-from types import CodeType, FunctionType, MethodType, ModuleType
+from types import CodeType, FunctionType, ModuleType
 from typing import Any
 from weakref import WeakKeyDictionary
 
-from ..._usercode.walker import closure_of
+from ..._usercode.walker import WRAPPERS, Reached, Reference, references, unnamed, walk
 
 __all__ = ["assigned_attributes"]
 
@@ -55,12 +55,12 @@ def _find_assigned(service: type) -> frozenset[str] | None:
     packages = {base.__module__.partition(".")[0] for base in service.__mro__} - {"distlab", *sys.stdlib_module_names}
     if any(isinstance(it, property) for _, it in members):
         return None
-    found: set[str] = set()
-    for mentioned, assigned in _reachable([it for name, it in members if name not in _NOT_METHODS], packages):
-        if mentioned & _DYNAMIC:
-            return None
-        found |= assigned
-    return frozenset(found)
+    methods = _functions([it for name, it in members if name not in _NOT_METHODS], frozenset())
+    functions = [reached.value for reached in walk(methods, partial(_callees, packages))]
+    names = [_names(function.__code__) for function in functions if not _is_library(function, packages)]
+    if any(mentioned & _DYNAMIC for mentioned, _ in names):
+        return None
+    return frozenset(name for _, assigned in names for name in assigned)
 
 
 def _names(code: CodeType) -> tuple[frozenset[str], frozenset[str]]:
@@ -88,44 +88,32 @@ def _is_library(function: FunctionType, packages: set[str]) -> bool:
     return file.startswith(_LIBRARY_FOLDERS) or "site-packages" in file or "dist-packages" in file
 
 
-def _reachable(members: Iterable[Any], packages: set[str]) -> Iterator[tuple[frozenset[str], frozenset[str]]]:
-    """Yield :func:`_names` of each of the user's functions that is among ``members``, or that these refer to."""
-    todo: list[tuple[Any, frozenset[str]]] = [(it, frozenset()) for it in members]
-    seen: dict[tuple[int, frozenset[str]], Any] = {}  # keeps the values alive, so that no id is reused
-    while todo:
-        value, names = todo.pop()
-        is_function = isinstance(value, FunctionType)
-        if (key := (id(value), frozenset() if is_function else names)) in seen:
-            continue
-        seen[key] = value
-        if not is_function:
-            todo += [(it, names) for it in _parts(value, names)]
-            continue
-        referred = [*(value.__defaults__ or ()), *(value.__kwdefaults__ or {}).values()]
-        referred += closure_of(value).values()
-        names = frozenset()
-        if not _is_library(value, packages):
-            names, assigned = _names(value.__code__)
-            yield names, assigned
-            referred += [value.__globals__.get(name) for name in names]
-        todo += [(it, names) for it in referred]
+def _callees(packages: set[str], caller: Reached) -> Iterable[Reference]:
+    """Return the functions that a function may call. One of a library calls only those that it was given."""
+    names = frozenset[str]() if _is_library(caller.value, packages) else _names(caller.value.__code__)[0]
+    used = [
+        target
+        for via, name, target in references(caller.value)
+        if via in ("default", "closure") or (via == "global" and name in names and name in caller.value.__globals__)
+    ]
+    return unnamed("item", _functions(used, names))
+
+
+def _functions(values: Iterable[Any], names: frozenset[str]) -> list[FunctionType]:
+    """Return the functions among some values, and those inside them for code that mentions only these ``names``."""
+    found = walk(values, lambda reached: unnamed("item", _parts(reached.value, names)))
+    return [reached.value for reached in found if type(reached.value) is FunctionType]
 
 
 def _parts(value: Any, names: frozenset[str]) -> Iterable[Any]:
     """Return the parts of a value that a function can call if it mentions only these ``names``."""
-    if isinstance(value, MethodType | staticmethod | classmethod):
-        return [value.__func__]
-    if isinstance(value, partial | partialmethod):
-        return [value.func, *value.args, *value.keywords.values()]
-    if isinstance(value, cached_property):
-        return [value.func]
-    if isinstance(value, property):
-        return [value.fget, value.fset, value.fdel]
+    if isinstance(value, (FunctionType, *WRAPPERS)):
+        return [target for via, _, target in references(value) if via in ("wrapped", "argument")]
     if isinstance(value, dict | list | tuple | set | frozenset):
-        return [it for it in (value.values() if isinstance(value, dict) else value) if callable(it)]
+        return [target for via, _, target in references(value) if via == "item" and callable(target)]
     if isinstance(value, ModuleType):
         is_standard = value.__name__.partition(".")[0] in sys.stdlib_module_names
-        return [] if is_standard else [vars(value).get(name) for name in names]
+        return [] if is_standard else [target for _, _, target in references(value, names)]
     if type(value).__module__ == "builtins" and not isinstance(value, type) and not hasattr(value, "__dict__"):
         return []
     implicit = ["__call__", "__enter__", "__exit__", "__wrapped__"]
