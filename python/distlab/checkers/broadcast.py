@@ -177,7 +177,7 @@ def check_broadcast(
         return check_logs(source, require, () if faulty is None else faulty)
     if isinstance(source, type) or not hasattr(source, "_recorded"):
         raise ParameterTypeError("source", source, "a cluster, or a mapping of nodes to lists of events")
-    if source._protocol == "broadcast":
+    if getattr(source, "_checks_deliveries", False):
         report: BroadcastReport = source.check(require=require, faulty=faulty)
         return report
     logs: dict[str, list[tuple[str, Any]]] = {name: [] for name in source.nodes}

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Self, cast
 
 from .. import _deferred
@@ -21,6 +22,14 @@ class GoingLive:
     _runs_live: ClassVar[bool] = False  # each of the package's classes sets this itself; only users' classes inherit it
     _simulated_only: ClassVar[Mapping[str, str]] = {}  # the system's own methods that are refused live, with reasons
     _membership_attributes: ClassVar[tuple[str, ...]] = ()  # lists that are restored when a folder is opened again
+
+    def _stored_options(self) -> dict[str, Any]:
+        """Return the options that cannot change when a folder is reopened, as JSON values by their parameters."""
+        return {}
+
+    def _contradicted_options(self, folders: Mapping[str, Path], *, has_initial_ring: bool) -> Iterator[str]:
+        """Yield the options that the data of the nodes contradicts, for an old folder that has not stored any."""
+        yield from ()
 
     def live(
         self,

@@ -1,7 +1,7 @@
 """Live clusters: the simulated protocols as real processes, on TCP and synced files.
 
 ``cluster.py`` starts and stops a live cluster, ``refusals.py`` lists what only a simulation can do, ``folder.py`` and
-``hosts.py`` place the nodes, ``stored_options.py`` and ``earlier_runs.py`` continue a folder, and ``calibration.py``
+``hosts.py`` place the nodes, ``earlier_runs.py`` continues a folder, and ``calibration.py``
 fits a simulation to measurements. ``node.py`` is the program of a node; ``user_code.py`` collects the classes that it
 needs, and ``shipping.py`` carries them and its exceptions.
 

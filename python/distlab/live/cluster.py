@@ -27,7 +27,6 @@ from .earlier_runs import EarlierRuns
 from .folder import Folder, Manifest
 from .hosts import LOCAL, Host, checked_hosts, remote_address
 from .refusals import FAULT_CALLS, Refusals, require_startable, wiped_nodes
-from .stored_options import contradictions, stored_options
 from .user_code import payload_of
 
 __all__ = ["LiveCluster", "start"]
@@ -178,7 +177,7 @@ def start(original: Cluster, path: str | os.PathLike[str] | None, hosts: Any) ->
     finalize(cluster, folder.close)  # runs after the nodes have ended, since it is registered first
     cluster._world = cluster._new_world(_world_settings(original))
     try:
-        identity, options = _identity(original), stored_options(original)
+        identity, options = _identity(original), original._stored_options()
         if (stored := folder.read(identity, options)) is not None and isinstance(source, ClientCluster):
             _rejoin(source, stored, folder)
         placed = checked_hosts(hosts, _processes(source))
@@ -246,7 +245,7 @@ def _check_data(original: Cluster, stored: Manifest, folder: Folder, hosts: Mapp
     folder.require_files(stored, readable)
     if stored.options is None:
         folders = {node: folder.of(node) for node in readable if node in original.nodes}
-        folder.refuse(contradictions(original, folders, has_initial_ring=not stored.membership.get("_changes")))
+        folder.refuse(original._contradicted_options(folders, has_initial_ring=not stored.membership.get("_changes")))
 
 
 def _membership(cluster: Cluster) -> dict[str, list[Any]]:

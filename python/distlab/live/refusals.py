@@ -7,8 +7,10 @@ from collections.abc import Iterable, Mapping
 from typing import Any, ClassVar, NoReturn, Self
 
 from ..cluster import Cluster
+from ..cluster.base import _classes
 from ..cluster.real_time import RealTime, refuse_options, refused, unavailable
 from ..errors import LiveError
+from ..systems import import_all
 from ..units import Duration
 
 __all__ = ["FAULT_CALLS", "Refusals", "require_startable", "wiped_nodes"]
@@ -32,7 +34,9 @@ def require_startable(cluster: Cluster) -> None:
         raise LiveError("live clusters need Linux or macOS; on Windows, use WSL")
     system = next(it for it in type(cluster).__mro__ if it.__module__.partition(".")[0] == "distlab")
     if not vars(system).get("_runs_live"):
-        supported = "Raft, Paxos, Chain, PrimaryBackup, Dynamo, Pbft and Cluster.of"
+        import_all()
+        names = sorted(other.__name__ for other in _classes.values() if vars(other).get("_runs_live"))
+        supported = f"{', '.join(names)} and Cluster.of"
         raise LiveError(f"{system.__name__} has not been tested as real processes: live() is for {supported}")
     refuse_options({"manual": world.manual, "check_invariants": cluster._is_watched})
     if world.now or world.events > world.node_count + calls.count("strike"):

@@ -9,6 +9,7 @@ from .. import _deferred, units
 from .._aliases import aliases
 from .._core import nanoseconds
 from ..cluster import Cluster, Op
+from ..cluster.faults.fault_effects import Uses
 from ..cluster.faults.scenarios import Limit
 from ..cluster.faults.tolerance import CLOCKS, DELAYS, Tolerance
 from ..cluster.network import Network
@@ -63,6 +64,7 @@ class Bank(Cluster):
     """
 
     _protocol = "bank"
+    _machine_parts = ()
     _breaking_point = Limit(
         ("lossy",), options={"nodes": 3, "balance": 100}, check=lambda bank: _check_total(bank, 300)
     )
@@ -92,6 +94,10 @@ class Bank(Cluster):
         others = {"peers": names} if len(names) <= _MAX_LISTED else {"accounts": len(names)}
         accounts = {name: {"bank": {"balance": balances[name], "every": wait, **others}} for name in names}
         super().__init__(accounts, **options)
+
+    def _configured_use(self, uses: Uses, node: str | None) -> Uses:
+        is_idle = self._node_setting(node, ("every",), None) == 0
+        return uses._replace(no_timers="it has no timers with every=0") if is_idle else uses
 
     @property
     def _spec(self) -> str:

@@ -113,6 +113,8 @@ class Broadcast(ReadableCluster):
     """
 
     _protocol = "broadcast"
+    _checks_deliveries = True  # check_broadcast() calls its check()
+    _machine_parts = ("disk",)
     _request_kinds = ("data", "echo", "ready")
     _kept = ("_members", "_order", "_reliability")
     _verbs: ClassVar[Mapping[str, Verb]] = {**FAULT_VERBS, "broadcast": Verb("up", broadcast_next)}

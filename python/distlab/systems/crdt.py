@@ -9,6 +9,7 @@ from typing import Any, ClassVar, Literal, Unpack, cast
 from .. import _deferred, units
 from .._room import fits
 from ..cluster import Op
+from ..cluster.faults.fault_effects import Uses
 from ..cluster.faults.scenarios import Limit, MutantScenario
 from ..cluster.faults.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
 from ..cluster.network import Disk, Network
@@ -85,6 +86,7 @@ class Crdt(ReadableCluster):
     """
 
     _protocol = "crdt"
+    _machine_parts = ("disk", "clock")
     _kept = ("_kind",)
     _characters = 0  # inserted by update(); deleted characters stay in memory as tombstones
     _breaking_point = Limit(("wipe",))
@@ -143,6 +145,10 @@ class Crdt(ReadableCluster):
             options["network"] = replace(network or Network(), count_bytes=True)
         super().__init__(identical(names, {"crdt": {"config": config}}), **options)
         allow_recovery(self, 50 * interval)
+
+    def _configured_use(self, uses: Uses, node: str | None) -> Uses:
+        is_timed = self._kind == "lww-register"
+        return uses if is_timed else uses._replace(no_clock='it reads its clock only for an "lww-register"')
 
     @property
     def kind(self) -> str:

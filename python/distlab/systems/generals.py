@@ -13,6 +13,7 @@ from .. import _deferred, units
 from .._aliases import aliases
 from .._saved import savable
 from ..cluster import Cluster
+from ..cluster.faults.fault_effects import Uses
 from ..cluster.faults.scenarios import Limit, MutantScenario
 from ..cluster.faults.tolerance import Tolerance
 from ..cluster.options import ClusterOptions, as_data
@@ -135,6 +136,7 @@ class Generals(Cluster):
     """
 
     _protocol = "generals"
+    _machine_parts = ()
     _breaking_point = Limit(options={"nodes": 4}, weaker={"nodes": 3}, promise="a traitor among four")
     tolerance = Tolerance(heals="24h", idle=("undecided",))  # its only faults are its traitors
     _kept = ("_anybody", "_config", "_settings", "_traitors")
@@ -189,6 +191,11 @@ class Generals(Cluster):
             "mutant": mutant,
         }
         super().__init__(self._nodes(self._config, scripts), **options)
+
+    def _configured_use(self, uses: Uses, node: str | None) -> Uses:
+        if node != self.nodes[0]:
+            return uses
+        return uses._replace(no_inputs="the commander receives nothing", no_timers="the commander has no timers")
 
     def _begin(self, settings: dict[str, Any], nodes: Mapping[str, Any]) -> None:
         self._settings = settings

@@ -8,6 +8,7 @@ from typing import ClassVar, Unpack
 
 from .. import units
 from .._aliases import aliases
+from ..cluster.faults.fault_effects import Uses
 from ..cluster.faults.plan import Plan
 from ..cluster.faults.scenarios import Limit, MutantScenario
 from ..cluster.faults.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
@@ -69,6 +70,7 @@ class Heartbeats(DetectingCluster):
     """
 
     _protocol = "heartbeats"
+    _machine_parts = ("clock",)
     _kept = ("_is_told",)
     # Only the perfect detector guarantees accuracy.
     _breaking_point = Limit(
@@ -124,6 +126,10 @@ class Heartbeats(DetectingCluster):
         mistaken = len(names) ** 2 * loss_of(options.get("network")) ** max((silence - 1) // interval, 1)
         if not self._is_told and mistaken > 0.5:
             narrow(self, idle=())
+
+    def _configured_use(self, uses: Uses, node: str | None) -> Uses:
+        is_timed = "phi" in self._node_setting(node, ("config", "detector"), "phi")
+        return uses if is_timed else uses._replace(no_clock="it reads its clock only with detector=dl.Phi()")
 
     def suspected(self, node: str) -> list[str]:
         """Return the nodes that ``node`` suspects; an empty list if it is down."""

@@ -99,6 +99,7 @@ class MutualExclusion(Cluster):
     """
 
     _protocol = "mutual_exclusion"
+    _machine_parts = ("disk at start",)
     _breaking_point = Limit(("crash",))
     tolerance = Tolerance(hazards=(*DELAYS, *CLOCKS), load={"rate": 40.0})
     _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {

@@ -93,6 +93,7 @@ class Paxos(LeaderCluster):
     """
 
     _protocol = "paxos"
+    _machine_parts = ("disk",)
     _runs_live = True
     _simulated_only = MappingProxyType(
         dict.fromkeys(("campaign", "send_heartbeats"), "their timers fire by themselves")
@@ -149,6 +150,9 @@ class Paxos(LeaderCluster):
         self._client_config = client_config(names, timeout, read_mode="log", register=False)
         super().__init__(identical(names, self._server_data()), **options)
         allow_recovery(self, 30 * (election["max"] + self._client_config["retry"]["max"]))
+
+    def _stored_options(self) -> dict[str, Any]:
+        return {"quorums": list(self.quorums)}  # a new phase 1 quorum must intersect the old phase 2 quorums
 
     @property
     def quorums(self) -> tuple[int, int]:

@@ -111,6 +111,7 @@ class Pbft(StoreCluster):
     """
 
     _protocol = "pbft"
+    _machine_parts = ("disk",)
     _runs_live = True
     _request_kinds = PHASES
     _breaking_point = Limit(("lie",), options={"nodes": 4}, weaker={"nodes": 3})
@@ -185,6 +186,9 @@ class Pbft(StoreCluster):
             self.tolerance = replace(self.tolerance, heals="10min", liars=False)
         if not self.tolerance.liars:
             allow_recovery(self, 1_200 * units.positive(timeout, "timeout"))
+
+    def _stored_options(self) -> dict[str, Any]:
+        return {name: self._client_config[name] for name in ("quorum", "checkpoint")}  # they validate the certificates
 
     def _new_client(self) -> dict[str, Any]:
         return {**super()._new_client(), "read_only_optimization": self._read_only_optimization}

@@ -96,6 +96,7 @@ class Swim(DetectingCluster):
     """
 
     _protocol = "swim"
+    _machine_parts = ("disk at start",)
     _breaking_point = Limit(("lie",), within=("crash",), options={"nodes": 5})
     _suspects = "declares dead"
     _kept = ("_config",)

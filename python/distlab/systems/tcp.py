@@ -285,6 +285,7 @@ class Tcp(Cluster):
     """
 
     _protocol = "tcp"
+    _machine_parts = ("clock",)
     _breaking_point = Limit(("crash",), within=("lossy",), options=_TRANSFER)
 
     tolerance = Tolerance(

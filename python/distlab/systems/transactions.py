@@ -243,6 +243,7 @@ class Transactions(Cluster):
 
     mutants = MUTANTS
     _protocol = "concurrency_control"
+    _machine_parts = ("disk",)
     _breaking_point = Limit(("disk_lies",), within=("crash",))
     tolerance = Tolerance(
         hazards=(*CRASHES, *DELAYS, *LOSSES, "duplicates", *CLOCKS),

@@ -14,7 +14,6 @@ import pytest
 import distlab as dl
 from distlab.live import folder as folders
 from distlab.live.cluster import _identity, _processes
-from distlab.live.stored_options import stored_options
 from support import mock_ssh
 from support.live_probes import probes, request, result
 from support.processes import is_running
@@ -73,7 +72,7 @@ def test_the_folder_of_another_cluster_is_refused(tmp_path):
 def describe_in_folder(cluster, path):
     """Write the manifest of a cluster, as its first start does."""
     folder, nodes = folders.Folder(path), _processes(cluster)
-    folder.write(folders.Manifest(_identity(cluster), cluster._world.names, nodes, {}, stored_options(cluster)))
+    folder.write(folders.Manifest(_identity(cluster), cluster._world.names, nodes, {}, cluster._stored_options()))
     folder.close()
 
 

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple, cast
+from typing import TYPE_CHECKING, Any, ClassVar, Literal, NamedTuple
 
 import numpy as np
 
-from ... import _deferred, units
+from ... import units
 from ..._core import World
 from ...errors.no_effect import warn_no_effect
 from ...errors.vacuous import QUIET
@@ -16,12 +16,15 @@ from ..nodes._context_use import context_use
 from .plan import Fault, Plan
 
 if TYPE_CHECKING:
-    from ..base import Cluster
     from .injection import Hazard
 
 __all__ = ["FaultEffects", "Uses"]
 
 ALL_NODES = "*"
+NO_DISK = "it stores nothing on a disk"
+
+MachinePart = Literal["disk", "disk at start", "torn writes", "checksums", "disk work", "clock"]
+"""A part of a machine that a system may use. ``test_fault_effects.py`` compares the declarations with runs."""
 
 _NO_TIME = {"constant": 0}
 _USUAL_DISK = {"sync": _NO_TIME, "fsync": True, "speed": None}
@@ -63,6 +66,7 @@ class FaultEffects:
 
     _world: World
     _protocol: ClassVar[str]
+    _machine_parts: ClassVar[tuple[MachinePart, ...]]  # a system declares those that it uses, beside its _protocol
     _kept: ClassVar[tuple[str, ...]] = ("_disk_options", "_fault_kinds", "_role_times", "_served_nodes")
     # The next three are None in a cluster that an older version has saved.
     _served_nodes: frozenset[str] | None = None  # the nodes that have been given a service time, or ALL_NODES
@@ -96,7 +100,7 @@ class FaultEffects:
     def _machine_use(self, node: str | None) -> Uses:
         """Return the parts of its machine that a node uses; for None, those that any node uses."""
         if self._protocol:
-            return _deferred.machine_use.uses(cast("Cluster", self), node)
+            return self._declared_use(node)
         objects = self._world.python_nodes()
         names = self._world.names if node is None else [node]
         members: set[str] = set()
@@ -113,6 +117,40 @@ class FaultEffects:
             has_disk_work="work" in members,
             may_cache_writes=False,
         )
+
+    def _declared_use(self, node: str | None) -> Uses:
+        """Return the parts that a built-in node uses. If its system declares nothing, it may use all."""
+        system = next(base for base in type(self).__mro__ if "_protocol" in vars(base))
+        if (parts := vars(system).get("_machine_parts")) is None:  # inherited ones describe another protocol
+            return Uses(times_its_work=True)
+        no_writes = self._writes_only_at_start(node) if "disk at start" in parts else NO_DISK
+        uses = Uses(
+            no_writes="" if "disk" in parts else no_writes,
+            no_clock="" if "clock" in parts else "it never reads its clock",
+            no_torn_writes="" if "torn writes" in parts else "its writes are atomic",
+            no_checksums="" if "checksums" in parts else "its records are always readable",
+            has_disk_work="disk work" in parts,
+            may_cache_writes=False,
+        )
+        return self._configured_use(uses, node)
+
+    def _configured_use(self, uses: Uses, node: str | None) -> Uses:
+        """Adjust the declared parts to the cluster's options and the node's role. Systems override this."""
+        return uses
+
+    def _writes_only_at_start(self, node: str | None) -> str:
+        """Return ``Uses.no_writes`` for a node that writes only when it starts."""
+        may_restart = node is None or self._may_have_had("crash", "wipe")
+        return "" if may_restart else "it writes to its disk only when it starts"
+
+    def _node_setting(self, node: str | None, path: tuple[str, ...], unknown: Any) -> Any:
+        """Return a part of a node's state, or ``unknown`` if the node is down or is wrapped for a snapshot."""
+        state = None if node is None else self._world.state(node, {"state": True})[0]
+        for name in (self._protocol, *path):
+            if not isinstance(state, dict) or name not in state:
+                return unknown
+            state = state[name]
+        return state
 
     # -- options --------------------------------------------------------------------------------------
 

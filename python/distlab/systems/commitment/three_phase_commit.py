@@ -138,6 +138,7 @@ class ThreePhaseCommit(AtomicCommit):
         "recover_alone",
     )
     _protocol = "three_phase_commit"
+    _machine_parts = ("disk",)
     _breaking_point = Limit(("partition",))
     _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
         **AtomicCommit._mutant_scenarios,

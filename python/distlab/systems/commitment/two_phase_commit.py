@@ -91,6 +91,7 @@ class TwoPhaseCommit(AtomicCommit):
         "forget_locks",
     )
     _protocol = "two_phase_commit"
+    _machine_parts = ("disk",)
     _breaking_point = Limit(("disk_lies",), within=("crash",))
 
     @aliases(participants="nodes", retry="timeout")

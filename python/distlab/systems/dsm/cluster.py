@@ -135,6 +135,7 @@ class Dsm(Cluster):
     """
 
     _protocol = "shared_memory"
+    _machine_parts = ()
     _breaking_point = Limit(("crash",))
     _kept = ("_arrays", "_config", "_declared", "_initial", "_locks", "_named", "_pages", "_places", "_runs")
     _programs: Mapping[str, Callable[..., Any]] = {}

@@ -14,6 +14,7 @@ from ...checkers._history_columns import STATUS
 from ...checkers.history import History, Operation
 from ...checkers.staleness import StaleRead
 from ...cluster import Cluster
+from ...cluster.faults.fault_effects import Uses
 from ...cluster.faults.scenarios import Limit
 from ...cluster.faults.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
 from ...cluster.nodes.portrait import NodeSummary, plain_portrait
@@ -27,6 +28,7 @@ from .client import DynamoClient
 from .convergence import read_until_settled
 from .mutants import MUTANTS, PROVOKED
 from .replacement import with_replaced
+from .stored_options import contradictions, stored_options
 from .versions import Version, has_write, name_of, short_version, version_of
 
 __all__ = ["Dynamo"]
@@ -177,7 +179,10 @@ class Dynamo(ClientCluster):
         amid={"with hints": Amid("hints")},
     )
     _protocol = "dynamo"
+    _machine_parts = ("disk", "clock")
     _runs_live = True
+    _stored_options = stored_options
+    _contradicted_options = contradictions
     _request_kinds = frozenset(REQUESTS)
     _breaking_point = Limit(("disk_lies",), within=("crash",))
     _mutant_scenarios = MappingProxyType(PROVOKED)
@@ -251,6 +256,10 @@ class Dynamo(ClientCluster):
         self._servers, self._members, self._changes = list(names), list(names), []
         Cluster.__init__(self, identical(names, self._server_data()), **options)
         self._fit_tolerance()
+
+    def _configured_use(self, uses: Uses, node: str | None) -> Uses:
+        is_timed = self._client_config["versions"] == "timestamp"
+        return uses if is_timed else uses._replace(no_clock='it reads its clock only with versions="timestamp"')
 
     def _fit_tolerance(self) -> None:
         """Adapt the fault model's recovery time to the probe interval, the timeout and the handoff rate."""

@@ -13,6 +13,7 @@ from ..._aliases import aliases
 from ..._core import Content, nanoseconds
 from ...checkers.history import History
 from ...cluster import Cluster
+from ...cluster.faults.fault_effects import Uses
 from ...cluster.faults.scenarios import Limit, MutantScenario
 from ...cluster.faults.tolerance import CRASHES, DELAYS, LOSSES, Tolerance
 from ...cluster.network import Disk, Network
@@ -160,6 +161,7 @@ class Gfs(Cluster):
     """
 
     _protocol = "gfs"
+    _machine_parts = ("disk", "disk work", "clock")
     _request_kinds = REQUEST_KINDS
     _breaking_point = Limit(("wipe",))
     _within: ClassVar[tuple[str, ...]] = ("gfs",)  # the keys above the GFS data in states, calls and replies
@@ -266,6 +268,11 @@ class Gfs(Cluster):
         exempt_from_service(self, options.get("service"), self._instant)
         if (heals := self._recovery_ns()) > nanoseconds(self.tolerance.heals, "heals"):
             self.tolerance = replace(self.tolerance, heals=units.seconds(min(heals, MAX_RECOVERY_NS)))
+
+    def _configured_use(self, uses: Uses, node: str | None) -> Uses:
+        if self._config.get("log") == "raft" and node not in self._servers:
+            uses = uses._replace(no_torn_writes="", no_checksums="")
+        return uses._replace(has_disk_work=node not in self._config["masters"])
 
     def _recovery_ns(self) -> int:
         """Return the time that recovery may take: leases expire, servers report, and requests are retried."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 from collections.abc import Collection, Mapping, Sequence
 from copy import copy
-from dataclasses import replace
+from dataclasses import fields, replace
 from numbers import Integral
 from typing import Any, ClassVar, Literal, Self, Unpack
 
@@ -14,6 +14,7 @@ from numpy.typing import ArrayLike
 from ... import _deferred, units
 from ...checkers.records import table
 from ...cluster import Cluster
+from ...cluster.faults.fault_effects import NO_DISK, Uses
 from ...cluster.faults.injection import Call
 from ...cluster.faults.scenarios import Limit, MutantScenario
 from ...cluster.nodes.portrait import NodeSummary
@@ -60,6 +61,13 @@ PolicyName = Literal["random", "round-robin", "least-connections", "two-choices"
 DEFAULT_SERVERS = 10
 DEFAULT_WORK = Exponential("10ms")
 FIRST_CLIENT = "c0"
+
+_UNTIMED_SETTINGS = {
+    *("work", "weights", "errors", "default_work", "default_errors", "workers", "capacity", "policy", "choices"),
+    *("bound", "backlog", "balancers", "timeout", "retry", "fanout", "cache", "hit_work", "health_check", "ejection"),
+    *("breaker", "slow_start", "own_workers", "own_capacity", "red", "cancel_hedges", "random_start"),
+}
+"""The settings that never make a pool read a clock."""
 
 
 class LoadBalancer(Measured, Cluster):
@@ -178,6 +186,7 @@ class LoadBalancer(Measured, Cluster):
     """
 
     _protocol = PROTOCOL
+    _machine_parts = ("disk", "clock")
     _breaking_point = Limit(("lie",))
     _request_kinds = ("request", "forward", "finished", "response")
     _kept = ("_settings", "_scale", "_added_ns", "_policy_title", "_function", "_hop", "_costs", "_balancer_service")
@@ -242,6 +251,18 @@ class LoadBalancer(Measured, Cluster):
         warn_of_early_retries(settings, self._hop)
         if (tolerance := tolerance_of(settings, options.get("network"))) != TOLERANCE:
             self.tolerance = tolerance
+
+    def _configured_use(self, uses: Uses, node: str | None) -> Uses:
+        settings = self._settings
+        changed = {field.name for field in fields(settings) if getattr(settings, field.name) != field.default}
+        if self._function is None and changed <= _UNTIMED_SETTINGS:
+            reason = 'it reads its clock only with options such as drop_expired= or policy="peak-ewma"'
+            uses = uses._replace(no_clock=reason)
+        if node not in self.balancers:
+            return uses._replace(no_writes="" if node is None else NO_DISK, times_its_work=True)
+        if self._scheduled or self._world.has_node(OPERATOR):
+            return uses
+        return uses._replace(no_writes="it writes to its disk only when servers are added, drained or reweighted")
 
     def _restore(self) -> None:
         super()._restore()

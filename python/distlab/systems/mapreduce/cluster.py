@@ -98,6 +98,7 @@ class MapReduce(Gfs):
     """
 
     _protocol = "map_reduce"
+    _machine_parts = ("disk", "disk work", "clock")
     _breaking_point = Limit(("wipe",))
     _within = ("map_reduce", "files")
     _prefix = "m"

@@ -11,6 +11,7 @@ from ... import units
 from ..._aliases import aliases
 from ...checkers.history import History
 from ...cluster import Cluster, Op
+from ...cluster.faults.fault_effects import Uses
 from ...cluster.faults.scenarios import Limit
 from ...cluster.network import Disk
 from ...cluster.nodes.portrait import LogSummary, NodeSummary
@@ -144,6 +145,7 @@ class Raft(LeaderCluster):
 
     mutants = MUTANTS
     _protocol = "raft"
+    _machine_parts = ("disk", "torn writes", "checksums", "clock")
     _runs_live = True
     _simulated_only = SIMULATED_ONLY
     tolerance = TOLERANCE
@@ -211,6 +213,14 @@ class Raft(LeaderCluster):
         if not sessions and max_entries < SMALL_BATCH:
             # Without a no-op, reads wait for the first write of a term, which a closed loop would never send.
             narrow(self, load=CLOSED_LOOP if noop else {**CLOSED_LOOP, "reads": 0.0})
+
+    def _stored_options(self) -> dict[str, Any]:
+        # They decide which majorities have committed the log, and which of its entries a replay executes.
+        return {name: self._server_config[name] for name in ("learners", "conf_effective", "sessions", "session_limit")}
+
+    def _configured_use(self, uses: Uses, node: str | None) -> Uses:
+        has_leases = self._server_config.get("lease_drift_ppm") is not None
+        return uses if has_leases else uses._replace(no_clock='it reads its clock only with read_mode="lease"')
 
     # -- servers --------------------------------------------------------------------------------------
 

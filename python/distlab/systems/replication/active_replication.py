@@ -65,6 +65,7 @@ class ActiveReplication(ReplicatedCluster):
 
     mutants = (*COMMON_MUTANTS, "first_leads")
     _protocol = "active_replication"
+    _machine_parts = ("disk", "checksums")
     _scheme = "active"
     _roles = ("sequencer",)
 

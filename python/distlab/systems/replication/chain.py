@@ -80,6 +80,7 @@ class Chain(ReplicatedCluster):
     mutants = (*COMMON_MUTANTS, "forget_promise", "lease_ignored", "tail_stays", "forget_sent")
     _mutant_scenarios = AUTHORITY
     _protocol = "chain"
+    _machine_parts = ("disk", "checksums", "clock")
     _runs_live = True
     _scheme = "chain"
     _roles = ("head", "tail")

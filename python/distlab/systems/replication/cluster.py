@@ -12,6 +12,7 @@ from ... import units
 from ..._aliases import aliases
 from ...checkers.history import History
 from ...cluster import Cluster, Op
+from ...cluster.faults.fault_effects import Uses
 from ...cluster.options import ClusterOptions
 from ...cluster.replay.journal import journaled
 from ...errors import ParameterError, UnknownNode
@@ -143,6 +144,15 @@ class ReplicatedCluster(StoreCluster):
         if shared["lease"] is not None:
             self.tolerance = WITHOUT_JUMPS
         allow_recovery(self, 50 * wait["max"] + 5 * (detection_ns(detector) + (shared["lease"] or 0)))
+
+    def _stored_options(self) -> dict[str, Any]:
+        arbiter, service = self._client_config["arbiter"], self._client_config["service"]
+        return {"arbiter": None if arbiter == "nobody" else arbiter, "cfg": len(service) or 1}
+
+    def _configured_use(self, uses: Uses, node: str | None) -> Uses:
+        if uses.no_clock or self._client_config.get("lease") is not None:
+            return uses
+        return uses._replace(no_clock='it reads its clock only with reads="lease"')
 
     # -- nodes ----------------------------------------------------------------------------------------
 

@@ -90,6 +90,7 @@ class PrimaryBackup(ReplicatedCluster):
     )
     _mutant_scenarios = AUTHORITY
     _protocol = "primary_backup"
+    _machine_parts = ("disk", "checksums", "clock")
     _runs_live = True
     _scheme = "primary_backup"
     _roles = ("primary",)

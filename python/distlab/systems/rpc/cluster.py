@@ -12,6 +12,7 @@ from ... import _deferred, units
 from ..._aliases import aliases
 from ..._core import decode, encode_state, machine_class, nanoseconds, state_machine
 from ...cluster import Cluster, Op
+from ...cluster.faults.fault_effects import Uses
 from ...cluster.faults.plan import Plan
 from ...cluster.faults.scenarios import Limit, MutantScenario
 from ...cluster.faults.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
@@ -255,6 +256,7 @@ class Rpc(Cluster):
     """
 
     _protocol = "rpc"
+    _machine_parts = ("disk", "torn writes", "clock")
     _counts_from_trace = True
     _breaking_point = Limit(("wipe",), within=("lossy",), options={"services": "counter", "clients": 3})
     _default_trace = "full"
@@ -347,6 +349,19 @@ class Rpc(Cluster):
         if (semantics, transport) == ("maybe", "tcp"):
             hazards = tuple(it for it in self.tolerance.hazards if it not in CRASHES)
             self.tolerance = replace(self.tolerance, hazards=hazards)
+
+    def _configured_use(self, uses: Uses, node: str | None) -> Uses:
+        config = self._config
+        if node not in self.servers:
+            uses = uses._replace(no_writes=self._writes_only_at_start(node))
+        if config["transport"] == "tcp":
+            return uses
+        # A single server that responds at once makes no nested calls either.
+        if node in self.servers and len(config["services"]) <= 1 and not (config["cost"] or config["compute"]):
+            options = self._node_setting(node, ("options",), {"compute": "unknown"})
+            if not (options and options.get("compute")):
+                uses = uses._replace(no_timers="it has timers only with compute= or costs=")
+        return uses._replace(no_clock="it reads its clock only during a call with deadline=")
 
     def _client_node(self) -> dict[str, Any]:
         return {"rpc": {"config": self._config, "options": self._options or {}}}

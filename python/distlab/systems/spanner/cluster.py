@@ -194,6 +194,7 @@ class Spanner(Cluster):
         amid={"with transactions prepared": Amid("prepared"), "with reads that wait": Amid("reads")},
     )
     _protocol = "spanner"
+    _machine_parts = ("disk", "torn writes", "checksums", "clock")
     _breaking_point = Limit(("clock_jump",))
     _roles = ("leader",)
     _mutant_scenarios = MappingProxyType(PROVOKED)

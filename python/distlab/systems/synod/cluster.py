@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self, Unpack
 from ... import _deferred, units
 from ..._core import stored_value
 from ...cluster import Op
+from ...cluster.faults.fault_effects import Uses
 from ...cluster.faults.scenarios import Limit, MutantScenario
 from ...cluster.faults.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
 from ...cluster.options import ClusterOptions
@@ -77,6 +78,7 @@ class Synod(ReadableCluster):
     """
 
     _protocol = "synod"
+    _machine_parts = ("disk",)
     _kept = ("_acceptors", "_proposers", "_quorums")
     _breaking_point = Limit(weaker={"quorums": (1, 1)}, within=("partition",), options={"proposers": 5})
     _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = SCENARIOS
@@ -123,6 +125,10 @@ class Synod(ReadableCluster):
         super().__init__(dict.fromkeys(self._acceptors, acceptor) | dict.fromkeys(self._proposers, proposer), **options)
         slowest_ballot_ns = 64 * (config["timeout"] + (0 if backoff is None else config["backoff"]["max"]))
         allow_recovery(self, 20 * slowest_ballot_ns)
+
+    def _configured_use(self, uses: Uses, node: str | None) -> Uses:
+        only_accepts = node in self._acceptors and node not in self._proposers
+        return uses._replace(no_timers="an acceptor has no timers") if only_accepts else uses
 
     @property
     def acceptors(self) -> list[str]:

@@ -83,6 +83,7 @@ class Ntp(ClockCluster):
 
     mutants: ClassVar[tuple[str, ...]] = ("always_step", "no_dispersion", "forget_root", "trust_stratum")
     _protocol = "ntp"
+    _machine_parts = ("clock",)
     _breaking_point = Limit(("clock_jump",))
 
     @aliases(upstreams="nodes")
@@ -201,6 +202,7 @@ class Cristian(ClockCluster):
     """
 
     _protocol = "cristian"
+    _machine_parts = ("clock",)
     _breaking_point = Limit(("clock_jump",), options={"poll": "1s"})
 
     @aliases(clients="nodes", most_delay="max_delay", least_way="min_delay")
@@ -279,6 +281,7 @@ class Berkeley(ClockCluster):
     """
 
     _protocol = "berkeley"
+    _machine_parts = ("clock",)
     _breaking_point = Limit()  # none: it guarantees no error bound, and the next round corrects any fault
 
     @aliases(members="nodes", patience="timeout")

@@ -112,6 +112,7 @@ class TrueTime(ClockCluster):
 
     mutants: ClassVar[tuple[str, ...]] = ("half_wait", "no_wait", "no_drift", "no_delay", "believe_all")
     _protocol = "truetime"
+    _machine_parts = ("clock",)
     _breaking_point = Limit(("clock_jump",))
     tolerance = replace(ClockCluster.tolerance, load={"rate": 40.0}, heals="300s")
     _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {

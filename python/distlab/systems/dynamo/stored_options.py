@@ -1,16 +1,16 @@
-"""The options that give meaning to the data in a live cluster's folder, and so cannot change when it is reopened."""
+"""The options that give meaning to the data in a live Dynamo's folder, and so cannot change when it is reopened."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from itertools import islice
 from pathlib import Path
 from typing import Any
 
-from .. import _core
-from ..cluster import Cluster
-from ..errors import SerializationError
+from ... import _core
+from ...cluster import Cluster
+from ...errors import SerializationError
 
 __all__ = ["contradictions", "stored_options"]
 
@@ -24,25 +24,8 @@ _RULES = {"seen": "dotted", "clock": "vector", "time": "timestamp"}
 """The value of Dynamo's option ``versions`` that writes each kind of stamp."""
 
 
-def _raft(raft: Any) -> dict[str, Any]:
-    # They decide which majorities have committed the log, and which of its entries a replay executes.
-    return {name: raft._server_config[name] for name in ("learners", "conf_effective", "sessions", "session_limit")}
-
-
-def _paxos(paxos: Any) -> dict[str, Any]:
-    return {"quorums": list(paxos.quorums)}  # a new phase 1 quorum must intersect the old phase 2 quorums
-
-
-def _pbft(pbft: Any) -> dict[str, Any]:
-    return {name: pbft._client_config[name] for name in ("quorum", "checkpoint")}  # they validate the certificates
-
-
-def _replicas(replicas: Any) -> dict[str, Any]:
-    config = replicas._client_config
-    return {"arbiter": None if config["arbiter"] == "nobody" else config["arbiter"], "cfg": len(config["service"]) or 1}
-
-
-def _dynamo(dynamo: Any) -> dict[str, Any]:
+def stored_options(dynamo: Any) -> dict[str, Any]:
+    """Return the options that decide where keys are stored, and how they are versioned."""
     ring = dynamo._client_config["ring"]
     return {
         **{name: ring[name] for name in ("n", "tokens", "partitions")},
@@ -52,28 +35,11 @@ def _dynamo(dynamo: Any) -> dict[str, Any]:
     }
 
 
-_SYSTEMS: Mapping[str, Callable[[Any], dict[str, Any]]] = {
-    "raft": _raft,
-    "paxos": _paxos,
-    "pbft": _pbft,
-    "chain": _replicas,
-    "primary_backup": _replicas,
-    "dynamo": _dynamo,
-}
-
-
-def stored_options(cluster: Cluster) -> dict[str, Any]:
-    """Return the options of a cluster that its folder records, as JSON values by their names in the constructor."""
-    return _SYSTEMS[cluster._protocol](cluster) if cluster._protocol else {}
-
-
 def contradictions(cluster: Cluster, folders: Mapping[str, Path], *, has_initial_ring: bool) -> Iterator[str]:
     """Yield the options of a cluster that contradict the data of its nodes, for a folder that has not recorded any.
 
-    Only Dynamo's data shows its options. ``has_initial_ring`` says that no node has joined or left.
+    ``has_initial_ring`` says that no node has joined or left.
     """
-    if cluster._protocol != "dynamo":
-        return
     reader: Any = cluster.fork()
     holders: dict[str, set[str]] = {}
     rules: set[str] = set()
