@@ -739,8 +739,8 @@ class TracedCommand:
 
         Returns the state, its detail, the virtual time, the new output and errors, and all reasons so far why the run
         may not repeat. The state is "running", "time limit", "deadlock", "exited" (with the status, or a negative
-        signal) or "unsupported" (with the reason). During a long computation ``check`` is called. If it or a signal
-        handler raises, the command is killed.
+        signal), "cpu limit" or "unsupported" (both with the reason). During a long computation ``check`` is called. If
+        it or a signal handler raises, the command is killed.
         """
     def threads(self) -> list[str]:
         """Return a line for each thread, with what it waits for."""

@@ -199,11 +199,13 @@ def stored_module(module: str) -> str:
     return f"{_PREFIX}judging.{last}" if package == "checkers" else module
 
 
-def ungrouped_module(module: str) -> str:
+def ungrouped_module(module: str | None) -> str | None:
     """Return the name that a module had before it moved into a subfolder for its job.
 
-    Digests store this name where they read it from the module itself, or from a repr or pickle.
+    Digests store this name for a module itself, for a decorated function, and in the repr of a class.
     """
+    if not isinstance(module, str):  # the __module__ of generated code
+        return module
     if module.removeprefix(_PREFIX) in ("cluster.faults.injection", "hosts.commands.running"):
         return stored_module(module)
     return _renamed(module, _STORED) or module

@@ -53,6 +53,12 @@ pub enum Failure {
     /// More than [`MAX_UNREAD_BYTES`] are waiting.
     #[error("does not read its standard input: more than 256 MB are waiting")]
     Unread,
+    /// The program cannot run in virtual time.
+    #[error("{0}; use the real clock (--clock real)")]
+    Unsupported(String),
+    /// The program computes for so long that virtual time does not advance.
+    #[error("{0}; use the real clock (--clock real)")]
+    CpuLimit(String),
     /// Any other reason, as the rest of a sentence that starts with the node's name.
     #[error("{0}")]
     Other(String),

@@ -91,7 +91,8 @@ def bytecode_name(function: Any) -> str:
     name = name_of(function, ":")
     code = getattr(function, "__code__", None)
     owner = getattr(function, "__self__", function if code is None else None)  # a method's object, or a callable
-    state = [] if owner is None else sorted((at, _encoded(it)) for at, it in getattr(owner, "__dict__", {}).items())
+    members = getattr(owner, "__dict__", {}).items()
+    state = sorted((at, _encoded(ungrouped_module(it) if at == "__module__" else it)) for at, it in members)
     if code is None:
         return f"{name}#{_checksum(state)}" if state else name
     held = (function.__defaults__, function.__kwdefaults__, list(map(closure_of(function).get, code.co_freevars)))
@@ -164,7 +165,7 @@ def _portable_parts(value: Any) -> list[Any]:
     if isinstance(value, CodeType) and value.co_name == "<lambda>" and (syntax := syntax_of(value)) is not None:
         return [syntax]
     if isinstance(value, FunctionType) and _is_standard(value):  # it may wrap a function of the user
-        return [value.__module__, value.__qualname__, getattr(value, "__wrapped__", None)]
+        return [ungrouped_module(value.__module__), value.__qualname__, getattr(value, "__wrapped__", None)]
     if not callable(value) or isinstance(value, FunctionType | type):
         return _parts(value)
     owner = value.__self__ if isinstance(value, MethodType) else value

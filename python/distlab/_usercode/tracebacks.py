@@ -16,14 +16,17 @@ from .modules import is_installed
 
 __all__ = [
     "Frame",
+    "add_node_note",
     "clipped",
     "frames_of",
     "headline",
+    "node_notes",
     "outside_distlab",
     "related",
     "signature",
     "stack_lines",
     "traceback_lines",
+    "wording",
 ]
 
 MAX_FRAMES, MAX_RELATED, MAX_MESSAGE_LINES, MAX_WIDTH = 10, 3, 6, 300
@@ -63,11 +66,27 @@ def outside_distlab(frames: Iterable[Frame]) -> list[Frame]:
     return [frame for frame in frames if not frame.file.startswith(_PACKAGE)]
 
 
+def node_notes(error: BaseException | None) -> dict[str, str]:
+    """Return the notes of an exception that are about the node which raised it, each with the name of that node."""
+    return dict(getattr(error, "__dict__", {}).get("_distlab_node_notes", ()))
+
+
+def add_node_note(error: BaseException, node: str, note: str) -> None:
+    """Add a note about the node that raised an exception, as the simulator does for that of a handler."""
+    error.add_note(note)
+    vars(error)["_distlab_node_notes"] = node_notes(error) | {note: node}
+
+
 def signature(error: BaseException) -> tuple[object, ...]:
     """Return a key that is equal for repetitions of an exception: its type and frames, or else its message."""
     members = error.exceptions if isinstance(error, BaseExceptionGroup) else ()
-    origin = tuple(frames_of(error)) or re.sub(r"\d+", "", headline(error))
+    origin = tuple(frames_of(error)) or wording(error)
     return type(error).__name__, origin, frozenset(map(signature, members))
+
+
+def wording(error: BaseException) -> str:
+    """Return the first line without its numbers, to compare users' exceptions, whose attributes are not known."""
+    return re.sub(r"\d+", "", _text(error).partition("\n")[0])
 
 
 def headline(error: BaseException) -> str:
@@ -107,11 +126,15 @@ def _directly_related(error: BaseException) -> list[tuple[str, BaseException]]:
     return []
 
 
-def _message(error: BaseException) -> list[str]:
+def _text(error: BaseException) -> str:
     try:
-        text = re.sub(r" at 0x[0-9a-fA-F]+>", ">", str(error))  # addresses differ between runs
+        return re.sub(r" at 0x[0-9a-fA-F]+>", ">", str(error))  # addresses differ between runs
     except Exception:
-        text = "<str() failed>"
+        return "<str() failed>"
+
+
+def _message(error: BaseException) -> list[str]:
+    text = _text(error)
     lines = f"{type(error).__name__}{': ' if text else ''}{text}".split("\n")
     rest = [f"... {len(lines) - MAX_MESSAGE_LINES:,} more lines"] if len(lines) > MAX_MESSAGE_LINES else []
     return [*map(clipped, lines[:MAX_MESSAGE_LINES]), *rest]

@@ -188,14 +188,13 @@ def explained(error: BaseException, owner: Any, handler: str) -> BaseException:
         "its class"
     )
     stopped = LivelockError(name, handler, detail, frames[-1].lineno if frames else None)
+    stopped._is_from_watchdog = True
     return stopped.with_traceback(error.__traceback__)
 
 
 def was_stopped(error: BaseException | None) -> bool:
     """Return whether an exception reports a stopped handler. Repeating such a run takes the whole limit again."""
-    if not isinstance(error, LivelockError) or error.line is None:
-        return False
-    return error.node.endswith(f".{error.event}") or error.detail.startswith(f"host {error.node!r} is stuck")
+    return isinstance(error, LivelockError) and error._is_from_watchdog
 
 
 def _after_fork() -> None:

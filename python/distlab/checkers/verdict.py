@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import cached_property
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Self
 
 from .. import _core, _deferred, units
 from .._expect import FLAG, INTEGER, MAPPING, NONE, TEXT, expect, instance_of
@@ -71,7 +71,6 @@ Synonyms are accepted too, such as ``fifo`` for ``pram``, ``si`` for ``snapshot-
 ``serializable``. Case and separators do not matter: ``"Snapshot Isolation"`` is ``snapshot-isolation``.
 """
 
-_UNKNOWN_START = "the initial state is unknown"
 """The start of the reason of a verdict that would be a violation if the store had begun empty."""
 
 MAX_LISTED = 20
@@ -158,6 +157,13 @@ class Verdict(Savable):
     culprits: tuple[int, ...] = ()
     edges: tuple[tuple[int, int, str, str], ...] = ()
     vacuous: str | None = None
+    _needs_initial_state = False  # whether that is why ``ok`` is None
+
+    @classmethod
+    def _made_of(cls, parts: Mapping[str, Any]) -> Self:
+        if str(parts.get("reason")).startswith("the initial state is unknown"):  # older saves have only this text
+            parts = {**parts, "_needs_initial_state": True}
+        return super()._made_of(parts)
 
     @property
     def witness(self) -> list[Operation] | dict[str, list[Operation]] | None:
@@ -188,7 +194,7 @@ class Verdict(Savable):
         HistoryError
             If the result depends on an initial state that is not known, as in some reopened live clusters.
         """
-        if self.ok is None and self.reason.startswith(_UNKNOWN_START):
+        if self._needs_initial_state:
             raise HistoryError("history", self.history, "a history whose initial state is known", self.reason)
         if self.ok is None:
             hint = "" if self.reason else ": raise the limit with time_limit=, states= or memory="
@@ -434,8 +440,9 @@ def check(
     raw = read.native.check(model, native_spec, versions, limit, states, bytes_, shrink)
     verdict = _verdict(history, read, raw, time.perf_counter() - began)
     if verdict.ok is False and history._unknown_start and initial is None and history.initial is None:
-        why = f"{_UNKNOWN_START}, because {history._unknown_start}. Without them: {verdict.reason}"
+        why = f"the initial state is unknown, because {history._unknown_start}. Without them: {verdict.reason}"
         verdict = Verdict(None, verdict.model, verdict.algorithm, verdict.states, verdict.seconds, history, why)
+        vars(verdict)["_needs_initial_state"] = True
     verdict._options.update({name: it for name, it in given.items() if it is not None})
     return _mark_if_vacuous(verdict, checked, own_spec=not (spec is None or isinstance(spec, str)))
 

@@ -53,7 +53,7 @@ class Source(NamedTuple):
         except OSError as error:
             raise ParameterError(name, problem=f"cannot read the history: {error.strerror}") from None
         except ParameterError as error:
-            raise ParameterError(name, problem=str(error).removeprefix("source: ")) from None
+            raise ParameterError(name, problem=error._message(without="source")) from None
         return cls(name, text, format_name or detect_format(text, "" if path is None else path.suffix))
 
     @contextmanager
@@ -62,8 +62,7 @@ class Source(NamedTuple):
         try:
             yield
         except HistoryError as error:
-            problem = str(error).removeprefix("history: ")
-            problem = problem.replace("keyed=True", "--keyed").replace("keyed=False", "--no-keyed")
+            problem = error._message(without="history")
             raise HistoryError(self.name, problem=f"{problem} (read as {FORMATS[self.format]}; see --format)") from None
 
     def history(self, *, initial: Any, nil: Nil | None, keyed: bool | None) -> History:

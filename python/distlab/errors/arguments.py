@@ -36,6 +36,8 @@ class _AboutParameter(DistlabError):
 
     __module__ = "distlab"
 
+    _at_outer_variant = False  # set by the bindings if the value names no variant of the enum that it must be
+
     def __init__(self, parameter: str, value: Any = None, allowed: str = "", problem: str | None = None) -> None:
         super().__init__(parameter, value, allowed, problem)
         self.parameter = parameter
@@ -43,9 +45,13 @@ class _AboutParameter(DistlabError):
         self.allowed = allowed
         self.problem = problem
 
-    def __str__(self) -> str:
+    def _message(self, *, without: str = "") -> str:
+        """Return the message, which names the parameter unless that is ``without``."""
         text = self.problem or f"expected {self.allowed}, got {_short.repr(self.value)}"
-        return f"{self.parameter}: {text}" if self.parameter else text
+        return f"{self.parameter}: {text}" if self.parameter and self.parameter != without else text
+
+    def __str__(self) -> str:
+        return self._message()
 
     def __reduce__(self) -> tuple[Any, ...]:
         return type(self), (self.parameter, _portable(self.value), self.allowed, self.problem)

@@ -281,6 +281,8 @@ class LivelockError(DistlabError, RuntimeError):
 
     __module__ = "distlab"
 
+    _is_from_watchdog = False  # whether a limit on real time has stopped the code
+
     def __init__(self, node: str, event: str = "", detail: str = "", line: int | None = None) -> None:
         super().__init__(node, event, detail, line)
         self.node = node

@@ -8,6 +8,7 @@ import inspect
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any
 
+from .._usercode.tracebacks import add_node_note
 from ..errors import HandlerError
 from .commands.running import Command, execute_command, start_command
 from .python.command_line import CommandLine
@@ -80,7 +81,7 @@ def start_program(incarnation: Incarnation, program: Program) -> None:
                 return
             log = incarnation.host.output.until(incarnation.kernel.true_time(incarnation.now_ns))
             if lines := [f"  {line.text}" for line in log[-LAST_LINES:]]:
-                error.add_note("\n".join(["its last output:", *lines]))
+                add_node_note(error, incarnation.host.name, "\n".join(["its last output:", *lines]))
         elif error is not None:
             incarnation.host.output.write_exception(incarnation, error)
         if error is not None:

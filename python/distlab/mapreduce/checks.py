@@ -67,10 +67,10 @@ class Checks:
                 raise
             for it in changed:
                 it.restore()  # otherwise the next job would start from the changed values, and might pass
-            role, detail = "map", f"got {error!r} the second time"
+            role, problem = "map", f"expected {ALLOWED}, got {error!r} the second time"
             if isinstance(error, ParameterError) and error.allowed == ALLOWED:
-                role, detail = error.parameter, str(error.problem).removeprefix(f"expected {ALLOWED}, ")
-            problem = f"expected {ALLOWED}, {detail}. {_explanation(changed)}"
+                role, problem = error.parameter, str(error.problem)
+            problem += f". {_explanation(changed)}"
             raise ParameterError(role, getattr(self._program, role), ALLOWED, problem) from error
 
     def _map(self, task: int) -> Mapped:

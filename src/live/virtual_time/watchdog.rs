@@ -13,8 +13,6 @@ use nix::unistd::Pid;
 use super::clock::{MILLISECOND, SECOND};
 use crate::program::Failure;
 
-pub const REAL_CLOCK_ADVICE: &str = "; use the real clock (--clock real)";
-
 const PERIOD: Duration = Duration::from_millis(10);
 
 /// The unit of CPU times in `/proc`.
@@ -94,7 +92,8 @@ impl Watchdog {
             } else {
                 continue;
             };
-            let _ = self.failure.set(needs_real_clock(&problem));
+            let failure = if used >= self.limit { Failure::CpuLimit } else { Failure::Unsupported };
+            let _ = self.failure.set(failure(problem));
             let _ = kill(thread, Signal::SIGKILL);
         }
     }
@@ -130,7 +129,7 @@ impl BusyPeriod {
         {
             let seconds = watchdog.limit.as_secs_f64();
             let problem = format!("used {seconds} s of CPU time within one second of virtual time");
-            return Err(needs_real_clock(&problem));
+            return Err(Failure::CpuLimit(problem));
         }
         Ok(())
     }
@@ -138,7 +137,7 @@ impl BusyPeriod {
 
 /// Returns the failure of a program that cannot run in virtual time.
 pub fn needs_real_clock(problem: &str) -> Failure {
-    Failure::Other(format!("{problem}{REAL_CLOCK_ADVICE}"))
+    Failure::Unsupported(problem.into())
 }
 
 /// Returns whether `thread` sleeps in the kernel, and the CPU time that it has used.

@@ -64,6 +64,8 @@ impl PyTracedCommand {
             Ok(None) => ("deadlock", String::new()),
             Err(Failure::Exited(status)) => ("exited", status.to_string()),
             Err(Failure::Signaled(signal)) => ("exited", (-signal).to_string()),
+            Err(Failure::CpuLimit(problem)) => ("cpu limit", problem),
+            Err(Failure::Unsupported(problem)) => ("unsupported", problem),
             Err(failure) => ("unsupported", failure.to_string()),
         };
         Ok((state, detail, now, output, notices))

@@ -121,7 +121,7 @@ def own_protocol_errors(protocol: str) -> Iterator[None]:
     try:
         yield
     except (ParameterError, ParameterTypeError) as error:
-        if "'concurrency_control', " not in error.allowed:
+        if not error._at_outer_variant:
             raise
         allowed = f"a dict of the form {{{protocol!r}: ...}}" if protocol else "data of its node"
         raise type(error)(error.parameter, error.value, allowed) from None

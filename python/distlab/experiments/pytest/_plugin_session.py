@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from ..._usercode.tracebacks import frames_of
 from ..._usercode.watchdog import was_stopped
 from ..stories.host_reports import report_lines
 from ._plugin_cache import FailedSeeds
@@ -259,7 +260,8 @@ def _why_not_shrunk(run: Run) -> str | None:
         return "Hypothesis shrinks the arguments"
     if config.getoption("usepdb", False) or config.getoption("trace", False):
         return "the debugger is on"
-    if was_stopped(error) or (isinstance(error, pytest.fail.Exception) and str(error).startswith("Timeout")):
+    frames = frames_of(error) if isinstance(error, pytest.fail.Exception) else []  # the last is that of fail()
+    if was_stopped(error) or any(frame.file.endswith("pytest_timeout.py") for frame in frames[-2:]):
         return "the test timed out"
     return None
 

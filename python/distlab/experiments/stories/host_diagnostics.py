@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
@@ -10,6 +9,7 @@ from ... import units
 from ..._usercode.tracebacks import (
     clipped,
     frames_of,
+    node_notes,
     outside_distlab,
     related,
     signature,
@@ -32,11 +32,8 @@ Section = tuple[str, str]
 
 
 def host_of(site: Site, error: BaseException | None) -> str | None:
-    """Return the host whose exception has ended a run. The simulator names it in a note."""
-    notes = "\n".join(map(str, getattr(error, "__notes__", ())))
-    return next(
-        (name for name in re.findall(r"(?m)^in a handler of node '(.+)', at t", notes) if name in site.hosts), None
-    )
+    """Return the host whose exception has ended a run."""
+    return next((name for name in node_notes(error).values() if name in site.hosts), None)
 
 
 def diagnostics(

@@ -59,7 +59,7 @@ def explaining(cluster: Cluster) -> Iterator[None]:
 def report_lines(clusters: Iterable[Cluster], error: BaseException | None, *, may_repeat: bool) -> list[str]:
     """Return the stories of the hosts of a failed test, unless its exception is a swarm's and has its own."""
     lines: list[str] = []
-    if any(str(note).startswith(FOUND_BY) for note in getattr(error, "__notes__", ())):
+    if getattr(error, "_distlab_has_story", False):
         return lines
     for hosts in (cast("Hosts", cluster) for cluster in clusters if cluster._forks_by_replay):
         try:

@@ -13,6 +13,7 @@ from ... import _deferred, units
 from ..._expect import FLAG, expect
 from ..._parallel._progress import progress_bar
 from ..._saved import Savable
+from ..._usercode.tracebacks import node_notes
 from ..._usercode.watchdog import was_stopped
 from ...checkers.story import Story
 from ...cluster import Cluster
@@ -197,6 +198,7 @@ class Failure(Savable):
         story = shrunk.story() if has_story else Story("", (), (), diagnostics=self._diagnostics or ())
         if (note := "\n".join(story._lines())) and note not in getattr(error, "__notes__", ()):
             error.add_note(note)
+        vars(error)["_distlab_has_story"] = has_story
         if isinstance(error, InvariantViolation | ConsistencyViolation):
             error.replay = shrunk.replay
         else:
@@ -257,7 +259,7 @@ def failure_of(outcome: Outcome, strategy: str) -> Failure:
         site = cast("Hosts", outcome.cluster)._site
         sections = diagnostics(site, outcome.plan, error, _ns(outcome.time))
         if (host := host_of(site, error)) is not None:  # the headline has the time, and the sections have the output
-            notes = [note for note in notes if not note.startswith(("in a handler", "its last output"))]
+            notes = [note for note in notes if note not in node_notes(error)]
             if (place := f"on host {host!r}") not in message:
                 notes.append(place)
     message = "; ".join([message, *notes])

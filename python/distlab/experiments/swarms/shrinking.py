@@ -7,7 +7,6 @@ timeouts only if it allows any behaviour of clocks.
 from __future__ import annotations
 
 import random
-import re
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
@@ -15,6 +14,7 @@ from dataclasses import replace
 from itertools import count, pairwise
 
 from ... import units
+from ..._usercode.tracebacks import frames_of, wording
 from ...cluster.faults.delta_debugging import minimize
 from ...cluster.faults.event_schedule import EventSchedule, nodes_of
 from ...cluster.faults.plan import Plan, PlanPart, _ns
@@ -70,7 +70,7 @@ class Shrinker:
     ) -> None:
         self.run, self.plan, self.is_complete = run, plan, False
         self._seed, self._broken, self._deadline, self._done = seed, broken, deadline, done
-        self._message: str | None = None  # that of the caller's check, without numbers
+        self._origin: object = None  # that of the exception of the caller's check
         self._time_ns = run.healed  # the time of the violation in the last run that failed
         self._is_early = False  # whether the violation shows without the recovery phase
         self._kept: list[PlanPart] = []
@@ -84,7 +84,7 @@ class Shrinker:
 
     def _shrink(self, first: Outcome, *, faults_only: bool, is_random: bool) -> None:
         cluster, error = first.cluster, first.error
-        self._message = None if first.unchecked is None else _without_numbers(error)
+        self._origin = None if first.unchecked is None else _origin_of(error)
         is_prefix = not isinstance(error, ConsistencyViolation) or self._broken in PREFIX_CLOSED
         self._is_early = is_prefix and first.is_single_step
         self._is_early = self._is_early and self._fails(self.plan, self._time_ns + 1) is not None
@@ -121,9 +121,7 @@ class Shrinker:
         self._done()
 
     def _is_same(self, error: Exception | None) -> bool:
-        return (
-            error is not None and violated(error) == self._broken and self._message in (None, _without_numbers(error))
-        )
+        return error is not None and violated(error) == self._broken and self._origin in (None, _origin_of(error))
 
     def _fails(
         self, plan: Plan, stop_ns: int | None, run: Run | None = None, *, traced: bool = False
@@ -317,8 +315,10 @@ class Shrinker:
                 self.run, self.plan = shorter, plan
 
 
-def _without_numbers(error: Exception | None) -> str:
-    return re.sub(r"\d+", "", str(error).partition("\n")[0])
+def _origin_of(error: Exception | None) -> object:
+    """Return a key that tells the failures of a caller's check apart: the line that raised, and what it reported."""
+    assert error is not None
+    return frames_of(error)[-1:], error.verdict.anomaly if isinstance(error, ConsistencyViolation) else wording(error)
 
 
 def _kind(step: tuple[float, object]) -> object:

@@ -6,6 +6,7 @@ import dataclasses
 import hashlib
 import inspect
 import json
+import re
 import sys
 import threading
 from collections.abc import Iterable, Mapping, Sequence
@@ -137,7 +138,8 @@ def _attributes(kind: type) -> dict[str, Any]:
 
 def text_key(point: Mapping[str, Any]) -> str:
     """Return the text by which earlier versions identified a point: JSON, with the repr of other values."""
-    return json.dumps(units.json_like(point), sort_keys=True)
+    text = json.dumps(units.json_like(point), sort_keys=True)
+    return re.sub(r"(?<=<class ')[\w.]+(?=\.\w+'>)", lambda module: str(ungrouped_module(module[0])), text)
 
 
 def is_told_by_text(value: Any) -> bool:

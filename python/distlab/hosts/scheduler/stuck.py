@@ -92,7 +92,9 @@ def _report(incarnation: Incarnation, where: str, frames: list[FrameType], turn:
         "handler_time_limit to Hosts, or None. It was stopped here (most recent call last):\n"
         + "".join(traceback.format_list(stack[-_SHOWN_FRAMES:])).rstrip()
     )
-    return LivelockError(incarnation.host.name, where, detail, stack[-1].lineno)
+    error = LivelockError(incarnation.host.name, where, detail, stack[-1].lineno)
+    error._is_from_watchdog = True
+    return error
 
 
 def explain(incarnation: Incarnation, error: BaseException) -> BaseException:

@@ -145,12 +145,10 @@ class _Trace:
             return "failed", f"time limit: still running after {limit} of virtual time (--time-limit)"
         if state == "flood":
             return "unsupported", f"the program printed over {MAX_OUTPUT:,} characters, perhaps in an endless loop"
+        if state == "cpu limit":
+            return "unsupported", f"the program {detail}; if it is no endless loop, raise --cpu-limit"
         if state == "unsupported":
-            problem = detail.partition("; use the real clock")[0]
-            advice = (
-                "if it is no endless loop, raise --cpu-limit" if "CPU time" in problem else "run it without distlab"
-            )
-            return "unsupported", f"the program {problem}; {advice}"
+            return "unsupported", f"the program {detail}; run it without distlab"
         status = int(detail)
         if ran_no_tests(self._output.text(), status):
             return "no tests", "no tests ran"

@@ -38,7 +38,6 @@ use super::handle::Handle;
 use super::paths::Mounts;
 use super::scheduler::Tracer;
 use super::tracee::{Error, Result};
-use super::watchdog::REAL_CLOCK_ADVICE;
 use crate::program::{Failure, Launch};
 use events::Events;
 pub use events::{Event, EventKind, Transcript};
@@ -245,12 +244,11 @@ impl Machine {
             Err(failure) => {
                 self.host().running.sockets.keys().for_each(|&handle| stack.close(handle, true));
                 let _ = self.stop();
-                let text = failure.to_string();
-                self.host().report_once(
-                    moment.now,
-                    EventKind::Failure,
-                    text.trim_end_matches(REAL_CLOCK_ADVICE),
-                );
+                let text = match failure {
+                    Failure::Unsupported(problem) | Failure::CpuLimit(problem) => problem,
+                    other => other.to_string(),
+                };
+                self.host().report_once(moment.now, EventKind::Failure, &text);
             }
         }
         std::mem::take(&mut self.host().running.new_syncs)

@@ -12,6 +12,7 @@ use distlab_py_convert::guard::panic_message;
 use distlab_sim::{Error, Fault, Time, World};
 use parking_lot::{Mutex, MutexGuard};
 use pyo3::prelude::*;
+use pyo3::types::PyDict;
 use pyo3::{PyTraverseError, PyVisit, intern};
 
 use super::driven::{Driven, Pace};
@@ -405,7 +406,12 @@ impl Inner {
             let note = self.location_note(node);
             // The exception takes precedence over any error from the crash.
             let _ = self.guarded(|world| world.apply(&Fault::crash(node)));
-            fault.error.value(py).call_method1(intern!(py, "add_note"), (note,))?;
+            let error = fault.error.value(py);
+            error.call_method1(intern!(py, "add_note"), (&note,))?;
+            // `node_notes` in `_usercode/tracebacks.py` reads this attribute.
+            let default = ("_distlab_node_notes", PyDict::new(py));
+            let notes = error.getattr("__dict__")?.call_method1("setdefault", default)?;
+            notes.set_item(note, self.world.node(node).name())?;
         }
         Err(fault.error)
     }

@@ -29,6 +29,8 @@ pub struct Values<'a, 'py> {
     open: Vec<Open<'py>>,
     /// The Python exception that interrupted reading, if any.
     raised: Option<PyErr>,
+    /// Whether the current item selects the variant of the whole value.
+    at_outer_variant: bool,
 }
 
 struct Open<'py> {
@@ -45,7 +47,7 @@ enum Cursor<'py> {
 impl<'a, 'py> Values<'a, 'py> {
     pub fn new(value: &Object<'py>, names: Option<&'a Names>) -> Self {
         let (at, first) = (value.clone(), Some(value.clone()));
-        Self { names, at, first, ready: None, open: Vec::new(), raised: None }
+        Self { names, at, first, ready: None, open: Vec::new(), raised: None, at_outer_variant: false }
     }
 
     /// Converts a deserialization error to an exception that names the path to the current value, starting
@@ -66,7 +68,9 @@ impl<'a, 'py> Values<'a, 'py> {
                 })
             }
         });
-        error::Error::from_data(problem, path.collect(), &self.at).into_pyerr(self.at.py(), root)
+        let py = self.at.py();
+        let error = error::Error::from_data(problem, path.collect(), &self.at).into_pyerr(py, root);
+        error.value(py).setattr("_at_outer_variant", self.at_outer_variant).err().unwrap_or(error)
     }
 
     /// Moves the cursor to the next value.
@@ -273,6 +277,7 @@ impl Source<'static> for Values<'_, '_> {
     }
 
     fn next(&mut self, wanted: Expected) -> Result<Item<'static>, Error> {
+        self.at_outer_variant = self.open.is_empty() && matches!(wanted, Expected::Enum(..));
         if let Some(ready) = self.ready.take() {
             return Ok(ready);
         }

@@ -42,7 +42,7 @@ impl Evidence {
     /// Returns whether the values have the form `[key value]`, or an error if the evidence is contradictory
     /// or ambiguous.
     pub fn is_keyed(&self) -> Result<bool, Fault> {
-        let hint = "pass keyed=True or keyed=False";
+        let hint = "pass keyed=True or keyed=False (on the command line, --keyed or --no-keyed)";
         match (self.keyed, self.plain, self.unclear) {
             (Some(keyed), Some(plain), _) => {
                 let problem =
