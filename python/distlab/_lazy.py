@@ -31,7 +31,8 @@ def lazy(package: str) -> tuple[Callable[[str], Any], Callable[[], list[str]], l
     """
     module = sys.modules[package]
     origins = _origins(package)
-    if any(name == home.rpartition(".")[2] for name, (home, _) in origins.items()):
+    # The top-level package has a type of its own, which pickles and digests rely on.
+    if package != __package__ and any(name == home.rpartition(".")[2] for name, (home, _) in origins.items()):
         module.__class__ = _KeepsFunctions
 
     def find(name: str) -> Any:

@@ -145,7 +145,7 @@ def _of_function(function: FunctionType) -> Iterator[Reference]:
     for name in names_in(function.__code__):
         if name in scope:
             yield "global", name, scope[name]
-        elif module := sys.modules.get(name) or sys.modules.get(f"{scope.get('__package__')}.{name}"):
+        elif (module := sys.modules.get(name, sys.modules.get(f"{scope.get('__package__')}.{name}"))) is not None:
             yield "global", name, module
     yield from _named("attribute", vars(function))
 
@@ -197,13 +197,21 @@ def dict_of(value: Any) -> Any:
     """Return the ``__dict__`` of an object, or None if it has none."""
     try:
         return object.__getattribute__(value, "__dict__")
-    except AttributeError:
+    except Exception:  # a proxy may define it as a property
         return None
 
 
 def slots_of(value: Any) -> list[str]:
     """Return the names of an object's slots, including those that are not yet assigned."""
-    return copyreg._slotnames(type(value))  # type: ignore[attr-defined, no-any-return]
+    names = []
+    for base in type(value).__mro__[:-1]:
+        slots = base.__dict__.get("__slots__", ())
+        for name in (slots,) if type(slots) is str else slots:
+            if not name.startswith("__"):
+                names.append(name)
+            elif not name.endswith("__"):
+                names.append(f"_{base.__name__.lstrip('_')}{name}")
+    return names
 
 
 def attributes_of(value: Any) -> dict[str, Any]:

@@ -106,7 +106,7 @@ def _public_data(owner: object) -> Parts:
 def _namespace(owner: object) -> Parts:
     """Return the parts of a class or module, without the caches of enums, such as ``_value2member_map_``."""
     parts = _object_parts(owner).items()
-    return {key: part for key, part in parts if callable(part) or not str(key)[0] == str(key)[-1] == "_"}
+    return {key: part for key, part in parts if callable(part) or not str(key)[:1] == str(key)[-1:] == "_"}
 
 
 def _function_parts(function: FunctionType) -> Parts:

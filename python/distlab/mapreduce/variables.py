@@ -74,7 +74,7 @@ class Variable(NamedTuple):
         if not self.has_changed():
             return
         base: Any = type(holder) if isinstance(holder, type) else object  # the slots of a frozen object are set too
-        if type(holder) is dict and key is not None:
+        if isinstance(holder, dict) and key is not None:
             holder[key] = contents[0]
             if contents[0] is _UNSET:
                 del holder[key]
@@ -100,7 +100,7 @@ def _contents(holder: Any, key: str | None) -> list[Any]:
             return [holder.cell_contents]
         return [_UNSET]
     if key is not None:
-        return [(holder if type(holder) is dict else attributes_of(holder)).get(key, _UNSET)]
+        return [(holder if isinstance(holder, dict) else attributes_of(holder)).get(key, _UNSET)]
     if isinstance(holder, np.ndarray):
         return [holder.tobytes()]
     return list(holder) if isinstance(holder, bytearray) else items_of(holder)
@@ -162,6 +162,6 @@ def _places(name: str, reached: Reached) -> Iterator[tuple[str, Any, str | None]
     elif isinstance(value, list | dict | set | deque | bytearray):
         yield name, value, None
     if isinstance(value, SimpleNamespace) or not (isinstance(value, DEFINITIONS) or is_library(type(value))):
-        yield from ((name, value, slot) for slot in slots_of(value))
+        yield from ((name, value, slot) for slot in slots_of(value) if not isinstance(value, dict))
         if dict_of(value) is not None:
             yield name, vars(value), None

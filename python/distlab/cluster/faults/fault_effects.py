@@ -22,6 +22,8 @@ __all__ = ["FaultEffects", "Uses"]
 
 ALL_NODES = "*"
 NO_DISK = "it stores nothing on a disk"
+NO_TORN_WRITES = "its writes are atomic"
+NO_CHECKSUMS = "its records are always readable"
 
 MachinePart = Literal["disk", "disk at start", "torn writes", "checksums", "disk work", "clock"]
 """A part of a machine that a system may use. ``test_fault_effects.py`` compares the declarations with runs."""
@@ -127,8 +129,8 @@ class FaultEffects:
         uses = Uses(
             no_writes="" if "disk" in parts else no_writes,
             no_clock="" if "clock" in parts else "it never reads its clock",
-            no_torn_writes="" if "torn writes" in parts else "its writes are atomic",
-            no_checksums="" if "checksums" in parts else "its records are always readable",
+            no_torn_writes="" if "torn writes" in parts else NO_TORN_WRITES,
+            no_checksums="" if "checksums" in parts else NO_CHECKSUMS,
             has_disk_work="disk work" in parts,
             may_cache_writes=False,
         )

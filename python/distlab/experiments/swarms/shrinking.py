@@ -93,7 +93,7 @@ class Shrinker:
         self._has_free_requests = has_independent_requests(cluster)
         self._begin_ns, self._calls = fresh._world.now, fresh.metrics["calls"]
         can_convert = not (faults_only or fresh._forks_by_replay or fresh._scheduled)
-        can_convert &= cluster._world.events < MAX_SCHEDULE and self._message not in ("", "the check returned False")
+        can_convert &= cluster._world.events < MAX_SCHEDULE and self._origin not in ("", "the check returned False")
         fresh._release()
         can_schedule = can_convert and self._freedom.messages
         self._shrink_variations()

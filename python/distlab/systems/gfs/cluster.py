@@ -13,7 +13,7 @@ from ..._aliases import aliases
 from ..._core import Content, nanoseconds
 from ...checkers.history import History
 from ...cluster import Cluster
-from ...cluster.faults.fault_effects import Uses
+from ...cluster.faults.fault_effects import NO_CHECKSUMS, NO_TORN_WRITES, Uses
 from ...cluster.faults.scenarios import Limit, MutantScenario
 from ...cluster.faults.tolerance import CRASHES, DELAYS, LOSSES, Tolerance
 from ...cluster.network import Disk, Network
@@ -161,7 +161,7 @@ class Gfs(Cluster):
     """
 
     _protocol = "gfs"
-    _machine_parts = ("disk", "disk work", "clock")
+    _machine_parts = ("disk", "torn writes", "checksums", "disk work", "clock")
     _request_kinds = REQUEST_KINDS
     _breaking_point = Limit(("wipe",))
     _within: ClassVar[tuple[str, ...]] = ("gfs",)  # the keys above the GFS data in states, calls and replies
@@ -270,8 +270,8 @@ class Gfs(Cluster):
             self.tolerance = replace(self.tolerance, heals=units.seconds(min(heals, MAX_RECOVERY_NS)))
 
     def _configured_use(self, uses: Uses, node: str | None) -> Uses:
-        if self._config.get("log") == "raft" and node not in self._servers:
-            uses = uses._replace(no_torn_writes="", no_checksums="")
+        if self._config.get("log") != "raft" or node in self._servers:
+            uses = uses._replace(no_torn_writes=NO_TORN_WRITES, no_checksums=NO_CHECKSUMS)
         return uses._replace(has_disk_work=node not in self._config["masters"])
 
     def _recovery_ns(self) -> int:

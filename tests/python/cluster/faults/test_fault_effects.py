@@ -280,3 +280,20 @@ def test_random_fault_runs_and_repeated_runs_do_not_warn():
     with pytest.raises(dl.NoEffectWarning):  # the tests turn warnings into errors
         raft.slow("n0", factor=2)
     assert len(raft._run_record().plan) == 1 and messages(raft.run_for("1s").again) == []
+
+
+@pytest.mark.parametrize("system", BUILT_IN)
+def test_every_built_in_system_declares_its_parts(system):
+    assert "_machine_parts" in vars(system)
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize("base", [dl.Bank, dl.Paxos])
+def test_a_system_that_declares_nothing_gets_no_warning(base):
+    class Undeclared(base):
+        _protocol = base._protocol
+
+    cluster = Undeclared(3, disk=dl.Disk(sync="1ms"))
+    first, second, third = cluster.nodes
+    cluster.slow(first, factor=3).skew(first, offset="1s").disk_full(first)
+    cluster.crash(second, torn=True).crash(third, corrupt=True)

@@ -5,6 +5,7 @@ import heapq
 import pickle
 import random
 from dataclasses import dataclass
+from functools import partial
 
 import pytest
 
@@ -227,7 +228,15 @@ class ChecksType(Scripted):
             self.log[0] = (1, (-1,))
 
 
-@pytest.mark.parametrize("kind", [UsesHeap, UsesBaseClass, ChecksType])
+replace_first = partial(heapq.heapreplace)
+
+
+class UsesHeapInPartial(Scripted):
+    def rewrite(self):
+        replace_first(self.log, (1, (-1,)))
+
+
+@pytest.mark.parametrize("kind", [UsesHeap, UsesHeapInPartial, UsesBaseClass, ChecksType])
 def test_code_that_can_tell_a_subclass_from_a_list_keeps_its_list(kind):
     cluster = idle(idle(dl.Cluster.of([kind()], manual=True, check_invariants=raft_safety())))
     with pytest.raises(dl.InvariantViolation):

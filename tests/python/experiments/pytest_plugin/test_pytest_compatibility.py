@@ -42,7 +42,7 @@ def test_importing_a_module_of_the_lazy_package_does_not_hide_the_function_of_th
 
 def test_the_plugin_uses_no_private_name_of_pytest():
     folder = Path(dl.__file__).parent / "experiments"
-    files = list(folder.glob("*plugin*.py"))
+    files = list(folder.rglob("*plugin*.py"))
     nodes = [it for file in files for it in ast.walk(ast.parse(file.read_text(encoding="utf-8")))]
     modules = [it.module or "" for it in nodes if isinstance(it, ast.ImportFrom)]
     modules += [name.name for it in nodes if isinstance(it, ast.Import) for name in it.names]
@@ -187,3 +187,9 @@ def test_reruns_repeat_the_seed_that_failed(pytester, run):
     (attempts,) = printed(result, "attempts")
     result.stdout.fnmatch_lines([f"minimal failing fault plan, found in {int(attempts) - 3} runs:"])
     assert str(result.stdout).count("dl.Plan(") == 1 and printed(result, "module") == ["ends"]
+
+
+def test_a_failure_that_only_mentions_a_timeout_is_shrunk(pytester, run):
+    test = WAITS.format(waits_while=None).replace("assert False", "import pytest; pytest.fail('Timeout of a client')")
+    pytester.makepyfile(test)
+    assert len(printed(run("-qs"), "run")) > 1
