@@ -71,8 +71,6 @@ Synonyms are accepted too, such as ``fifo`` for ``pram``, ``si`` for ``snapshot-
 ``serializable``. Case and separators do not matter: ``"Snapshot Isolation"`` is ``snapshot-isolation``.
 """
 
-"""The start of the reason of a verdict that would be a violation if the store had begun empty."""
-
 MAX_LISTED = 20
 """The maximum number of operations of a counterexample that an error lists."""
 

@@ -13,7 +13,7 @@ from ..._aliases import aliases
 from ..._core import Content, nanoseconds
 from ...checkers.history import History
 from ...cluster import Cluster
-from ...cluster.faults.fault_effects import NO_CHECKSUMS, NO_TORN_WRITES, Uses
+from ...cluster.faults.fault_effects import NO_CHECKSUMS, NO_TORN_WRITES, MachinePart, Uses
 from ...cluster.faults.scenarios import Limit, MutantScenario
 from ...cluster.faults.tolerance import CRASHES, DELAYS, LOSSES, Tolerance
 from ...cluster.network import Disk, Network
@@ -161,7 +161,7 @@ class Gfs(Cluster):
     """
 
     _protocol = "gfs"
-    _machine_parts = ("disk", "torn writes", "checksums", "disk work", "clock")
+    _machine_parts: ClassVar[tuple[MachinePart, ...]] = ("disk", "torn writes", "checksums", "disk work", "clock")
     _request_kinds = REQUEST_KINDS
     _breaking_point = Limit(("wipe",))
     _within: ClassVar[tuple[str, ...]] = ("gfs",)  # the keys above the GFS data in states, calls and replies
