@@ -187,3 +187,9 @@ def test_reruns_repeat_the_seed_that_failed(pytester, run):
     (attempts,) = printed(result, "attempts")
     result.stdout.fnmatch_lines([f"minimal failing fault plan, found in {int(attempts) - 3} runs:"])
     assert str(result.stdout).count("dl.Plan(") == 1 and printed(result, "module") == ["ends"]
+
+
+def test_a_failure_that_only_mentions_a_timeout_is_shrunk(pytester, run):
+    test = WAITS.format(waits_while=None).replace("assert False", "import pytest; pytest.fail('Timeout of a client')")
+    pytester.makepyfile(test)
+    assert len(printed(run("-qs"), "run")) > 1
