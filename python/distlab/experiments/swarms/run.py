@@ -38,6 +38,8 @@ CHECKPOINT_INTERVAL = units.SECOND // 4
 Make = Callable[[int], Cluster]
 """A function that creates the cluster for a seed."""
 
+RETURNED_FALSE = "the check returned False"
+
 
 RECOVERY_CHECKS = ("serves again", "converges", "comes to rest")
 
@@ -116,7 +118,7 @@ def raise_if_failed(result: object) -> None:
     if isinstance(result, BroadcastVerdict) and not result:
         raise AssertionError(result.explanation)
     if isinstance(result, bool | np.bool_) and not result:
-        raise AssertionError("the check returned False")
+        raise AssertionError(RETURNED_FALSE)
 
 
 class Checkpoints:

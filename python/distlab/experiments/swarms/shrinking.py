@@ -22,7 +22,7 @@ from ...errors import ConsistencyViolation
 from ..stories.recording import recorded_schedule
 from .fault_run import PREFIX_CLOSED, violated
 from .random_plans import tolerated
-from .run import Checkpoints, Outcome, Run
+from .run import RETURNED_FALSE, Checkpoints, Outcome, Run
 from .strategies import Freedom, has_independent_requests
 
 __all__ = ["Shrinker"]
@@ -93,7 +93,9 @@ class Shrinker:
         self._has_free_requests = has_independent_requests(cluster)
         self._begin_ns, self._calls = fresh._world.now, fresh.metrics["calls"]
         can_convert = not (faults_only or fresh._forks_by_replay or fresh._scheduled)
-        can_convert &= cluster._world.events < MAX_SCHEDULE and self._origin not in ("", "the check returned False")
+        # Without requests, a check that gives no reason may fail for another one, which could not be told apart.
+        has_reason = first.unchecked is None or (error is not None and error.args not in ((), ("",), (RETURNED_FALSE,)))
+        can_convert &= cluster._world.events < MAX_SCHEDULE and has_reason
         fresh._release()
         can_schedule = can_convert and self._freedom.messages
         self._shrink_variations()

@@ -14,3 +14,12 @@ def test_only_the_result_is_written_as_code(monkeypatch):
     shrunk = found.failures[0].shrink()
     assert "dl.endure(" in shrunk.replay
     assert {schedule == shrunk.plan.schedule for schedule in written} == {True}
+
+
+@pytest.mark.thorough
+def test_a_check_without_a_reason_keeps_the_workload_of_its_run():
+    def check(cluster):
+        return len(cluster.history) > 1_000_000
+
+    found = dl.swarm(lambda seed: dl.Raft(3, seed=seed), runs=10, check=check, strategies=["random"])
+    assert found.failures[0].shrink().plan.schedule is None
