@@ -113,7 +113,7 @@ _GROUPS = {
     ("experiments", "experiments.pytest"): (
         "_alarm _plugin_cache _plugin_items _plugin_runs _plugin_seeds _plugin_session artifacts"
     ),
-    ("experiments", "_parallel"): ("_executors _payload _pool _progress _workers"),
+    ("experiments", "_parallel"): ("_executors _payload _progress _workers"),
     ("experiments", "processes"): ("_commands"),
     ("plot", "plot.common"): (
         "_arguments _bars _empty _heatmap _kind_colours _legends _named _records _sources _style _sweep _text"

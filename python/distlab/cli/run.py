@@ -10,9 +10,9 @@ from collections.abc import Sequence
 from contextlib import closing
 from pathlib import Path
 
+from .._parallel._progress import Progress
 from .._saved import write_whole
 from ..errors import DistlabError, ParameterError, ParameterTypeError
-from ..processes._commands.progress import Progress
 from ..processes._commands.request import CPU_LIMIT, SEEDS, TIME_LIMIT, Request
 from ..processes._commands.result import CommandRuns
 from .status import Parser, Status
@@ -58,12 +58,12 @@ def main(arguments: Sequence[str]) -> Status:
     is_single = request.seeds == 1
     try:
         with (
-            closing(Progress(rewrites=not is_single)) as progress,
+            Progress(rewrites=not is_single) as progress,
             closing(_Echo(progress)) as echo,
             warnings.catch_warnings(),
         ):
             warnings.showwarning = lambda message, *_args, **_kwargs: show_error(f"distlab: warning: {message}")
-            result = request.run(progress.show, echo.write if is_single else None)
+            result = request.run(progress, echo.write if is_single else None)
     except (ParameterError, ParameterTypeError) as error:
         if error.parameter != "command" and error.parameter in flags:
             error.parameter = f"--{error.parameter.replace('_', '-')}"
@@ -138,7 +138,7 @@ class _Echo:
     def write(self, text: str) -> None:
         lines, newline, self._rest = (self._rest + text).rpartition("\n")
         if newline:
-            self._progress.postpone()
+            self._progress.is_postponed = True
             show(lines)
         if len(self._rest) > MAX_LINE_LENGTH:
             self.close()

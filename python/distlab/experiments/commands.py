@@ -4,11 +4,10 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping
-from contextlib import closing
 from typing import Any
 
 from .. import units
-from ..processes._commands.progress import Progress
+from .._parallel._progress import Progress
 from ..processes._commands.request import CPU_LIMIT, SEEDS, TIME_LIMIT, Request
 from ..processes._commands.result import CommandRuns
 from ..processes.command import Command
@@ -90,5 +89,5 @@ def run_command(
         jobs=jobs,
         executor=executor,
     )
-    with closing(Progress()) as line:
-        return request.run(line.show if units.flag(progress, "progress") else lambda _text: None)
+    with Progress(shown=units.flag(progress, "progress")) as line:
+        return request.run(line)

@@ -14,8 +14,9 @@ from pathlib import Path
 import pytest
 
 import distlab as dl
+from distlab._parallel import _batches, _progress
 from distlab.cli.commands import main
-from distlab.processes._commands import progress, search, tracing
+from distlab.processes._commands import search, tracing
 from support.executors import EXECUTORS
 from support.paths import ROOT
 from support.process_table import eventually
@@ -151,10 +152,12 @@ def test_endless_output_ends_without_a_verdict(monkeypatch):
     assert "printed over 1,000" in dl.run_command("yes", 1).undecided[0].message
 
 
-def test_progress_is_reported(monkeypatch, capsys):
-    monkeypatch.setattr(progress, "LOG_SECONDS", 0)
-    shell("false", 2, jobs=1, progress=True)
-    assert "1 of 2 seeds done, 1 failed" in capsys.readouterr().err
+def test_progress_is_reported(monkeypatch):
+    monkeypatch.setattr(_progress, "LOG_SECONDS", 0.01)
+    monkeypatch.setattr(
+        _progress, "_write", lambda line: "1 of 2 seeds done, 1 failed" in line and Path("shown").touch()
+    )
+    assert shell("mkdir once && exit 1; until [ -e shown ]; do sleep 1; done", 2, jobs=1, progress=True).passed == 1
 
 
 @thorough
@@ -174,7 +177,7 @@ def test_an_interrupt_ends_the_runs_on_an_executor(monkeypatch, tmp_path):
         if Path("started").exists():
             raise KeyboardInterrupt
 
-    monkeypatch.setattr(progress.Progress, "show", interrupt)
+    monkeypatch.setattr(_batches.Batches, "_fail_forgotten", interrupt)
     with ThreadPoolExecutor(2) as pool:
         result = shell("touch started; while sleep 0.1; do :; done", 5, executor=pool, progress=True)
         eventually(lambda: not processes_in(tmp_path))

@@ -15,8 +15,8 @@ from pathlib import Path
 import pytest
 
 from distlab import _core
+from distlab._parallel import _progress
 from distlab.cli.commands import main
-from distlab.cli.testing import progress
 from support.node_programs import source
 from support.paths import CASE_FILES
 from support.tiers import slow
@@ -177,15 +177,14 @@ def test_ctrl_c_leaves_a_history_and_a_report_that_is_no_pass(flags):
 @pytest.mark.thorough
 def test_progress_is_printed_while_a_node_keeps_time_from_passing(monkeypatch, tmp_path):
     def show(line):
-        if re.fullmatch(r"seed 1, running for \d+ s: at 0\.\d+ of 0.3 s of virtual time", line):
+        if re.fullmatch(r"seed 1, running for \d+ s: at 0\.\d+ of 0.3 s of virtual time\n", line):
             with flag.open("r+b") as file:
                 file.write(b"1")
 
     flag = tmp_path / "shown"
     flag.write_bytes(b"0")
-    monkeypatch.setattr(progress, "show_error", lambda line: Path("store/latest/nodes/n0/busy").exists() and show(line))
-    monkeypatch.setattr(progress, "_FIRST_SECONDS", 0.01)
-    monkeypatch.setattr(progress, "_MAX_SECONDS", 0.01)
+    monkeypatch.setattr(_progress, "_write", lambda line: Path("store/latest/nodes/n0/busy").exists() and show(line))
+    monkeypatch.setattr(_progress, "LOG_SECONDS", 0.01)
     statement = f"""import mmap; file = open({str(flag)!r}, "r+b"); shown = mmap.mmap(file.fileno(), 1); open("busy", "w")
         while shown[:] == b"0": pass"""
     assert main(command(statement, "--clock virtual --seed 1")[len(DISTLAB) :]) == 0

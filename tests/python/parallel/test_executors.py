@@ -6,7 +6,7 @@ from concurrent.futures import BrokenExecutor, Future, ThreadPoolExecutor
 import pytest
 
 import distlab as dl
-from distlab._parallel import _pool
+from distlab._parallel import _batches
 from support import sweeps
 from support.platforms import about
 from support.scripts import run_script
@@ -342,7 +342,7 @@ def test_finished_rows_are_kept_after_ctrl_c(tmp_path):
 
 
 def test_a_batch_that_becomes_slow_hands_back_its_other_runs(monkeypatch):
-    monkeypatch.setattr(_pool, "OVERRUN", 0)
+    monkeypatch.setattr(_batches, "OVERRUN", 0)
     executor = Elsewhere()
     assert dl.sweep(sweeps.square, {"x": [0]}, seeds=200, executor=executor)["value"].tolist() == list(range(200))
     assert len(executor.results) == 200

@@ -143,6 +143,8 @@ DIRECT = {
     ("experiments/sweeps/_checkpoint.py", "self._path.open"): "appends the rows of a sweep",
     ("experiments/sweeps/_checkpoint.py", "file.truncate"): "removes an incomplete last row",
     ("experiments/sweeps/_checkpoint.py", "os.open"): "syncs the folder",
+    ("_parallel/_progress.py", "open"): "the null device",
+    ("_parallel/_workers.py", "os.fdopen"): "a pipe",
     ("_parallel/_workers.py", "os.open"): "the null device",
     ("hosts/files/disk.py", "open"): "applies a crash to a file of a simulated program",
     ("hosts/files/disk.py", "shutil.copyfile"): "gives such a file a new inode",

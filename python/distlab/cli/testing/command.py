@@ -11,7 +11,7 @@ from .. import store
 from ..status import Status
 from ..terminal import shell_command, show, show_error
 from .run import Outcome
-from .series import in_parallel, in_sequence
+from .series import run_tests
 from .settings import Settings
 
 _LONG_DASH = re.compile("-?[\u2010-\u2015\u2212][-\u2010-\u2015\u2212]?(?=[a-z])")
@@ -23,7 +23,7 @@ def main(arguments: Sequence[str]) -> int:
     settings = Settings(arguments)
     _announce(settings)
     count = len(settings.seeds)
-    with closing((in_parallel if settings.jobs > 1 else in_sequence)(settings)) as outcomes:
+    with closing(run_tests(settings)) as outcomes:
         for number, outcome in enumerate(outcomes, 1):
             if count > 1:
                 show(f"test {number} of {count}, seed {outcome.seed}: {outcome.status.name.lower()}")

@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import distlab as dl
 
 from ... import _core, units
+from ..._parallel._progress import Progress
 from ..._saved import written
 from .. import store
 from ..status import Status
 from .logs import following
-from .progress import Progress
 from .settings import Settings
 
 if TYPE_CHECKING:
@@ -40,7 +40,8 @@ def run_test(settings: Settings, seed: int, folder: Path) -> Outcome:
     An interrupted test leaves its history and a report, but no results.
     """
     test, interrupt = _new_test(settings, seed, folder), None
-    progress = Progress(f"seed {seed}", test.position)
+    progress = Progress(f"seed {seed}, running for {{seconds:.0f}} s", rewrites=False)
+    progress.describe = test.position
     with following(_printed_logs(settings, seed, folder, test.logs)), progress:
         try:
             results = test.run()

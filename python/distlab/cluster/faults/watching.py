@@ -64,6 +64,11 @@ def watching(instead: Sequence[Plan] = ()) -> Iterator[Watcher]:
         _active.remove(watcher)
 
 
+def is_watched() -> bool:
+    """Return whether a watcher is active."""
+    return bool(_active)
+
+
 def made(cluster: Any) -> None:
     """Report a new cluster to the active watcher, if there is one."""
     if _active:

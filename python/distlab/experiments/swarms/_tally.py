@@ -5,16 +5,14 @@ from __future__ import annotations
 import pickle
 import re
 from collections import Counter
-from collections.abc import Callable, Generator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Any
 
 from ... import units
-from ..._parallel._payload import payloads
-from ..._parallel._pool import Batches
-from ..._parallel._workers import WorkerDied, Workers
-from ..._process import cores
+from ..._parallel._batches import Work
+from ..._parallel._workers import WorkerDied
 from ..._usercode.watchdog import was_stopped
 from ...cluster import Cluster
 from ...cluster.faults.plan import Plan
@@ -132,69 +130,40 @@ class _Raised:
         return RuntimeError(self.text)
 
 
-def on_executor(search: Search, seeds: range, executor: Any) -> Generator[Tally, None, None]:
-    """Yield tallies in the order of their seeds. Clusters are created and run by the workers, and stay there."""
-    early: dict[int, Any] = {}  # the results that wait for earlier ones, by their first position
-    position, count = 0, seeds.stop - seeds.start
-    with Batches(_run_some, search, count, lambda runs: seeds[runs.start : runs.stop], executor) as batches:
-        for done in batches:
-            early.update((runs.start, result) for runs, result in done)
-            while position in early:
-                result = early.pop(position)
-                for part in result if isinstance(result, list) else [result]:
-                    tally = _received(search, seeds[position], part)
-                    position += tally.runs
-                    yield tally
+class OnExecutor(Work):
+    """The runs of a ``Search``. Clusters are created and run by the workers, and stay there."""
+
+    @staticmethod
+    def execute(search: Search, seeds: range, is_overdue: Callable[[], bool]) -> tuple[int, list[Tally | _Raised]]:
+        """Execute a batch up to its first failure. The result has none of the user's classes and functions."""
+        passed = Tally()
+        for seed in seeds:
+            try:
+                one = search.tally_of_seed(seed)
+            except KeyboardInterrupt:
+                raise
+            except BaseException as error:
+                pickled = b""
+                with suppress(Exception):
+                    pickled = pickle.dumps(error)
+                return passed.runs + 1, [passed, _Raised(error_text(error), pickled)]
+            if one.failure is not None:
+                one.failure = replace(one.failure, run=search.run.without_functions(), _stopped=None)
+                return passed.runs + 1, [passed, one]
+            passed.add(one)
+            if is_overdue():
+                break
+        return passed.runs, [passed]
 
 
-def on_own_workers(search: Search, seeds: range, control: tuple[int, int]) -> Generator[Tally, None, int]:
-    """Yield the tallies of all seeds but the first from new processes. Return the number of runs, which may be 0.
-
-    The first seed has already run in this process, with the seed and fingerprint ``control``. The workers are used only
-    if they repeat that run: they lack the changes that were made to modules at run time, for example.
-    """
-    if next(payloads(search), None) is None:
-        return 0
-    with Workers(cores()) as workers:
-        try:
-            repeated = [it.fingerprints for it in on_executor(search, seeds[:1], workers)]
-        except Exception:  # the workers cannot load the user's code
-            return 0
-        if repeated != [[control]]:
-            return 0
-        try:
-            yield from on_executor(search, seeds[1:], workers)
-        finally:
-            workers.shutdown(wait=False, cancel_futures=True)
-    return len(seeds) - 1
+def tallies_of(search: Search, seeds: range, result: Any, *, has_source: bool = False) -> Iterator[Tally]:
+    """Yield the tallies of a batch. ``has_source`` says that its worker writes the same replays as this process."""
+    for part in result if isinstance(result, list) else [result]:
+        yield _received(search, seeds[-1], part, has_source)
 
 
-def _run_some(search: Search, seeds: range, is_overdue: Callable[[], bool]) -> tuple[int, list[Tally | _Raised]]:
-    """Execute a batch in a worker. The result has none of the user's classes and functions."""
-    tallies, count = [Tally()], 0
-    for seed in seeds:
-        count += 1
-        try:
-            one = search.tally_of_seed(seed)
-        except KeyboardInterrupt:
-            raise
-        except BaseException as error:
-            pickled = b""
-            with suppress(Exception):
-                pickled = pickle.dumps(error)
-            return count, [*(it for it in tallies if it.runs), _Raised(error_text(error), pickled)]
-        if one.failure is None:
-            tallies[-1].add(one)
-        else:
-            one.failure = replace(one.failure, run=search.run.without_functions(), _stopped=None)
-            tallies += [one, Tally()]
-        if one.is_stopped or is_overdue():
-            break
-    return count, [it for it in tallies if it.runs]
-
-
-def _received(search: Search, seed: int, part: Tally | _Raised | WorkerDied) -> Tally:
-    """Convert a worker's result that begins at ``seed`` to a tally, and reattach the user's code to its failure."""
+def _received(search: Search, seed: int, part: Tally | _Raised | WorkerDied, has_source: bool) -> Tally:
+    """Convert a worker's result that ends at ``seed`` to a tally, and reattach the user's code to its failure."""
     if isinstance(part, WorkerDied):
         return Tally(runs=1, failure=_death(search, seed, part))
     if isinstance(part, _Raised):
@@ -209,7 +178,7 @@ def _received(search: Search, seed: int, part: Tally | _Raised | WorkerDied) -> 
     if part.failure is None:
         return part
     part.failure = replace(part.failure, run=search.run)
-    if part.is_stopped or not part.failure.replay.startswith(_WITHOUT_DEFINITIONS):
+    if part.is_stopped or not (has_source or part.failure.replay.startswith(_WITHOUT_DEFINITIONS)):
         # A replay contains or imports the user's code, whose source a worker may not have.
         with suppress(Exception):  # `make` may need something that only the workers have
             again = search.tally_of_seed(seed)

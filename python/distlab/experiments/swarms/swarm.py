@@ -3,23 +3,18 @@
 from __future__ import annotations
 
 import math
-import time
 import warnings
-from collections import Counter, deque
-from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
-from concurrent.futures import Future, ThreadPoolExecutor, wait
-from contextlib import closing
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from threading import Event
 from typing import TYPE_CHECKING, Any
 
-from ... import _deferred, _hash_seed, units
+from ... import _deferred, units
 from ..._aliases import aliases
 from ..._core import nanoseconds
 from ..._expect import CALLABLE, FLAG, INTEGER, LIST, MAPPING, NONE, expect
 from ..._parallel._executors import checked
-from ..._parallel._progress import progress_bar
-from ..._process import cores
+from ..._parallel._runner import UNLIMITED, Runner
 from ..._saved import Savable
 from ...checkers.records import table
 from ...cluster import Cluster
@@ -27,9 +22,10 @@ from ...cluster.invariants import Invariants, selection
 from ...errors import BudgetExceeded, ParameterTypeError, PropertyViolation
 from ...errors.vacuous import warn_vacuous
 from ...units import Duration
-from ._tally import Search, Tally, on_executor, on_own_workers
+from ._placement import Placement
+from ._tally import OnExecutor, Search, Tally, tallies_of
 from .evidence import Evidence
-from .failure import Failure, Make, Outcome, Run
+from .failure import Failure, Make, Run
 from .fault_run import wants_faults
 from .strategies import STRATEGIES, checked_strategies
 
@@ -38,14 +34,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Failure", "Swarm", "swarm"]
 
-CANCEL_SECONDS = 1.0
-"""Maximum time to wait for the runs in other threads to stop, after Ctrl+C or ``max_failures`` failures."""
-
-WORKER_SECONDS = 2.0
-"""Real time after which a swarm of hosts continues in worker processes, if most of its runs are still to come."""
-
-MAX_RUNS = 2**40
-"""The number of runs of a swarm that only its time limit ends."""
+ALL_CORES = "executor=concurrent.futures.ProcessPoolExecutor() uses all cores; side effects then stay in its workers."
 
 MAX_FINGERPRINTS = 10_000
 """Number of runs whose fingerprints are kept. Each later run is compared with these to detect identical runs."""
@@ -91,6 +80,7 @@ class Swarm(Savable):
     errors: dict[str, int] = field(default_factory=dict)
     strategies: dict[str, int] = field(default_factory=dict)
     stopped: str | None = None
+    _remark = ""  # depends on the machine, so it is no field: it is not compared, saved or shown by repr()
 
     @property
     def ok(self) -> bool | None:
@@ -150,6 +140,9 @@ class Swarm(Savable):
         stopped = {None: "", "time_limit": ", until the time limit"}.get(self.stopped, ", until Ctrl+C")
         return f"<Swarm of {self.runs} runs{stopped}: {counts}{missing}{self._errors_text()}>"
 
+    def __str__(self) -> str:
+        return repr(self) + self._remark
+
     def _errors_text(self) -> str:
         count = sum(self.errors.values())
         return (
@@ -159,13 +152,13 @@ class Swarm(Savable):
         )
 
     def _parts(self) -> dict[str, Any]:
-        return {
-            name: it for name, it in super()._parts().items() if it or name not in ("errors", "strategies", "stopped")
-        }
+        parts = super()._parts()
+        parts.pop("_remark", None)
+        return {name: it for name, it in parts.items() if it or name not in ("errors", "strategies", "stopped")}
 
     def _repr_html_(self) -> str:
         rows = [[name, str(count)] for name, count in (self.coverage | self.errors).items()]
-        return table(["situation", "times"], rows, repr(self))
+        return table(["situation", "times"], rows, str(self))
 
 
 @aliases(enough="max_failures")
@@ -215,10 +208,12 @@ def swarm(
         swarm at once.
     executor : concurrent.futures.Executor, optional
         Makes the runs, as for :func:`distlab.sweep`: a process pool or a ``dask.distributed.Client``, say. The result
-        is the same as without it, and a run that ends its worker process is a failure. By default threads of this
-        process make the runs, and nodes written in Python use one core. Runs of :class:`Hosts` depend on the hash
-        seed, so they use only processes that have the same one. If ``PYTHONHASHSEED`` is set, a swarm of hosts that
-        takes more than a few seconds starts such processes itself; ``make`` and ``check`` then run there.
+        is the same as without it, and a run that ends its worker process is a failure. By default built-in protocols
+        run in threads. A long swarm of nodes in Python continues in worker processes for as long as your code has no
+        side effect, such as appending to a list or printing; otherwise it uses one core, and printing the result says
+        why. Runs of :class:`Hosts` depend on the hash seed, so they use only processes that have the same one. If
+        ``PYTHONHASHSEED`` is set, a swarm of hosts that takes more than a few seconds starts such processes itself;
+        ``make`` and ``check`` then run there.
     progress : bool
         Whether to show a progress bar (needs ``tqdm``).
     strategies : sequence of str, optional
@@ -264,7 +259,7 @@ def swarm(
     if not callable(make):
         raise ParameterTypeError("make", make, "a callable that is given a seed and returns a cluster")
     limit = None if max_failures is None else units.count(max_failures, "max_failures")
-    seeds = range(first, first + (MAX_RUNS if runs is None else units.count(runs, "runs")))
+    seeds = range(first, first + (UNLIMITED if runs is None else units.count(runs, "runs")))
     seconds = math.inf if time_limit is None else units.seconds(units.positive(time_limit, "time_limit"))
     run = Run(make, nanoseconds(until, "until"), check, selection(invariants, "invariants"))
     settings = Search(run, within, beyond, wanted, checked_strategies(strategies))
@@ -292,26 +287,22 @@ def search(
 def _search(
     settings: Search, seeds: range, max_failures: int | None, progress: bool, executor: Any, seconds: float
 ) -> Swarm:
-    found, total, deadline = Swarm(), Tally(), time.monotonic() + seconds
+    found, total, runner = Swarm(), Tally(), Runner(seeds, progress=progress, seconds=seconds)
     run, within, beyond, wanted = settings.run, settings.within, settings.beyond, settings.wanted
     known: set[tuple[int, int]] = set()
-    tallies = _on_all_cores(settings, seeds) if executor is None else on_executor(settings, seeds, executor)
-    try:
-        with closing(tallies), progress_bar(progress, None if len(seeds) == MAX_RUNS else len(seeds), "run") as done:
-            for tally in tallies:
-                done(tally.runs)
-                total.add(tally)
-                while total.fingerprints:
-                    _warn_if_duplicate(total.fingerprints.pop(), known)
-                if tally.failure is not None:
-                    (found.unknown if tally.is_unknown else found.failures).append(tally.failure)
-                    if len(found.failures) == max_failures or tally.is_stopped:
-                        break
-                if time.monotonic() > deadline and total.runs < len(seeds):
-                    found.stopped = "time_limit"
+    placement = Placement(settings, runner)
+    with runner:
+        for tally in placement if executor is None else _on_executor(settings, runner, executor):
+            total.add(tally)
+            while total.fingerprints:
+                _warn_if_duplicate(total.fingerprints.pop(), known)
+            if tally.failure is not None:
+                (found.unknown if tally.is_unknown else found.failures).append(tally.failure)
+                if len(found.failures) == max_failures or tally.is_stopped:
                     break
-    except KeyboardInterrupt:
-        found.stopped = "interrupted"
+    found.stopped = runner.stopped
+    if placement.one_core_reason:
+        found._remark = f"\nIt ran on one core, because {placement.one_core_reason}.\n{ALL_CORES}"
     found.strategies = {name: total.strategies[name] for name in STRATEGIES if total.strategies[name]}
     found.runs, found.evidence = total.runs, total.evidence
     found.coverage = dict(sorted(total.seen.items(), key=lambda it: (-it[1], it[0])))
@@ -323,48 +314,9 @@ def _search(
     return found
 
 
-def _on_all_cores(settings: Search, seeds: range) -> Generator[Tally, None, None]:
-    """Yield tallies in the order of their seeds. Clusters are created on this thread, and run in a thread pool."""
-    run, threads, cancelled = settings.run, cores(), Event()
-    in_flight: deque[tuple[Cluster, Future[Outcome], str]] = deque()
-    pool = ThreadPoolExecutor(threads)
-    began, may_use_workers = time.monotonic(), threads > 1 and _hash_seed.fixed() is not None
-    try:
-        for seed in seeds:
-            cluster, chosen = settings.begin(seed)
-            if not in_flight and cluster._world.python_nodes():  # Python nodes hold the GIL, so threads gain nothing
-                tally = settings.run_and_tally(seed, cluster, chosen)
-                (control,) = tally.fingerprints
-                yield tally
-                if may_use_workers and cluster._forks_by_replay and _is_long(began, seed, seeds):
-                    may_use_workers = False
-                    if (yield from on_own_workers(settings, range(seed, seeds.stop), control)):
-                        return
-                continue
-            future = pool.submit(run, seed, cluster, chosen.plan, None, cancelled, chosen.adversary)
-            in_flight.append((cluster, future, chosen.strategy))
-            while in_flight and (len(in_flight) > 2 * threads or seed == seeds[-1]):
-                yield settings.tally(in_flight[0][1].result(), in_flight[0][2])
-                in_flight.popleft()
-    finally:
-        cancelled.set()
-        pool.shutdown(wait=False, cancel_futures=True)
-        _interrupt(in_flight)
-
-
-def _is_long(began: float, seed: int, seeds: range) -> bool:
-    """Return whether the runs after ``seed`` will take long enough to repay the start of worker processes."""
-    spent = time.monotonic() - began
-    return spent > WORKER_SECONDS and (seeds.stop - seed - 1) / (seed + 1 - seeds.start) > 2
-
-
-def _interrupt(runs: Sequence[tuple[Cluster, Future[Outcome], str]]) -> None:
-    """Cancel runs repeatedly, since one that is still being set up misses the signal. Checkers are not cancelled."""
-    deadline = time.monotonic() + CANCEL_SECONDS
-    while (left := [it for it in runs if not it[1].done()]) and time.monotonic() < deadline:
-        for cluster, _, _ in left:
-            cluster._world.cancel()
-        wait([future for _, future, _ in left], timeout=0.01)
+def _on_executor(settings: Search, runner: Runner, executor: Any) -> Iterator[Tally]:
+    for runs, result in runner.in_order(OnExecutor(settings), executor):
+        yield from tallies_of(settings, runs, result)
 
 
 def _warn_if_duplicate(fingerprint: tuple[int, int], known: set[tuple[int, int]]) -> None:

@@ -1,16 +1,18 @@
-"""The runs of a sweep of a Python function: what a worker gets, and the rows that it returns."""
+"""The runs of a sweep: what a worker gets, and the rows that it returns."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from concurrent.futures import BrokenExecutor, ThreadPoolExecutor
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any, NamedTuple
 
 import numpy as np
 
+from ..._parallel._batches import Work
 from ..._parallel._payload import is_data
-from ..._parallel._pool import Batches, Done
 from ..._parallel._workers import WorkerDied
+
+Runs = Sequence[tuple[int, int]]
 
 
 class Row(NamedTuple):
@@ -33,68 +35,83 @@ def error_text(error: BaseException) -> str:
     return f"{type(error).__name__}: {error}"
 
 
-def execute(
-    experiment: Callable[..., Any],
-    points: Sequence[dict[str, Any]],
-    runs: Sequence[tuple[int, int]],
-    executor: Any,
-    deliver: Callable[[list[Row]], object],
-) -> None:
-    """Execute the runs, given as (point index, seed), and pass their rows to ``deliver`` as they complete.
+class PythonRows(Work):
+    """The runs of a Python function, given as (point index, seed). The result of a batch is a list of rows."""
 
-    After an exception, such as Ctrl+C, the rows that are complete are still delivered, some perhaps a second time.
-    """
-    values = {id(it): it for point in points for it in point.values()}
-    is_local = isinstance(executor, ThreadPoolExecutor)
-    shared = {} if is_local else {key: it for key, it in values.items() if not is_data(it)}
-    numbers = {key: number for number, key in enumerate(shared)}
-    missing = set(range(len(runs)))
+    def __init__(
+        self, experiment: Callable[..., Any], points: Sequence[dict[str, Any]], runs: Runs, executor: Any
+    ) -> None:
+        values = {id(it): it for point in points for it in point.values()}
+        is_local = isinstance(executor, ThreadPoolExecutor)
+        shared = {} if is_local else {key: it for key, it in values.items() if not is_data(it)}
+        super().__init__((experiment, list(shared.values())))
+        self._placeholders = {key: _Shared(number) for number, key in enumerate(shared)}
+        self._points, self._runs = points, runs
 
-    def part(positions: range) -> Any:
-        some = runs[positions.start : positions.stop]
+    def part(self, runs: range) -> Any:
+        some = self._runs[runs.start : runs.stop]
         return some, {
-            at: {name: _Shared(numbers[id(it)]) if id(it) in numbers else it for name, it in points[at].items()}
+            at: {name: self._placeholders.get(id(it), it) for name, it in self._points[at].items()}
             for at in {at for at, _ in some}
         }
 
-    def report(batches: Iterable[Done]) -> None:
-        rows: list[Row] = []
-        for positions, result in batches:
-            missing.difference_update(positions)
-            is_lost = isinstance(result, WorkerDied)
-            rows += [Row(*runs[positions.start], None, error_text(result))] if is_lost else result
-        deliver(rows)
+    def received(self, runs: range, result: list[Row] | WorkerDied) -> list[Row]:
+        return [Row(*self._runs[runs.start], None, error_text(result))] if isinstance(result, WorkerDied) else result
 
-    with Batches(_run_some, (experiment, list(shared.values())), len(runs), part, executor) as batches:
+    @staticmethod
+    def execute(shared: Any, part: Any, is_overdue: Callable[[], bool]) -> tuple[int, list[Row]]:
+        """Execute a batch in a worker. An exception or ``sys.exit()`` is an error row."""
+        (experiment, values), (runs, sent) = shared, part
+        points = {
+            at: {name: values[it.key] if isinstance(it, _Shared) else it for name, it in point.items()}
+            for at, point in sent.items()
+        }
+        rows = []
+        for point, seed in runs:
+            try:
+                rows.append(Row(point, seed, _plain(experiment(**points[point], seed=seed)), ""))
+            except KeyboardInterrupt:
+                raise
+            except BaseException as error:
+                rows.append(Row(point, seed, None, error_text(error)))
+            if is_overdue():
+                break
+        return len(rows), rows
+
+
+class BuiltInColumns(Work):
+    """The runs of a built-in experiment at all points. A batch has one point, and gives values and errors."""
+
+    def __init__(self, of_seeds: Callable[..., Any], points: Sequence[dict[str, Any]], seeds: list[int]) -> None:
+        self.shared, self._points, self._seeds = of_seeds, points, seeds
+
+    def part(self, runs: range) -> Any:
+        point, first = divmod(runs.start, len(self._seeds))
+        return self._points[point], self._seeds[first : first + len(runs)]
+
+    @staticmethod
+    def execute(of_seeds: Callable[..., Any], part: Any, _is_overdue: object) -> tuple[int, Any]:
+        point, seeds = part
         try:
-            for done in batches:
-                report(done)
-        except BrokenExecutor as error:  # it takes no more tasks, and cannot be replaced
-            report(batches.unread())
-            deliver([Row(*runs[it], None, error_text(error)) for it in sorted(missing)])
-        except BaseException:
-            report(batches.unread())
-            raise
+            values, error = np.asarray(of_seeds(seeds, **point)), ""
+        except (ValueError, TypeError) as problem:
+            values, error = np.full(len(seeds), np.nan), error_text(problem)
+        return len(seeds), (values, np.array([error]).repeat(len(seeds)))
 
 
-def _run_some(shared: Any, part: Any, is_overdue: Callable[[], bool]) -> tuple[int, list[Row]]:
-    """Execute a batch in a worker. An exception or ``sys.exit()`` is an error row."""
-    (experiment, values), (runs, sent) = shared, part
-    points = {
-        at: {name: values[it.key] if isinstance(it, _Shared) else it for name, it in point.items()}
-        for at, point in sent.items()
-    }
-    rows = []
-    for point, seed in runs:
-        try:
-            rows.append(Row(point, seed, _plain(experiment(**points[point], seed=seed)), ""))
-        except KeyboardInterrupt:
-            raise
-        except BaseException as error:
-            rows.append(Row(point, seed, None, error_text(error)))
-        if is_overdue():
-            break
-    return len(rows), rows
+class BuiltInRows(BuiltInColumns):
+    """The same for the runs that a checkpoint lacks. The result of a batch is a list of rows."""
+
+    def __init__(self, of_seeds: Callable[..., Any], points: Sequence[dict[str, Any]], runs: Runs) -> None:
+        self.shared, self._points, self._runs = of_seeds, points, runs
+
+    def part(self, runs: range) -> Any:
+        point = self._runs[runs.start][0]
+        return self._points[point], [seed for at, seed in self._runs[runs.start : runs.stop] if at == point]
+
+    def received(self, runs: range, result: Any) -> list[Row]:
+        cells = zip(runs, *(column.tolist() for column in result), strict=True)
+        return [Row(*self._runs[run], None if error else value, error) for run, value, error in cells]
 
 
 def _plain(result: Any) -> Any:

@@ -7,37 +7,31 @@ import inspect
 import itertools
 import math
 import os
-import time
-from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from concurrent.futures import BrokenExecutor
 from functools import partial
 from typing import Any
 
 import numpy as np
-from numpy.typing import NDArray
 
 from ... import _deferred, units
 from ..._expect import FLAG, INTEGER, LIST, MAPPING, NONE, PATH, expect
+from ..._parallel._batches import Done
 from ..._parallel._executors import checked
-from ..._parallel._progress import progress_bar
+from ..._parallel._runner import HERE, Runner
 from ..._room import collected, fits
 from ...checkers.records import table
 from ...errors import ParameterError, ParameterTypeError
 from ...frames import Columns, alike
 from ._checkpoint import Checkpoint
-from ._rows import Row, error_text, execute
+from ._rows import BuiltInColumns, BuiltInRows, PythonRows, Row, error_text
 
 __all__ = ["Sweep", "sweep"]
 
 Experiment = Callable[..., Any]
 
-FIRST_BATCH = 256
-"""Size of the first batch of a built-in experiment. Batches double until they take ``BATCH_SECONDS``."""
-
 RUN_BYTES = 500
 """A lower estimate of the memory in bytes per grid point, and per row of a Python experiment."""
-
-BATCH_SECONDS = 0.3
-"""Target duration of a batch, which makes the progress updates between batches negligible."""
 
 
 class Sweep(Columns):
@@ -217,65 +211,32 @@ def sweep(
     points = [dict(zip(varied, it, strict=True)) for it in itertools.product(*varied.values())]
     _check_signature(experiment, points[0])
     if native is not None:
-        with progress_bar(progress, len(points) * len(chosen), "run") as tick:
-            first = FIRST_BATCH if progress else len(chosen)
-            found = [_batches(native, point, chosen, first, tick) for point in points]
+        with Runner(range(total), progress=progress) as runner:
+            found = [done.result for done in runner.in_order(BuiltInColumns(native, points, chosen), HERE)]
+        runner.raise_if_interrupted()
         return Sweep._of_batches(varied, chosen, points, found)
     runs = [(point, seed) for point in range(len(points)) for seed in chosen]
-    with Checkpoint(keep, experiment, points) as done:
-        rows = {run: Row(*run, done.results[run], "") for run in runs if run in done.results}
+    with Checkpoint(keep, experiment, points) as kept:
+        rows = {run: Row(*run, kept.results[run], "") for run in runs if run in kept.results}
         left = [run for run in runs if run not in rows]
-        with progress_bar(progress, len(runs), "run", len(rows)) as tick:
 
-            def deliver(some: list[Row]) -> None:
-                fresh = [row for row in some if (row.point, row.seed) not in rows]
-                done.write(fresh)
-                rows.update(((row.point, row.seed), row) for row in fresh)
-                tick(len(fresh))
+        def record(some: Iterable[Row]) -> None:
+            fresh = [row for row in some if (row.point, row.seed) not in rows]
+            kept.write(fresh)
+            rows.update(((row.point, row.seed), row) for row in fresh)
 
-            if batch is None:
-                execute(experiment, points, left, executor, deliver)
-            else:
-                for some in _built_in_rows(batch, points, left):
-                    deliver(some)
-    return Sweep(varied, points, [rows[run] for run in runs])
+        def deliver(batches: list[Done]) -> None:
+            record(row for done in batches for row in done.result)
 
-
-def _batches(
-    batch: Callable[..., Any], point: dict[str, Any], seeds: list[int], size: int, tick: Callable[..., object]
-) -> tuple[NDArray[Any], NDArray[np.str_]]:
-    """Return a built-in experiment's results and errors at one grid point, in batches that grow from ``size``."""
-    values, errors, done = [], [], 0
-    while done < len(seeds):
-        some, began, error = seeds[done : done + size], time.perf_counter(), ""
-        try:
-            values.append(np.asarray(batch(some, **point)))
-        except (ValueError, TypeError) as problem:
-            error = error_text(problem)
-            values.append(np.full(len(some), np.nan))
-        errors.append(np.array([error]).repeat(len(some)))
-        tick(len(some))
-        done += len(some)
-        size = 2 * size if time.perf_counter() - began < BATCH_SECONDS else size
-    return np.concatenate(values), np.concatenate(errors)
-
-
-def _built_in_rows(
-    batch: Callable[..., Any], points: Sequence[dict[str, Any]], runs: list[tuple[int, int]]
-) -> Iterator[list[Row]]:
-    """Yield the rows of a built-in experiment, batch by batch."""
-    size = FIRST_BATCH
-    for point, group in itertools.groupby(runs, key=lambda it: it[0]):
-        seeds = [seed for _, seed in group]
-        while seeds:
-            some, seeds, began = seeds[:size], seeds[size:], time.perf_counter()
+        work = PythonRows(experiment, points, left, executor) if batch is None else BuiltInRows(batch, points, left)
+        with Runner(range(len(left)), progress=progress, resumed=len(rows)) as runner:
             try:
-                values = batch(some, **points[point]).tolist()
-            except (ValueError, TypeError) as error:
-                yield [Row(point, seed, None, error_text(error)) for seed in some]
-                continue
-            size = 2 * size if time.perf_counter() - began < BATCH_SECONDS else size
-            yield [Row(point, seed, value, "") for seed, value in zip(some, values, strict=True)]
+                runner.as_completed(work, executor if batch is None else HERE, deliver)
+            except BrokenExecutor as error:  # it takes no more tasks, and cannot be replaced
+                text = error_text(error)
+                record(Row(*run, None, text) for run in left)
+        runner.raise_if_interrupted()
+    return Sweep(varied, points, [rows[run] for run in runs])
 
 
 def _check_signature(experiment: Experiment, point: Mapping[str, Any]) -> None:

@@ -13,12 +13,12 @@ from typing import Any
 
 from ... import _core, units
 from ..._parallel._executors import checked
+from ..._parallel._progress import Progress
 from ...errors import ParameterError
 from ...units import Duration
 from .. import go_build
 from ..command import Command, _interpreter, _is_file, _words
 from .folders import private_folder
-from .progress import reporting
 from .result import CommandRuns
 from .search import Search
 from .tracing import Job, Monitor, identity
@@ -47,7 +47,7 @@ class Request:
     executor: Any = None
     inherits: bool = True
 
-    def run(self, progress: Callable[[str], object], echo: Callable[[str], object] | None = None) -> CommandRuns:
+    def run(self, progress: Progress, echo: Callable[[str], object] | None = None) -> CommandRuns:
         """Return the result, which is partial after Ctrl+C. ``echo`` receives the output as it is written."""
         words, cwd, given = _words(self.command), _folder(self.cwd), checked_variables(self.env)
         first = units.seed(self.seed)
@@ -60,14 +60,14 @@ class Request:
             raise ParameterError("command", words, problem=problem)
         command = _executable(words, cwd, given.get("PATH"))
         with private_folder("build") as folder:
-            with reporting(progress, "building; the first build also compiles Go's standard library"):
-                built = go_build.build(command, cwd, folder, yields=yields)
+            progress.describe = lambda: "building; the first build also compiles Go's standard library"
+            built = go_build.build(command, cwd, folder, yields=yields)
             targets = [go_build.Target("", command, cwd, {})] if built is None else built
             targets, named = with_environments(targets, given, inherits=self.inherits)
             result = CommandRuns([*self._flags(), *variable_flags(named), "--", *words])
             job = Job(targets, *limits, folder / uuid.uuid4().hex, identity(folder.parent))
             job.marker.touch()
-            Search(job, result, executor, jobs, Monitor(echo), progress).run(seeds, max_failures)
+            Search(job, result, executor, jobs, Monitor(echo)).run(seeds, max_failures, progress)
         return result
 
     def _flags(self) -> list[str]:

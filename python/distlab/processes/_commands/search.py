@@ -1,16 +1,16 @@
-"""Runs the seeds of a command in parallel, and confirms failures by running them again alone."""
+"""Records the runs of a command's seeds, and confirms failures by running them again alone."""
 
 from __future__ import annotations
 
-import uuid
-from collections.abc import Callable
-from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
-from contextlib import suppress
+from concurrent.futures import Executor, Future, ThreadPoolExecutor, wait
+from contextlib import closing
 from dataclasses import replace
-from itertools import islice
 from typing import Any
 
-from ..._parallel._executors import worker_count
+from ..._parallel._batches import Work
+from ..._parallel._progress import Progress
+from ..._parallel._runner import Runner
+from ..._parallel._workers import WorkerDied
 from ..._process import cores
 from .messages import is_port_in_use
 from .result import MAX_LISTED, CommandRuns, SeedRun
@@ -26,89 +26,81 @@ OUTPUT_BUDGET = 100_000_000
 """The number of characters of output after which only the last ``SHORT_OUTPUT`` of each run are kept."""
 SHORT_OUTPUT = 2_000
 
-POLL_SECONDS = 0.2
 
-
-class Search:
+class Search(Work):
     """Fills in a result, which is consistent whenever the search is interrupted."""
 
-    def __init__(
-        self,
-        job: Job,
-        result: CommandRuns,
-        executor: Any,
-        jobs: int | None,
-        monitor: Monitor,
-        progress: Callable[[str], object],
-    ) -> None:
-        self._job, self._result, self._monitor, self._progress = job, result, monitor, progress
-        self._executor, self._jobs = executor, jobs
-        self._threads = ThreadPoolExecutor(jobs or cores())
-        self._running: set[Future[SeedRun]] = set()
-        self._early: dict[int, SeedRun] = {}  # runs that ended before one with a lower seed
-        self._was_parallel = False
-        self._output_length = 0
+    is_batched = is_queued = False
 
-    def run(self, seeds: range, max_failures: int | None) -> None:
+    def __init__(self, job: Job, result: CommandRuns, executor: Any, jobs: int | None, monitor: Monitor) -> None:
+        super().__init__((job, monitor if executor is None else None))
+        self._result, self._monitor, self._executor, self.jobs = result, monitor, executor, jobs
+        self._was_parallel = False
+        self._output_length = self._ended = self._failed = 0
+        self._activity = self._cancelled_at = ""
+
+    def run(self, seeds: range, max_failures: int | None, progress: Progress) -> None:
         """Run the seeds. No run is left on this process's threads when this returns or raises."""
-        try:
-            self._run_all(seeds, max_failures)
+        result = self._result
+        progress.describe = lambda: self._describe(len(seeds))
+        with Runner(seeds) as runner:
+            with closing(runner.in_order(self, self._executor)) as runs:
+                for _, run in runs:
+                    self._record(run)
+                    is_undecided = len(result.undecided) == result.runs == MAX_UNDECIDED
+                    if runner.remaining and (len(result.failures) == max_failures or is_undecided):
+                        result.stopped = "undecided" if is_undecided else "max_failures"
+                        runner.early.clear()
+                        break
             if seeds[1:]:
                 self._confirm_failures()
-        except KeyboardInterrupt as interrupt:
-            self._result.stopped, self._result._interrupt = "interrupted", interrupt
-            if position := self._position():
-                self._result.notices.append(f"interrupted with {position}")
-            for seed in sorted(self._early):
-                self._record(self._early[seed])
-            if self._was_parallel and any(group[0].repeats is None for group in self._result.groups):
-                self._result.notices.append("some failures were not confirmed by running their seed alone")
-        finally:
-            self._monitor.is_cancelled = True
-            for future in self._running:
-                future.cancel()
-            with suppress(KeyboardInterrupt):  # a second Ctrl+C must not cost the report
-                self._threads.shutdown()
+        if runner.interrupt:
+            result.stopped, result._interrupt = runner.stopped, runner.interrupt
+            if self._cancelled_at:
+                result.notices.append(f"interrupted with {self._cancelled_at}")
+            for seed in sorted(runner.early):
+                self._record(runner.early[seed].result)
+            if self._was_parallel and any(group[0].repeats is None for group in result.groups):
+                result.notices.append("some failures were not confirmed by running their seed alone")
 
-    def _submit(self, seed: int) -> None:
-        self._was_parallel |= bool(self._running)
-        if self._executor is None:
-            self._running.add(self._threads.submit(run_seed, self._job, seed, self._monitor))
-        else:
-            # Dask would answer a second call with the same arguments from its cache.
-            self._running.add(self._executor.submit(_run_task, self._job, seed, uuid.uuid4().hex))
+    @staticmethod
+    def execute(shared: tuple[Job, Monitor | None], seeds: range, _is_overdue: object) -> tuple[int, SeedRun]:
+        job, monitor = shared
+        return 1, run_seed(job, seeds.start, monitor)
+
+    def workers(self) -> Executor:
+        return ThreadPoolExecutor(self.jobs or cores())
+
+    def may_begin(self) -> bool:
+        self._was_parallel = True
+        return True
+
+    def received(self, runs: range, result: SeedRun | WorkerDied) -> SeedRun:
+        if isinstance(result, WorkerDied):
+            result = SeedRun(runs.start, "unsupported", f"its worker died: {result}")
+        self._ended += 1
+        self._failed += result.outcome == "failed"
+        return result if self._activity else self._within_budget(result)
+
+    def cancel(self, running: dict[int, Future[Any]]) -> None:
+        try:
+            if self._result.stopped == "max_failures" and not self._activity:
+                self._activity = "waiting for the seeds that have started"
+                wait(running.values())  # a killed run could leave a lock file, which fails the next
+        finally:
+            self._cancelled_at, self._monitor.is_cancelled = self._position(), True
+            if self._executor is None:
+                wait(running.values())
 
     def _position(self) -> str:
         oldest = min(self._monitor.times.copy().items(), default=None)
         return f"seed {oldest[0]} at {oldest[1]:.1f} s of virtual time" if oldest else ""
 
-    def _wait(self, activity: str) -> list[SeedRun]:
-        """Return the next runs that end, and report progress meanwhile."""
-        while True:
-            self._progress("; ".join(filter(None, [activity, self._position()])))
-            done, self._running = wait(self._running, POLL_SECONDS, FIRST_COMPLETED)
-            if done:
-                return [future.result() for future in done]
-
-    def _run_all(self, seeds: range, max_failures: int | None) -> None:
-        """Record runs in the order of their seeds, so that the result does not depend on the workers."""
-        result, waiting = self._result, iter(seeds)
-        for seed in seeds:
-            if len(result.failures) == max_failures or len(result.undecided) == result.runs == MAX_UNDECIDED:
-                result.stopped = "max_failures" if result.failures else "undecided"
-                break
-            while seed not in self._early:
-                workers = self._jobs or (cores() if self._executor is None else worker_count(self._executor))
-                for new in islice(waiting, max(0, workers - len(self._running))):
-                    self._submit(new)
-                failed = len(result.failures) + sum(run.outcome == "failed" for run in self._early.values())
-                done = result.runs + len(self._early)
-                for run in self._wait(f"{done} of {seeds.stop - seeds.start} seeds done, {failed} failed"):
-                    self._early[run.seed] = self._within_budget(run)
-            self._record(self._early.pop(seed))
-        self._early.clear()
-        while self._running and result.failures:  # a killed run could leave a lock file, which fails the next
-            self._wait(f"{result._counts()}; waiting for the seeds that have started")
+    def _describe(self, total: int) -> str:
+        counts = (
+            self._result._counts() if self._activity else f"{self._ended} of {total} seeds done, {self._failed} failed"
+        )
+        return "; ".join(filter(None, [counts, self._activity, self._position()]))
 
     def _within_budget(self, run: SeedRun) -> SeedRun:
         self._output_length += len(run.output)
@@ -148,9 +140,8 @@ class Search:
         return repeats
 
     def _alone(self, seed: int) -> SeedRun:
-        self._submit(seed)
-        return self._wait(f"{self._result._counts()}; confirming a failure")[0]
-
-
-def _run_task(job: Job, seed: int, _unique: str) -> SeedRun:
-    return run_seed(job, seed)
+        self._activity, self._monitor.is_cancelled = "confirming a failure", False
+        with Runner(range(seed, seed + 1)) as runner:
+            runs: list[SeedRun] = [done.result for done in runner.in_order(self, self._executor)]
+        runner.raise_if_interrupted()
+        return runs[0]

@@ -7,6 +7,7 @@ import queue
 import time
 import uuid
 import warnings
+from bisect import insort
 from collections import deque
 from collections.abc import Callable, Iterator
 from concurrent.futures import BrokenExecutor, Executor, Future, InvalidStateError, ThreadPoolExecutor
@@ -18,7 +19,7 @@ from .._process import cores
 from ..errors import ParameterError
 from . import _executors
 from ._payload import NotLoaded, has_cluster, loaded, payloads, unpickled
-from ._workers import WorkerDied, Workers
+from ._workers import Declined, WorkerDied, Workers, this_worker
 
 MAX_BATCH = 4_096
 
@@ -27,6 +28,8 @@ OVERRUN = 5
 
 POLL_SECONDS = 0.5
 """Interval between counts of the workers. It also bounds each wait, which Ctrl+C does not interrupt on some systems."""
+
+NOT_SENT = "your code cannot be sent to a new process (that of a script or notebook needs cloudpickle)"
 
 
 class Pace(NamedTuple):
@@ -42,15 +45,49 @@ LOCAL = Pace(0.1, 2)
 ELASTIC = Pace(1.0, 8)
 """A Dask scheduler takes about 1,000 tasks per second, and ``adapt()`` adds workers only for a backlog above 5 s."""
 
-Work = Callable[[Any, Any, Callable[[], bool]], tuple[int, Any]]
-"""Executes a batch in a worker: ``work(shared, part, is_overdue)`` returns the number of runs made, and their result.
 
-It makes the runs in order and at least one of them, and stops early when ``is_overdue()``.
-"""
+class Work:
+    """The runs of one kind of experiment. All methods but :meth:`execute` are called on the caller's thread."""
+
+    shared: Any = None  # the user's code, or other input that every batch needs
+    jobs: int | None = None  # the number of workers to use, if not all
+    is_batched = True  # whether a task may have several runs
+    is_queued = True  # whether tasks may be submitted before a worker is free
+    is_speculative = False  # whether the caller makes the runs that workers cannot, whose result is then `Declined`
+
+    def __init__(self, shared: Any) -> None:
+        self.shared = shared
+
+    @staticmethod
+    def execute(shared: Any, part: Any, is_overdue: Callable[[], bool], /) -> tuple[int, Any]:
+        """Execute a batch in a worker. Return the number of runs made, and their result.
+
+        It makes the runs in order and at least one of them, and stops early when ``is_overdue()``.
+        """
+        raise NotImplementedError
+
+    def workers(self) -> Executor | None:
+        """Start the default executor. None stands for processes, or for threads if those cannot get ``shared``."""
+        return None
+
+    def may_begin(self) -> bool:
+        """Return whether another batch may begin while earlier ones are running."""
+        return True
+
+    def part(self, runs: range) -> Any:
+        """Return the data that a worker needs for a batch."""
+        return runs
+
+    def received(self, runs: range, result: Any) -> Any:
+        """Convert the result of a batch as soon as it arrives. It is a ``WorkerDied`` if a run killed its worker."""
+        return result
+
+    def cancel(self, running: dict[int, Future[Any]]) -> None:
+        """End the batches that are no longer needed, given by their first seeds, before own workers are killed."""
 
 
 class Done(NamedTuple):
-    """The positions of consecutive runs, and their result. It is a :class:`WorkerDied` if a run killed its worker."""
+    """The seeds of consecutive runs, and their result."""
 
     runs: range
     result: Any
@@ -64,7 +101,7 @@ class _Task:
     """A batch as an executor gets it. Dask looks for task keys inside lists and dicts, but not inside an object."""
 
     def __init__(self, work: Work, shared: Any, part: Any, limit_seconds: float) -> None:
-        self.work, self.shared, self.part, self.limit_seconds = work, shared, part, limit_seconds
+        self.execute, self.shared, self.part, self.limit_seconds = work.execute, shared, part, limit_seconds
         self.token = uuid.uuid4().hex  # otherwise Dask answers a repeated batch from its cache, even with an error
         self.hash_key = _hash_seed.key()
 
@@ -73,35 +110,25 @@ def run_batch(task: _Task) -> tuple[int, Any, float]:
     """Execute a batch. Return the number of runs made, their result, and their duration in seconds."""
     is_pickled = isinstance(task.shared, bytes)
     shared, part = (loaded(task.shared), unpickled(task.part)) if is_pickled else (task.shared, task.part)
+    shared = this_worker.inherited if shared is ... else shared
     began, uses = time.perf_counter(), _hash_seed.uses()
-    count, result = task.work(shared, part, lambda: time.perf_counter() - began > task.limit_seconds)
+    count, result = task.execute(shared, part, lambda: time.perf_counter() - began > task.limit_seconds)
     if _hash_seed.uses() != uses and _hash_seed.key() != task.hash_key:
         raise OtherHashSeed
     return count, result, time.perf_counter() - began
 
 
 class Batches:
-    """The runs of an experiment on an executor. Iteration yields lists of the batches that have completed.
+    """The runs of an experiment on an executor. Iteration yields lists of the batches that have completed."""
 
-    Parameters
-    ----------
-    work : callable
-        The function that executes a batch. Workers import it.
-    shared : object
-        The user's code, which every batch needs.
-    count : int
-        The number of runs.
-    part : callable
-        Returns the data that a worker needs for the runs at a range of positions.
-    executor : Executor or None
-        None stands for worker processes, or for threads if they cannot get ``shared``.
-    """
-
-    def __init__(self, work: Work, shared: Any, count: int, part: Callable[[range], Any], executor: Any) -> None:
-        self._work, self._shared, self._part = work, shared, part
-        self._executor, self._is_default = executor, executor is None
-        self._own: list[Executor] = []  # the executors that were started here
-        self._waiting = deque([range(count)] if count else [])
+    def __init__(self, work: Work, seeds: range, executor: Any) -> None:
+        own = work.workers() if executor is None else None
+        self._executor = executor = own or executor
+        self._is_default, self._is_forked = executor is None, isinstance(own, Workers) and own.inherited is not None
+        shared, count = ... if self._is_forked else work.shared, len(seeds)
+        self._work, self._shared = work, shared
+        self._own = [own] if own else []  # the executors that were started here
+        self._waiting = [seeds]  # in descending order
         self._left = count  # the number of runs in `_waiting`
         self._singles: deque[range] = deque()  # runs of a batch whose worker died, to be submitted one by one
         self._suspects: deque[range] = deque()  # runs that were lost together with others, to be submitted alone
@@ -111,7 +138,7 @@ class Batches:
         self._size, self._workers, self._counted_at = 1, 1, 0.0
         self._pace = ELASTIC if _executors.is_elastic(executor) else LOCAL
         self._payloads = payloads(shared, is_prepared=_executors.is_prepared(executor))
-        is_local = isinstance(executor, ThreadPoolExecutor) or not count
+        is_local = isinstance(executor, ThreadPoolExecutor) or self._is_forked
         self._sent = shared if is_local else next(self._payloads, shared)
         if executor is None:
             # The node classes of a cluster may exist only in this process.
@@ -123,10 +150,13 @@ class Batches:
         return self
 
     def __exit__(self, kind: object, *_: object) -> None:
-        for future in self._in_flight:
-            future.cancel()
-        for executor in self._own:
-            executor.shutdown(wait=kind is None and not self._in_flight, cancel_futures=True)
+        try:
+            self._work.cancel({runs.start: future for future, (runs, _, _) in self._in_flight.items()})
+        finally:
+            for future in self._in_flight:
+                future.cancel()
+            for executor in self._own:
+                executor.shutdown(wait=kind is None and not self._in_flight, cancel_futures=True)
 
     def __iter__(self) -> Iterator[list[Done]]:
         while self._waiting or self._singles or self._suspects or self._in_flight:
@@ -145,10 +175,13 @@ class Batches:
     def unread(self) -> list[Done]:
         """Return the batches that have completed but may not have been processed, after an exception."""
         return [
-            Done(runs[: future.result()[0]], future.result()[1])
+            self._done(runs[: future.result()[0]], future.result()[1])
             for future, (runs, _, _) in self._in_flight.items()
             if future.done() and not future.cancelled() and future.exception() is None
         ]
+
+    def _done(self, runs: range, result: Any) -> Done:
+        return Done(runs, self._work.received(runs, result))
 
     def _fail_forgotten(self) -> None:
         """Fail the tasks of a broken pool. Before Python 3.12, a submit while it breaks can leave some pending."""
@@ -164,39 +197,46 @@ class Batches:
     def _fill(self) -> None:
         """Submit batches until all workers are busy. A run suspected of killing a worker is submitted alone."""
         if not self._in_flight or time.monotonic() - self._counted_at > POLL_SECONDS:
-            self._workers, self._counted_at = _executors.worker_count(self._executor), time.monotonic()
+            self._workers = self._work.jobs or _executors.worker_count(self._executor)
+            self._counted_at = time.monotonic()
         if self._suspects and not self._in_flight:
             self._alone = self._submit(self._suspects.popleft())
         if self._suspects or self._alone in self._in_flight:
             return
         while (self._singles or self._waiting) and len(self._in_flight) < self._capacity():
+            if self._in_flight and not self._work.may_begin():
+                return
             self._submit(self._singles.popleft() if self._singles else self._next_batch())
 
     def _capacity(self) -> int:
-        return self._workers * (1 if isinstance(self._executor, _executors.SeparatePools) else self._pace.depth)
+        has_queue = not self._is_forked and not isinstance(self._executor, _executors.SeparatePools)
+        return self._workers * (self._pace.depth if has_queue and self._work.is_queued else 1)
 
     def _next_batch(self) -> range:
         size = max(1, min(self._size, self._left // self._capacity()))  # smaller at the end, to balance the load
-        runs = self._waiting.popleft()
+        runs = self._waiting.pop()
         if runs[size:]:
-            self._waiting.appendleft(runs[size:])
+            self._waiting.append(runs[size:])
         self._left -= len(runs[:size])
         return runs[:size]
 
     def _put_back(self, runs: range) -> None:
         if runs:
-            self._waiting.appendleft(runs)
+            insort(self._waiting, runs, key=lambda waiting: -waiting.start)
             self._left += len(runs)
 
     def _submit(self, runs: range) -> Future[Any]:
-        part = self._part(runs) if self._sent is self._shared else pickle.dumps(self._part(runs))
+        part = self._work.part(runs) if self._sent is self._shared else pickle.dumps(self._work.part(runs))
         task = _Task(self._work, self._sent, part, OVERRUN * self._pace.seconds)
         try:
             future: Future[Any] = self._executor.submit(run_batch, task)
         except Exception as error:
-            if not (isinstance(error, BrokenExecutor) or _executors.is_broken(self._executor)) or not self._replace():
+            if self._work.is_speculative:
+                (future := Future()).set_exception(error)
+            elif (isinstance(error, BrokenExecutor) or _executors.is_broken(self._executor)) and self._replace():
+                future = self._executor.submit(run_batch, task)
+            else:
                 raise
-            future = self._executor.submit(run_batch, task)
         self._in_flight[future] = runs, self._executor, self._sent
         future.add_done_callback(self._ready.put)
         return future
@@ -214,9 +254,11 @@ class Batches:
         runs, executor, sent = self._in_flight[future]
         try:
             count, result, seconds = future.result()
+        except Declined as error:
+            return self._done(runs, error)
         except NotLoaded as error:
-            if sent is self._sent:
-                self._change_payload(error)
+            if sent is self._sent and not self._change_payload(error):
+                return self._done(runs, Declined(NOT_SENT))
             self._put_back(runs)
             return None
         except OtherHashSeed:
@@ -226,10 +268,12 @@ class Batches:
             return None
         except Exception as error:
             if not _executors.is_death(error):
+                if self._work.is_speculative:
+                    return self._done(runs, Declined(f"workers failed: {error!a}" if self._is_forked else NOT_SENT))
                 raise
             if len(runs) == 1 and (executor in self._own or future is self._alone):
                 text = str(error) if isinstance(error, WorkerDied) else f"{type(error).__name__}: {error}"
-                return Done(runs, WorkerDied(text))
+                return self._done(runs, WorkerDied(text))
             if executor is self._executor and isinstance(error, BrokenExecutor):
                 self._replace()
             is_suspect = len(runs) == 1 and self._executor not in self._own
@@ -237,8 +281,8 @@ class Batches:
             return None
         self._put_back(runs[count:])
         fitting = int(count * self._pace.seconds / max(seconds, 1e-6))
-        self._size = max(1, min(fitting, 4 * self._size, MAX_BATCH))
-        return Done(runs[:count], result)
+        self._size = max(1, min(fitting, 4 * self._size, MAX_BATCH)) if self._work.is_batched else 1
+        return self._done(runs[:count], result)
 
     def _stay_in_process(self) -> None:
         """Continue in this process, since runs of hosts with another hash seed may not repeat here."""
@@ -251,11 +295,11 @@ class Batches:
         self._sent = self._shared
         self._start(ThreadPoolExecutor(1))
 
-    def _change_payload(self, error: NotLoaded) -> None:
-        """Switch to the next pickle of the user's code, since a worker could not load the current one."""
+    def _change_payload(self, error: NotLoaded) -> bool:
+        """Switch to the next pickle of the user's code, or to threads. Return whether there is such an alternative."""
         self._sent = next(self._payloads, self._shared)
-        if self._sent is not self._shared:
-            return
+        if self._sent is not self._shared or self._work.is_speculative:
+            return self._sent is not self._shared
         if not self._is_default:
             allowed = "an executor whose workers can load your code"
             problem = (
@@ -263,3 +307,4 @@ class Batches:
             )
             raise ParameterError("executor", self._executor, allowed, problem) from None
         self._start(ThreadPoolExecutor(self._workers))
+        return True
