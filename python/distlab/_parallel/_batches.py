@@ -229,6 +229,8 @@ class Batches:
         part = self._work.part(runs) if self._sent is self._shared else pickle.dumps(self._work.part(runs))
         task = _Task(self._work, self._sent, part, OVERRUN * self._pace.seconds)
         try:
+            if self._work.is_speculative and self._sent is self._work.shared:
+                raise Declined(NOT_SENT)
             future: Future[Any] = self._executor.submit(run_batch, task)
         except Exception as error:
             if self._work.is_speculative:
@@ -257,8 +259,8 @@ class Batches:
         except Declined as error:
             return self._done(runs, error)
         except NotLoaded as error:
-            if sent is self._sent and not self._change_payload(error):
-                return self._done(runs, Declined(NOT_SENT))
+            if sent is self._sent:
+                self._change_payload(error)
             self._put_back(runs)
             return None
         except OtherHashSeed:
@@ -269,7 +271,7 @@ class Batches:
         except Exception as error:
             if not _executors.is_death(error):
                 if self._work.is_speculative:
-                    return self._done(runs, Declined(f"workers failed: {error!a}" if self._is_forked else NOT_SENT))
+                    return self._done(runs, Declined(f"workers failed: {error!a}"))
                 raise
             if len(runs) == 1 and (executor in self._own or future is self._alone):
                 text = str(error) if isinstance(error, WorkerDied) else f"{type(error).__name__}: {error}"
@@ -295,11 +297,11 @@ class Batches:
         self._sent = self._shared
         self._start(ThreadPoolExecutor(1))
 
-    def _change_payload(self, error: NotLoaded) -> bool:
-        """Switch to the next pickle of the user's code, or to threads. Return whether there is such an alternative."""
+    def _change_payload(self, error: NotLoaded) -> None:
+        """Switch to the next pickle of the user's code, since a worker could not load the current one."""
         self._sent = next(self._payloads, self._shared)
         if self._sent is not self._shared or self._work.is_speculative:
-            return self._sent is not self._shared
+            return
         if not self._is_default:
             allowed = "an executor whose workers can load your code"
             problem = (
@@ -307,4 +309,3 @@ class Batches:
             )
             raise ParameterError("executor", self._executor, allowed, problem) from None
         self._start(ThreadPoolExecutor(self._workers))
-        return True

@@ -13,8 +13,8 @@ import sys
 import types
 import weakref
 from collections import defaultdict
-from collections.abc import Iterable
-from contextlib import suppress
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
 from functools import cache, lru_cache
 from itertools import pairwise, zip_longest
 from types import CodeType, FunctionType, ModuleType
@@ -51,9 +51,21 @@ _IMMUTABLE_TYPE = 1 << 8
 """The type flag of Python's native classes (``Py_TPFLAGS_IMMUTABLETYPE``)."""
 
 
+@contextmanager
+def _declining_on_error() -> Iterator[None]:
+    """Keep an unusual object, or one that another thread changes, from failing the experiment."""
+    try:
+        yield
+    except Declined:
+        raise
+    except Exception as error:
+        raise Declined(f"your objects cannot be inspected ({type(error).__name__})") from error
+
+
 class Snapshot:
     """The state of all that some objects reach. Raises :class:`Declined` if a part of it cannot be observed."""
 
+    @_declining_on_error()
     def __init__(self, roots: Iterable[Any]) -> None:
         self._states: list[tuple[Reached, list[Reference]]] = []
         self._generators, size = _global_generators(), 0
@@ -63,6 +75,7 @@ class Snapshot:
             if (size := size + len(state)) > MAX_REFERENCES:
                 raise Declined("your code refers to too much data to watch for changes")
 
+    @_declining_on_error()
     def require_unchanged(self) -> None:
         """Raise :class:`Declined` if an object has changed since the snapshot was taken."""
         if _global_generators() != self._generators:
@@ -73,6 +86,7 @@ class Snapshot:
                 if old[1] != new[1] or not (old[2] is new[2] or is_equal):
                     raise Declined(f"your code changes {_name(reached, new[1])}")
 
+    @_declining_on_error()
     def outline(self) -> set[str]:
         """Return a description of the user's code and data that is equal in a process with a faithful copy of them."""
 
@@ -90,6 +104,7 @@ class Snapshot:
         return found
 
 
+@_declining_on_error()
 def require_unpatched() -> None:
     """Raise :class:`Declined` if a mock or the user's code has replaced a part of a package that is trusted."""
     for name, module in list(sys.modules.items()):

@@ -31,7 +31,7 @@ from .strategies import Attempt
 CANCEL_SECONDS = 1.0
 """Maximum time to wait for the runs in other threads to stop, after Ctrl+C or ``max_failures`` failures."""
 
-WORKER_EVENTS = 30_000
+WORKER_EVENTS = 10_000
 """The number of events after which workers are forked, if most runs are still to come. Unlike a time, it repeats."""
 
 SETUP_EVENTS = 200
@@ -109,7 +109,7 @@ class Placement:
         if not is_forked:
             speculation.control = control, self._fingerprints, snapshot.outline() if snapshot else None
         with closing(runner.in_order(_InWorkers(speculation))) as batches:
-            for runs, result in batches:
+            for number, (runs, result) in enumerate(batches):
                 is_lost = isinstance(result, WorkerDied) and (snapshot is not None or runs.start == control + 1)
                 if is_lost or isinstance(result, Declined):
                     runner.put_back(runs)
@@ -117,7 +117,7 @@ class Placement:
                 for tally in tallies_of(self._search, runs, result, has_source=is_forked):
                     self._events += SETUP_EVENTS * tally.runs + tally.evidence.events
                     yield tally
-                if snapshot is not None and not runner.early:
+                if snapshot is not None and number % self._cores == 0:
                     snapshot.require_unchanged()  # by another thread or a signal handler
 
 

@@ -302,7 +302,7 @@ def _search(
                     break
     found.stopped = runner.stopped
     if placement.one_core_reason:
-        found._remark = f"\nIt ran on one core, because {placement.one_core_reason}.\n{ALL_CORES}"
+        found._remark = f"\nIt finished on one core, because {placement.one_core_reason}.\n{ALL_CORES}"
     found.strategies = {name: total.strategies[name] for name in STRATEGIES if total.strategies[name]}
     found.runs, found.evidence = total.runs, total.evidence
     found.coverage = dict(sorted(total.seen.items(), key=lambda it: (-it[1], it[0])))
