@@ -125,7 +125,8 @@ class Batches:
         own = work.workers() if executor is None else None
         self._executor = executor = own or executor
         self._is_default, self._is_forked = executor is None, isinstance(own, Workers) and own.inherited is not None
-        shared, count = ... if self._is_forked else work.shared, len(seeds)
+        shared: Any = ... if self._is_forked else work.shared  # the ellipsis stands for the inherited object
+        count = len(seeds)
         self._work, self._shared = work, shared
         self._own = [own] if own else []  # the executors that were started here
         self._waiting = [seeds]  # in descending order
@@ -139,7 +140,7 @@ class Batches:
         self._pace = ELASTIC if _executors.is_elastic(executor) else LOCAL
         self._payloads = payloads(shared, is_prepared=_executors.is_prepared(executor))
         is_local = isinstance(executor, ThreadPoolExecutor) or self._is_forked
-        self._sent = shared if is_local else next(self._payloads, shared)
+        self._sent: Any = shared if is_local else next(self._payloads, shared)
         if executor is None:
             # The node classes of a cluster may exist only in this process.
             is_portable = self._sent is not shared and not has_cluster(self._sent)

@@ -203,6 +203,8 @@ def _uses(code: CodeType) -> _Uses:
 def _references(reached: Reached) -> Iterable[Reference]:
     """Return the references that code can follow from an object. Workers trap all uses of a logger."""
     value, source = reached.value, reached.source
+    if value is random or value is np.random or _is_numpy_function(value):  # every snapshot has the global generators
+        return ()
     if type(value) is FunctionType:
         uses = _uses(value.__code__)
         named = () if _library(value) else uses.variables | uses.imports
@@ -211,8 +213,6 @@ def _references(reached: Reached) -> Iterable[Reference]:
         is_named = source is not None and reached.via == "global"
         if _library(value) or (source and is_named and reached.name not in _uses(source.value.__code__).escaping):
             return walker.references(value, reached.names or ())
-    if _is_numpy_function(value):
-        return ()
     if _is_logger(value):
         return [("attribute", "level", value.getEffectiveLevel()), ("attribute", "disabled", value.disabled)]
     return [("native", "", value())] if type(value) is weakref.ref else walker.references(value)

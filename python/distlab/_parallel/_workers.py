@@ -60,12 +60,15 @@ class Workers(Executor):
     no queue: the caller submits no more tasks at a time than there are workers.
     """
 
-    def __init__(self, count: int, set_up: Callable[[], None] | None = None, inherited: Any = None) -> None:
+    def __init__(
+        self, count: int, set_up: Callable[[], None] | None = None, inherited: Any = None, *, reuses: bool = True
+    ) -> None:
         self._max_workers, self._set_up, self.inherited = count, set_up, inherited
         self._threads = ThreadPoolExecutor(count)  # each thread waits for one worker
         self._idle: queue.SimpleQueue[_Process] = queue.SimpleQueue()
         self._all: list[_Process] = []
         self._latest: dict[_Process, Future[Any]] = {}  # the latest task of each forked worker
+        self._reuses = reuses  # whether a process runs more than one task
         self._is_stopping = False
 
     def submit(self, fn: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Future[Any]:
@@ -74,6 +77,7 @@ class Workers(Executor):
         if self.inherited is None:
             return self._threads.submit(lambda: self._call(self._idle_worker() or self._spawn(), work))
         process = self._idle_worker() or self._fork()  # on this thread, whose context the worker needs
+        self._latest = {other: task for other, task in self._latest.items() if not task.done()}
         self._latest[process] = self._threads.submit(self._call, process, work)
         return self._latest[process]
 
@@ -94,8 +98,10 @@ class Workers(Executor):
             reason = _exit_reason(process)
             _close(process)
             raise WorkerDied(reason) from None
-        if not isinstance(error, Declined):
+        if self._reuses and not isinstance(error, Declined):
             self._idle.put(process)
+        else:
+            _close(process)
         if error is not None:
             raise error
         return found

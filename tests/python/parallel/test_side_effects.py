@@ -108,6 +108,7 @@ EFFECTS = {
     "digest": ("digest = hashlib.md5()", "digest.update(b'a')", "digest.digest() == hashlib.md5(b'a').digest()"),
     "own generator": ("rng = random.Random(1)", "rng.random()", "rng.random() != random.Random(1).random()"),
     "global generator": ("random.seed(1)", "random.random()", "random.random() != random.Random(1).random()"),
+    "numpy generator": ("np.random.seed(1)", "np.random.rand()", "np.random.rand() > 0.7"),
     "queue": ("seen = queue.Queue()", "seen.put(1)", "seen.qsize() == 1"),
     "event": ("seen = threading.Event()", "seen.set()", "seen.is_set()"),
     "buffer": ("out = io.StringIO()", "print(1, file=out)", "out.getvalue() == '1\\n'"),

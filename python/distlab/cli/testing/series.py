@@ -36,7 +36,7 @@ def run_tests(settings: Settings) -> Generator[Outcome, None, None]:
     series = _Series(settings)
     try:
         with Runner(settings.seeds) as runner:
-            for _, outcome in runner.in_order(series, None if settings.jobs > 1 else HERE):
+            for _, outcome in runner.in_order(series, None if _uses_workers(settings) else HERE):
                 yield outcome
                 del series.folders[outcome.seed]
                 series.awaited += 1
@@ -49,6 +49,11 @@ def run_tests(settings: Settings) -> Generator[Outcome, None, None]:
     if kept is not None and (kept / store.REPORT).exists():
         show_error(f"report          {kept / store.REPORT}")
     runner.raise_if_interrupted()
+
+
+def _uses_workers(settings: Settings) -> bool:
+    """Return whether each test gets a new process. A Python client could otherwise keep state from an earlier test."""
+    return settings.jobs > 1 or (settings.servers is not None and len(settings.seeds) > 1)
 
 
 class _Series(Work):
@@ -64,7 +69,7 @@ class _Series(Work):
 
     def workers(self) -> Workers:
         import_module("distlab.cli.report")  # once, instead of in each worker
-        self._workers = Workers(self.shared.jobs, _stop_on_first_signal, inherited=self.shared)
+        self._workers = Workers(self.shared.jobs, _stop_on_first_signal, inherited=self.shared, reuses=False)
         return self._workers
 
     def may_begin(self) -> bool:
@@ -81,7 +86,7 @@ class _Series(Work):
         try:
             return 1, run_test(settings, *part)
         except BaseException as error:  # a Rust panic is no Exception
-            if settings.jobs == 1 or isinstance(error, KeyboardInterrupt | SystemExit):
+            if not _uses_workers(settings) or isinstance(error, KeyboardInterrupt | SystemExit):
                 raise
             return 1, f"{traceback.format_exc()}distlab: internal error; there is no verdict"
 

@@ -110,8 +110,8 @@ class BuiltInRows(BuiltInColumns):
         return self._points[point], [seed for at, seed in self._runs[runs.start : runs.stop] if at == point]
 
     def received(self, runs: range, result: Any) -> list[Row]:
-        cells = zip(runs, *(column.tolist() for column in result), strict=True)
-        return [Row(*self._runs[run], None if error else value, error) for run, value, error in cells]
+        cells = zip(self._runs[runs.start : runs.stop], *(column.tolist() for column in result), strict=True)
+        return [Row(point, seed, None if error else value, error) for (point, seed), value, error in cells]
 
 
 def _plain(result: Any) -> Any:
