@@ -41,9 +41,8 @@ def main():
         measure(node, 2, cores, None)  # imports
         for runs in map(int, options.runs.split(",")):
             rounds = [[measure(node, runs, *case) for case in cases] for _ in range(options.rounds)]
-            one, many, effect = (
-                sorted(column, key=lambda cell: cell[0])[len(column) // 2] for column in zip(*rounds, strict=True)
-            )
+            columns = (sorted(column, key=lambda cell: cell[0]) for column in zip(*rounds, strict=True))
+            one, many, effect = (column[len(column) // 2] for column in columns)
             assert one[2] == many[2] == effect[2], "the result depends on the workers"
             times = f"{one[0]:9.2f} s{many[0]:9.2f} s{one[0] / many[0]:10.2f}{many[1]:12.2f} s{effect[0]:11.2f} s"
             print(f"{node.__name__:9}{runs:6}{times}", flush=True)

@@ -47,6 +47,7 @@ matplotlib is imported by the first call that draws. Install it with ``pip insta
 
 from __future__ import annotations
 
+from .. import _moved
 from .common._bars import bars
 from .common._heatmap import heatmap
 from .common._records import FaultInterval
@@ -156,3 +157,5 @@ __all__ = [
     "vnode_balance",
     "volume_throughput",
 ]
+
+_moved.keep_names(__name__)
