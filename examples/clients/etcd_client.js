@@ -1,4 +1,4 @@
-// A client command for etcd's JSON gateway, with read, write and cas. It serves requests concurrently.
+// A client command for etcd's JSON gateway, with read, write, cas and delete. It serves requests concurrently.
 // With --serializable, reads skip the quorum, so they may be stale.
 const http = require("node:http");
 const readline = require("node:readline");
@@ -25,6 +25,9 @@ const operations = {
   },
   async write(key, value) {
     await post("put", { key: encode(key), value: encode(value) });
+  },
+  async delete(key) {
+    return (await post("deleterange", { key: encode(key) })).deleted === "1";
   },
   async cas(key, expected, value) {
     const compare = [{ key: encode(key), target: "VALUE", value: encode(expected) }];

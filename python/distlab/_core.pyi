@@ -232,6 +232,17 @@ class History:
         """Whether the history contains transactions."""
 
 @final
+class RequestGenerator:
+    """The generator of an open-loop workload, for a caller that sends the requests itself. Clients are indices."""
+
+    def __new__(cls, workload: Mapping[str, Any], kv: Mapping[str, Any], seed: int) -> Self: ...
+    def next_arrival(self, now_ns: int) -> tuple[int, int] | None:
+        """Return the time and the client of the arrival after the one at ``now_ns``, or None at the end."""
+
+    def next_call(self) -> Any:
+        """Return the next request, in the form that a host gets."""
+
+@final
 class FaultRun:
     """The state of a run through a fault plan, including the recovery checks after it."""
 

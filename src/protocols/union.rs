@@ -184,6 +184,9 @@ macro_rules! protocols {
             fn is_background_message(msg: &AnyMsg) -> bool {
                 match msg { $(AnyMsg::$Variant(msg) => $module::Node::is_background_message(msg),)* }
             }
+            fn parent_kind(msg: &AnyMsg) -> Option<&'static str> {
+                match msg { $(AnyMsg::$Variant(msg) => $module::Node::parent_kind(msg),)* }
+            }
             fn edited(&mut self, disk: &AnyDisk) {
                 match (self, disk) {
                     $((Self::$Variant(node), AnyDisk::$Variant(disk)) => node.edited(disk),)*
@@ -235,6 +238,9 @@ macro_rules! protocols {
             }
             fn compose(&self, request: &Request) -> Option<AnyCall> {
                 match self { $(Self::$Variant(node) => node.compose(request).map(AnyCall::$Variant),)* }
+            }
+            fn compose_kv(&self, request: &distlab_sim::KvRequest) -> Option<AnyCall> {
+                match self { $(Self::$Variant(node) => node.compose_kv(request).map(AnyCall::$Variant),)* }
             }
             fn describe(call: &AnyCall, reply: Option<&AnyReply>) -> Operation {
                 match call { $(AnyCall::$Variant(call) => {

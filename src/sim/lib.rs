@@ -65,7 +65,7 @@ pub use nemesis::{FaultKind, Hazard, Nemesis, Scope};
 pub use network::{Network, Places};
 pub use node::Node;
 pub use node_load::{LoadReport, NodeLoad, Usage};
-pub use operation::{Access, Operation, Outcome, Request, Verb};
+pub use operation::{Access, KvRequest, Operation, Outcome, Request, Verb};
 pub use protocol::{
     Backend, Broken, Choice, Cx, Data, EachWrite, Effect, Input, Label, Monitor, NodeId, NodeView, OpId,
     Order, Part, Protocol, Reading, Span, Status, Step, StepKind, Storage, Time, TimeEstimate, View, Whole,

@@ -24,6 +24,33 @@ pub struct Request {
     pub count: u32,
 }
 
+/// A request of a workload for which [`Access`] has no kind. [`Protocol::compose_kv`](crate::Protocol::compose_kv)
+/// translates it into a call.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum KvRequest {
+    /// Compare-and-set: write a key if it has the expected value.
+    Cas {
+        /// The key.
+        key: Arc<str>,
+        /// The value that the key must have. A workload never expects null.
+        expected: Value,
+        /// The new value, which is unique within a workload.
+        value: Value,
+    },
+    /// Delete keys atomically.
+    Delete {
+        /// The distinct keys, as many as the workload's width.
+        keys: Vec<Arc<str>>,
+    },
+    /// A transaction that mixes reads with writes or appends.
+    Txn {
+        /// The accesses in order, each to one key.
+        accesses: Vec<Request>,
+    },
+}
+
 /// Returns the default of `Request::others`: an empty list.
 fn no_keys() -> Arc<[Arc<str>]> {
     Arc::new([])

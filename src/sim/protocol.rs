@@ -19,7 +19,7 @@ use super::ghost::When;
 use super::json::Json;
 use super::lie;
 use super::node_load::LoadReport;
-use super::operation::{Operation, Outcome, Request};
+use super::operation::{KvRequest, Operation, Outcome, Request};
 use super::random_duration::RandomDuration;
 pub use super::storage::{Storage, Whole};
 use super::timeline::RoleChanges;
@@ -183,6 +183,11 @@ pub trait Protocol: Data {
     fn is_background_message(_msg: &Self::Msg) -> bool {
         false
     }
+    /// Returns the kind of which the kind of `msg` is a special case. Faults and service times for that kind apply
+    /// to `msg` too, so they keep their meaning when a kind is split.
+    fn parent_kind(_msg: &Self::Msg) -> Option<&'static str> {
+        None
+    }
     /// Returns `true` if the handlers call user-supplied code, such as Python functions, which may raise an
     /// exception.
     fn calls_out(&self) -> bool {
@@ -213,6 +218,10 @@ pub trait Protocol: Data {
     /// Translates a workload's request into a call to this client node. Returns `None` if the node does not
     /// support the request.
     fn compose(&self, _request: &Request) -> Option<Self::Call> {
+        None
+    }
+    /// Like [`compose`](Self::compose), for a compare-and-set, a delete or a mixed transaction.
+    fn compose_kv(&self, _request: &KvRequest) -> Option<Self::Call> {
         None
     }
     /// Converts a call and its reply, if any, to the protocol-independent form that histories and checkers

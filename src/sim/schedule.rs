@@ -134,6 +134,8 @@ struct LinkLog {
 pub(crate) struct Wanted<'a> {
     pub(crate) link: (NodeId, NodeId),
     pub(crate) kind: &'a str,
+    /// Tells whether `kind` is the parent kind of the message at a position in `MessageLog::all`.
+    pub(crate) is_parent_of: &'a dyn Fn(usize) -> bool,
     pub(crate) sent: Time,
     pub(crate) index: u32,
     pub(crate) duplicate: bool,
@@ -172,7 +174,12 @@ impl MessageLog {
         };
         let middle = link.messages.partition_point(|at| all[*at].sent < wanted.sent).clamp(first, end);
         let exact = (middle..end).take_while(|position| message(position).sent == wanted.sent);
-        let mut chosen = match { exact }.find(|position| distance(position) == (0, 0) && fits(position)) {
+        let is_special_case = |position: &usize| {
+            (wanted.is_parent_of)(link.messages[*position])
+                && (wanted.duplicate || !message(position).is_delivered)
+        };
+        let same = exact.clone().find(|position| distance(position) == (0, 0) && fits(position));
+        let mut chosen = match same.or_else(|| { exact }.find(is_special_case)) {
             Some(position) => position,
             None => (first..middle)
                 .rfind(fits)

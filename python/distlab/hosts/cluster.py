@@ -437,6 +437,7 @@ class Hosts(Cluster):
 
     def _check_requests(self, workload: Workload) -> None:
         mix = workload._data(self._world.now)[0]["mix"]
+        mix["write"] = mix.get("cas")  # a cas expects a value that was written
         checks.check_methods(self._site.client, (_METHODS.get(it, it) for it, share in mix.items() if share))
 
     @journaled

@@ -226,7 +226,7 @@ impl<P: Protocol> Adversary<P> {
             Source::Load(load) if world.allows_request(load, node, self.loads[load as usize].1) => {
                 let (generator, drawn) = &mut self.loads[load as usize];
                 *drawn += 1;
-                (world.compose(node, generator.next_request())?, Some(load))
+                (world.compose_next(node, generator)?, Some(load))
             }
             Source::Load(_) => return None,
         };

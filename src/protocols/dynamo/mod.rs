@@ -73,7 +73,9 @@ pub use client::Client;
 pub use config::{Config, Coordinator, Hints, Mutant, Quorum, Repair};
 pub use disk::{Disk, Hint, Record, Write};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Access, NodeId, Operation, Outcome, Part, Protocol, Request, Status, Value, by_role};
+use distlab_sim::{
+    Access, KvRequest, NodeId, Operation, Outcome, Part, Protocol, Request, Status, Value, by_role,
+};
 pub use invariants::Monitor;
 pub use message::{
     Answer, Call, ClientRequest, MerkleNode, Msg, Packet, Reply, RequestKind, RequestOptions, Timer,
@@ -147,6 +149,11 @@ impl Protocol for Node {
             Access::ReadModifyWrite => Some(Call::Update { key, value, manner }),
             Access::Scan | Access::Transfer | Access::Only(_) => None,
         }
+    }
+    fn compose_kv(&self, request: &KvRequest) -> Option<Call> {
+        let (Self::Client(_), KvRequest::Delete { keys }) = (self, request) else { return None };
+        let manner = RequestOptions { brief: true, ..RequestOptions::default() };
+        (keys.len() == 1).then(|| Call::Put { key: keys[0].clone(), value: None, context: None, manner })
     }
     fn describe(call: &Call, reply: Option<&Reply>) -> Operation {
         let list = |values: &[Value]| values.iter().cloned().collect::<Value>();

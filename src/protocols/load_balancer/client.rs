@@ -14,6 +14,7 @@ use super::breaker::Breaker;
 use super::config::{ClientConfig, Member, Mutant};
 
 use super::message::Request;
+use super::shown::shows_demand;
 use super::{Call, Context, Failure, Msg, Reply, Timer, count};
 
 /// The time that an open circuit breaker takes to fail a request. Without it, a closed loop would stop time.
@@ -65,30 +66,33 @@ pub struct Client {
     pub(super) succeeded: Option<OpId>,
 }
 
-/// A request in progress.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub(super) struct Open {
-    /// The key, while another try may need it.
-    key: Option<Arc<str>>,
-
-    /// The index of the balancer for the next try.
-    balancer: u32,
-    /// Number of tries sent.
-    tries: u32,
-    /// Number of hedged tries sent.
-    hedges: u32,
-    /// The current backoff.
-    wait: Time,
-    /// The tries that have not ended: the number of each, and the number of responses that it lacks.
-    live: SmallVec<[(u32, u32); 1]>,
-    /// The responses so far, as the number of the try and the server. Used to discard duplicates.
-    heard: SortedSet<(u32, NodeId)>,
-    /// The servers that have served the request.
-    answered: SortedSet<NodeId>,
-    /// The latest failure.
-    failure: Option<Failure>,
-    /// Whether a server may have worked on a try that failed.
-    uncertain: bool,
+shows_demand! {
+    /// A request in progress.
+    #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    pub(super) struct Open {
+        /// The key, while another try may need it.
+        #[serde(default)]
+        key: Option<Arc<str>>,
+        /// The index of the balancer for the next try.
+        balancer: u32,
+        /// Number of tries sent.
+        tries: u32,
+        /// Number of hedged tries sent.
+        hedges: u32,
+        /// The current backoff.
+        wait: Time,
+        /// The tries that have not ended: the number of each, and the number of responses that it lacks.
+        live: SmallVec<[(u32, u32); 1]>,
+        /// The responses so far, as the number of the try and the server. Used to discard duplicates.
+        heard: SortedSet<(u32, NodeId)>,
+        /// The servers that have served the request.
+        answered: SortedSet<NodeId>,
+        /// The latest failure.
+        #[serde(default)]
+        failure: Option<Failure>,
+        /// Whether a server may have worked on a try that failed.
+        uncertain: bool,
+    } + priority
 }
 
 /// A change of the pool in progress.

@@ -1,26 +1,57 @@
 //! The cost and the priority of a request, which all of its tries share.
 //!
-//! They travel in a prefix of the request's key, so that other requests and their messages stay as small as they are:
-//! `\0class,cost,priority\0key`. Each number may be left out, and so may `\0key`. The client draws what the prefix of
-//! a call lacks from its [`Classes`].
+//! In memory they are a prefix of the request's key: `\0class,cost,priority\0key`. Each number may be left out, and so
+//! may `\0key`. The public `Call` and `Msg` cannot gain fields or variants, and fingerprints hash this text.
+//! [`shown`](super::shown) converts it to fields for every view. The client draws what a call lacks from its
+//! [`Classes`].
+use std::fmt::Write;
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{RandomDuration, SortedMap, Span};
+use distlab_sim::{OpId, RandomDuration, SortedMap, Span, Time};
 
 use super::Context;
+use super::message::Forward;
 
 /// The key of a forward that cancels the earlier one with its id. No client sends a prefix with a class.
-pub(super) const CANCEL: &str = "\0cancel,,";
+const CANCEL: &str = "\0cancel,,";
+
+impl Forward {
+    /// Returns the message that cancels the forward with this id.
+    pub(super) fn cancel(id: u64, op: OpId, incarnation: u32) -> Self {
+        Self { id, op, key: Some(CANCEL.into()), left: Time::MAX, incarnation, sequence: 0 }
+    }
+
+    pub(super) fn is_cancel(&self) -> bool {
+        self.key.as_deref() == Some(CANCEL)
+    }
+}
 
 /// The numbers in the prefix of a key.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Demand {
-    class: Option<u32>,
+    /// The index of one of the client's classes.
+    pub class: Option<u32>,
     /// The service time at a server of normal speed, in nanoseconds. A range is written as `min..max`.
     pub cost: Option<Span>,
     /// Waiting requests of a higher priority go first.
     pub priority: Option<i32>,
+}
+
+impl Demand {
+    /// Returns `key` with this demand as its prefix.
+    pub(super) fn prefixed(self, key: Option<&str>) -> Arc<str> {
+        let mut text = String::with_capacity(64);
+        text.push('\0');
+        _ = self.class.map(|class| write!(text, "{class}"));
+        text.push(',');
+        _ = self.cost.map(|cost| write!(text, "{}", cost.min));
+        _ = self.cost.filter(|cost| cost.min < cost.max).map(|range| write!(text, "..{}", range.max));
+        text.push(',');
+        _ = self.priority.map(|priority| write!(text, "{priority}"));
+        _ = key.map(|key| write!(text, "\0{key}"));
+        text.into()
+    }
 }
 
 /// The classes of a client's requests.
@@ -42,13 +73,9 @@ impl Classes {
         let (own, key) = split(key.as_deref());
         let class = own.class.or_else(|| self.by_key.get(key?).copied()).unwrap_or(0);
         let class = self.all.get(class as usize);
-        let cost = match own.cost.or_else(|| Some(cx.draw(class?.0.as_ref()?))) {
-            Some(Span { min, max }) if min < max => format!("{min}..{max}"),
-            cost => cost.map(|cost| cost.min.to_string()).unwrap_or_default(),
-        };
+        let cost = own.cost.or_else(|| Some(cx.draw(class?.0.as_ref()?)));
         let priority = own.priority.or(class.map(|(_, priority)| *priority)).unwrap_or(0);
-        let separator = if key.is_some() { "\0" } else { "" };
-        Some(format!("\0,{cost},{priority}{separator}{}", key.unwrap_or_default()).into())
+        Some(Demand { class: None, cost, priority: Some(priority) }.prefixed(key))
     }
 }
 
@@ -62,7 +89,8 @@ pub(super) fn plain_key(key: Option<&Arc<str>>) -> Option<Arc<str>> {
     split_prefix(key?).map_or_else(|| key.cloned(), |(_, key)| key.map(Arc::from))
 }
 
-fn split_prefix(key: &str) -> Option<(Demand, Option<&str>)> {
+/// Like [`split`], but returns `None` for a key without a prefix.
+pub(super) fn split_prefix(key: &str) -> Option<(Demand, Option<&str>)> {
     let mut parts = key.strip_prefix('\0')?.splitn(2, '\0');
     let mut numbers = parts.next()?.split(',');
     let (class, cost, priority) = (numbers.next()?, numbers.next()?, numbers.next()?);

@@ -5,14 +5,14 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, OpId, Time};
 
 use super::config::Member;
+use super::shown::{CallForm, shows_demand};
 
 /// A message between clients, balancers and servers.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Msg {
     /// A try, from a client to a balancer.
     Request(Request),
-    /// A try, from a balancer to one of its servers.
+    /// A try, from a balancer to one of its servers, or its cancellation, which views show as `cancel`.
     Forward(Forward),
     /// The result of a forward, from a server to the balancer.
     Finished {
@@ -69,40 +69,47 @@ pub enum Msg {
     Configured(OpId),
 }
 
-/// One try of a request.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Request {
-    /// The request.
-    pub op: OpId,
-    /// The number of the try, from 1.
-    pub attempt: u32,
-    /// The key of the request.
-    pub key: Option<Arc<str>>,
-    /// The servers that have already answered the request, if any have.
-    pub answered: Option<Arc<Vec<NodeId>>>,
-    /// The client's requests up to `op - window` have ended. It is 0 if the client never sends a second try.
-    pub window: u32,
-    /// The incarnation of the client.
-    pub incarnation: u32,
-    /// The number of tries that this incarnation has sent to this balancer before.
-    pub sequence: u32,
+shows_demand! {
+    /// One try of a request.
+    #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    pub struct Request {
+        /// The request.
+        pub op: OpId,
+        /// The number of the try, from 1.
+        pub attempt: u32,
+        /// The key of the request.
+        #[serde(default)]
+        pub key: Option<Arc<str>>,
+        /// The servers that have already answered the request, if any have.
+        #[serde(default)]
+        pub answered: Option<Arc<Vec<NodeId>>>,
+        /// The client's requests up to `op - window` have ended. It is 0 if the client never sends a second try.
+        pub window: u32,
+        /// The incarnation of the client.
+        pub incarnation: u32,
+        /// The number of tries that this incarnation has sent to this balancer before.
+        pub sequence: u32,
+    } + priority
 }
 
-/// A try that a balancer has assigned to a server.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Forward {
-    /// Identifies the forward within the balancer's incarnation. Ids increase.
-    pub id: u64,
-    /// The request.
-    pub op: OpId,
-    /// The key of the request.
-    pub key: Option<Arc<str>>,
-    /// The rest of the client's timeout, in nanoseconds; `Time::MAX` if it has none.
-    pub left: Time,
-    /// The incarnation of the balancer.
-    pub incarnation: u32,
-    /// The number of forwards that this incarnation has sent to this server before.
-    pub sequence: u32,
+shows_demand! {
+    /// A try that a balancer has assigned to a server.
+    #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    pub struct Forward {
+        /// Identifies the forward within the balancer's incarnation. Ids increase.
+        pub id: u64,
+        /// The request.
+        pub op: OpId,
+        /// The key of the request.
+        #[serde(default)]
+        pub key: Option<Arc<str>>,
+        /// The rest of the client's timeout, in nanoseconds; `Time::MAX` if it has none.
+        pub left: Time,
+        /// The incarnation of the balancer.
+        pub incarnation: u32,
+        /// The number of forwards that this incarnation has sent to this server before.
+        pub sequence: u32,
+    } + priority
 }
 
 /// The reason why a try has failed.
@@ -168,13 +175,13 @@ pub enum Timer {
 
 /// An operation that the application submits.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case", deny_unknown_fields)]
+#[serde(from = "CallForm", into = "CallForm")]
 pub enum Call {
     /// Makes a client send a request.
     Request {
         /// The key, for hashing and for caches. The prefix `\0class,cost,priority\0` gives the request one of the
-        /// client's classes, a cost in nanoseconds and a priority. Each number may be left out.
-        #[serde(default)]
+        /// client's classes, a cost in nanoseconds and a priority. Each number may be left out. JSON and Python
+        /// have the fields `class`, `cost` and `priority` instead.
         key: Option<Arc<str>>,
     },
     /// Makes a client add a server to all balancers, or change its weight. Weight 0 drains the server.

@@ -34,7 +34,7 @@
 //!   audit, which takes the place of TCP's keep-alive probes. The operating system of a killed server refuses
 //!   forwards at once.
 //! - A server works for a client that has left, unless it drops expired requests. Only a balancer cancels a forward,
-//!   when other servers have served its request. It sends a second `Forward` with that id to do so.
+//!   when other servers have served its request.
 //! - Random early drop uses the current length of the queue, not an average.
 //! - If no server is available a try fails, as in nginx. Envoy would use the unhealthy ones.
 //! - Slow start raises a weight in ten equal steps.
@@ -53,6 +53,7 @@ mod message;
 mod queue;
 mod seen;
 mod server;
+mod shown;
 #[cfg(test)]
 mod tests;
 
@@ -130,6 +131,10 @@ impl Protocol for Node {
             msg,
             Msg::Report(_) | Msg::Probe(_) | Msg::Alive(_) | Msg::Audit { .. } | Msg::Holding { .. }
         )
+    }
+
+    fn parent_kind(msg: &Msg) -> Option<&'static str> {
+        matches!(msg, Msg::Forward(forward) if forward.is_cancel()).then_some("forward")
     }
 
     fn status(&self, disk: &Disk) -> Status {

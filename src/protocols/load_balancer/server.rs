@@ -10,7 +10,7 @@ use smallvec::SmallVec;
 
 use super::cache::Cache;
 use super::config::{Discipline, Mutant, ServerConfig};
-use super::demand::{self, CANCEL};
+use super::demand;
 use super::disk::record;
 use super::indexed::{Held, Indexed};
 use super::message::Forward;
@@ -125,7 +125,7 @@ impl Server {
     pub(super) fn on_message(&mut self, cx: &mut Context<'_>, from: NodeId, msg: Msg) {
         (self.accepted, self.completed) = (None, None);
         match msg {
-            Msg::Forward(Forward { id, incarnation, key: Some(key), .. }) if &*key == CANCEL => {
+            Msg::Forward(ref forward @ Forward { id, incarnation, .. }) if forward.is_cancel() => {
                 self.cancel(cx, ForwardId { balancer: from, incarnation, id });
             }
             Msg::Forward(forward) => self.on_forward(cx, from, forward),

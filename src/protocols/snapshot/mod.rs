@@ -41,7 +41,7 @@ use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Crash, Cx, Effect, Json, NodeId, OpId, Operation, Order, Outcome, Protocol, Reading, Request,
+    Crash, Cx, Effect, Json, KvRequest, NodeId, OpId, Operation, Order, Outcome, Protocol, Reading, Request,
     RoleChanges, Span, Status, TimeEstimate, lie,
 };
 pub use global::{Flaw, Global};
@@ -331,6 +331,9 @@ impl<P: Protocol> Protocol for Snapshot<P> {
     fn is_background_message(msg: &Msg<P>) -> bool {
         matches!(msg, Msg::App(msg) | Msg::Red((msg, ..)) if P::is_background_message(msg))
     }
+    fn parent_kind(msg: &Msg<P>) -> Option<&'static str> {
+        if let Msg::App(msg) | Msg::Red((msg, ..)) = msg { P::parent_kind(msg) } else { None }
+    }
     fn edited(&mut self, disk: &P::Disk) {
         self.inner.edited(disk);
     }
@@ -366,6 +369,9 @@ impl<P: Protocol> Protocol for Snapshot<P> {
     }
     fn compose(&self, request: &Request) -> Option<P::Call> {
         self.inner.compose(request)
+    }
+    fn compose_kv(&self, request: &KvRequest) -> Option<P::Call> {
+        self.inner.compose_kv(request)
     }
     fn describe(call: &P::Call, reply: Option<&P::Reply>) -> Operation {
         P::describe(call, reply)

@@ -64,8 +64,8 @@ pub use disk::{Disk, Write};
 use distlab_components::program::Op;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Access, Cx, NodeId, OpId, Operation, Outcome, Part, Protocol, Reading, Request, RoleChanges, Status,
-    TimeEstimate, Value,
+    Access, Cx, KvRequest, NodeId, OpId, Operation, Outcome, Part, Protocol, Reading, Request, RoleChanges,
+    Status, TimeEstimate, Value,
 };
 pub use invariants::Monitor;
 pub use message::{
@@ -187,6 +187,12 @@ impl Protocol for Node {
             return Some(Call::Read { keys });
         }
         Some(Call::Run { ops: Op::compose(request)? })
+    }
+    fn compose_kv(&self, request: &KvRequest) -> Option<Call> {
+        let (Self::Client(_), KvRequest::Delete { keys }) = (self, request) else { return None };
+        Some(Call::Run {
+            ops: keys.iter().map(|key| Op::Put { key: key.clone(), value: Value::Null }).collect(),
+        })
     }
     fn describe(call: &Call, reply: Option<&Reply>) -> Operation {
         let (kind, argument) = match call {

@@ -16,8 +16,8 @@ use distlab_py_convert::errors::class::HandlerError;
 use distlab_py_convert::fault;
 use distlab_py_convert::plain::Plain;
 use distlab_sim::{
-    Broken, Cx, Effect, Json, Monitor, NodeId, NodeView, OpId, Operation, Outcome, Part, Protocol, Reading,
-    Request, RoleChanges, Status, Step, Storage, TimeEstimate, View, Whole, lie,
+    Broken, Cx, Effect, Json, KvRequest, Monitor, NodeId, NodeView, OpId, Operation, Outcome, Part, Protocol,
+    Reading, Request, RoleChanges, Status, Step, Storage, TimeEstimate, View, Whole, lie,
 };
 use pyo3::prelude::*;
 
@@ -345,6 +345,9 @@ impl Protocol for Actor {
     fn is_background_message(msg: &Msg) -> bool {
         builtin_message(msg).is_some_and(AnyNode::is_background_message)
     }
+    fn parent_kind(msg: &Msg) -> Option<&'static str> {
+        builtin_message(msg).and_then(AnyNode::parent_kind)
+    }
     fn watches(&self) -> bool {
         match self {
             Self::Builtin(node) => node.watches(),
@@ -403,6 +406,12 @@ impl Protocol for Actor {
             Self::Snapshot(node) => node.compose(request),
             Self::Host(host) => host.node.compose(request).map(Call::Python),
             Self::External => None,
+        }
+    }
+    fn compose_kv(&self, request: &KvRequest) -> Option<Call> {
+        match self.core() {
+            Self::Builtin(node) => node.compose_kv(request).map(Call::Builtin),
+            node => node.python()?.compose_kv(request).map(Call::Python),
         }
     }
     fn describe(call: &Call, reply: Option<&Reply>) -> Operation {

@@ -15,6 +15,7 @@ mod owner;
 mod plans;
 mod program;
 mod reports;
+mod requests;
 mod shown;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod traced;
@@ -42,6 +43,7 @@ pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_function(wrap_pyfunction!(plans::paired_faults, m)?)?;
     m.add_function(wrap_pyfunction!(plans::shrink_plan, m)?)?;
     m.add_class::<explore::view::PyView>()?;
+    m.add_class::<requests::RequestGenerator>()?;
     m.add_class::<program::Request>()?;
     distlab_components::foreign::register(program::ORIGIN);
     m.add_function(wrap_pyfunction!(machine::machine_class, m)?)?;

@@ -12,8 +12,8 @@ use distlab_py_convert::errors::class::{HandlerError, ParameterTypeError, Serial
 use distlab_py_convert::fault;
 use distlab_py_convert::plain::{self, Plain, Shape, order};
 use distlab_sim::{
-    Access, Cx, Label, NodeId, OpId, Operation, Outcome, Protocol, Request, RoleChanges, Status, Value, Verb,
-    Whole, label,
+    Cx, KvRequest, Label, NodeId, OpId, Operation, Outcome, Protocol, Request, RoleChanges, Status, Value,
+    Whole,
 };
 use parking_lot::Mutex;
 use pyo3::exceptions::PyException;
@@ -26,6 +26,7 @@ use serde::{Deserializer, Serializer};
 
 use super::context::{Context, HandlerEnv, with_active_cx, with_env};
 use super::owner::Owned;
+use super::requests;
 use super::watchdog;
 
 /// The Python module that validates nodes and reads their status.
@@ -357,19 +358,11 @@ impl Protocol for PyNode {
     /// `("command", command)` or, for operations of specific state machines, `(verb, key, value)`. For a
     /// request with several keys, `key` is the list of all of them.
     fn compose(&self, request: &Request) -> Option<Plain> {
-        let keys = || [&request.key].into_iter().chain(request.others.iter()).cloned().map(Value::Text);
-        let key = if request.others.is_empty() { Value::Text(request.key.clone()) } else { keys().collect() };
-        let value = request.value.clone();
-        let call: &[Value] = &match request.kind {
-            Access::Read => vec!["read".into(), key],
-            Access::Update | Access::Insert => vec!["write".into(), key, value],
-            Access::Scan => vec!["scan".into(), key, i64::from(request.count).into()],
-            Access::ReadModifyWrite => vec!["read_modify_write".into(), key, value],
-            Access::Transfer => vec!["transfer".into(), key],
-            Access::Only(Verb::Command) => vec!["command".into(), value],
-            Access::Only(verb) => vec![label(&verb).into(), key, value],
-        };
-        self.handlers.on_call.then(|| Plain::tuple(call))
+        self.handlers.on_call.then(|| requests::call(request))
+    }
+
+    fn compose_kv(&self, request: &KvRequest) -> Option<Plain> {
+        requests::kv_call(request).filter(|_| self.handlers.on_call)
     }
 
     /// Splits a call such as `("write", key, value)` into its kind, key and argument.

@@ -192,7 +192,7 @@ impl KeySource {
     }
 }
 
-fn name(index: u64) -> Arc<str> {
+pub(super) fn name(index: u64) -> Arc<str> {
     format!("k{index}").into()
 }
 

@@ -119,15 +119,22 @@ impl Mix {
 
     /// Validates the weights. The error names the first invalid one.
     pub fn check(&self) -> Result<(), Invalid> {
-        for (_, name, weight) in self.weights() {
+        self.check_with(&[])
+    }
+
+    /// Validates the weights together with those of further kinds.
+    pub(super) fn check_with(&self, further: &[(&'static str, f64)]) -> Result<(), Invalid> {
+        let mut total = 0.0;
+        for &(name, weight) in self.weights().map(|(_, name, weight)| (name, weight)).iter().chain(further) {
+            total += weight;
             if !(0.0..f64::INFINITY).contains(&weight) {
                 return Err(Invalid::new(name, weight, "a finite number, 0 or more"));
             }
         }
-        if self.total() > 0.0 && self.total() < f64::INFINITY {
+        if total > 0.0 && total < f64::INFINITY {
             return Ok(());
         }
-        Err(Invalid::new("weights", format_args!("{} in all", self.total()), "a finite sum above 0"))
+        Err(Invalid::new("weights", format_args!("{total} in all"), "a finite sum above 0"))
     }
 
     /// Returns a sampler for the kinds with a positive weight. The weights must have passed
@@ -142,7 +149,7 @@ impl Mix {
 #[derive(Clone, Debug)]
 pub(super) struct Kinds {
     weights: Vec<(Access, f64)>,
-    total: f64,
+    pub(super) total: f64,
 }
 
 impl Kinds {

@@ -1,6 +1,7 @@
 //! Workload generators, which decide which client sends which request, and when. They do not depend on the
 //! world: the caller schedules what they return.
 mod keys;
+mod kv;
 mod mix;
 mod schedule;
 
@@ -9,6 +10,8 @@ use std::sync::Arc;
 use distlab_data::{Deserialize, Serialize};
 pub use keys::Keys;
 use keys::{KeySource, Position};
+pub use kv::KvMix;
+use kv::KvState;
 use mix::Kinds;
 pub use mix::{Mix, Ycsb};
 use schedule::Timetable;
@@ -16,7 +19,7 @@ pub use schedule::{RateCurve, RequestTrace, Schedule};
 
 use super::distribution::{Distribution, rounded};
 use super::invalid::Invalid;
-use super::operation::{Access, Request, Verb};
+use super::operation::{Access, KvRequest, Request, Verb};
 use super::protocol::{NodeId, Span, Time};
 use super::rng::{Purpose, Rng};
 use super::value::Value;
@@ -119,6 +122,10 @@ impl Workload {
 
     /// Validates the parameters. The error names the first invalid one.
     pub fn check(&self) -> Result<(), Invalid> {
+        self.check_with(&KvMix::default())
+    }
+
+    fn check_with(&self, kv: &KvMix) -> Result<(), Invalid> {
         let mut clients = self.clients.clone();
         clients.sort_unstable();
         clients.dedup();
@@ -134,7 +141,8 @@ impl Workload {
             _ => {}
         }
         self.keys.check().map_err(|error| error.within("keys"))?;
-        self.mix.check().map_err(|error| error.within("mix"))?;
+        self.mix.check_with(&kv.weights()).map_err(|error| error.within("mix"))?;
+        kv.check(self)?;
         let Span { min, max } = self.scan_length;
         if !(1 <= min && min <= max && max <= u64::from(u32::MAX)) {
             return Err(Invalid::new(
@@ -195,18 +203,20 @@ pub struct Generator {
     row: u64,
     /// If set, values are written as text that is padded with zeros to this many bytes.
     pub(crate) value_size: Option<u16>,
+    kv: Option<Box<KvState>>,
 }
 
 impl Generator {
     /// Creates the generator for `workload`. Its random streams are derived from `seed` and from `index`, the
     /// workload's number in the run.
     pub fn new(workload: Workload, seed: u64, index: u32) -> Result<Self, Invalid> {
-        Self::scheduled(workload, None, seed, index)
+        Self::with_kv(workload, KvMix::default(), None, seed, index)
     }
 
-    /// Like [`new`](Self::new), but `schedule`, if given, replaces the rate of the open loop.
-    pub(crate) fn scheduled(
+    /// Like [`new`](Self::new), but adds the requests of `kv`. `schedule` replaces the rate of an open loop.
+    pub fn with_kv(
         workload: Workload,
+        kv: KvMix,
         schedule: Option<Schedule>,
         seed: u64,
         index: u32,
@@ -225,6 +235,7 @@ impl Generator {
             expected: 0.0,
             row: 0,
             value_size: None,
+            kv: KvState::new(kv),
         })
     }
 
@@ -236,6 +247,11 @@ impl Generator {
     /// Returns the description of the workload.
     pub fn workload(&self) -> &Workload {
         &self.workload
+    }
+
+    /// Returns the settings of the workload's [`KvRequest`]s.
+    pub fn kv_mix(&self) -> KvMix {
+        self.kv.as_ref().map(|state| state.mix).unwrap_or_default()
     }
 
     /// Returns the changing rate or the trace, if there is one.
@@ -263,17 +279,29 @@ impl Generator {
         clients.into_iter().filter_map(|client| self.after_reply(client, self.workload.from)).collect()
     }
 
-    /// Generates the request for the current arrival.
+    /// Generates the request for the current arrival. It ignores a [`KvMix`]: see [`next_with`](Self::next_with).
     pub fn next_request(&mut self) -> Request {
-        self.draw_request().clone()
+        self.draw_request(None).clone()
     }
 
-    /// Like [`next_request`](Self::next_request), but returns a reference instead of a clone.
-    pub(crate) fn draw_request(&mut self) -> &mut Request {
-        let Some(timetable) = &self.timetable else { return self.complete(None, None) };
-        let (kind, key) = timetable.request(self.row);
+    /// Generates the request for the current arrival, and passes it to the function for its type.
+    pub fn next_with<T>(
+        &mut self,
+        ordinary: impl FnOnce(&mut Request) -> T,
+        kv: impl FnOnce(&KvRequest) -> T,
+    ) -> T {
+        let Some(mut state) = self.kv.take() else { return ordinary(self.draw_request(None)) };
+        let drawn = self.draw_kv(&mut state);
+        self.kv = Some(state);
+        drawn.as_ref().map_or_else(|| ordinary(&mut self.request), kv)
+    }
+
+    /// Generates the next ordinary request in place, with the given kind if there is one.
+    fn draw_request(&mut self, kind: Option<Access>) -> &mut Request {
+        let Some(timetable) = &self.timetable else { return self.complete(kind, None) };
+        let (recorded, key) = timetable.request(self.row);
         self.row += 1;
-        self.complete(kind, key)
+        self.complete(kind.or(recorded), key)
     }
 
     /// Generates a request with the recorded kind and key, and draws what was not recorded.
@@ -418,6 +446,8 @@ struct Saved {
     row: u64,
     #[serde(default)]
     value_size: Option<u16>,
+    #[serde(default)]
+    kv: Option<Box<KvState>>,
 }
 
 impl TryFrom<Saved> for Generator {
@@ -435,8 +465,9 @@ impl TryFrom<Saved> for Generator {
             expected,
             row,
             value_size,
+            kv,
         } = saved;
-        workload.check()?;
+        workload.check_with(&kv.as_ref().map(|state| state.mix).unwrap_or_default())?;
         if schedule.is_some() && matches!(workload.arrivals, Arrivals::Closed { .. }) {
             return Err(Invalid::new("arrivals", "closed", "an open loop, with a changing rate or a trace"));
         }
@@ -461,6 +492,7 @@ impl TryFrom<Saved> for Generator {
             expected,
             row,
             value_size,
+            kv,
         })
     }
 }
@@ -478,6 +510,7 @@ impl From<Generator> for Saved {
             expected,
             row,
             value_size,
+            kv,
             ..
         } = it;
         let (keys, schedule) = (keys.position(), it.timetable.map(|it| it.schedule));
@@ -493,6 +526,7 @@ impl From<Generator> for Saved {
             expected,
             row,
             value_size,
+            kv,
         }
     }
 }

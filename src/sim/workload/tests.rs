@@ -239,10 +239,12 @@ fn an_invalid_schedule_is_refused() {
     ];
     for (schedule, parameter) in cases {
         let error =
-            Generator::scheduled(open(Arrivals::Fixed { rate: 1.0 }), Some(schedule), 1, 0).unwrap_err();
+            Generator::with_kv(open(Arrivals::Fixed { rate: 1.0 }), KvMix::default(), Some(schedule), 1, 0)
+                .unwrap_err();
         assert_eq!(error.parameter, parameter);
     }
     let error =
-        Generator::scheduled(Workload::of(clients(1)), Some(Schedule::Trace(trace())), 1, 0).unwrap_err();
+        Generator::with_kv(Workload::of(clients(1)), KvMix::default(), Some(Schedule::Trace(trace())), 1, 0)
+            .unwrap_err();
     assert_eq!(error.parameter, "arrivals");
 }

@@ -57,6 +57,11 @@ impl<P: Protocol> World<P> {
     }
 }
 
+/// Returns `true` if a rule for `kind` applies to `msg`.
+pub(super) fn has_kind<P: Protocol>(msg: &P::Msg, kind: &str) -> bool {
+    label(msg) == kind || P::parent_kind(msg) == Some(kind)
+}
+
 fn names<T>(kinds: Vec<Kind<T>>) -> impl Iterator<Item = &'static str> {
     kinds.into_iter().map(|(name, _)| name)
 }

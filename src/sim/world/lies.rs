@@ -1,8 +1,8 @@
 //! Byzantine faults: validates them, and falsifies the outgoing messages of affected nodes.
+use super::kinds::has_kind;
 use super::{Core, World};
 use crate::error::Error;
 use crate::fault::Fault;
-use crate::label::label;
 use crate::lie::{self, LieKind};
 use crate::node::{Lie, Machine};
 use crate::protocol::{NodeId, Protocol};
@@ -58,8 +58,8 @@ impl<P: Protocol> Core<P> {
         let Machine { lies, processor, .. } = machine;
         let mut sender = from;
         for lie in lies {
-            let applies =
-                lie.peer.is_none_or(|it| it == to) && lie.kind.as_ref().is_none_or(|it| it == label(&msg));
+            let applies = lie.peer.is_none_or(|it| it == to)
+                && lie.kind.as_ref().is_none_or(|kind| has_kind::<P>(&msg, kind));
             if !applies {
                 continue;
             }

@@ -1,4 +1,5 @@
 //! Executes the effects of handlers: the simulator's [`Backend`].
+use super::kinds::has_kind;
 use super::transit::Route;
 use super::{Core, Event};
 use crate::disk::{HeldOutput, SyncStatus};
@@ -380,8 +381,8 @@ impl<P: Protocol> Machine<P> {
     pub(super) fn omits(&mut self, msg: &P::Msg, peer: NodeId, sending: bool) -> bool {
         let Self { omissions, processor, .. } = self;
         omissions.iter().any(|it| {
-            let applies =
-                it.peer.is_none_or(|of| of == peer) && it.kind.as_ref().is_none_or(|of| of == label(msg));
+            let applies = it.peer.is_none_or(|of| of == peer)
+                && it.kind.as_ref().is_none_or(|of| has_kind::<P>(msg, of));
             applies && processor.rng.happens(if sending { it.send } else { it.receive })
         })
     }

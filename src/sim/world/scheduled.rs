@@ -150,7 +150,8 @@ impl<P: Protocol> World<P> {
         let Some(scheduled) = &mut self.core.scheduled else { return Ok(false) };
         match step {
             Step::Deliver { from, to, kind, sent, index, duplicate } => {
-                let wanted = Wanted { link: (from, to), kind: &kind, sent, index, duplicate };
+                let is_parent_of = &|at: usize| P::parent_kind(&scheduled.contents[at]) == Some(&kind);
+                let wanted = Wanted { link: (from, to), kind: &kind, is_parent_of, sent, index, duplicate };
                 let fifo = self.core.links.network.fifo;
                 let chosen = scheduled.log.choose(&wanted, self.core.now, scheduled.control, fifo);
                 let Some(position) = chosen else { return Ok(false) };
@@ -211,7 +212,7 @@ impl<P: Protocol> World<P> {
             }
         }
         for (generator, count) in core.loads.iter_mut().zip(drawn) {
-            (0..*count).for_each(|_| _ = generator.draw_request());
+            (0..*count).for_each(|_| generator.next_with(|_| (), |_| ()));
         }
         for (load, client) in idle {
             core.queue.push(core.now, Event::Next { load, client });

@@ -24,11 +24,16 @@ pub struct Service {
 }
 
 impl Service {
-    /// Returns `None` if the rule does not match. Otherwise returns its specificity: 2 points if it names a
-    /// node, plus 1 if it names a kind.
-    fn specificity(&self, node: NodeId, kind: &str) -> Option<u8> {
-        let matches = self.node.is_none_or(|it| it == node) && self.kind.as_ref().is_none_or(|it| it == kind);
-        matches.then(|| u8::from(self.node.is_some()) * 2 + u8::from(self.kind.is_some()))
+    /// Returns `None` if the rule does not match. Otherwise returns its specificity: 3 points if it names a
+    /// node, plus 2 if it names the kind, or 1 if it names the [parent kind](Protocol::parent_kind).
+    fn specificity(&self, node: NodeId, kind: &str, parent: Option<&str>) -> Option<u8> {
+        let points = match self.kind.as_deref() {
+            None => 0,
+            Some(named) if named == kind => 2,
+            named if named == parent => 1,
+            Some(_) => return None,
+        };
+        self.node.map_or(Some(points), |named| (named == node).then_some(points + 3))
     }
 }
 
@@ -109,11 +114,11 @@ fn best_match<'a, P: Protocol>(
     node: NodeId,
     input: &Input<P>,
 ) -> Option<&'a Distribution> {
-    let kind = match input {
-        Input::Message(_, msg) => label(msg),
-        Input::Call(_, call) => label(call),
-        _ => "",
+    let (kind, parent) = match input {
+        Input::Message(_, msg) => (label(msg), P::parent_kind(msg)),
+        Input::Call(_, call) => (label(call), None),
+        _ => ("", None),
     };
-    let specificity = services.iter().filter_map(|it| Some((it.specificity(node, kind)?, &it.takes)));
+    let specificity = services.iter().filter_map(|it| Some((it.specificity(node, kind, parent)?, &it.takes)));
     specificity.max_by_key(|(specificity, _)| *specificity).map(|(_, takes)| takes)
 }

@@ -2,9 +2,12 @@
 use super::{Event, World};
 use crate::error::Error;
 use crate::history::Op;
+use crate::node::Node;
 use crate::operation::{Access, Request, Verb};
 use crate::protocol::{NodeId, OpId, Protocol};
-use crate::workload::{Arrival, Generator, Schedule, Workload};
+use crate::workload::{Arrival, Generator, KvMix, Schedule, Workload};
+
+const ACCEPTED_KINDS: &str = "kinds of operation that the clients of this system accept";
 
 impl<P: Protocol> World<P> {
     /// Starts a workload. Returns its index, which its operations carry in the history.
@@ -20,23 +23,36 @@ impl<P: Protocol> World<P> {
     ///
     /// # Errors
     /// As for [`load`](Self::load), and [`Error::Parameter`] if the schedule is invalid.
-    pub fn load_scheduled(
+    pub fn load_scheduled(&mut self, workload: Workload, schedule: Option<Schedule>) -> Result<u32, Error> {
+        self.load_kv(workload, KvMix::default(), schedule)
+    }
+
+    /// Like [`load_scheduled`](Self::load_scheduled), but the workload also sends the requests of `kv`.
+    ///
+    /// # Errors
+    /// As for [`load_scheduled`](Self::load_scheduled).
+    pub fn load_kv(
         &mut self,
         mut workload: Workload,
+        kv: KvMix,
         schedule: Option<Schedule>,
     ) -> Result<u32, Error> {
         workload.clients.iter().try_for_each(|&client| self.check_node(client))?;
         workload.from = workload.from.max(self.core.now);
         let number = self.core.loads.len() as u32;
-        let mut generator = Generator::scheduled(workload, schedule, self.seed, number)?;
+        let mut generator = Generator::with_kv(workload, kv, schedule, self.seed, number)?;
         let mut probes = generator.probes();
         for &client in &generator.workload().clients {
             let node = &self.nodes[client.index()];
+            let state = node.state().unwrap_or(node.spawned());
             for probe in &mut probes {
                 set_lock_owner(probe, node.name());
-                if node.state().unwrap_or(node.spawned()).compose(probe).is_none() {
+                if state.compose(probe).is_none() {
                     return Err(unsupported(&generator, node.name(), probe.kind));
                 }
+            }
+            if let Some(refused) = kv.probes(&probes[0]).find(|probe| state.compose_kv(probe).is_none()) {
+                return Err(Error::parameter("mix", crate::label(&refused), ACCEPTED_KINDS));
             }
         }
         for Arrival { at, client } in generator.start() {
@@ -69,6 +85,11 @@ impl<P: Protocol> World<P> {
         let node = &self.nodes[client.index()];
         set_lock_owner(&mut request, node.name());
         node.state().unwrap_or(node.spawned()).compose(&request)
+    }
+
+    /// Draws the next request of `generator`, and returns its call if `client` accepts it.
+    pub fn compose_next(&self, client: NodeId, generator: &mut Generator) -> Option<P::Call> {
+        next_call(&self.nodes[client.index()], generator)
     }
 
     /// Returns the changing rate or the trace of workload number `load`, if it has one.
@@ -106,13 +127,19 @@ impl<P: Protocol> World<P> {
         if let Some(Arrival { at, client }) = generator.after_arrival(now) {
             self.core.queue.push(at, Event::Next { load, client });
         }
-        let (node, request) = (&self.nodes[client.index()], generator.draw_request());
-        set_lock_owner(request, node.name());
-        let call = node.state().unwrap_or(node.spawned()).compose(request);
-        let Some(call) = call else { return Ok(()) };
+        let Some(call) = next_call(&self.nodes[client.index()], generator) else { return Ok(()) };
         let op = self.core.invoke(Op::new(client, load, now, call.clone()));
         self.deliver_call(client, op, call)
     }
+}
+
+fn next_call<P: Protocol>(client: &Node<P>, generator: &mut Generator) -> Option<P::Call> {
+    let state = client.state().unwrap_or(client.spawned());
+    let ordinary = |request: &mut Request| {
+        set_lock_owner(request, client.name());
+        state.compose(request)
+    };
+    generator.next_with(ordinary, |request| state.compose_kv(request))
 }
 
 /// Returns the error for a client that does not accept a request of the given kind.
@@ -121,7 +148,7 @@ fn unsupported(generator: &Generator, client: &str, kind: Access) -> Error {
         return Error::parameter("clients", client, "nodes that accept a workload's requests");
     }
     let kind = if let Access::Only(verb) = kind { crate::label(&verb) } else { crate::label(&kind) };
-    Error::parameter("trace.kinds", kind, "kinds of operation that the clients of this system accept")
+    Error::parameter("trace.kinds", kind, ACCEPTED_KINDS)
 }
 
 /// Sets the value of a lock request to the name of the requesting client.

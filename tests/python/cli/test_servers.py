@@ -11,7 +11,7 @@ import pytest
 
 import distlab as dl
 from distlab.__main__ import main
-from distlab.cli.testing.servers.requests import Requests
+from distlab.cli.testing.servers.clients import generator_of
 from distlab.cli.testing.servers.run import fault_plan
 from distlab.cli.testing.servers.templates import command_of
 from distlab.cli.testing.settings import Settings
@@ -21,7 +21,7 @@ from support.tiers import scaled
 
 pytestmark = needs_virtual_clock
 
-BASE = "--server 'kv.py serve 80' --client kv.py:Client --nodes n1 --time-limit 3 --rate 20 --seed 1"
+BASE = "--server 'kv.py serve 80' --client kv.py:Client --nodes n1 --time-limit 3 --rate 20 --seed 1 --shrink-limit 0"
 ADDRESSES = {"a": "10.0.0.1", "b": "10.0.0.2", "c": "10.0.0.3"}
 CLASSES = """
 import time
@@ -45,6 +45,11 @@ class Dying(Memory):
         return self.data.get(key)
 class Fading(Dying):
     def __init__(self, node): self.began = time.monotonic() + (99 if node == "n1" else 0)
+class Counting(Memory):
+    async def delete(self, key): return int(self.data.pop(key, None) is not None)
+class Drifting(Memory):
+    loaded = time.time_ns()
+    async def read(self, key): return self.loaded
 class Needy(Memory):
     def __init__(self, port): pass
 """
@@ -114,6 +119,10 @@ BAD_ARGUMENTS = {
     "--consistency-models ,": "--consistency-models one",
     "--consistency-models bank": "--consistency-models lin-kv",
     "--nemesis fire": "--nemesis fire torn_crash",
+    "--plan missing": "--plan missing",
+    "--plan kv.py": "--plan kv.py",
+    "--shrink-limit soon": "--shrink-limit seconds",
+    "--client classes.py:Memory --operations read,write,delete": "--client 'delete'",
     "--rate 1e9": "--rate 10,000,000",
     "--nodes localhost": "--nodes localhost",
     "--nodes c0": "--nodes c0",
@@ -152,8 +161,8 @@ def test_the_kinds_of_crash_take_turns_on_servers_within_the_time_limit():
 
 def test_transactions_keep_to_their_limits():
     flags = "-w txn-list-append --key-count 1 --max-txn-length 2 --max-writes-per-key 3"
-    requests = Requests(Settings(shlex.split(f"{BASE} {flags}")).servers, 1)
-    transactions = [requests.draw()[1] for _ in range(50)]
+    requests = generator_of(Settings(shlex.split(f"{BASE} {flags}")).servers, 1, 10**9)
+    transactions = [requests.next_call()[1] for _ in range(50)]
     writes = [access for accesses in transactions for access in accesses if access[0] != "r"]
     assert set(map(len, transactions)) == {1, 2}
     assert writes[:20] == [["append", f"k{index // 3}", index + 1] for index in range(20)]
@@ -169,7 +178,7 @@ def test_unreplicated_servers_are_invalid_and_the_files_show_why():
 
 @pytest.mark.thorough
 @pytest.mark.parametrize("client", ["kv.py:Client", "'kv.py client'"])
-@pytest.mark.parametrize("workload", ["--operations read,write,cas", "-w txn-list-append", "-w txn-rw-register"])
+@pytest.mark.parametrize("workload", ["--operations read,write,cas,delete", "-w txn-list-append", "-w txn-rw-register"])
 def test_only_a_power_loss_shows_a_missing_sync(client, workload):
     for bug, nemesis, status in [("", "crash", 0), ("no-sync", "kill", 0), ("no-sync", "crash", 1)]:
         faults = f"--nemesis {nemesis} --nemesis-interval 1.5 --time-limit 8"
@@ -212,6 +221,9 @@ def test_times_reach_the_hosts():
         ("--server true --rate 0", 2, "No request was made"),
         ("--server true --client classes.py:Typo", 2, "NameError"),
         ("--server true --client classes.py:Text", 1, "back to integers"),
+        ("--server true --client classes.py:Drifting --shrink-limit 99", 1, "does not repeat"),
+        ("--server true --client classes.py:Counting --operations read,write,delete", 1, "not a count"),
+        ("--nodes n1,n2 --shrink-limit 1e-9", 1, "stopped early"),
         ("--server true --client classes.py:Dying", 2, "final reads"),
         ("--server true --client classes.py:Opaque", 255, "plain data"),
         ("--server true --client classes.py:Mute --operations read,write,cas", 255, "true or false"),
@@ -250,3 +262,48 @@ def test_a_pass_names_what_it_did_not_test(flags, expected):
 def test_a_pass_under_faults_has_no_warning():
     assert run("--nemesis pause --nemesis-interval 1") == 0
     assert json.loads(stored("results.json"))["warnings"] == []
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize(
+    ("flags", "status", "requests", "faults"),
+    [
+        ("--server 'kv.py serve 80 no-compare' --operations read,write,cas --nemesis pause", 1, 1, 0),
+        ("--server 'kv.py serve 80 no-delete' --operations read,write,delete --client 'kv.py client'", 1, 2, 0),
+        ("--server 'kv.py serve 80 no-sync' -w txn-list-append --nemesis crash", 1, 1, 1),
+        ("--server true --client classes.py:Text", 1, 1, 0),
+        ("--server true --client classes.py:Mute -w txn-rw-register", 255, 1, 0),
+    ],
+)
+def test_a_failure_shrinks_and_the_printed_command_replays_it(flags, status, requests, faults, capsys):
+    assert run(f"{flags} --nemesis-interval 0.5 --shrink-limit 600") == status
+    plan, output = dl.Plan.load("store/latest/shrunk-plan.json"), capsys.readouterr().out
+    assert (len(plan.schedule), len(plan.episodes)) == (requests, faults)
+    assert re.search("shrunk +(.* requests.*)", output)[1] in stored("index.html")
+    command = shlex.split(re.search("replay shrunk +distlab (.*)", output)[1])
+    assert main(command) == status
+    assert len(dl.History.from_edn(Path("store/latest/history.edn"))) < 6
+    assert main([*command, "--server", "kv.py serve 80", "--client", "kv.py:Client"]) == 0
+
+
+def plan_of(*calls, at=6, client="c0"):
+    return dl.Plan(schedule=dl.EventSchedule([(at, {"call": {"node": client, "call": call}}) for call in calls], at))
+
+
+def test_a_plan_sends_nothing_to_a_waiting_client():
+    plan_of(("write", "k", 1), ("write", "k", 2)).save("plan.json")
+    assert run("--plan plan.json") == 0
+    assert json.loads(stored("results.json"))["stats"]["by-f"]["write"]["count"] == 1
+
+
+def test_a_plan_that_does_not_fit_the_flags_is_refused(capsys):
+    plans = [plan_of(call) for call in (("delete", "k"), ("read",), 5, ("txn", [1]))]
+    plans += [
+        plan_of(("read", "k"), at=1),
+        plan_of(("read", "k"), client="n1"),
+        dl.Plan([(6, {"crash": {"node": "x"}})]),
+    ]
+    for plan in plans:
+        plan.save("plan.json")
+        assert run("--plan plan.json") == 254
+        assert "--plan" in capsys.readouterr().err

@@ -21,7 +21,7 @@ def results(folder, *words):
 
 
 @pytest.mark.parametrize("reads", [[], ["--serializable"]], ids=["default", "serializable"])
-@pytest.mark.parametrize(("client", "cas"), [("etcd_grpc_client.py", ""), ("etcd_client.js", "cas")])
+@pytest.mark.parametrize(("client", "cas"), [("etcd_grpc_client.py", ""), ("etcd_client.js", "cas,delete")])
 def test_only_the_default_reads_of_etcd_are_linearizable(tmp_path, client, cas, reads):
     require("etcd", "node", modules=["grpc"])
     guide = (ROOT / "docs" / "guide" / "clients-for-real-servers.md").read_text()

@@ -1,6 +1,6 @@
 """A durable store with optional bugs, and its client as a class and as a command.
 
-``tiny_store.py serve PORT [no-sync]`` runs the server, and ``tiny_store.py client`` the client.
+``tiny_store.py serve PORT [no-sync|no-compare|no-delete]`` runs the server, and ``tiny_store.py client`` the client.
 """
 
 import json
@@ -15,7 +15,9 @@ def apply(data, kind, *arguments):
     key, value = arguments[0], arguments[-1]
     if kind in ("read", "r"):
         return data.get(key)
-    if kind == "cas" and data.get(key) != arguments[1]:
+    if kind == "delete":
+        return (data.get(key) if "no-delete" in sys.argv else data.pop(key, None)) is not None
+    if kind == "cas" and data.get(key) != arguments[1] and "no-compare" not in sys.argv:
         return False
     data[key] = [*data.get(key, ()), value] if kind == "append" else value
     return kind == "cas" or value

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from ...checkers.verdict import Verdict
     from ...cluster import Cluster
     from ...processes.log_index import LogIndex
+    from ..testing.servers.shrinking import Shrunk
 
 MAX_RESULTS = 100
 """The maximum number of rows in the table of the checker's results."""
@@ -45,6 +46,7 @@ def write_test_report(
     logs: Mapping[str, Path],
     log_index: LogIndex | None = None,
     verdict: Verdict | None = None,
+    shrunk: Shrunk | None = None,
 ) -> None:
     """Write the report of a run as one HTML file.
 
@@ -67,6 +69,8 @@ def write_test_report(
         The times at which the logs grew. With it, a blamed operation shows the lines that its node wrote meanwhile.
     verdict : Verdict, optional
         The violation behind the results. Without it, the history is checked again.
+    shrunk : Shrunk, optional
+        The result of shrinking the failure.
     """
     outcome: Outcome = "valid" if results["valid"] is True else "invalid" if results["valid"] is False else "unknown"
     operations, trace = _operations(cluster), cluster.trace
@@ -88,6 +92,7 @@ def write_test_report(
     sections = {
         "Warnings": page.bullets(results.get("warnings", ())),
         "Counterexample": counterexample(operations, verdict, blamed, context),
+        "Shrunk test": _shrunk_test(shrunk),
         "Statistics": _statistics(results),
         "Latency": latency_chart(operations, faults, blamed),
         "History": history_table(operations, listed, blamed, "history.edn"),
@@ -96,6 +101,13 @@ def write_test_report(
     }
     summary = join(page.banner(outcome, outcome.capitalize(), results.get("reason", "")), page.repeat_command(command))
     page.write_page(path, f"distlab test: {outcome}", summary, sections)
+
+
+def _shrunk_test(shrunk: Shrunk | None) -> Html:
+    if shrunk is None:
+        return join()
+    details = [page.tag("pre", "\n".join(shrunk.steps)), page.repeat_command(shrunk.command)] if shrunk.command else []
+    return join(page.tag("p", shrunk.summary), *details)
 
 
 def _operations(cluster: Cluster) -> Operations:

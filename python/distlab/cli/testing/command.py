@@ -65,6 +65,11 @@ def _summary(settings: Settings, outcome: Outcome) -> Iterator[str]:
     yield f"repeat          {settings.repeat_command(outcome.seed)}"
     if settings.clock == "real" and outcome.status == Status.INVALID:
         yield "                (the seed fixes requests and faults; only --clock virtual also repeats the timing)"
+    if (shrunk := outcome.shrunk) is not None:
+        yield f"shrunk          {shrunk.summary}"
+        yield from (f"                {step}" for step in shrunk.steps)
+        if shrunk.command:
+            yield f"replay shrunk   {shrunk.command}"
     yield ""
     yield f"{outcome.status.name}: {_indented(outcome.results['reason'])}"
 

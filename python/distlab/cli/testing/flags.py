@@ -176,7 +176,9 @@ SERVERS = (
     Flag("--warm-up", "SECONDS", "time before the first request and fault (default: 5)", _wait),
     Flag("--timeout", "SECONDS", "time after which the outcome of a request is unknown (default: 5)", _seconds),
     Flag("--disk-sync", "MS", "duration of a sync (default: 1)", _milliseconds),
-    Flag("--operations", "A,B", "requests of lin-kv: read,write (default) or read,write,cas", _list),
+    Flag("--operations", "A,B", "requests of lin-kv: read,write (default), and optionally cas and delete", _list),
+    Flag("--shrink-limit", "SECONDS", "real time for shrinking a failure (default: 30; with --plan, 0)", _wait),
+    Flag("--plan", "FILE", "take the requests and faults from a file, such as the shrunk-plan.json of a failure"),
 )
 """The flags that only a test of servers takes."""
 NOT_FOR_SERVERS = ("bin", "topology", "lenient", "strict", "log_net_send", "log_net_recv")

@@ -20,6 +20,7 @@ from .settings import Settings
 
 if TYPE_CHECKING:
     from .servers.run import ServerTest
+    from .servers.shrinking import Shrunk
 
 _FAULT_NAMES = {"crash": "kill", "power": "power loss", "pause": "pause", "partition": "partition"}
 
@@ -32,6 +33,7 @@ class Outcome(NamedTuple):
     status: Status
     results: dict[str, Any]
     faults: dict[str, int]
+    shrunk: Shrunk | None = None
 
 
 def run_test(settings: Settings, seed: int, folder: Path) -> Outcome:
@@ -39,7 +41,7 @@ def run_test(settings: Settings, seed: int, folder: Path) -> Outcome:
 
     An interrupted test leaves its history and a report, but no results.
     """
-    test, interrupt = _new_test(settings, seed, folder), None
+    test, interrupt, shrunk = _new_test(settings, seed, folder), None, None
     progress = Progress(f"seed {seed}", test.position)
     with following(_printed_logs(settings, seed, folder, test.logs)), progress:
         try:
@@ -55,16 +57,19 @@ def run_test(settings: Settings, seed: int, folder: Path) -> Outcome:
         if settings.servers is not None:
             results |= {name: settings.given[name] for name in ("server", "client")}
         if test.cluster is not None:
+            stored = test.store()
+            if interrupt is None and not isinstance(test, ProgramTest):
+                shrunk = test.shrink()
             progress.describe = lambda: "writing the report"
             command = settings.repeat_command(seed)
-            _write_report(test.cluster, results, folder, command=command, logs=test.logs, **test.store())
+            _write_report(test.cluster, results, folder, command=command, logs=test.logs, shrunk=shrunk, **stored)
     if interrupt is not None:
         raise interrupt
     faults = {} if test.cluster is None else _count_faults(test.cluster)
     text = json.dumps(results, indent=2)
     written(_core.Router.to_edn(text), folder / "results.edn")
     written(text + "\n", folder / "results.json")  # last, so that it marks a complete folder
-    return Outcome(seed, folder, status, results, faults)
+    return Outcome(seed, folder, status, results, faults, shrunk)
 
 
 def _new_test(settings: Settings, seed: int, folder: Path) -> ProgramTest | ServerTest:

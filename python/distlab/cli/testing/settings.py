@@ -92,9 +92,12 @@ class Settings:
         mean = self.given.get("latency", 0 if self.servers is None else 1) / 1000
         return dl.Network(latency=latency_distribution(mean, self.given.get("latency_dist", "constant")))
 
-    def repeat_command(self, seed: int) -> str:
-        """Return the shell command that runs the one test with this seed."""
+    def repeat_command(self, seed: int, plan: Path | None = None) -> str:
+        """Return the shell command that runs the one test with this seed, or a shrunk plan of it."""
         values = {key: value for key, value in self.given.items() if key not in ("test_count", "jobs", "seed")}
+        if plan is not None:
+            values.pop("shrink_limit", None)
+            values["plan"] = plan
         return shell_command(["distlab", "test", *flags.unparse({**values, "seed": seed}, self.command[1:])])
 
 

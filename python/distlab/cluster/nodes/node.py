@@ -125,6 +125,7 @@ class Node:
             The number of the operation. Pass it to ``cx.reply`` to respond, now or later.
         call : object
             The call. A workload sends ``("read", key)``, ``("write", key, value)``, ``("scan", key, count)``,
+            ``("cas", key, expected, value)``, whose result is True or False, ``("delete", key)``,
             ``("read_modify_write", key, value)`` and ``("transfer", keys)``; if a request has several keys, ``key`` is
             a list of them. For calls of this form, ``(kind, key, *arguments)``, a history shows kind, key and argument.
         """

@@ -252,6 +252,8 @@ class Workload(Setting):
         Instead of ``reads``: the name of a YCSB core workload, ``"A"`` to ``"F"``, or the weights of ``read,
         update, insert, scan, read_modify_write, transfer``, and of operations that only some state machines have:
         ``append, add, count`` (reads a counter), ``acquire, release, holder, enqueue, dequeue, peek, command``.
+        A key-value store may also have ``cas`` (compare-and-set) and ``delete``. A ``cas`` expects a value that was
+        recently sent to its key; if there is none, a write is sent in its place.
     first_value : int
         The first value that is written. Each further write adds one, so that a read shows which write it saw.
     width : int or (int, int)
@@ -386,7 +388,7 @@ class Workload(Setting):
             return {"read": reads, "update": 1.0 - reads}
         if isinstance(self.mix, str):
             return dict(YCSB[units.choice(self.mix, "mix", tuple(YCSB))])
-        return _weights(self.mix, KINDS)
+        return _weights(self.mix, {**KINDS, "cas": "cas", "delete": "delete"})
 
 
 def is_closed_loop(options: Mapping[str, Any]) -> bool:

@@ -79,7 +79,7 @@ def parse_response(line: bytes, unanswered: Mapping[int, Call]) -> Response:
     call = unanswered[number]
     if call[0] in WITHOUT_RESULT:
         return Response(number, outcome, None, None)
-    if "value" not in fields:
+    if "value" not in fields and call[0] != "delete":
         raise ValueError(f'the response to {call[0]!r} needs a "value", which may be null')
     _check_data(value)
     check_result(call, value)

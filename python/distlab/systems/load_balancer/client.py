@@ -8,7 +8,7 @@ from ... import units
 from ..._core import nanoseconds
 from ...cluster import Op
 from ...units import Duration
-from .demands import prefixed, read_priority
+from .demands import read_priority
 from .nodes import PROTOCOL
 
 if TYPE_CHECKING:
@@ -62,6 +62,9 @@ class PoolRequest(Op):
     def __repr__(self) -> str:
         row, tries = self._row, self.tries
         key = "" if row["key"] is None else f" for {row['key']!r}"
+        given = row["call"][PROTOCOL].get("request", {})
+        key += "" if given.get("cost") is None else f", cost {units.seconds(given['cost']):g} s"
+        key += "" if given.get("priority") is None else f", priority {given['priority']}"
         outcome = f"ok from {self.server}" if self.server else ", ".join(filter(None, (self.status, self.error)))
         effort = "" if tries is None else f", {tries} {'try' if tries == 1 else 'tries'}"
         return f"<PoolRequest {self.number} of {row['node']}{key}: {outcome}{effort}>"
@@ -105,8 +108,8 @@ class LoadBalancerClient:
 
 def request_call(key: str | None, cost: Duration | None, priority: int | None) -> dict[str, Any]:
     """Validate a request, and return it as a call for a client."""
-    key = None if key is None else units.text(key, "key")
-    if cost is not None or priority is not None or (key or "").startswith("\0"):
-        cost_ns = None if cost is None else nanoseconds(cost, "cost")
-        key = prefixed(key, cost_ns, None if priority is None else read_priority(priority, "priority"))
-    return {PROTOCOL: {"request": {"key": key}}}
+    fields: dict[str, Any] = {"key": None if key is None else units.text(key, "key")}
+    if cost is not None or priority is not None or (key or "").startswith("\0"):  # with these fields, any key is text
+        fields["cost"] = None if cost is None else nanoseconds(cost, "cost")
+        fields["priority"] = None if priority is None else read_priority(priority, "priority")
+    return {PROTOCOL: {"request": fields}}

@@ -20,7 +20,7 @@ from ...cluster.nodes.portrait import NodeSummary
 from ...cluster.options import ClusterOptions
 from ...cluster.replay.journal import journaled
 from ...cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
-from ...cluster.workloads.workload import Load
+from ...cluster.workloads.workload import Load, Workload
 from ...distributions import Distribution, Exponential, in_seconds
 from ...errors import ParameterError, UnexplorableError
 from ...errors.vacuous import warn_at_caller
@@ -30,7 +30,7 @@ from ...units import Duration
 from ..rpc.retry import Retry
 from ..sizes import client_names, limited_names, new_clients
 from .client import LoadBalancerClient, PoolRequest, request_call
-from .demands import FROM_TRACE, Demands, of_keys, of_trace
+from .demands import FROM_TRACE, Demands, of_keys, of_trace, with_literal_keys
 from .fault_model import MUTANT_SCENARIOS, TOLERANCE, tolerance_of
 from .measurements import Measured
 from .nodes import PROTOCOL, balancer_node, client_node, member, naming_work, parts_per_million, server_nodes
@@ -179,7 +179,7 @@ class LoadBalancer(Measured, Cluster):
 
     _protocol = PROTOCOL
     _breaking_point = Limit(("lie",))
-    _request_kinds = ("request", "forward", "finished", "response")
+    _request_kinds = ("request", "forward", "cancel", "finished", "response")
     _kept = ("_settings", "_scale", "_added_ns", "_policy_title", "_function", "_hop", "_costs", "_balancer_service")
     _scale: float  # converts weights to the simulator's integers
     _policy_title: str
@@ -363,13 +363,20 @@ class LoadBalancer(Measured, Cluster):
             raise ParameterError("clients", names, "new names, for a workload with this cost or priority")
         if new:
             self._join(dict.fromkeys(new, client_node(self._settings, demands.classes)))
-        load = self.load(workload)
+        load = super().load(workload)
         if demands.costs[0] or priority is not None:
             self._costs = (*self._costs, (len(self._world.workloads()) - 1, *demands.costs))
         if self._balancer_service and (busy := self._balancer_load()) >= 1:
             cause = f"service= applies to every message, and overloads the balancers (utilization {busy:.3g})"
             warn_at_caller(f"{cause}. work= sets the service time of the servers", RuntimeWarning)
         return load
+
+    @journaled
+    def load(self, workload: Workload) -> Load:
+        """Start a workload on client nodes. Returns the running workload."""
+        if (trace := units.instance(workload, "workload", Workload).trace) is not None:
+            workload = replace(workload, trace=with_literal_keys(trace))
+        return super().load(workload)
 
     def _demands(self, cost: Any, priority: Any, options: WorkloadOptions) -> Demands:
         """Return the costs and priorities of a workload, and its trace in the form that a pool replays."""
@@ -389,7 +396,7 @@ class LoadBalancer(Measured, Cluster):
             uses_column, advice = False, "pass cost='trace' to use them, or trace.without('costs')"
             warn_at_caller(f"the pool's work= applies, and not the costs of the trace: {advice}", RuntimeWarning)
         if cost is None and priority is None and not uses_column:
-            return Demands(None, trace.without("kinds", "costs"), (0.0, 0.0))
+            return Demands(None, with_literal_keys(trace.without("kinds", "costs")), (0.0, 0.0))
         if options["keys"] is not None:
             raise ParameterError("keys", options["keys"], "None with costs or priorities: give the trace its keys")
         return of_trace(trace, cost, priority, uses_column=uses_column)

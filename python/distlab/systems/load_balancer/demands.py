@@ -1,10 +1,12 @@
 """The costs and priorities of requests, and their form for the simulator.
 
-A client finds them from a request's key, in its classes. A request of a trace carries them in a prefix of its key.
+A client finds them from a request's key, in its classes. A request of a trace carries them in a prefix of its key,
+which the simulator shows as fields.
 """
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Collection, Mapping
 from typing import Any, NamedTuple
 
@@ -18,7 +20,7 @@ from ...traffic.trace import RequestTrace
 from .nodes import mean_of
 from .settings import listing
 
-__all__ = ["FROM_TRACE", "Demands", "of_keys", "of_trace", "prefixed", "read_priority"]
+__all__ = ["FROM_TRACE", "Demands", "of_keys", "of_trace", "prefixed", "read_priority", "with_literal_keys"]
 
 FROM_TRACE = "trace"
 """The value of ``cost`` that selects the trace's own column."""
@@ -27,6 +29,8 @@ MAX_KEYS = 1_000_000
 """The maximum number of generated keys for which a function gives the cost or the priority."""
 
 MAX_PRIORITY = 1_000_000
+
+_PREFIX = re.compile(r"\0[^\0,]*,[^\0,]*,")
 
 _Rule = Callable[[str | None, str | None], Any]
 
@@ -52,6 +56,14 @@ def prefixed(key: str | None, cost_ns: int | None = None, priority: int | None =
     """Return a key with the prefix that gives its request a cost, a priority and a class."""
     numbers = ",".join("" if number is None else str(number) for number in (of, cost_ns, priority))
     return f"\0{numbers}" if key is None else f"\0{numbers}\0{key}"
+
+
+def with_literal_keys(trace: RequestTrace) -> RequestTrace:
+    """Return a trace in which each key that looks like a prefix has an empty prefix, so that it stays text."""
+    if trace._keys is None:
+        return trace
+    keys = tuple(prefixed(key) if _PREFIX.match(key) else key for key in trace._keys[0])
+    return trace._made_of(trace._parts() | {"_keys": (keys, trace._keys[1])})
 
 
 def of_keys(keys: Mapping[str, Any], cost: Any, priority: Any) -> Demands:

@@ -36,6 +36,10 @@ class RequestView(Savable):
         The balancer's clock, in seconds.
     seed : int
         A random number from the balancer's stream, new for each call.
+    cost : float or None
+        The request's own service time in seconds, if it has one. A random one is None in model checking.
+    priority : int
+        The priority of the request; 0 by default.
 
     Examples
     --------
@@ -52,6 +56,8 @@ class RequestView(Savable):
     attempt: int
     time: float
     seed: int = field(repr=False)
+    cost: float | None = None
+    priority: int = 0
 
     @cached_property
     def rng(self) -> random.Random:
@@ -124,7 +130,8 @@ class PolicyMachine:
 
     def apply(self, command: list[Any]) -> int:
         """Call the policy, and return the index of the server that it has picked."""
-        key, attempt, now_ns, seed, rows = command
+        key, attempt, now_ns, seed, rows, cost_ns, priority = command
+        cost = None if cost_ns is None else units.seconds(cost_ns)
         servers = {
             name: ServerView(outstanding, weight / self.full_weight, units.seconds(latency), reported)
             for name, outstanding, weight, latency, reported in rows
@@ -135,7 +142,7 @@ class PolicyMachine:
             owner = object.__new__(policy)
             object.__setattr__(owner, "__dict__", self.attributes)
             policy = getattr(owner, self.method)
-        picked = policy(RequestView(key, attempt, units.seconds(now_ns), seed), servers)
+        picked = policy(RequestView(key, attempt, units.seconds(now_ns), seed, cost, priority), servers)
         if not isinstance(picked, str) or picked not in names:
             error = ParameterError if isinstance(picked, str) else ParameterTypeError
             raise error("policy(request, servers)", picked, f"the name of one of the given servers ({listing(names)})")

@@ -1,9 +1,8 @@
 //! Cancels the other forwards of a request once enough servers have served it.
 
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{OpId, Time};
+use distlab_sim::OpId;
 
-use super::super::demand::CANCEL;
 use super::{Balancer, Context, Forward, Msg, Servers};
 
 /// The forwards of a request of which some are outstanding.
@@ -28,9 +27,7 @@ impl Balancer {
             let backend = &mut self.backends[server as usize];
             let Some(forward) = backend.forwards.get_mut(&id) else { continue };
             forward.is_cancelled = true;
-
-            let (left, incarnation) = (Time::MAX, cx.boots());
-            let cancel = Forward { id, op, key: Some(CANCEL.into()), left, incarnation, sequence: 0 };
+            let cancel = Forward::cancel(id, op, cx.boots());
             cx.send_at_once(backend.member.node, Msg::Forward(cancel));
         }
     }

@@ -24,6 +24,7 @@ use super::message::{Forward, Request};
 use super::queue::{Codel, Queue};
 use super::seen::Seen;
 use super::server::ForwardId;
+use super::shown::shows_demand;
 use super::{Context, Failure, Msg, Reply, Timer, count};
 
 /// A few servers, by their indices in `Balancer::backends`.
@@ -95,25 +96,29 @@ struct TryId {
     attempt: u32,
 }
 
-/// A try that still needs servers.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-struct Unassigned {
-    id: TryId,
-    /// The incarnation of the client.
-    incarnation: u32,
-    key: Option<Arc<str>>,
-    /// Number of servers that it still needs.
-    missing: u32,
-    /// The servers that have answered the request, or have been assigned this try.
-    taken: Servers,
-    /// The end of the client's timeout on the balancer's clock, if expired tries are dropped.
-    deadline: Option<Reading>,
-    #[serde(default)]
-    priority: i32,
-    /// The reading of the balancer's monotonic clock at the arrival, if CoDel needs it.
-    #[serde(default)]
-    queued: Option<Reading>,
-    arrived: Ghost<Time>,
+shows_demand! {
+    /// A try that still needs servers.
+    #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+    struct Unassigned {
+        id: TryId,
+        /// The incarnation of the client.
+        incarnation: u32,
+        #[serde(default)]
+        key: Option<Arc<str>>,
+        /// Number of servers that it still needs.
+        missing: u32,
+        /// The servers that have answered the request, or have been assigned this try.
+        taken: Servers,
+        /// The end of the client's timeout on the balancer's clock, if expired tries are dropped.
+        #[serde(default)]
+        deadline: Option<Reading>,
+        #[serde(default)]
+        priority: i32,
+        /// The reading of the balancer's monotonic clock at the arrival, if CoDel needs it.
+        #[serde(default)]
+        queued: Option<Reading>,
+        arrived: Ghost<Time>,
+    }
 }
 
 impl Held for Unassigned {

@@ -118,12 +118,15 @@ impl Balancer {
             ])
         });
         let (attempt, random) = (i64::from(it.id.attempt), i64::from(cx.choose(1 << 30)));
+        let (demand, key) = demand::split(it.key.as_deref());
         let command = [
-            demand::plain_key(it.key.as_ref()).into(),
+            key.into(),
             attempt.into(),
             now.into(),
             random.into(),
             servers.collect(),
+            demand.cost.filter(|cost| cost.min == cost.max).map(|cost| count(cost.min as usize)).into(),
+            i64::from(it.priority).into(),
         ];
         match self.custom.as_mut()?.apply(&Op::Apply { command: Value::from_iter(command) }) {
             Answer::Value(Value::Int(index)) => candidates.get(usize::try_from(index).ok()?).copied(),

@@ -24,7 +24,7 @@ use distlab_py_convert::fault;
 use distlab_py_convert::guard::guarded;
 use distlab_py_convert::interrupt::run_interruptible;
 use distlab_py_convert::plain::{Plain, give};
-use distlab_sim::workload::{Schedule, Workload};
+use distlab_sim::workload::Schedule;
 use distlab_sim::{
     Config, Fault, Invariants, Nemesis, NodeId, OpId, Pending, PendingKind, Protocol, Service, Time, World,
     cancellable_trials,
@@ -44,6 +44,7 @@ use super::machine;
 use super::memory::Memory;
 use super::owner::{Owned, Owner};
 use super::plans::{self, Planned, PyFaultRun};
+use super::requests::{read_workload, show_workload};
 use super::shown;
 
 /// A deterministic simulation of nodes.
@@ -285,9 +286,9 @@ impl PyWorld {
         value_size: Option<u16>,
     ) -> PyResult<u32> {
         let schedule: Option<Schedule> = schedule.map(|it| from_python(it, None, "workload")).transpose()?;
-        let load: Workload = from_python(workload, Some(&self.0.open()?.env.names), "workload")?;
+        let (load, kv) = read_workload(workload, &self.0.open()?.env.names)?;
         self.0.enter(workload.py(), |world| {
-            world.load_scheduled(load, schedule).inspect(|&it| world.set_value_size(it, value_size))
+            world.load_kv(load, kv, schedule).inspect(|&it| world.set_value_size(it, value_size))
         })
     }
 
@@ -297,7 +298,12 @@ impl PyWorld {
 
     fn workloads<'py>(&self, py: Python<'py>) -> PyResult<Vec<Object<'py>>> {
         let inner = self.0.open()?;
-        inner.world.workloads().map(|it| to_python(py, Some(&inner.env.names), it)).collect()
+        inner
+            .world
+            .generators()
+            .iter()
+            .map(|generator| show_workload(py, &inner.env.names, generator))
+            .collect()
     }
 
     #[getter]

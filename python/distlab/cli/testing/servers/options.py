@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import inspect
 import os
 import re
@@ -48,6 +49,10 @@ class ServerOptions:
         The options that tests of ``--bin`` have too. Its nemesis has ``kill`` for each of the ``crashes``.
     operations, models, clients : list of str
         The kinds of request, the consistency models, and the names of the client hosts.
+    warm_up : float
+        The time before the first request and fault, in seconds.
+    plan : Plan or None
+        The content of ``--plan``.
     """
 
     def __init__(
@@ -75,6 +80,32 @@ class ServerOptions:
         self.files = _files(given.get("files", ()), store)
         self.addresses = "localhost" if "localhost" in given else None
         self._read_commands(given, nodes)
+        self.warm_up: float = given.get("warm_up", 5)
+        self.plan = self._read_plan(given["plan"]) if "plan" in given else None
+
+    def with_fresh_client(self) -> ServerOptions:
+        """Return a copy whose Python client is loaded again, so that its globals keep nothing of an earlier run."""
+        fresh = copy.copy(self)
+        if callable(self.client):
+            fresh.client = _python_client(self._client_text, self.operations)
+        return fresh
+
+    def _read_plan(self, path: str) -> dl.Plan:
+        try:
+            plan = dl.Plan.load(path)
+        except (OSError, dl.DistlabError) as error:
+            raise ParameterError("plan", problem=f"cannot read {path}: {error}") from None
+        steps = () if plan.schedule is None else plan.schedule.steps
+        if unknown := sorted(set(plan.nodes) - self.programs.keys()):
+            raise ParameterError("plan", unknown[0], f"faults of the servers {', '.join(self.programs)}")
+        if any(round(at - self.warm_up, 9) < 0 for at, _ in (*plan, *steps)):
+            raise ParameterError("plan", path, f"a plan that begins after the warm-up of {self.warm_up:g} s")
+        for _, step in steps:
+            fields = step.get("call", {})
+            if fields.get("node") not in self.clients or _kind_of(fields["call"]) not in self.operations:
+                allowed = f"the requests {', '.join(self.operations)} of the clients c0 to {self.clients[-1]}"
+                raise ParameterError("plan", step, allowed)
+        return plan
 
     def _read_commands(self, given: Mapping[str, Any], nodes: Sequence[str]) -> None:
         folder, table = os.getcwd(), Addresses.shared(LOCALHOST) if self.addresses else Addresses.chosen([])
@@ -83,12 +114,23 @@ class ServerOptions:
         self.programs = {node: command_of(given["server"], "--server", addresses, node) for node in nodes}
         for command in self.programs.values():
             checked_command(command, "server", files, folder)
+        self._client_text: str = given["client"]
         self.client: Callable[[], Any] | list[str]
         if re.fullmatch(r".+\.py:\w*", given["client"]):
             self.client = _python_client(given["client"], self.operations)
         else:
             self.client = command_of(given["client"], "--client", addresses, None)
             checked_command(self.client, "client", files, folder)
+
+
+def _kind_of(call: Any) -> str | None:
+    """Return the kind of a request, or None if it is malformed."""
+    match call:
+        case ("read" | "delete", str()) | ("write", str(), _) | ("cas", str(), _, _):
+            return str(call[0])
+        case ("txn", [*accesses]) if all(isinstance(access, list) and len(access) == 3 for access in accesses):
+            return "txn" if all(isinstance(key, str) for _, key, _ in accesses) else None
+    return None
 
 
 def _operations(given: Mapping[str, Any], workload: str) -> list[str]:
@@ -98,8 +140,8 @@ def _operations(given: Mapping[str, Any], workload: str) -> list[str]:
     if workload != "lin-kv":
         return ["txn"]
     operations: list[str] = given.get("operations", ["read", "write"])
-    if not {"read", "write"} <= set(operations) <= {"read", "write", "cas"}:
-        raise ParameterError("operations", ",".join(operations), "read and write, and optionally cas")
+    if not {"read", "write"} <= set(operations) <= {"read", "write", "cas", "delete"}:
+        raise ParameterError("operations", ",".join(operations), "read and write, and optionally cas and delete")
     return operations
 
 
@@ -110,6 +152,7 @@ def _models(given: Mapping[str, Any], workload: str) -> list[str]:
         raise ParameterError("consistency_models", "", "at least one model")
     sample = "C: W(x,1) R(x,1)" if workload == "lin-kv" else "C: [W(x,1) R(x,1)]"
     sample += " cas(x, 1, 2)=true" if "cas" in given.get("operations", ()) else ""
+    sample += " delete(x)" if "delete" in given.get("operations", ()) else ""
     try:
         models = list(dict.fromkeys(map(History.model_name, names)))
         with quietly():
@@ -135,7 +178,8 @@ def _files(given: Sequence[str], store: Path) -> dict[str, Path] | None:
 def _python_client(given: str, operations: Sequence[str]) -> Callable[[], Any]:
     """Load ``FILE.py:CLASS``. Its constructor gets those fields of a command's first line that it names."""
     create = load_definition(given, "client")
-    sys.path.append(str(Path(given.rpartition(":")[0]).absolute().parent))  # its methods may import its neighbours
+    if (folder := str(Path(given.rpartition(":")[0]).absolute().parent)) not in sys.path:
+        sys.path.append(folder)  # its methods may import its neighbours
     allowed = "a class whose constructor needs no arguments but name, node and nodes"
     try:
         signature = inspect.signature(create)

@@ -87,7 +87,7 @@ def _untested(
     hosts: dl.Hosts, options: ServerOptions, operations: Sequence[dl.Operation], unread: Sequence[str]
 ) -> Iterator[str]:
     """Yield a warning for each part of the test that the verdict does not cover."""
-    if options.common.nemesis and not hosts._run_record().plan.episodes:
+    if options.common.nemesis and options.plan is None and not hosts._run_record().plan.episodes:
         yield "--nemesis injected no fault. A partition needs two nodes, and faults must fit into --time-limit."
     nodes = list(options.programs)
     if unused := nodes[len(options.clients) :]:
@@ -106,6 +106,8 @@ def _warnings(hosts: dl.Hosts, operations: Sequence[dl.Operation]) -> Iterator[s
     errors = Counter(f"{host}: {type(error).__name__}: {error}" for host, error in hosts.errors)
     for text, count in errors.most_common(_MAX_ERRORS):
         yield shorten(text, _MAX_ERROR_LENGTH) + (f" ({count:,} times)" if count > 1 else "")
+    if any(op.kind == "delete" and type(op.result) is int and op.result == 0 for op in operations):
+        yield "A delete returned 0. It must return nothing, true or false, or the removed value, but not a count."
     for op in operations:
         if op.kind == "read" and op.result is not None and (not isinstance(op.result, int | float) or not op.result):
             yield (

@@ -2,37 +2,50 @@
 
 from __future__ import annotations
 
+import math
 import re
+import time
 import warnings
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import distlab as dl
 
 from .... import units
-from ...._core import Router
+from ...._core import Router, nanoseconds
 from ...._saved import write_whole, written
 from ....cluster.faults.plan import Plan, from_core
 from ....processes.log_index import LogIndex
+from .clients import Clients
 from .options import CRASHES, ServerOptions
-from .requests import Clients
 from .results import check
+from .shrinking import DEFAULT_SECONDS, Shrunk, TimeIsUpError, shrink
 
 if TYPE_CHECKING:
     from ..settings import Settings
 
 
 class ServerTest:
-    """A test of ``--server``, with the interface of ``ProgramTest``."""
+    """A test of ``--server``, with the interface of ``ProgramTest``.
+
+    Attributes
+    ----------
+    plan : Plan or None
+        The faults, with the requests as a schedule. A run generates what is missing, and leaves what it has executed.
+    failure : str or None
+        The violated model, or the error without its numbers. Shrinking keeps it the same.
+    """
 
     def __init__(self, settings: Settings, options: ServerOptions, seed: int, folder: Path) -> None:
         self._settings, self._options, self._seed, self._folder = settings, options, seed, folder
         self.logs = {name: folder / "node-logs" / f"{name}.log" for name in [*settings.nodes, *options.clients]}
         self.cluster: dl.Hosts | None = None
-        self._verdict: dl.Verdict | None = None
-        self._phase, self._seconds = "starting the servers", 0.0
+        self.plan = options.plan
+        self.verdict: dl.Verdict | None = None
+        self.failure: str | None = None
+        self._phase, self._seconds, self._deadline = "starting the servers", 0.0, math.inf
 
     def position(self) -> str:
         """Describe how far the test is. Another thread calls this."""
@@ -41,7 +54,7 @@ class ServerTest:
     def run(self) -> dict[str, Any]:
         """Run and check the test, and return its results."""
         options, given = self._options, self._settings.given
-        with warnings.catch_warnings(record=True, action="always", category=UserWarning) as caught, _as_live_error():
+        with warnings.catch_warnings(record=True, action="always", category=UserWarning) as caught, self._failing():
             self.cluster = dl.Hosts(
                 {**options.programs, **dict.fromkeys(options.clients)},
                 client=options.client,
@@ -56,41 +69,72 @@ class ServerTest:
             with self.cluster as hosts:
                 unread = self._run_phases(hosts)
                 self._phase = "checking the history"
-                results, self._verdict = check(hosts, options, unread)
+                results, self.verdict = check(hosts, options, unread)
+        self.failure = None if self.verdict is None else self.verdict.model
         results["warnings"] += dict.fromkeys(str(warning.message) for warning in caught)
         return results
 
     def _run_phases(self, hosts: dl.Hosts) -> list[str]:
         """Run the hosts to the end of the test. Returns the clients whose final reads did not succeed."""
 
-        def run_for(seconds: float) -> None:
-            self._seconds = hosts.run_for(seconds).now
+        def run_until(time_ns: int) -> None:
+            while (now_ns := hosts._world.now) < time_ns:
+                if time.monotonic() > self._deadline:
+                    raise TimeIsUpError
+                self._seconds = hosts.run(until=f"{min(time_ns, now_ns + units.SECOND)}ns").now
 
-        common, clients = self._options.common, Clients(hosts, self._options, run_for)
-        run_for(self._settings.given.get("warm_up", 5))
+        options, clients = self._options, Clients(hosts, self._options, run_until)
+        start_ns, end_ns = options.common.span(nanoseconds(options.warm_up, "warm_up"))
+        run_until(start_ns)
         self._phase = "sending requests"
-        fault_plan(self._options, self._seed, hosts._world.now).apply(hosts)
-        clients.send(common.options["rate"], self._settings.options["time_limit"])
+        plan = fault_plan(options, self._seed, start_ns) if self.plan is None else self.plan
+        plan.copy()._with(None).apply(hosts)
+        end_ns = max(nanoseconds(plan._end, "plan"), end_ns if plan.schedule is None else 0)
+        try:
+            if plan.schedule is None:
+                clients.generate(end_ns)
+            else:
+                clients.replay(plan.schedule.steps)
+        finally:
+            self.plan = Plan(plan, dl.EventSchedule(clients.sent, units.seconds(end_ns)))
+        clients.finish(end_ns)
         self._phase = "recovering and reading all keys"
-        run_for(units.seconds(common.recovery_ns))
+        run_until(hosts._world.now + options.common.recovery_ns)
         return clients.read_finally(len(self._settings.nodes))
+
+    @contextmanager
+    def _failing(self) -> Iterator[None]:
+        """Report the errors that the user's programs can cause as the failure of a node, with their notes."""
+        try:
+            yield
+        except dl.DistlabError as error:
+            self.failure = re.sub(r"\d+", "", str(error).partition("\n")[0])
+            notes = [note for note in getattr(error, "__notes__", ()) if "import distlab" not in note]
+            raise dl.LiveError("\n".join([str(error), *notes])) from error
+
+    def shrink(self) -> Shrunk | None:
+        """Shrink the failure, and store its plan. Returns None if there is nothing to shrink, or no time."""
+        seconds = self._settings.given.get("shrink_limit", DEFAULT_SECONDS if self._options.plan is None else 0)
+        if self.failure is None or self.plan is None or not seconds:
+            return None
+        self._phase, deadline = f"shrinking the failure for up to {seconds:g} s", time.monotonic() + seconds
+
+        def run_plan(plan: Plan) -> ServerTest:
+            candidate = ServerTest(self._settings, self._options.with_fresh_client(), self._seed, self._folder)
+            candidate.plan, candidate._deadline = plan, deadline
+            with suppress(dl.LiveError):
+                candidate.run()
+            return candidate
+
+        path = self._folder / "shrunk-plan.json"
+        return shrink(self, run_plan, path, self._settings.repeat_command(self._seed, path))
 
     def store(self) -> dict[str, Any]:
         """Write the history and the logs. Returns further arguments for the report."""
         assert self.cluster is not None
         written(self.cluster.history.to_edn() or "", self._folder / "history.edn")
         (self._folder / "node-logs").mkdir(exist_ok=True)
-        return {"log_index": _write_logs(self.cluster, self.logs), "verdict": self._verdict}
-
-
-@contextmanager
-def _as_live_error() -> Iterator[None]:
-    """Report the errors that the user's programs can cause as the failure of a node, with their notes."""
-    try:
-        yield
-    except dl.DistlabError as error:
-        notes = [note for note in getattr(error, "__notes__", ()) if "import distlab" not in note]
-        raise dl.LiveError("\n".join([str(error), *notes])) from error
+        return {"log_index": _write_logs(self.cluster, self.logs), "verdict": self.verdict}
 
 
 def fault_plan(options: ServerOptions, seed: int, start_ns: int) -> Plan:
