@@ -9,7 +9,7 @@ from ._history_columns import NO_STAMP
 if TYPE_CHECKING:
     from .history import History
 
-__all__ = ["SERIAL", "in_order"]
+__all__ = ["SERIAL", "in_order", "with_tombstones"]
 
 SERIAL = (
     "serializable",
@@ -35,3 +35,26 @@ def in_order(history: History) -> tuple[int, ...] | None:
     stamps = [None if it == NO_STAMP else it for it in history._stamps.tolist()]
     order = history._for_spec(None).native.serial_order(stamps)
     return None if order is None else tuple(order)
+
+
+def with_tombstones(history: History) -> History | None:
+    """Return the history in which each delete writes a value of its own, or None without timestamps or deletes.
+
+    A read of None sees the last delete in timestamp order, which spares a search over all deletes. A valid order of
+    the result is valid for ``history`` too, but a violation proves nothing.
+    """
+    if history._stamps is None or history.initial is not None or set(history.columns["kind"]) != {"txn"}:
+        return None
+    columns, stamps = history._parts()["columns"], history._stamps.tolist()
+    accesses = [list(accesses or ()) for accesses in columns["argument"]]
+    rows = [row for row, stamp in enumerate(stamps) if stamp != NO_STAMP and columns["status"][row] == 0]
+    tombstones: dict[str, str] = {}
+    for row in sorted(rows, key=lambda row: (stamps[row], all(access[0] == "r" for access in accesses[row]))):
+        for index, (kind, key, value) in enumerate(accesses[row]):
+            if kind not in ("r", "w") or isinstance(value, list) or str(value).startswith("deleted by"):
+                return None
+            if value is None:
+                if kind == "w":
+                    tombstones[repr(key)] = f"deleted by {row}.{index}"
+                accesses[row][index] = kind, key, tombstones.get(repr(key))
+    return type(history)(columns | {"argument": accesses}) if tombstones else None

@@ -19,7 +19,7 @@ from ..errors import BudgetExceeded, ConsistencyViolation, HistoryError, Paramet
 from ..errors.vacuous import quietly, warn_vacuous
 from .history import History, Operation
 from .records import table
-from .stamps import SERIAL, in_order
+from .stamps import SERIAL, in_order, with_tombstones
 
 __all__ = ["MODELS", "Classification", "Edge", "Verdict", "check", "classify"]
 
@@ -431,7 +431,11 @@ def check(
     read = checked._for_spec(spec if _is_machine(spec) else None)
     own = _specification(spec, read)
     native_spec = own if initial is None else {"spec": own, "initial": initial}
-    raw = read.native.check(model, native_spec, versions, limit, states, bytes_, shrink)
+    is_plain = model == "strict-serializable" and all(option is None for option in given.values())
+    easier = with_tombstones(read) if is_plain else None
+    raw = None if easier is None else easier.native.check(model, native_spec, None, limit, states, bytes_, False)
+    if raw is None or raw["ok"] is False:
+        raw = read.native.check(model, native_spec, versions, limit, states, bytes_, shrink)
     verdict = _verdict(history, read, raw, time.perf_counter() - began)
     if verdict.ok is False and history._unknown_start and initial is None and history.initial is None:
         why = f"{_UNKNOWN_START}, because {history._unknown_start}. Without them: {verdict.reason}"

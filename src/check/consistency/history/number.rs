@@ -92,7 +92,7 @@ fn resembles_other_type(text: &str) -> bool {
 }
 
 /// Formats a value inside a list, where strings have quotes.
-fn format_nested(value: &Value) -> String {
+pub(crate) fn format_nested(value: &Value) -> String {
     if let Some(text) = description(value) {
         return format_nested(&text.into());
     }

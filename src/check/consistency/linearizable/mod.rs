@@ -56,7 +56,7 @@ const CHUNKS: usize = 16;
 /// Minimum number of operations for which threads save more time than they cost.
 const MIN_PARALLEL_OPS: usize = 2_000;
 
-/// State limit of the search of a prefix that locates a violation, in addition to 32 states per operation.
+/// State limit of a short search, such as one that locates a violation, in addition to 32 states per operation.
 const PREFIX_STATES: u64 = 100_000;
 
 /// The result of checking one partition.
@@ -326,7 +326,22 @@ fn search_any(subject: &Subject<'_>, rows: &[u32], budget: &Budget) -> Result<Pa
     let decide = |prefix: &History| is_linearizable(subject, prefix, budget);
     let built_in = Some((subject.spec, &decide as Decide<'_>));
     match subject.object(rows)? {
-        Any::Cells(mut cells) => search(history, built_in, rows, &mut *cells, budget),
+        Any::Cells(mut cells) => {
+            // The plain search explains a violation better. But a backlog of 50 requests with cas and delete can take
+            // it minutes, and one that looks ahead less than a millisecond.
+            let states = budget.states.min(PREFIX_STATES + 32 * rows.len() as u64);
+            let is_limited = states < budget.states && cells.has_mostly_unique_writes();
+            let limited = Budget { states, ..*budget };
+            let plain =
+                search(history, built_in, rows, &mut *cells, if is_limited { &limited } else { budget })?;
+            if !is_limited || plain.states <= states {
+                return Ok(plain);
+            }
+            cells.look_ahead(history, rows);
+            let rest = Budget { states: budget.states - plain.states, ..*budget };
+            let result = search(history, built_in, rows, &mut *cells, &rest)?;
+            Ok(PartResult { states: plain.states + result.states, ..result })
+        }
         Any::Other(mut object) => search(history, built_in, rows, &mut object, budget),
     }
 }
@@ -338,8 +353,11 @@ fn is_linearizable(whole: &Subject<'_>, prefix: &History, budget: &Budget) -> Op
     let parts = parts(&subject).ok()?;
     let budget = Budget { states: PREFIX_STATES + 32 * prefix.len() as u64, ..*budget };
     for rows in (0..parts.len()).map(|part| parts.rows(part)) {
-        let mut object = subject.object(rows).ok()?.boxed();
-        match search(prefix, None, rows, &mut object, &budget).ok()?.found {
+        let mut object = subject.object(rows).ok()?;
+        if let Any::Cells(cells) = &mut object {
+            cells.look_ahead(prefix, rows);
+        }
+        match search(prefix, None, rows, &mut object.boxed(), &budget).ok()?.found {
             PartOutcome::Order(_) => {}
             PartOutcome::Flaw(_) => return Some(false),
             PartOutcome::Exhausted => return None,

@@ -14,7 +14,7 @@
 //! 4. Only pending operations that conflict with the returning operation, directly or transitively, are
 //!    linearized before it. The others commute with it and can wait.
 //! 5. A value is not overwritten while a remaining read needs it and no remaining operation can write it
-//!    again.
+//!    again. A single register uses this too, once a short search without it has not decided.
 use std::cmp::Reverse;
 use std::ops::Range;
 

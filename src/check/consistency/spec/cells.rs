@@ -9,10 +9,10 @@ use indexmap::{IndexMap, IndexSet};
 use rustc_hash::FxBuildHasher;
 
 use super::custom::SpecError;
-use super::object::{Any, Object, signatures_of};
+use super::object::{Any, Facts, Object, signatures_of};
 use super::{Spec, Subject, bad_operation};
 use crate::consistency::error::Error;
-use crate::consistency::history::{History, Kind, NULL, Names, number};
+use crate::consistency::history::{History, Kind, NEVER, NULL, Names, number};
 
 /// A parsed register operation. Values are IDs, with the initial value normalized to [`NULL`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -150,6 +150,8 @@ pub struct Cells {
     wanted: Option<IndexSet<u32, FxBuildHasher>>,
     more: ExtraValues,
     computed: Option<Computed>,
+    /// For looking ahead: each value that only one operation writes, with that operation and those that need it.
+    unique: IndexMap<u32, (Vec<u32>, Vec<u32>), FxBuildHasher>,
 }
 
 impl Cells {
@@ -176,7 +178,34 @@ impl Cells {
                 _ => {}
             }
         }
-        Ok(Self { accesses, signatures, wanted: exact.then_some(wanted), more, computed })
+        Ok(Self {
+            accesses,
+            signatures,
+            wanted: exact.then_some(wanted),
+            more,
+            computed,
+            unique: IndexMap::default(),
+        })
+    }
+
+    /// Lets a search skip the steps that overwrite a unique value before an operation has seen it.
+    pub(crate) fn look_ahead(&mut self, history: &History, rows: &[u32]) {
+        for (op, row) in (0..).zip(rows) {
+            if let Some(value) = self.produces(op) {
+                self.unique.entry(value).or_default().0.push(op);
+            }
+            if let Some(value) = self.requires(op).filter(|_| history.completed[*row as usize] != NEVER) {
+                self.unique.entry(value).or_default().1.push(op);
+            }
+        }
+        self.unique.retain(|_, (writers, readers)| writers.len() == 1 && !readers.is_empty());
+    }
+
+    /// Returns `true` if the written values other than null seldom repeat, so that looking ahead can help.
+    pub(crate) fn has_mostly_unique_writes(&self) -> bool {
+        let written =
+            (0..self.accesses.len() as u32).filter_map(|op| self.produces(op)).filter(|value| *value != NULL);
+        2 * written.clone().collect::<IndexSet<u32, FxBuildHasher>>().len() > written.count()
     }
 
     /// Returns the state in which the register holds `value`.
@@ -247,6 +276,16 @@ impl Object for Cells {
             _ => None,
         }
     }
+    fn facts(&mut self) -> Option<Facts> {
+        let (made, needed) = self.unique.values().cloned().unzip();
+        (!self.unique.is_empty()).then_some(Facts { needed, made })
+    }
+    fn invalidated_fact(&self, state: u32, next: u32, _: u32) -> Option<u32> {
+        self.unique.get_index_of(&state).filter(|_| next != state).map(|fact| fact as u32)
+    }
+    fn looks_ahead(&self) -> bool {
+        !self.unique.is_empty() || self.is_append_only()
+    }
     fn is_append_only(&self) -> bool {
         self.computed.is_some() && !self.accesses.iter().any(|it| matches!(it, Access::Add { .. }))
     }
@@ -263,7 +302,9 @@ impl Object for Cells {
         match state {
             NULL => history.show(history.initial),
             state if (state as usize) < known => history.show(state),
-            state => self.more.get_index(state as usize - known).map(Value::to_string).unwrap_or_default(),
+            state => {
+                self.more.get_index(state as usize - known).map(number::format_nested).unwrap_or_default()
+            }
         }
     }
 }
