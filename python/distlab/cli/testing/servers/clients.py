@@ -19,13 +19,17 @@ from .options import ServerOptions
 FINAL_ATTEMPTS = 5
 """The number of unsuccessful final reads after which a client gives up. The first may meet a broken connection."""
 
+_DELETE_WEIGHT = 0.5
+"""The weight of deletes, where other kinds have 1. A deleted key cannot show that its writes were lost."""
+
 _STEP_NS = units.SECOND // 10
 """The time between the final reads of a client."""
 
 
 def generator_of(options: ServerOptions, seed: int, end_ns: int) -> RequestGenerator:
     """Return the generator for the flags of a test."""
-    given, weights = options.common.options, Counter(options.operations)
+    given, counts = options.common.options, Counter(options.operations)
+    weights = {kind: count * (_DELETE_WEIGHT if kind == "delete" else 1) for kind, count in counts.items()}
     workload = {
         "clients": list(range(len(options.clients))),
         "arrivals": {"poisson": {"rate": given["rate"]}},

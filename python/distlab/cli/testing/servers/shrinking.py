@@ -53,10 +53,10 @@ def shrink(test: ServerTest, run_plan: Callable[[Plan], ServerTest], path: Path,
     with suppress(TimeIsUpError, KeyboardInterrupt):
         if still_fails(whole) is None or hosts.history.to_edn() != test.cluster.history.to_edn():
             return Shrunk("no, because the test does not repeat. Does a client or server keep state outside its host?")
-        parts = plan._as_parts()
-        for is_needed in _guesses(test):
-            parts = still_fails(_ending_early(plan._only(list(filter(is_needed, parts))))) or parts
-        minimize(parts, lambda some: still_fails(plan._only(some)))
+        for guess in _guesses(test, whole._as_parts()):
+            if still_fails(_ending_early(whole._only(guess))) is not None:
+                break
+        minimize(plan._as_parts(), lambda some: still_fails(plan._only(some)))
         still_fails(_ending_early(plan))
         is_minimal = True
     plan.save(path)
@@ -66,17 +66,22 @@ def shrink(test: ServerTest, run_plan: Callable[[Plan], ServerTest], path: Path,
     return Shrunk(summary, _steps(hosts, plan), command)
 
 
-def _guesses(test: ServerTest) -> Iterator[Callable[[PlanPart], bool]]:
-    """Yield tests for the parts that a violation probably needs. They save many runs, which are slow for servers."""
+def _guesses(test: ServerTest, parts: list[PlanPart]) -> Iterator[list[PlanPart]]:
+    """Yield the parts that a violation probably needs, the fewest first. This saves many slow runs of servers."""
     if test.verdict is None or test.cluster is None:
         return
     rows = {*map(int, test.verdict.rows), *map(int, test.verdict.culprits)}
     blamed = [dl.Op(test.cluster, row) for row in rows]
     keys = {key for op in blamed for _, key in accesses_of(op._row["call"])}
     times, end = {op.invoked for op in blamed}, test.verdict._time(test.cluster.now)
-    yield lambda part: part.time <= end
-    yield lambda part: not part.step or any(key in keys for _, key in accesses_of(part.step[1]["call"]["call"]))
-    yield lambda part: not part.step or part.time in times
+    earlier = [part for part in parts if part.time <= end]
+
+    def has_blamed_key(part: PlanPart) -> bool:
+        return not part.step or any(key in keys for _, key in accesses_of(part.step[1]["call"]["call"]))
+
+    yield [part for part in earlier if not part.step or part.time in times]
+    yield list(filter(has_blamed_key, earlier))
+    yield earlier
 
 
 def _ending_early(plan: Plan) -> Plan:
