@@ -19,7 +19,7 @@ def check(rows):
     columns = {name: [row[index] for row in rows] for index, name in enumerate(names)}
     columns |= {"process": list(range(len(rows))), "key": ["k"] * len(rows)}
     columns["status"] = [("ok", "fail", "info")[code] for code in columns["status"]]
-    return dl.History.from_columns(columns).check(states=200_000, shrink=False)
+    return dl.History.from_columns(columns).check("linearizable", "kv", states=200_000, shrink=False)
 
 
 @pytest.mark.thorough
@@ -35,6 +35,13 @@ def test_a_backlog_does_not_change_the_verdict_on_the_requests_before_it():
         verdicts.add(expected := check(rows).ok)
         assert check([*rows, *((*row[:4], row[4] + 9, row[5] + 9) for row in BACKLOG)]).ok is expected, seed
     assert verdicts == {True, False}
+
+
+def test_a_value_that_is_written_once_may_come_back_by_an_addition():
+    rows = [("write", 2, None), ("write", 1, None), ("increment", 1, None), ("read", None, 2)]
+    earlier = [(*row, 0, 2 * step, 2 * step + 1) for step, row in enumerate(rows)]
+    assert check(earlier).ok
+    assert check([*earlier, *((*row[:4], row[4] + 9, row[5] + 9) for row in BACKLOG)]).ok is not False
 
 
 def test_a_read_of_a_deleted_value_is_blamed_after_a_backlog():
