@@ -17,4 +17,5 @@ pub mod explore;
 pub mod interleavings;
 pub mod plans;
 pub mod races;
+mod scc;
 pub mod stale_chunks;

@@ -10,6 +10,8 @@
 //! the state).
 use std::collections::VecDeque;
 
+use crate::scc;
+
 /// An outgoing transition of a state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Edge {
@@ -85,9 +87,11 @@ impl Transitions {
         let without = |state: u32| self.expanded[state as usize] && !held[state as usize];
         let starts = (0..self.initial as u32).filter(|state| without(*state));
         let (order, via) = self.reachable(starts, without);
-        let component = self.components(&order, &via, without);
+        let successors =
+            |state| self.steps(state).map(|edge| edge.to).filter(|to| via[*to as usize].is_some());
+        let component = scc::components(via.len(), successors).numbers();
         let fair = self.fair_components(&order, &component);
-        let is_fair = |state: u32| fair[component[state as usize] as usize];
+        let is_fair = |state: u32| fair.binary_search(&component[state as usize]).is_ok();
 
         let near = *order.iter().find(|state| is_fair(**state))?;
         let staying = order.iter().copied().find(|state| self.enabled(*state).is_empty());
@@ -142,69 +146,13 @@ impl Transitions {
         (at, path)
     }
 
-    /// Returns the number of each state's strongly connected component (Tarjan 1972, with an explicit stack).
-    fn components(
-        &self,
-        order: &[u32],
-        via: &[Option<Predecessor>],
-        without: impl Fn(u32) -> bool,
-    ) -> Vec<u32> {
-        let states = self.expanded.len();
-        let (mut component, mut index, mut low) =
-            (vec![NO_STATE; states], vec![0u32; states], vec![0u32; states]);
-        let (mut found, mut count) = (0, 0);
-        let (mut open, mut calls): (Vec<u32>, Vec<(u32, usize)>) = (Vec::new(), Vec::new());
-        for &root in order {
-            if index[root as usize] != 0 {
-                continue;
-            }
-            calls.push((root, 0));
-            while let Some((state, next)) = calls.pop() {
-                let at = state as usize;
-                if next == 0 {
-                    found += 1;
-                    (index[at], low[at]) = (found, found);
-                    open.push(state);
-                } else {
-                    let child = self.edges(at)[next - 1].to as usize;
-                    low[at] = low[at].min(low[child]);
-                }
-                let mut deeper = None;
-                for (number, edge) in self.edges(at).iter().enumerate().skip(next) {
-                    let to = edge.to as usize;
-                    if via[to].is_none() || !without(edge.to) || component[to] != NO_STATE {
-                        continue;
-                    }
-                    if index[to] == 0 {
-                        deeper = Some((number, edge.to));
-                        break;
-                    }
-                    low[at] = low[at].min(index[to]);
-                }
-                if let Some((number, child)) = deeper {
-                    calls.push((state, number + 1));
-                    calls.push((child, 0));
-                } else if low[at] == index[at] {
-                    while let Some(member) = open.pop() {
-                        component[member as usize] = count;
-                        if member == state {
-                            break;
-                        }
-                    }
-                    count += 1;
-                }
-            }
-        }
-        component
-    }
-
-    /// Returns for each component whether a cycle through all its edges is fair.
-    fn fair_components(&self, order: &[u32], component: &[u32]) -> Vec<bool> {
+    /// Returns the sorted numbers of the components in which a cycle through all edges is fair.
+    fn fair_components(&self, order: &[u32], component: &[u32]) -> Vec<u32> {
         let mut members: Vec<(u32, u32)> = order.iter().map(|it| (component[*it as usize], *it)).collect();
         members.sort_unstable();
         members
             .chunk_by(|a, b| a.0 == b.0)
-            .map(|members| {
+            .filter(|members| {
                 let mut enabled: Vec<u64> =
                     members.iter().flat_map(|(_, state)| self.enabled(*state)).collect();
                 enabled.sort_unstable();
@@ -222,6 +170,7 @@ impl Transitions {
                     .filter(everywhere)
                     .all(|run| taken.binary_search(&run[0]).is_ok())
             })
+            .map(|members| members[0].0)
             .collect()
     }
 

@@ -6,6 +6,7 @@
 //! found in such a component even if the program can exit.
 
 use super::schedule::Schedule;
+use crate::scc;
 
 /// An expanded state.
 pub(super) struct Node {
@@ -95,47 +96,23 @@ impl Graph {
 }
 
 /// Returns the strongly connected components that have an edge, and that no edge leaves. `edges` is sorted.
-///
-/// This is Tarjan's algorithm, without recursion because paths can be long.
 fn bottom_components(count: usize, edges: &[(u32, u32)]) -> Vec<Vec<u32>> {
-    const NEW: u32 = 0;
-    const DONE: u32 = u32::MAX;
-    let first_edge = |node: u32| edges.partition_point(|it| it.0 < node);
-    // `low` holds positions on `stack`, counted from 1. `leaves` marks nodes with an edge out of their component.
-    let (mut low, mut leaves) = (vec![NEW; count], vec![false; count]);
-    let (mut stack, mut path, mut found) = (Vec::new(), Vec::new(), Vec::new());
-    for root in 0..count as u32 {
-        let mut entered = (low[root as usize] == NEW).then_some(root);
-        loop {
-            if let Some(node) = entered.take() {
-                stack.push(node);
-                low[node as usize] = stack.len() as u32;
-                path.push((node, stack.len(), first_edge(node)));
-            }
-            let Some((node, position, edge)) = path.last_mut() else { break };
-            let at = *node as usize;
-            if let Some((_, to)) = edges.get(*edge).filter(|it| it.0 == *node) {
-                match low.get(*to as usize).copied().unwrap_or(DONE) {
-                    NEW => entered = Some(*to),
-                    DONE => leaves[at] = true,
-                    other => low[at] = low[at].min(other),
-                }
-                *edge += usize::from(entered.is_none());
-                continue;
-            }
-            if low[at] as usize == *position {
-                let members = &stack[*position - 1..];
-                members.iter().for_each(|it| low[*it as usize] = DONE);
-                let has_edge = *edge > 0 && edges[*edge - 1].0 == *node;
-                if has_edge && !members.iter().any(|it| leaves[*it as usize]) {
-                    found.push(members.to_vec());
-                }
-                stack.truncate(*position - 1);
-            }
-            path.pop();
-        }
+    let successors = |node: u32| {
+        let rest = &edges[edges.partition_point(|edge| edge.0 < node)..];
+        rest.iter().take_while(move |edge| edge.0 == node).map(|edge| edge.1).filter(|to| *to != OUTSIDE)
+    };
+    let component = scc::components(count, successors).numbers();
+    // For each component, whether all its edges stay inside; `None` if it has no edge.
+    let mut is_closed = vec![None; count];
+    for (from, to) in edges.iter().filter(|edge| edge.0 != OUTSIDE) {
+        let own = component[*from as usize];
+        *is_closed[own as usize].get_or_insert(true) &= component.get(*to as usize) == Some(&own);
     }
-    found
+    let mut members = distlab_sim::SortedMap::<u32, Vec<u32>>::new();
+    for (node, own) in (0..).zip(component).filter(|(_, own)| is_closed[*own as usize] == Some(true)) {
+        members.entry(own).or_default().push(node);
+    }
+    members.into_values().collect()
 }
 
 #[cfg(test)]

@@ -13,6 +13,8 @@
 //! transactions before an instant to all after it. Helpers keep the number of links linear.
 use super::{Committed, Exhausted, Meter};
 use crate::consistency::history::{History, NULL};
+use crate::scc;
+pub use crate::scc::Components;
 
 /// The kind of a dependency from a first transaction to a second one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -304,118 +306,17 @@ impl Graph {
 
     /// Returns the strongly connected components in O(nodes + edges).
     ///
-    /// Uses an iterative version of Pearce's variant of Tarjan's algorithm (*A Space-Efficient Algorithm for
-    /// Finding Strongly Connected Components*, 2016).
-    ///
     /// # Errors
     /// Returns [`Exhausted`] if the budget runs out.
     pub fn components(&self, meter: &mut Meter<'_>) -> Result<Components, Exhausted> {
-        let mut search = Search {
-            graph: self,
-            rank: vec![0; self.nodes()],
-            next_rank: 1,
-            next_component: u32::MAX,
-            frames: vec![],
-            waiting: vec![],
-            found: Components { order: Vec::with_capacity(self.nodes()), cyclic: vec![] },
-        };
-        for node in 0..self.nodes() as u32 {
-            if search.rank[node as usize] == 0 {
-                search.visit(node, meter)?;
-            }
-        }
-        Ok(search.found)
+        let edges = |node: u32| self.starts[node as usize] as usize..self.starts[node as usize + 1] as usize;
+        let successors = |node| self.targets[edges(node)].iter().copied();
+        scc::try_components(self.nodes(), successors, |node| meter.spend(1 + edges(node).len() as u64))
     }
 
     /// Returns the transactions in a topological order of their commits. The graph must be acyclic.
     pub fn commit_order(&self, components: &Components) -> Vec<u32> {
         components.order.iter().rev().filter_map(|node| self.commits(*node)).collect()
-    }
-}
-
-/// Strongly connected components.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Components {
-    /// All nodes grouped by component, with the components in reverse topological order.
-    pub order: Vec<u32>,
-    /// The ranges in `order` of the components with more than one node.
-    pub cyclic: Vec<std::ops::Range<usize>>,
-}
-
-impl Components {
-    /// Returns `true` if the graph has no cycle.
-    pub fn is_acyclic(&self) -> bool {
-        self.cyclic.is_empty()
-    }
-}
-
-struct Frame {
-    node: u32,
-    edge: u32,
-    is_root: bool,
-}
-
-struct Search<'a> {
-    graph: &'a Graph,
-    /// For each node: 0 if unvisited, the lowest rank known to be reachable while it is open, or a large
-    /// component number once it is assigned.
-    rank: Vec<u32>,
-    next_rank: u32,
-    next_component: u32,
-    frames: Vec<Frame>,
-    waiting: Vec<u32>,
-    found: Components,
-}
-
-impl Search<'_> {
-    fn visit(&mut self, start: u32, meter: &mut Meter<'_>) -> Result<(), Exhausted> {
-        self.enter(start);
-        while let Some(frame) = self.frames.last_mut() {
-            let node = frame.node;
-            if frame.edge < self.graph.starts[node as usize + 1] {
-                let next = self.graph.targets[frame.edge as usize];
-                let rank = self.rank[next as usize];
-                if rank == 0 {
-                    // The edge is examined again when the call returns.
-                    self.enter(next);
-                    continue;
-                }
-                frame.edge += 1;
-                if rank < self.rank[node as usize] {
-                    self.rank[node as usize] = rank;
-                    frame.is_root = false;
-                }
-            } else {
-                let is_root = frame.is_root;
-                meter.spend(1 + u64::from(frame.edge - self.graph.starts[node as usize]))?;
-                self.frames.pop();
-                if is_root { self.complete(node) } else { self.waiting.push(node) }
-            }
-        }
-        Ok(())
-    }
-
-    fn enter(&mut self, node: u32) {
-        self.rank[node as usize] = self.next_rank;
-        self.next_rank += 1;
-        self.frames.push(Frame { node, edge: self.graph.starts[node as usize], is_root: true });
-    }
-
-    fn complete(&mut self, root: u32) {
-        let begin = self.found.order.len();
-        let rank = self.rank[root as usize];
-        while let Some(node) = self.waiting.pop_if(|node| self.rank[*node as usize] >= rank) {
-            self.rank[node as usize] = self.next_component;
-            self.found.order.push(node);
-        }
-        self.rank[root as usize] = self.next_component;
-        self.found.order.push(root);
-        self.next_component -= 1;
-        let size = self.found.order.len() - begin;
-        self.next_rank -= size as u32;
-        if size > 1 {
-            self.found.cyclic.push(begin..begin + size);
-        }
     }
 }
 
