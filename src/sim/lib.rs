@@ -1,6 +1,7 @@
 //! The protocol interface ([`Protocol`], [`Cx`]) and the deterministic discrete-event simulator that runs
 //! protocols ([`World`]).
 mod backlog;
+mod by_key;
 mod bytes;
 mod chunked;
 mod clock;

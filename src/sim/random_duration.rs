@@ -1,6 +1,4 @@
 //! A distribution of durations that can be part of a node's state.
-use std::cmp::Ordering;
-use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -37,24 +35,4 @@ impl From<RandomDuration> for Distribution {
     }
 }
 
-impl PartialEq for RandomDuration {
-    fn eq(&self, other: &Self) -> bool {
-        self.0.1 == other.0.1
-    }
-}
-impl Eq for RandomDuration {}
-impl PartialOrd for RandomDuration {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-impl Ord for RandomDuration {
-    fn cmp(&self, other: &Self) -> Ordering {
-        self.0.1.cmp(&other.0.1)
-    }
-}
-impl Hash for RandomDuration {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.0.1.hash(state);
-    }
-}
+crate::impl_by_key!([Eq, Ord, Hash], RandomDuration, |duration| &duration.0.1);

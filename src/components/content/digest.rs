@@ -60,11 +60,7 @@ pub struct Digest {
     weight: u64,
 }
 
-impl PartialEq for Digest {
-    fn eq(&self, other: &Self) -> bool {
-        (self.len, self.sum) == (other.len, other.sum)
-    }
-}
+distlab_sim::impl_by_key!([PartialEq], Digest, |digest| (digest.len, digest.sum));
 
 /// Number of bytes that [`block`] processes at once. The remainder is processed in blocks of `SMALL` bytes.
 pub const BLOCK: usize = 4096;

@@ -21,9 +21,7 @@ mod piece;
 mod saved;
 mod tree;
 
-use std::cmp::Ordering;
 use std::fmt;
-use std::hash::{Hash, Hasher};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -191,27 +189,7 @@ impl From<Vec<u8>> for Content {
     }
 }
 
-impl PartialEq for Content {
-    fn eq(&self, other: &Self) -> bool {
-        self.key() == other.key()
-    }
-}
-impl Eq for Content {}
-impl PartialOrd for Content {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-impl Ord for Content {
-    fn cmp(&self, other: &Self) -> Ordering {
-        self.key().cmp(&other.key())
-    }
-}
-impl Hash for Content {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.key().hash(state);
-    }
-}
+distlab_sim::impl_by_key!([Eq, Ord, Hash], Content, |content| content.key());
 
 /// Formats up to 64 bytes as an escaped byte string, and longer contents as their length and digest.
 impl fmt::Debug for Content {

@@ -4,7 +4,6 @@
 //! [`Factory`], which the bindings set once at import. It holds no state of any run.
 use std::cmp::Ordering;
 use std::fmt;
-use std::hash::{Hash, Hasher};
 use std::sync::{Arc, OnceLock};
 
 use distlab_sim::{Bytes, Value};
@@ -146,11 +145,7 @@ impl Ord for Custom {
         })
     }
 }
-impl Hash for Custom {
-    fn hash<H: Hasher>(&self, hasher: &mut H) {
-        (&self.kind, self.state_with_aliases()).hash(hasher);
-    }
-}
+distlab_sim::impl_by_key!([Hash], Custom, |custom| (&custom.kind, custom.state_with_aliases()));
 impl Serialize for Custom {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         (&self.kind, self.state_with_aliases()).serialize(serializer)

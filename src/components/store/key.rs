@@ -2,7 +2,6 @@
 //!
 //! With plain string comparisons, a replicated write to one of 100 keys takes 8 to 13 % longer.
 use std::cmp::Ordering;
-use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -66,11 +65,7 @@ impl From<Arc<str>> for Key {
     }
 }
 
-impl Hash for Key {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.text.hash(state);
-    }
-}
+distlab_sim::impl_by_key!([Hash], Key, |key| &key.text);
 
 impl std::fmt::Debug for Key {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {

@@ -1,5 +1,4 @@
 //! Dots, the unique IDs of writes, and the actors that issue them.
-use std::cmp::Ordering;
 use std::hash::{Hash, Hasher};
 
 use distlab_data::{Deserialize, Serialize};
@@ -45,22 +44,8 @@ impl Actor {
     }
 }
 
-impl Hash for Actor {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.packed(), self.turn).hash(state);
-    }
-}
-impl Ord for Actor {
-    fn cmp(&self, other: &Self) -> Ordering {
-        let key = |it: &Self| (!it.is_client(), it.node, it.disk, it.turn);
-        key(self).cmp(&key(other))
-    }
-}
-impl PartialOrd for Actor {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
+distlab_sim::impl_by_key!([Hash], Actor, |actor| (actor.packed(), actor.turn));
+distlab_sim::impl_by_key!([Ord], Actor, |actor| (!actor.is_client(), actor.node, actor.disk, actor.turn));
 
 /// The ID of a write, unique among the writes to one key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -4,9 +4,7 @@
 //! write. Without it, the default workload of `dl.Dynamo()` executes 7 % more instructions, and 16 clients
 //! that only write 14 % more.
 use std::borrow::Cow;
-use std::cmp::Ordering;
 use std::fmt;
-use std::hash::{Hash, Hasher};
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Fingerprint, Invalid, NodeId};
@@ -112,21 +110,8 @@ impl PartialEq for DotSet {
     }
 }
 impl Eq for DotSet {}
-impl Ord for DotSet {
-    fn cmp(&self, other: &Self) -> Ordering {
-        self.runs().cmp(&other.runs())
-    }
-}
-impl PartialOrd for DotSet {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-impl Hash for DotSet {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        state.write_u64(self.hash);
-    }
-}
+distlab_sim::impl_by_key!([Ord], DotSet, |set| set.runs());
+distlab_sim::impl_by_key!([Hash], DotSet, |set| set.hash);
 
 /// A range of consecutive dots of one actor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

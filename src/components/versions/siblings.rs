@@ -1,8 +1,6 @@
 //! Siblings: the concurrent versions of a key.
-use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::fmt;
-use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -40,27 +38,7 @@ impl From<Arc<Version>> for Siblings {
     }
 }
 
-impl PartialEq for Siblings {
-    fn eq(&self, other: &Self) -> bool {
-        self.versions() == other.versions()
-    }
-}
-impl Eq for Siblings {}
-impl PartialOrd for Siblings {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-impl Ord for Siblings {
-    fn cmp(&self, other: &Self) -> Ordering {
-        self.versions().cmp(other.versions())
-    }
-}
-impl Hash for Siblings {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.versions().hash(state);
-    }
-}
+distlab_sim::impl_by_key!([Eq, Ord, Hash], Siblings, |siblings| siblings.versions());
 impl fmt::Debug for Siblings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.by_dot().fmt(f)

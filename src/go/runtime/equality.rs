@@ -1,7 +1,6 @@
 //! Equality of structs, arrays and interface values, and the map keys that agree with it.
 //!
 //! Both use an explicit stack instead of recursion, because interface values can nest without limit.
-use std::cmp::Ordering;
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -47,25 +46,7 @@ pub(super) enum Part {
     NotANumber,
 }
 
-impl PartialEq for KeyValue {
-    fn eq(&self, other: &Self) -> bool {
-        self.parts == other.parts
-    }
-}
-
-impl Eq for KeyValue {}
-
-impl PartialOrd for KeyValue {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Ord for KeyValue {
-    fn cmp(&self, other: &Self) -> Ordering {
-        self.parts.cmp(&other.parts)
-    }
-}
+distlab_sim::impl_by_key!([Eq, Ord], KeyValue, |key| &key.parts);
 
 impl Key {
     /// Returns the size in words of the key's own copies of strings and parts.

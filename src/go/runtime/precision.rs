@@ -40,12 +40,8 @@ impl Precision {
     }
 }
 
-/// The precision belongs to the search, so it does not distinguish states.
-impl PartialEq for Precision {
-    fn eq(&self, _: &Self) -> bool {
-        true
-    }
-}
+// The precision belongs to the search, so it does not distinguish states.
+distlab_sim::impl_by_key!([PartialEq], Precision, |_| ());
 
 impl State {
     /// Returns a number that grows when this state, or one that derives from it, needs a detail that

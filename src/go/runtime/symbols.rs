@@ -78,12 +78,8 @@ impl Horizon {
     }
 }
 
-/// The horizon belongs to the search, so it does not distinguish states.
-impl PartialEq for Horizon {
-    fn eq(&self, _: &Self) -> bool {
-        true
-    }
-}
+// The horizon belongs to the search, so it does not distinguish states.
+distlab_sim::impl_by_key!([PartialEq], Horizon, |_| ());
 
 #[inline]
 pub(super) fn is_symbol(word: Word) -> bool {

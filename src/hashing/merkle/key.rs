@@ -1,5 +1,4 @@
 //! Keys and values of a Merkle tree, with an unambiguous byte encoding.
-use std::cmp::Ordering;
 
 use distlab_data::{Deserialize, Serialize};
 
@@ -32,25 +31,7 @@ pub enum Form {
     Uuid,
 }
 
-impl PartialEq for Form {
-    fn eq(&self, _: &Self) -> bool {
-        true
-    }
-}
-
-impl Eq for Form {}
-
-impl PartialOrd for Form {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Ord for Form {
-    fn cmp(&self, _: &Self) -> Ordering {
-        Ordering::Equal
-    }
-}
+distlab_sim::impl_by_key!([Eq, Ord], Form, |_| ());
 
 impl From<u64> for Key {
     fn from(number: u64) -> Self {

@@ -1,7 +1,5 @@
 //! The Merkle tree itself, with O(log n) insertion and deletion.
-use std::cmp::Ordering;
 use std::collections::BTreeMap;
-use std::hash::Hasher;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Invalid;
@@ -52,28 +50,9 @@ struct Saved {
     pairs: Vec<(Key, Pair)>,
 }
 
-/// Compares only the pairs, which determine the whole tree. Both trees must have the same scheme and shape.
-impl PartialEq for Tree {
-    fn eq(&self, other: &Self) -> bool {
-        self.pairs == other.pairs
-    }
-}
-impl Eq for Tree {}
-impl PartialOrd for Tree {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-impl Ord for Tree {
-    fn cmp(&self, other: &Self) -> Ordering {
-        self.pairs.cmp(&other.pairs)
-    }
-}
-impl std::hash::Hash for Tree {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.root().hash(state);
-    }
-}
+// Compares only the pairs, which determine the whole tree. Both trees must have the same scheme and shape.
+distlab_sim::impl_by_key!([Eq, Ord], Tree, |tree| &tree.pairs);
+distlab_sim::impl_by_key!([Hash], Tree, |tree| tree.root());
 
 impl From<Tree> for Saved {
     fn from(tree: Tree) -> Self {

@@ -404,12 +404,8 @@ impl Placement for HashRing {
     }
 }
 
-/// Ignores the lookup table, which is derived from the settings, servers and tokens.
-impl PartialEq for HashRing {
-    fn eq(&self, other: &Self) -> bool {
-        self.settings == other.settings && self.servers == other.servers && self.tokens == other.tokens
-    }
-}
+// Ignores the lookup table, which is derived from the settings, servers and tokens.
+distlab_sim::impl_by_key!([PartialEq], HashRing, |ring| (&ring.settings, &ring.servers, &ring.tokens));
 
 impl TryFrom<State> for HashRing {
     type Error = Error;

@@ -73,11 +73,7 @@ impl From<MultiProbe> for Params {
     }
 }
 
-impl PartialEq for MultiProbe {
-    fn eq(&self, other: &Self) -> bool {
-        self.params == other.params
-    }
-}
+distlab_sim::impl_by_key!([PartialEq], MultiProbe, |ring| &ring.params);
 
 impl Placement for MultiProbe {
     fn servers(&self) -> &Servers {

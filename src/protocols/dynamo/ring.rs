@@ -143,27 +143,7 @@ impl Clone for Successor {
     }
 }
 
-impl PartialEq for Ring {
-    fn eq(&self, other: &Self) -> bool {
-        self.plan == other.plan
-    }
-}
-impl Eq for Ring {}
-impl PartialOrd for Ring {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-impl Ord for Ring {
-    fn cmp(&self, other: &Self) -> Ordering {
-        self.plan.cmp(&other.plan)
-    }
-}
-impl Hash for Ring {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.plan.hash(state);
-    }
-}
+distlab_sim::impl_by_key!([Eq, Ord, Hash], Ring, |ring| &ring.plan);
 impl From<Ring> for Plan {
     fn from(ring: Ring) -> Self {
         ring.plan

@@ -1,6 +1,4 @@
 //! A server's LRU cache as node state, which is compared and saved as its keys in the order of their last use.
-use std::cmp::Ordering;
-use std::hash::{Hash, Hasher};
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_hashing::ring::Hash as HashFunction;
@@ -50,24 +48,4 @@ impl From<Cache> for Saved {
     }
 }
 
-impl PartialEq for Cache {
-    fn eq(&self, other: &Self) -> bool {
-        self.saved() == other.saved()
-    }
-}
-impl Eq for Cache {}
-impl PartialOrd for Cache {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-impl Ord for Cache {
-    fn cmp(&self, other: &Self) -> Ordering {
-        self.saved().cmp(&other.saved())
-    }
-}
-impl Hash for Cache {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.saved().hash(state);
-    }
-}
+distlab_sim::impl_by_key!([Eq, Ord, Hash], Cache, |cache| cache.saved());

@@ -1,6 +1,6 @@
 //! Large values that many messages repeat. Each caches its hash, so that the fingerprint of a message does
 //! not rehash the whole value.
-use std::hash::{Hash, Hasher};
+use std::hash::Hash;
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -35,11 +35,7 @@ impl Deref for Submitted {
         &self.job
     }
 }
-impl Hash for Submitted {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.sum.hash(state);
-    }
-}
+distlab_sim::impl_by_key!([Hash], Submitted, |job| job.sum);
 
 /// A summary of the map outputs that one machine stores for a job.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -120,11 +116,7 @@ impl From<MapEventLog> for Chunked<MapEvent> {
         log.news
     }
 }
-impl Hash for MapEventLog {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.sum.hash(state);
-    }
-}
+distlab_sim::impl_by_key!([Hash], MapEventLog, |log| log.sum);
 
 /// The outputs of a job's winning (first-to-finish) map attempts that one machine stores, with their cached
 /// hash.
@@ -156,11 +148,7 @@ impl StoredOutputs {
     }
 }
 
-impl Hash for StoredOutputs {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        (self.era, self.sum).hash(state);
-    }
-}
+distlab_sim::impl_by_key!([Hash], StoredOutputs, |outputs| (outputs.era, outputs.sum));
 
 #[cfg(test)]
 mod tests {

@@ -2,9 +2,7 @@
 //!
 //! Their memory is part of the world's invariant monitor, so forks and model checking copy and compare it like any
 //! other state. A violation stays in the memory, where a predicate in Python finds it.
-use std::cmp::Ordering;
 use std::fmt;
-use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use distlab_check::consensus::{PaxosChecker, RaftChecker};
@@ -235,24 +233,4 @@ impl fmt::Debug for Memory {
         self.key().fmt(f)
     }
 }
-impl PartialEq for Memory {
-    fn eq(&self, other: &Self) -> bool {
-        self.cmp(other).is_eq()
-    }
-}
-impl Eq for Memory {}
-impl PartialOrd for Memory {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-impl Ord for Memory {
-    fn cmp(&self, other: &Self) -> Ordering {
-        self.key().cmp(&other.key())
-    }
-}
-impl Hash for Memory {
-    fn hash<H: Hasher>(&self, hasher: &mut H) {
-        self.key().hash(hasher);
-    }
-}
+distlab_sim::impl_by_key!([Eq, Ord, Hash], Memory, |memory| memory.key());

@@ -1,8 +1,6 @@
 //! Nodes written in Python, which run on the same engine as built-in nodes.
-use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::fmt;
-use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -460,27 +458,7 @@ impl fmt::Debug for PyNode {
     }
 }
 
-impl PartialEq for PyNode {
-    fn eq(&self, other: &Self) -> bool {
-        self.plain() == other.plain()
-    }
-}
-impl Eq for PyNode {}
-impl PartialOrd for PyNode {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-impl Ord for PyNode {
-    fn cmp(&self, other: &Self) -> Ordering {
-        self.plain().cmp(&other.plain())
-    }
-}
-impl Hash for PyNode {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        self.plain().hash(state);
-    }
-}
+distlab_sim::impl_by_key!([Eq, Ord, Hash], PyNode, |node| node.plain());
 
 impl Serialize for PyNode {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

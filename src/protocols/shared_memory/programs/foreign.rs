@@ -73,25 +73,7 @@ impl fmt::Debug for Live {
         f.write_str(if self.0.is_some() { "live" } else { "not replayed yet" })
     }
 }
-impl PartialEq for Live {
-    fn eq(&self, _: &Self) -> bool {
-        true
-    }
-}
-impl Eq for Live {}
-impl PartialOrd for Live {
-    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
-        Some(self.cmp(other))
-    }
-}
-impl Ord for Live {
-    fn cmp(&self, _: &Self) -> std::cmp::Ordering {
-        std::cmp::Ordering::Equal
-    }
-}
-impl std::hash::Hash for Live {
-    fn hash<H: std::hash::Hasher>(&self, _: &mut H) {}
-}
+distlab_sim::impl_by_key!([Eq, Ord, Hash], Live, |_| ());
 
 /// Copies the record. The clone replays it when it is first resumed.
 impl Clone for Foreign {

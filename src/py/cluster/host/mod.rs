@@ -9,9 +9,7 @@ mod kernel;
 pub mod machine;
 mod syncs;
 
-use std::cmp::Ordering;
 use std::fmt;
-use std::hash::{Hash, Hasher};
 
 pub use addresses::PyAddresses;
 use distlab_protocols::sockets::{Packet, Stack};
@@ -299,25 +297,8 @@ impl fmt::Debug for HostNode {
     }
 }
 
-impl PartialEq for HostNode {
-    fn eq(&self, other: &Self) -> bool {
-        self.identity() == other.identity()
-    }
-}
-impl Eq for HostNode {}
-impl PartialOrd for HostNode {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-impl Ord for HostNode {
-    fn cmp(&self, other: &Self) -> Ordering {
-        self.identity().cmp(&other.identity())
-    }
-}
-impl Hash for HostNode {
-    fn hash<H: Hasher>(&self, _: &mut H) {}
-}
+distlab_sim::impl_by_key!([Eq, Ord], HostNode, |host| host.identity());
+distlab_sim::impl_by_key!([Hash], HostNode, |_| ());
 
 impl Serialize for HostNode {
     fn serialize<S: Serializer>(&self, _: S) -> Result<S::Ok, S::Error> {
