@@ -49,6 +49,12 @@ fn short_word(bytes: &[u8]) -> u64 {
 
 /// Implements `Hasher` methods by passing their input to `write_u64` as 64-bit words.
 macro_rules! hash_words {
+    () => {
+        hash_words!(
+            write_u8(u8), write_u16(u16), write_u32(u32), write_usize(usize),
+            write_i8(i8), write_i16(i16), write_i32(i32), write_i64(i64), write_isize(isize)
+        );
+    };
     ($($method:ident($ty:ty)),*) => {
         #[inline]
         fn write(&mut self, bytes: &[u8]) {
@@ -76,17 +82,7 @@ impl Hasher for Fingerprint {
         let product = u128::from(self.0 ^ it) * u128::from(FOLD);
         self.0 = ((product as u64) ^ ((product >> 64) as u64)).wrapping_add(STEP).rotate_left(29);
     }
-    hash_words!(
-        write_u8(u8),
-        write_u16(u16),
-        write_u32(u32),
-        write_usize(usize),
-        write_i8(i8),
-        write_i16(i16),
-        write_i32(i32),
-        write_i64(i64),
-        write_isize(isize)
-    );
+    hash_words!();
 }
 
 /// Feeds two hashers in a single pass over a value.
@@ -102,17 +98,7 @@ impl Hasher for HasherPair {
         self.0.write_u64(it);
         self.1.write_u64(it);
     }
-    hash_words!(
-        write_u8(u8),
-        write_u16(u16),
-        write_u32(u32),
-        write_usize(usize),
-        write_i8(i8),
-        write_i16(i16),
-        write_i32(i32),
-        write_i64(i64),
-        write_isize(isize)
-    );
+    hash_words!();
 }
 
 #[cfg(test)]

@@ -14,15 +14,10 @@ pub fn label<T: Serialize + ?Sized>(value: &T) -> &'static str {
 }
 
 /// Carries the name as an error, which ends serialization immediately.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
 struct Found(&'static str);
 
-impl std::fmt::Display for Found {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(self.0)
-    }
-}
-impl std::error::Error for Found {}
 impl ser::Error for Found {
     fn custom<T: std::fmt::Display>(_: T) -> Self {
         Self("value")

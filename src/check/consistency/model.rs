@@ -119,38 +119,7 @@ impl Model {
 
     /// Returns the name of the model, in lower case with hyphens.
     pub fn name(self) -> &'static str {
-        match self {
-            Linearizable => "linearizable",
-            Sequential => "sequential",
-            CausalMemory => "causal-memory",
-            CausalConvergence => "causal-convergence",
-            Causal => "causal",
-            Pram => "pram",
-            ReadYourWrites => "read-your-writes",
-            MonotonicReads => "monotonic-reads",
-            MonotonicWrites => "monotonic-writes",
-            WritesFollowReads => "writes-follow-reads",
-            Eventual => "eventual",
-            Release => "release",
-            LazyRelease => "lazy-release",
-            StrictSerializable => "strict-serializable",
-            StrongSessionSerializable => "strong-session-serializable",
-            Serializable => "serializable",
-            RepeatableRead => "repeatable-read",
-            StrongSessionSnapshotIsolation => "strong-session-snapshot-isolation",
-            SnapshotIsolation => "snapshot-isolation",
-            StrongSessionPrefix => "strong-session-prefix",
-            Prefix => "prefix",
-            TransactionalCausal => "transactional-causal",
-            CausalCerone => "causal-cerone",
-            StrongSessionReadAtomic => "strong-session-read-atomic",
-            ReadAtomic => "read-atomic",
-            StrongSessionMonotonicAtomicView => "strong-session-monotonic-atomic-view",
-            MonotonicAtomicView => "monotonic-atomic-view",
-            StrongSessionReadCommitted => "strong-session-read-committed",
-            ReadCommitted => "read-committed",
-            ReadUncommitted => "read-uncommitted",
-        }
+        distlab_sim::label(&self)
     }
 
     /// Parses the name of a model or a synonym (`fifo` for `pram`, `cc` for `causal`).

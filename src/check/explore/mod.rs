@@ -26,7 +26,7 @@ mod tally;
 mod tests;
 mod threads;
 mod visited;
-mod walks;
+pub(crate) mod walks;
 pub mod world;
 
 use breadth::Batch;

@@ -36,13 +36,13 @@ struct Walk<M: Model> {
 }
 
 /// The random stream of one walk.
-struct Rng {
-    seed: u64,
-    drawn: u64,
+pub(crate) struct Rng {
+    pub(crate) seed: u64,
+    pub(crate) drawn: u64,
 }
 
 impl Rng {
-    fn below(&mut self, n: usize) -> usize {
+    pub(crate) fn below(&mut self, n: usize) -> usize {
         self.drawn += 1;
         let number = Fingerprint::of(&(self.seed, self.drawn));
         ((u128::from(number) * n as u128) >> 64) as usize

@@ -6,6 +6,7 @@ use distlab_sim::{Fingerprint, SortedMap};
 use super::findings::{Findings, Outcome};
 use super::sample::Scheduler;
 use super::schedule::Schedule;
+use crate::explore::walks::Rng;
 
 /// Number of steps after which a walk is first checked for a hang. The interval then grows by a factor of 4.
 const FIRST_CHECK: u64 = 256;
@@ -13,16 +14,6 @@ const FIRST_CHECK: u64 = 256;
 const MAX_CHECKED_STATES: u64 = 2_000;
 /// Number of steps for which the other goroutines continue when `main` is about to exit.
 pub(super) const STEPS_AT_EXIT: usize = 200;
-
-/// The random stream of one schedule, derived from the seed and the schedule's number.
-struct Rng(u64, u64);
-
-impl Rng {
-    fn below(&mut self, n: usize) -> usize {
-        self.1 += 1;
-        ((u128::from(Fingerprint::of(&(self.0, self.1))) * n as u128) >> 64) as usize
-    }
-}
 
 /// The parameters of a walk.
 #[derive(Clone, Copy)]
@@ -51,7 +42,7 @@ pub(super) struct Walk<'a> {
 impl<'a> Walk<'a> {
     /// Returns a walk that continues from `state`, to which `schedule` leads. `stream` selects its choices.
     pub(super) fn new(program: &'a Program, state: State, schedule: Schedule, stream: (u64, u64)) -> Self {
-        let rng = Rng(Fingerprint::of(&stream), 0);
+        let rng = Rng { seed: Fingerprint::of(&stream), drawn: 0 };
         Self {
             program,
             state,
@@ -126,7 +117,7 @@ impl<'a> Walk<'a> {
     fn delay_exit(&mut self, host: &mut dyn Host, exit: Step, findings: &mut Findings) -> Result<(), Error> {
         let program = self.program;
         let mut detour =
-            Self::new(program, self.state.clone(), self.schedule.clone(), (self.rng.0, self.rng.1));
+            Self::new(program, self.state.clone(), self.schedule.clone(), (self.rng.seed, self.rng.drawn));
         for _ in 0..STEPS_AT_EXIT {
             let mut steps = detour.state.steps(program)?;
             steps.retain(|it| *it != exit);

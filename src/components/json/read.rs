@@ -9,20 +9,14 @@ use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, Seq
 use super::{Json, MAX_DEPTH, Real};
 
 /// The error for input that is not a valid encoded value.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("expected {expected} after {at} bytes")]
 pub struct DecodeError {
     /// The byte offset at which the error was detected.
     pub at: usize,
     /// A description of the input that was expected.
     pub expected: &'static str,
 }
-
-impl fmt::Display for DecodeError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "expected {} after {} bytes", self.expected, self.at)
-    }
-}
-impl std::error::Error for DecodeError {}
 
 impl Json {
     /// Parses a text that contains exactly one JSON value.

@@ -9,7 +9,7 @@ use distlab_sim::Invalid;
 
 use super::hash::{Hash, Word};
 use super::keys::{BLOCK, Hashing, Key, Keys};
-use super::placement::{Placement, Tally};
+use super::placement::{Placement, Tally, map_hashes};
 use super::points::{Point, Points};
 use super::servers::{Error, Server, Servers};
 use super::tokens::{self, Rule};
@@ -170,8 +170,8 @@ impl HashRing {
     pub fn positions(&self, keys: &Keys<'_>, from: usize, out: &mut [u128]) -> Result<(), Invalid> {
         let (hashing, bits) = (self.settings.hashing(), self.settings.bits);
         match bits {
-            ..=64 => find(&hashing, keys, from, out, |hash: u64| hash.position(bits)),
-            _ => find(&hashing, keys, from, out, |hash: u128| hash.position(bits)),
+            ..=64 => map_hashes(&hashing, keys, from, out, |hash: u64| hash.position(bits)),
+            _ => map_hashes(&hashing, keys, from, out, |hash: u128| hash.position(bits)),
         }
     }
 
@@ -251,8 +251,8 @@ impl HashRing {
     pub fn slots(&self, keys: &Keys<'_>, from: usize, out: &mut [usize]) -> Result<(), Invalid> {
         let hashing = self.settings.hashing();
         match &self.points {
-            Lookup::Narrow(points) => find(&hashing, keys, from, out, |hash| points.slot(hash)),
-            Lookup::Wide(points) => find(&hashing, keys, from, out, |hash| points.slot(hash)),
+            Lookup::Narrow(points) => map_hashes(&hashing, keys, from, out, |hash| points.slot(hash)),
+            Lookup::Wide(points) => map_hashes(&hashing, keys, from, out, |hash| points.slot(hash)),
         }
     }
 
@@ -335,8 +335,12 @@ impl Placement for HashRing {
     fn assign(&self, keys: &Keys<'_>, from: usize, _: &mut Tally, out: &mut [i32]) -> Result<(), Invalid> {
         let hashing = self.settings.hashing();
         match &self.points {
-            Lookup::Narrow(points) => find(&hashing, keys, from, out, |hash| points.owner_of(hash) as i32),
-            Lookup::Wide(points) => find(&hashing, keys, from, out, |hash| points.owner_of(hash) as i32),
+            Lookup::Narrow(points) => {
+                map_hashes(&hashing, keys, from, out, |hash| points.owner_of(hash) as i32)
+            }
+            Lookup::Wide(points) => {
+                map_hashes(&hashing, keys, from, out, |hash| points.owner_of(hash) as i32)
+            }
         }
     }
 
@@ -493,28 +497,6 @@ fn sorted<W: Word>(settings: &Settings, ranks: &[u32], tokens: &[Vec<u128>]) -> 
         a.last.cmp(&b.last).then_with(|| rank(a).cmp(&rank(b)))
     });
     Points::new(&points)
-}
-
-/// Hashes the keys in blocks, and writes `find(hash)` to `out` for each key.
-#[inline]
-fn find<W: Word, T>(
-    hashing: &Hashing,
-    keys: &Keys<'_>,
-    from: usize,
-    out: &mut [T],
-    find: impl Fn(W) -> T,
-) -> Result<(), Invalid> {
-    let mut hashes = [W::MAX; BLOCK];
-    let mut from = from;
-    for out in out.chunks_mut(BLOCK) {
-        let hashes = &mut hashes[..out.len()];
-        hashing.block(keys, from, hashes)?;
-        for (out, hash) in out.iter_mut().zip(&*hashes) {
-            *out = find(*hash);
-        }
-        from += out.len();
-    }
-    Ok(())
 }
 
 fn rows<W: Word>(

@@ -2,7 +2,7 @@
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Invalid;
 
-use super::hash::Hash;
+use super::hash::{Hash, Word};
 use super::keys::{BLOCK, Hashing, Keys};
 use super::servers::{Error, Server, Servers};
 
@@ -107,14 +107,25 @@ pub fn by_hash(
     out: &mut [i32],
     place: impl Fn(u64) -> u32,
 ) -> Result<(), Invalid> {
-    let hashing = Hashing::of(hash);
-    let mut hashes = [0u64; BLOCK];
+    map_hashes(&Hashing::of(hash), keys, from, out, |hash| place(hash) as i32)
+}
+
+/// Hashes the keys in blocks, and writes `find(hash)` to `out` for each key.
+#[inline]
+pub(super) fn map_hashes<W: Word, T>(
+    hashing: &Hashing,
+    keys: &Keys<'_>,
+    from: usize,
+    out: &mut [T],
+    find: impl Fn(W) -> T,
+) -> Result<(), Invalid> {
+    let mut hashes = [W::MAX; BLOCK];
     let mut from = from;
     for out in out.chunks_mut(BLOCK) {
         let hashes = &mut hashes[..out.len()];
         hashing.block(keys, from, hashes)?;
         for (out, hash) in out.iter_mut().zip(&*hashes) {
-            *out = place(*hash) as i32;
+            *out = find(*hash);
         }
         from += out.len();
     }

@@ -115,13 +115,6 @@ impl TraceError {
 
 /// Wraps an error of the byte source, such as a Python exception, so that it passes through the decompressor
 /// unchanged.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
 pub struct Foreign(pub Box<dyn std::error::Error + Send + Sync>);
-
-impl fmt::Display for Foreign {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
-
-impl std::error::Error for Foreign {}

@@ -68,7 +68,7 @@ pub use config::{ClientConfig, Config, Mutant};
 pub use coordinator::Coordinator;
 use distlab_components::commitment::{self, Ledger};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Cx, NodeId, OpId, Operation, Outcome, Protocol, Request, Status};
+use distlab_sim::{Cx, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, by_role};
 pub(crate) use invariants::check_with_clients;
 pub use invariants::{INVARIANTS, Monitor, check};
 pub use message::{Call, Msg, Reply, Timer};
@@ -94,25 +94,13 @@ impl Protocol for Node {
     type Disk = Ledger;
     type Monitor = Monitor;
 
-    fn on_start(&mut self, cx: &mut Cx<'_, Self>) {
-        match self {
-            Self::Coordinator(coordinator) => coordinator.on_start(cx),
-            Self::Participant(participant) => participant.on_start(cx),
-            Self::Client(client) => client.on_start(cx),
-        }
-    }
+    by_role!([on_start, on_timer](Coordinator, Participant, Client));
+
     fn on_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
         match self {
             Self::Coordinator(coordinator) => coordinator.on_message(cx, from, msg),
             Self::Participant(participant) => participant.on_message(cx, from, msg),
             Self::Client(client) => client.on_message(cx, msg),
-        }
-    }
-    fn on_timer(&mut self, cx: &mut Cx<'_, Self>, timer: Timer) {
-        match self {
-            Self::Coordinator(coordinator) => coordinator.on_timer(cx, timer),
-            Self::Participant(participant) => participant.on_timer(cx, timer),
-            Self::Client(client) => client.on_timer(cx, timer),
         }
     }
     fn on_call(&mut self, cx: &mut Cx<'_, Self>, op: OpId, call: Call) {
