@@ -9,21 +9,7 @@ use crate::consistency::arbitrary::cases;
 fn agree(history: &History, spec: &Spec, seed: u64) -> bool {
     let before = |one: usize, other: usize| history.precedes(one, other);
     let verdict = check(history, spec, &Budget::default()).expect("the history is valid");
-    let words = || (0..history.len()).map(|row| history.describe(row)).collect::<Vec<_>>().join("\n");
-    let want = naive::exists_order(history, spec, &before);
-    assert_eq!(verdict.ok, Some(want), "seed {seed}, {spec:?}\n{}\n{verdict:?}\n{history:?}", words());
-    match (&verdict.witness, &verdict.flaw) {
-        (Some(Witness::Order(order)), None) => {
-            let fine = naive::is_order(history, spec, &before, order);
-            assert!(fine, "seed {seed}, {spec:?}: {order:?}\n{}\n{history:?}", words());
-        }
-        (None, Some(flaw)) => {
-            assert!(!flaw.culprits.is_empty() && !flaw.reason.is_empty() && !flaw.anomaly.is_empty());
-            assert!(flaw.culprits.iter().all(|row| (*row as usize) < history.len()));
-        }
-        _ => panic!("neither a witness nor a flaw, or both: {verdict:?}"),
-    }
-    want
+    naive::agree(history, spec, &before, &[verdict], seed)
 }
 
 fn shape(rng: &mut Rng) -> Shape {

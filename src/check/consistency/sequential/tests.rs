@@ -11,26 +11,13 @@ fn agree(history: &History, spec: &Spec, seed: u64) -> bool {
     let before = |one: usize, other: usize| {
         history.process[one] == history.process[other] && history.invoked[one] < history.invoked[other]
     };
-    let words = || (0..history.len()).map(|row| history.describe(row)).collect::<Vec<_>>().join("\n");
-    let want = naive::exists_order(history, spec, &before);
     let verdict = check(history, spec, &Budget::default()).expect("the history is valid");
     let subject = Subject::new(history, spec, Constraint::Sessions).expect("the initial value is valid");
     let parts = parts(&subject).expect("the history is valid");
     let object = |part| Ok(subject.object(parts.rows(part))?.boxed());
     let slow = search_order(history, Model::Sequential, &parts, &object, &Budget::default())
         .expect("the history is valid");
-    for verdict in [verdict, slow] {
-        assert_eq!(verdict.ok, Some(want), "seed {seed}, {spec:?}\n{}\n{verdict:?}\n{history:?}", words());
-        match (&verdict.witness, &verdict.flaw) {
-            (Some(Witness::Order(order)), None) => {
-                let fine = naive::is_order(history, spec, &before, order);
-                assert!(fine, "seed {seed}, {spec:?}: {order:?}\n{}\n{history:?}", words());
-            }
-            (None, Some(flaw)) => assert!(!flaw.culprits.is_empty() && !flaw.reason.is_empty()),
-            _ => panic!("neither a witness nor a flaw, or both: {verdict:?}"),
-        }
-    }
-    want
+    naive::agree(history, spec, &before, &[verdict, slow], seed)
 }
 
 fn shape(rng: &mut Rng) -> Shape {

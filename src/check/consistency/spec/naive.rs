@@ -7,6 +7,7 @@ use distlab_sim::{Outcome, Value};
 use super::{Bank, Spec};
 use crate::consistency::arbitrary::{Rng, Shape};
 use crate::consistency::history::{Builder, History, Kind, NULL};
+use crate::consistency::{Verdict, Witness};
 
 /// The state of each object, by key.
 pub(crate) type State = BTreeMap<u32, Value>;
@@ -690,4 +691,31 @@ fn corrupt_scan(rng: &mut Rng, pairs: &[Value], range: u64) -> Value {
 /// Returns `true` if operations of this kind never have a result.
 fn is_silent(kind: Kind) -> bool {
     matches!(kind, Kind::WRITE)
+}
+
+/// Asserts that verdicts agree with the brute-force checker. Returns `true` if an order exists.
+pub(crate) fn agree(
+    history: &History,
+    spec: &Spec,
+    before: &dyn Fn(usize, usize) -> bool,
+    verdicts: &[Verdict],
+    seed: u64,
+) -> bool {
+    let words = || (0..history.len()).map(|row| history.describe(row)).collect::<Vec<_>>().join("\n");
+    let want = exists_order(history, spec, before);
+    for verdict in verdicts {
+        assert_eq!(verdict.ok, Some(want), "seed {seed}, {spec:?}\n{}\n{verdict:?}\n{history:?}", words());
+        match (&verdict.witness, &verdict.flaw) {
+            (Some(Witness::Order(order)), None) => {
+                let fine = is_order(history, spec, before, order);
+                assert!(fine, "seed {seed}, {spec:?}: {order:?}\n{}\n{history:?}", words());
+            }
+            (None, Some(flaw)) => {
+                assert!(!flaw.culprits.is_empty() && !flaw.reason.is_empty() && !flaw.anomaly.is_empty());
+                assert!(flaw.culprits.iter().all(|row| (*row as usize) < history.len()));
+            }
+            _ => panic!("neither a witness nor a flaw, or both: {verdict:?}"),
+        }
+    }
+    want
 }

@@ -6,24 +6,8 @@ use crate::consistency::budget::Budget;
 use crate::consistency::history::Builder;
 use crate::consistency::shrink::smallest;
 use crate::consistency::spec::{Constraint, Spec, naive, parts};
-use crate::consistency::verdict::{Flaw, Verdict, Witness};
+use crate::consistency::verdict::{Flaw, Verdict};
 use crate::consistency::{linearizable, sequential};
-
-/// Asserts that a verdict agrees with the brute-force checker. Returns `true` if the model holds.
-fn agree(history: &History, verdict: &Verdict, before: &dyn Fn(usize, usize) -> bool, seed: u64) -> bool {
-    let words = || (0..history.len()).map(|row| history.describe(row)).collect::<Vec<_>>().join("\n");
-    let want = naive::exists_order(history, &Spec::Kv, before);
-    assert_eq!(verdict.ok, Some(want), "seed {seed}\n{}\n{verdict:?}\n{history:?}", words());
-    match (&verdict.witness, &verdict.flaw) {
-        (Some(Witness::Order(order)), None) => {
-            let fine = naive::is_order(history, &Spec::Kv, before, order);
-            assert!(fine, "seed {seed}: {order:?}\n{}\n{history:?}", words());
-        }
-        (None, Some(flaw)) => assert!(!flaw.culprits.is_empty() && !flaw.reason.is_empty()),
-        _ => panic!("neither a witness nor a flaw, or both: {verdict:?}"),
-    }
-    want
-}
 
 fn random(seed: u64) -> History {
     let mut rng = Rng::new(seed);
@@ -50,7 +34,8 @@ fn scans_agree_with_the_definition_of_linearizability() {
     for seed in 0..cases(50_000) {
         let history = random(seed);
         let verdict = linearizable::check(&history, &Spec::Kv, &Budget::default()).unwrap();
-        held += u64::from(agree(&history, &verdict, &|one, other| history.precedes(one, other), seed));
+        let before = |one, other| history.precedes(one, other);
+        held += u64::from(naive::agree(&history, &Spec::Kv, &before, &[verdict], seed));
     }
     assert!((cases(10_000)..cases(45_000)).contains(&held), "{held}");
 }
@@ -64,7 +49,7 @@ fn scans_agree_with_the_definition_of_sequential_consistency() {
             history.process[one] == history.process[other] && history.invoked[one] < history.invoked[other]
         };
         let verdict = sequential::check(&history, &Spec::Kv, &Budget::default()).unwrap();
-        held += u64::from(agree(&history, &verdict, &before, seed));
+        held += u64::from(naive::agree(&history, &Spec::Kv, &before, &[verdict], seed));
     }
     assert!((2_000..9_500).contains(&held), "{held}");
 }
