@@ -1,12 +1,13 @@
-//! Runs long work without the GIL, while the calling thread checks for Ctrl-C.
+//! Stops long work that runs without the GIL, on Ctrl-C or at a time limit.
+#![expect(clippy::disallowed_types, reason = "a time limit refers to the wall clock")]
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{RecvTimeoutError, channel};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use pyo3::prelude::*;
 
-/// The interval between checks for Ctrl-C.
+/// The interval between checks for Ctrl-C, and between progress reports.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Runs `work` in a new thread and returns its result.
@@ -39,4 +40,41 @@ fn run_in_thread(py: Python<'_>, work: &mut (dyn FnMut(&AtomicBool) + Send)) -> 
         py.detach(|| worker.join()).unwrap_or_else(|panic| std::panic::resume_unwind(panic));
         outcome
     })
+}
+
+/// Stops an exploration at its time limit, on Ctrl-C, or when the progress callback raises an exception.
+pub struct Supervisor {
+    progress: Option<Py<PyAny>>,
+    deadline: Option<Instant>,
+    last_poll: Instant,
+    pub raised: Option<PyErr>,
+    pub timed_out: bool,
+}
+
+impl Supervisor {
+    pub fn new(seconds: Option<f64>, progress: Option<Py<PyAny>>) -> Self {
+        let now = Instant::now();
+        let deadline = seconds.and_then(|limit| now.checked_add(Duration::try_from_secs_f64(limit).ok()?));
+        Self { progress, deadline, last_poll: now, raised: None, timed_out: false }
+    }
+
+    /// Returns `false` to stop. Periodically reports `(distinct, generated, depth, frontier, memory_bytes)`.
+    pub fn should_continue(&mut self, counts: Option<(u64, u64, u32, u64, u64)>) -> bool {
+        let now = Instant::now();
+        if self.deadline.is_some_and(|deadline| now >= deadline) {
+            self.timed_out = true;
+            return false;
+        }
+        if now - self.last_poll < POLL_INTERVAL {
+            return true;
+        }
+        self.last_poll = now;
+        let polled = Python::attach(|py| {
+            py.check_signals()?;
+            let (Some(report), Some(counts)) = (&self.progress, counts) else { return Ok(()) };
+            report.call1(py, counts).map(drop)
+        });
+        self.raised = polled.err();
+        self.raised.is_none()
+    }
 }

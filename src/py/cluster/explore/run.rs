@@ -1,17 +1,12 @@
 //! Runs the model checker with a time limit, progress reports and Ctrl-C handling. The GIL is released if the
 //! model does not call Python.
-#![expect(clippy::disallowed_types, reason = "the time limit needs the wall clock")]
-use std::time::{Duration, Instant};
-
 use distlab_check::explore::{Options, Progress};
 use distlab_py_convert::errors::from_invalid;
 use distlab_py_convert::guard::guarded;
+use distlab_py_convert::interrupt::Supervisor;
 use pyo3::prelude::*;
 
 use super::settings::Settings;
-
-/// The interval between checks for Ctrl-C and between progress reports.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Whether the GIL is held during an exploration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,8 +35,12 @@ pub fn run<T: Send>(
 ) -> PyResult<RunResult<T>> {
     let options = settings.options();
     options.check().map_err(|it| from_invalid(py, &it))?;
-    let mut supervisor = Supervisor::new(settings, progress);
-    let body = || guarded(None, || explore(&options, &mut |progress| supervisor.should_continue(progress)));
+    let mut supervisor = Supervisor::new(settings.seconds, progress.map(|report| report.clone().unbind()));
+    let mut should_continue =
+        |&Progress { distinct, generated, depth, frontier, memory_bytes }: &Progress| {
+            supervisor.should_continue(Some((distinct, generated, depth, frontier, memory_bytes)))
+        };
+    let body = || guarded(None, || explore(&options, &mut should_continue));
     let found = match lock {
         Lock::Kept => body(),
         Lock::Released => py.detach(body),
@@ -49,47 +48,5 @@ pub fn run<T: Send>(
     match supervisor.raised {
         Some(raised) => Err(raised),
         None => Ok(RunResult { found, timed_out: supervisor.timed_out }),
-    }
-}
-
-/// Stops an exploration at its time limit, on Ctrl-C, or when the progress callback raises an exception.
-struct Supervisor {
-    progress: Option<Py<PyAny>>,
-    deadline: Option<Instant>,
-    last_poll: Instant,
-    raised: Option<PyErr>,
-    timed_out: bool,
-}
-
-impl Supervisor {
-    fn new(settings: &Settings, progress: Option<&Bound<'_, PyAny>>) -> Self {
-        let time_limit = settings.seconds.and_then(|it| Duration::try_from_secs_f64(it).ok());
-        Self {
-            progress: progress.map(|it| it.clone().unbind()),
-            deadline: time_limit.and_then(|it| Instant::now().checked_add(it)),
-            last_poll: Instant::now(),
-            raised: None,
-            timed_out: false,
-        }
-    }
-
-    fn should_continue(&mut self, progress: &Progress) -> bool {
-        let now = Instant::now();
-        if self.deadline.is_some_and(|it| now >= it) {
-            self.timed_out = true;
-            return false;
-        }
-        if now - self.last_poll < POLL_INTERVAL {
-            return true;
-        }
-        self.last_poll = now;
-        let polled = Python::attach(|py| {
-            py.check_signals()?;
-            let Some(report) = &self.progress else { return Ok(()) };
-            let Progress { distinct, generated, depth, frontier, memory_bytes } = *progress;
-            report.call1(py, (distinct, generated, depth, frontier, memory_bytes)).map(drop)
-        });
-        self.raised = polled.err();
-        self.raised.is_none()
     }
 }

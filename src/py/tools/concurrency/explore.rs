@@ -1,13 +1,11 @@
 //! Model checking and random sampling of goroutine schedules, and conversion of the findings to Python.
-#![expect(clippy::disallowed_types, reason = "a time limit refers to the wall clock")]
-use std::time::{Duration, Instant};
-
 use distlab_check::explore::{Limits, Options, Progress, Stopped, Strategy};
 use distlab_check::interleavings::{Explored, FindingLists, Outcome, Scheduler, explore, sample, simplify};
 use distlab_data::{Deserialize, Serialize};
 use distlab_go::runtime::{Error, Host, NoHost, State, Step};
 use distlab_py_convert::bridge::to_python;
 use distlab_py_convert::guard::guarded;
+use distlab_py_convert::interrupt::Supervisor;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PyTuple};
 
@@ -16,8 +14,6 @@ use super::host::ExploreHost;
 use super::run::{Inner, to_exception};
 use super::steps::packed;
 
-/// The interval between two checks for Ctrl-C.
-const SIGNAL_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// Maximum number of outcomes of a Python program that are verified by a replay.
 const MAX_VERIFIED_OUTCOMES: usize = 20;
 
@@ -46,43 +42,6 @@ pub struct SampleOptions {
     depth: Option<u32>,
 }
 
-/// Enforces the time limit, checks for Ctrl-C and reports progress.
-struct Watchdog {
-    deadline: Option<Instant>,
-    last_check: Instant,
-    raised: Option<PyErr>,
-    timed_out: bool,
-    progress: Option<Py<PyAny>>,
-}
-
-impl Watchdog {
-    fn new(seconds: Option<f64>, progress: Option<Py<PyAny>>) -> Self {
-        let now = Instant::now();
-        let deadline =
-            seconds.and_then(|it| Duration::try_from_secs_f64(it).ok()).and_then(|it| now.checked_add(it));
-        Self { deadline, last_check: now, raised: None, timed_out: false, progress }
-    }
-
-    fn should_continue(&mut self, progress: Option<&Progress>) -> bool {
-        let now = Instant::now();
-        if self.deadline.is_some_and(|it| now >= it) {
-            self.timed_out = true;
-            return false;
-        }
-        if now - self.last_check < SIGNAL_CHECK_INTERVAL {
-            return true;
-        }
-        self.last_check = now;
-        let result = Python::attach(|py| {
-            py.check_signals()?;
-            let (Some(report), Some(it)) = (&self.progress, progress) else { return Ok(()) };
-            report.call1(py, (it.distinct, it.generated, it.depth, it.frontier, it.memory_bytes)).map(drop)
-        });
-        self.raised = result.err();
-        self.raised.is_none()
-    }
-}
-
 impl Inner {
     /// Returns the host (the executor of goroutines written in Python) for an exploration, or `None` if the
     /// program is Go source.
@@ -103,8 +62,16 @@ impl Inner {
         let options = Options { strategy: Strategy::BreadthFirst, limits, threads, ..Options::default() };
         options.check().map_err(|it| distlab_py_convert::errors::from_invalid(py, &it))?;
         let (program, interruptions) = (self.run.program(), request.interruptions);
-        let mut watchdog = Watchdog::new(request.seconds, progress);
-        let mut should_continue = |it: &Progress| watchdog.should_continue(Some(it));
+        let mut supervisor = Supervisor::new(request.seconds, progress);
+        let mut should_continue = |it: &Progress| {
+            supervisor.should_continue(Some((
+                it.distinct,
+                it.generated,
+                it.depth,
+                it.frontier,
+                it.memory_bytes,
+            )))
+        };
         let mut python = self.explorer(py)?;
         if let Some(exploring) = &mut python {
             exploring.all = true;
@@ -132,7 +99,7 @@ impl Inner {
                 explored.map_err(|it| (it.error, it.steps))
             }),
         }?;
-        if let Some(error) = watchdog.raised {
+        if let Some(error) = supervisor.raised {
             return Err(error);
         }
         let explored = result.map_err(|it| self.failed(py, it, python, request.synchronous))?;
@@ -145,7 +112,7 @@ impl Inner {
         found.set_item("depth", explored.depth)?;
         let omitted: Vec<_> = explored.omitted.iter().map(|it| (it.line, it.reason)).collect();
         found.set_item("omitted", omitted)?;
-        found.set_item("stopped", explored.stopped.map(|it| name(it, watchdog.timed_out)))?;
+        found.set_item("stopped", explored.stopped.map(|it| name(it, supervisor.timed_out)))?;
         Ok(found)
     }
 
@@ -156,8 +123,8 @@ impl Inner {
         request: &SampleOptions,
     ) -> PyResult<Bound<'py, PyDict>> {
         let lots = request.depth.map_or(Scheduler::Plain, Scheduler::Priorities);
-        let mut watchdog = Watchdog::new(None, None);
-        let mut should_continue = |_| watchdog.should_continue(None);
+        let mut supervisor = Supervisor::new(None, None);
+        let mut should_continue = |_| supervisor.should_continue(None);
         let mut python = self.explorer(py)?;
         let mut draw = |host: &mut dyn Host| {
             let start = State::of(&self.run, host, request.synchronous).map_err(|it| (it, vec![]))?;
@@ -176,7 +143,7 @@ impl Inner {
             None => py.detach(|| guarded(None, || draw(&mut NoHost))),
             Some(host) => guarded(None, || draw(host)),
         }?;
-        if let Some(error) = watchdog.raised {
+        if let Some(error) = supervisor.raised {
             return Err(error);
         }
         let sampled = result.map_err(|it| self.failed(py, it, python, request.synchronous))?;
