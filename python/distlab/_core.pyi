@@ -1404,16 +1404,16 @@ class Placement:
     def lookup(self, key: _Key) -> str:
         """Return the server of a key."""
 
-    def lookup_many(self, kind: str, data: Any, width: int) -> NDArray[np.int32]:
+    def lookup_many(self, keys: _Given) -> NDArray[np.int32]:
         """Return the numbers of the servers of many keys."""
 
-    def count(self, kind: str, data: Any, width: int) -> NDArray[np.int64]:
+    def count(self, keys: _Given) -> NDArray[np.int64]:
         """Return how many of these keys each server holds."""
 
     def preference_list(self, key: _Key, n: int, racks_apart: bool) -> list[str]:
         """Return the first ``n`` distinct servers for a key, in order of preference."""
 
-    def preference_lists(self, kind: str, data: Any, width: int, n: int, racks_apart: bool) -> NDArray[np.int32]:
+    def preference_lists(self, keys: _Given, n: int, racks_apart: bool) -> NDArray[np.int32]:
         """Return the preference lists of many keys as server numbers, with one row per key."""
 
     def add(self, names: Sequence[str], weights: Sequence[float], racks: Sequence[str | None]) -> None:
@@ -1461,7 +1461,7 @@ class Placement:
     def place(self, key: _Key) -> str:
         """Assign a key to a server of a ring with bounded loads. Return the server."""
 
-    def place_many(self, kind: str, data: Any, width: int) -> NDArray[np.int32]:
+    def place_many(self, keys: _Given) -> NDArray[np.int32]:
         """Assign many keys, all or none. Return the numbers of their servers."""
 
     def release(self, key: _Key) -> int:
@@ -1501,7 +1501,7 @@ def other_placement(
 ) -> Placement:
     """Create a placement without a ring. Depending on ``kind``, ``size`` counts table entries, probes or shards."""
 
-def alphabet(names: Sequence[str], weights: Sequence[float], by: str, kind: str, data: Any, width: int) -> Placement:
+def alphabet(names: Sequence[str], weights: Sequence[float], by: str, keys: _Given) -> Placement:
     """Create a placement by ranges of sorted keys, from boundaries or a sample of keys."""
 
 def transfers(
@@ -1664,13 +1664,13 @@ class Partitions:
     def lookup(self, key: Any) -> str:
         """Return the node of a key."""
 
-    def partitions(self, kind: str, data: Any, width: int) -> NDArray[np.int32]:
+    def partitions(self, keys: _Given) -> NDArray[np.int32]:
         """Return the partitions of many keys."""
 
-    def lookup_many(self, kind: str, data: Any, width: int) -> NDArray[np.int32]:
+    def lookup_many(self, keys: _Given) -> NDArray[np.int32]:
         """Return the numbers of the nodes of many keys."""
 
-    def count(self, kind: str, data: Any, width: int) -> NDArray[np.int64]:
+    def count(self, keys: _Given) -> NDArray[np.int64]:
         """Return how many of these keys each node has."""
 
     def join(self, name: str) -> tuple[list[int], list[str], list[str]]:

@@ -295,7 +295,7 @@ class AlphabeticalRanges(Placement):
         by, given = ("sample", [] if sample is None else sample) if boundaries is None else ("boundaries", boundaries)
         keys = column(given, by)
         with called(by, "keys"), called(by, "boundaries"):
-            self._native = _core.alphabet(names, weights, by, *keys)
+            self._native = _core.alphabet(names, weights, by, keys)
 
     def boundaries(self, of: str = "text") -> list[Any]:
         """Return the first key of every range except the first. ``of`` is ``"text"`` (as bytes) or ``"integers"``."""
@@ -379,7 +379,7 @@ class BoundedLoadRing(_Weighted):
         The capacities grow with the number of keys. Early keys may therefore be placed further along the ring than
         :meth:`lookup_many` shows, which uses the final capacities from the start.
         """
-        return self._native.place_many(*column(keys))
+        return self._native.place_many(column(keys))
 
     def release(self, key: Key) -> int:
         """Remove a key, and return the number of other keys that moved because the capacities shrank.

@@ -94,11 +94,11 @@ class Placement:
         -----
         Releases the interpreter lock (GIL), except while keys are copied from a list. Can be interrupted.
         """
-        return self._native.lookup_many(*column(keys))
+        return self._native.lookup_many(column(keys))
 
     def load(self, keys: Keys) -> Load:
         """Count the keys on each server, and measure how even the load is."""
-        counts = self._native.count(*column(keys))
+        counts = self._native.count(column(keys))
         return load_of(self.nodes, counts, np.array(self._native.weights()))
 
     def moved(self, after: Placement, keys: Keys) -> Movement:

@@ -380,7 +380,7 @@ class HashRing(Placement):
         """Return the preference lists of many keys: indices into ``nodes``, in an array of shape ``(len(keys), n)``."""
         (kind, data, width), copies = column(keys), self._copies(n)
         fits(4 * copies * (len(data) // max(width, 1)), "n", copies)
-        return self._native.preference_lists(kind, data, width, copies, flag(racks, "racks"))
+        return self._native.preference_lists((kind, data, width), copies, flag(racks, "racks"))
 
     def _copies(self, n: int) -> int:
         return whole(n, "n", 1, len(self))

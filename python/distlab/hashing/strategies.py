@@ -464,7 +464,7 @@ class EqualPartitions(Placement):
 
     def partition_many(self, keys: Keys) -> npt.NDArray[np.int32]:
         """Return the numbers of the partitions that contain many keys."""
-        return self._native.partitions(*column(keys))
+        return self._native.partitions(column(keys))
 
     def preference_list(self, key: Key, n: int | None = None) -> list[str]:
         """Return the first ``n`` distinct owners, starting at the key's partition. ``n`` defaults to ``copies``."""

@@ -1,4 +1,5 @@
 //! Conversion of keys from Python: single keys, numpy arrays and lists.
+use distlab_hashing::merkle::Form;
 use distlab_hashing::ring::{Key, Keys};
 use distlab_py_convert::errors::{bad_type, bad_value};
 use numpy::{PyReadonlyArray1, PyUntypedArrayMethods};
@@ -11,7 +12,7 @@ pub const CHUNK: usize = 1 << 13;
 /// Maximum number of steps, such as hash computations, between two checks for Ctrl-C.
 const CHUNK_STEPS: usize = 1 << 23;
 
-const KINDS: &str = "int, str, bytes, bytearray or uuid.UUID";
+pub const KINDS: &str = "int, str, bytes, bytearray or uuid.UUID";
 const INTEGERS: &str = "an integer from -2^63 to 2^128 - 1";
 
 /// A column of keys, which `distlab.hashing` passes as `(kind, data, width)`.
@@ -24,6 +25,21 @@ pub enum Column<'py> {
     Wide(PyReadonlyArray1<'py, u32>, usize),
     /// A list of Python objects.
     List(Bound<'py, PyList>),
+}
+
+/// The keys of a [`Column`]. Those of an array can be read without the GIL.
+pub enum Contents<'a, 'py> {
+    Array(Keys<'a>),
+    List(&'a Bound<'py, PyList>),
+}
+
+impl<'py> FromPyObject<'_, 'py> for Column<'py> {
+    type Error = PyErr;
+
+    fn extract(column: Borrowed<'_, 'py, PyAny>) -> PyResult<Self> {
+        let (kind, data, width): (String, Bound<'py, PyAny>, usize) = column.extract()?;
+        Self::new(&kind, &data, width)
+    }
 }
 
 impl<'py> Column<'py> {
@@ -48,23 +64,22 @@ impl<'py> Column<'py> {
         }
     }
 
+    /// Borrows the keys of an array, or the list of objects.
+    pub fn contents(&self) -> PyResult<Contents<'_, 'py>> {
+        Ok(Contents::Array(match self {
+            Self::Ints(array, signed) => Keys::Ints { bits: array.as_slice()?, signed: *signed },
+            Self::Fixed(array, width) => Keys::Fixed { data: array.as_slice()?, width: *width },
+            Self::Wide(array, width) => Keys::Wide { data: array.as_slice()?, width: *width },
+            Self::List(list) => return Ok(Contents::List(list)),
+        }))
+    }
+
     /// Calls `with` once with all keys, with the GIL released.
     pub fn whole<T: Send>(&self, py: Python<'py>, with: impl FnOnce(&Keys<'_>) -> T + Send) -> PyResult<T> {
         let mut buffer = KeyBuffer::default();
-        Ok(match self {
-            Self::Ints(it, signed) => {
-                let keys = Keys::Ints { bits: it.as_slice()?, signed: *signed };
-                py.detach(|| with(&keys))
-            }
-            Self::Fixed(it, width) => {
-                let keys = Keys::Fixed { data: it.as_slice()?, width: *width };
-                py.detach(|| with(&keys))
-            }
-            Self::Wide(it, width) => {
-                let keys = Keys::Wide { data: it.as_slice()?, width: *width };
-                py.detach(|| with(&keys))
-            }
-            Self::List(list) => {
+        Ok(match self.contents()? {
+            Contents::Array(keys) => py.detach(|| with(&keys)),
+            Contents::List(list) => {
                 buffer.read(list, 0, list.len())?;
                 py.detach(|| buffer.with(with))
             }
@@ -97,20 +112,9 @@ impl<'py> Column<'py> {
         let mut buffer = KeyBuffer::default();
         for at in (0..total).step_by(chunk) {
             let to = total.min(at + chunk);
-            let done = match self {
-                Self::Ints(it, signed) => {
-                    let keys = Keys::Ints { bits: it.as_slice()?, signed: *signed };
-                    py.detach(|| each(&keys, at, to, at))
-                }
-                Self::Fixed(it, width) => {
-                    let keys = Keys::Fixed { data: it.as_slice()?, width: *width };
-                    py.detach(|| each(&keys, at, to, at))
-                }
-                Self::Wide(it, width) => {
-                    let keys = Keys::Wide { data: it.as_slice()?, width: *width };
-                    py.detach(|| each(&keys, at, to, at))
-                }
-                Self::List(list) => {
+            let done = match self.contents()? {
+                Contents::Array(keys) => py.detach(|| each(&keys, at, to, at)),
+                Contents::List(list) => {
                     buffer.read(list, at, to)?;
                     let buffer = &buffer;
                     py.detach(|| buffer.with(|keys| each(keys, 0, to - at, at)))
@@ -129,13 +133,7 @@ struct KeyBuffer {
     data: Vec<u8>,
     ends: Vec<usize>,
     /// The integer keys, with their indices. Empty if all keys are text or bytes.
-    integers: Vec<(usize, Number)>,
-}
-
-#[derive(Clone, Copy)]
-enum Number {
-    Small { bits: u64, negative: bool },
-    Large(u128),
+    integers: Vec<(usize, Key<'static>)>,
 }
 
 impl KeyBuffer {
@@ -145,36 +143,13 @@ impl KeyBuffer {
         self.integers.clear();
         for i in from..to {
             let item = list.get_item(i)?;
-            self.push(&item, || format!("keys[{i}]"))?;
+            read_key(&item, &|| format!("keys[{i}]"), KINDS, |key, _| match key {
+                Key::Bytes(bytes) => self.data.extend_from_slice(bytes),
+                Key::Int { bits, negative } => self.integers.push((i - from, Key::Int { bits, negative })),
+                Key::Large(bits) => self.integers.push((i - from, Key::Large(bits))),
+            })?;
+            self.ends.push(self.data.len());
         }
-        Ok(())
-    }
-
-    #[inline]
-    fn push(&mut self, item: &Bound<'_, PyAny>, parameter: impl Fn() -> String) -> PyResult<()> {
-        if let Ok(text) = item.cast::<PyString>() {
-            match text.to_str() {
-                Ok(it) => self.data.extend_from_slice(it.as_bytes()),
-                // The string has lone surrogates, which strict UTF-8 cannot encode.
-                Err(_) => {
-                    let bytes = item.call_method1("encode", ("utf-8", "surrogatepass"))?;
-                    self.data.extend_from_slice(bytes.cast::<PyBytes>()?.as_bytes());
-                }
-            }
-        } else if let Ok(bytes) = item.cast::<PyBytes>() {
-            self.data.extend_from_slice(bytes.as_bytes());
-        } else if let Some(number) = number(item, &parameter)? {
-            self.integers.push((self.ends.len(), number));
-        } else if let Ok(bytes) = item.cast::<PyByteArray>() {
-            self.data.extend(bytes.to_vec());
-        } else {
-            let uuid = item.py().import("uuid")?.getattr("UUID")?;
-            if !item.is_instance(&uuid)? {
-                return Err(bad_type(&parameter(), item, KINDS));
-            }
-            self.data.extend_from_slice(item.getattr("bytes")?.cast::<PyBytes>()?.as_bytes());
-        }
-        self.ends.push(self.data.len());
         Ok(())
     }
 
@@ -187,20 +162,48 @@ impl KeyBuffer {
         let key = |(i, end): (usize, &usize)| {
             let bytes = &self.data[start..*end];
             start = *end;
-            match numbers.next_if(|(at, _)| *at == i) {
-                Some((_, Number::Small { bits, negative })) => Key::Int { bits: *bits, negative: *negative },
-                Some((_, Number::Large(bits))) => Key::Large(*bits),
-                None => Key::Bytes(bytes),
-            }
+            numbers.next_if(|(at, _)| *at == i).map_or(Key::Bytes(bytes), |(_, integer)| *integer)
         };
         let keys: Vec<Key<'_>> = self.ends.iter().enumerate().map(key).collect();
         each(&Keys::Mixed(&keys))
     }
 }
 
-fn number(item: &Bound<'_, PyAny>, parameter: impl Fn() -> String) -> PyResult<Option<Number>> {
+/// Calls `with` with a Python object as a key, and its original type. `parameter` and `kinds` are for errors.
+#[inline]
+pub fn read_key<T>(
+    item: &Bound<'_, PyAny>,
+    parameter: &dyn Fn() -> String,
+    kinds: &str,
+    with: impl FnOnce(Key<'_>, Form) -> T,
+) -> PyResult<T> {
+    // Check the cheap types first. The check for a UUID needs an import, so it comes last.
+    Ok(if let Ok(text) = item.cast::<PyString>() {
+        match text.to_str() {
+            Ok(text) => with(Key::Bytes(text.as_bytes()), Form::Text),
+            // The string has lone surrogates, which strict UTF-8 cannot encode.
+            Err(_) => {
+                let bytes = item.call_method1("encode", ("utf-8", "surrogatepass"))?;
+                with(Key::Bytes(bytes.cast::<PyBytes>()?.as_bytes()), Form::Text)
+            }
+        }
+    } else if let Ok(bytes) = item.cast::<PyBytes>() {
+        with(Key::Bytes(bytes.as_bytes()), Form::Raw)
+    } else if let Some(integer) = integer(item, parameter)? {
+        with(integer, Form::Raw)
+    } else if let Ok(bytes) = item.cast::<PyByteArray>() {
+        with(Key::Bytes(&bytes.to_vec()), Form::Raw)
+    } else if item.is_instance(&item.py().import("uuid")?.getattr("UUID")?)? {
+        with(Key::Bytes(item.getattr("bytes")?.cast::<PyBytes>()?.as_bytes()), Form::Uuid)
+    } else {
+        return Err(bad_type(&parameter(), item, kinds));
+    })
+}
+
+/// Converts `item` to an integer key, or returns `None` if it is a bool or no integer.
+fn integer(item: &Bound<'_, PyAny>, parameter: &dyn Fn() -> String) -> PyResult<Option<Key<'static>>> {
     if item.is_instance_of::<PyBool>() {
-        return Err(bad_type(&parameter(), item, KINDS));
+        return Ok(None);
     }
     let index = match item.cast::<PyInt>() {
         Ok(it) => it.clone(),
@@ -212,29 +215,16 @@ fn number(item: &Bound<'_, PyAny>, parameter: impl Fn() -> String) -> PyResult<O
     };
     // Try `u64` first: most keys are non-negative, and each failed extraction costs a Python exception.
     if let Ok(bits) = index.extract::<u64>() {
-        return Ok(Some(Number::Small { bits, negative: false }));
+        return Ok(Some(Key::Int { bits, negative: false }));
     }
     if let Ok(it) = index.extract::<i64>() {
-        return Ok(Some(Number::Small { bits: it as u64, negative: true }));
+        return Ok(Some(Key::Int { bits: it as u64, negative: true }));
     }
     let large = index.extract::<u128>().map_err(|_| bad_value(&parameter(), item, INTEGERS))?;
-    Ok(Some(Number::Large(large)))
+    Ok(Some(Key::Large(large)))
 }
 
 /// Converts one Python key and calls `with` with it.
 pub fn with_key<T>(key: &Bound<'_, PyAny>, with: impl FnOnce(Key<'_>) -> T) -> PyResult<T> {
-    if let Ok(text) = key.cast::<PyString>()
-        && let Ok(text) = text.to_str()
-    {
-        return Ok(with(Key::Bytes(text.as_bytes())));
-    }
-    if let Ok(bytes) = key.cast::<PyBytes>() {
-        return Ok(with(Key::Bytes(bytes.as_bytes())));
-    }
-    let mut buffer = KeyBuffer::default();
-    buffer.push(key, || "key".to_owned())?;
-    Ok(buffer.with(|keys| match keys {
-        Keys::Mixed(keys) => with(keys[0]),
-        _ => with(Key::Bytes(&buffer.data)),
-    }))
+    read_key(key, &|| "key".to_owned(), KINDS, |key, _| with(key))
 }

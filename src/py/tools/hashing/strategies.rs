@@ -22,7 +22,6 @@ fn to_py_err(py: Python<'_>, error: Error, known: Vec<String>) -> PyErr {
 
 /// Returns the loads on `rings` random rings, with one row per ring and one column per node.
 #[pyfunction]
-#[pyo3(signature = (strategy, nodes, copies, tokens, partitions, rings, seed))]
 #[expect(clippy::too_many_arguments, reason = "mirrors the Python signature")]
 fn dynamo_loads<'py>(
     py: Python<'py>,
@@ -79,12 +78,11 @@ impl Partitions {
     fn map_partitions<'py, T: Send>(
         &self,
         py: Python<'py>,
-        (kind, data, width): (&str, &Bound<'py, PyAny>, usize),
+        column: &Column<'py>,
         map: impl Fn(&EqualPartitions, u32) -> T + Sync,
     ) -> PyResult<Vec<T>> {
         let table = self.table.lock().clone();
         let hashing = Hashing::of(self.hash);
-        let column = Column::new(kind, data, width)?;
         let mut found = Vec::with_capacity(column.len());
         let each = |keys: &Keys<'_>, from: usize, to: usize, _: usize| {
             let mut hashes = [0u64; BLOCK];
@@ -181,41 +179,21 @@ impl Partitions {
     }
 
     /// Returns the partition of each key in a column.
-    fn partitions<'py>(
-        &self,
-        py: Python<'py>,
-        kind: &str,
-        data: &Bound<'py, PyAny>,
-        width: usize,
-    ) -> PyResult<Bound<'py, PyArray1<i32>>> {
-        let found = self.map_partitions(py, (kind, data, width), |_, partition| partition as i32)?;
+    fn partitions<'py>(&self, py: Python<'py>, keys: Column<'py>) -> PyResult<Bound<'py, PyArray1<i32>>> {
+        let found = self.map_partitions(py, &keys, |_, partition| partition as i32)?;
         Ok(PyArray1::from_vec(py, found))
     }
 
     /// Returns the index of the owner of each key in a column.
-    fn lookup_many<'py>(
-        &self,
-        py: Python<'py>,
-        kind: &str,
-        data: &Bound<'py, PyAny>,
-        width: usize,
-    ) -> PyResult<Bound<'py, PyArray1<i32>>> {
-        let found = self.map_partitions(py, (kind, data, width), |table, partition| {
-            table.owners()[partition as usize] as i32
-        })?;
+    fn lookup_many<'py>(&self, py: Python<'py>, keys: Column<'py>) -> PyResult<Bound<'py, PyArray1<i32>>> {
+        let found =
+            self.map_partitions(py, &keys, |table, partition| table.owners()[partition as usize] as i32)?;
         Ok(PyArray1::from_vec(py, found))
     }
 
     /// Returns the number of these keys that each node owns.
-    fn count<'py>(
-        &self,
-        py: Python<'py>,
-        kind: &str,
-        data: &Bound<'py, PyAny>,
-        width: usize,
-    ) -> PyResult<Bound<'py, PyArray1<i64>>> {
-        let owners = self
-            .map_partitions(py, (kind, data, width), |table, partition| table.owners()[partition as usize])?;
+    fn count<'py>(&self, py: Python<'py>, keys: Column<'py>) -> PyResult<Bound<'py, PyArray1<i64>>> {
+        let owners = self.map_partitions(py, &keys, |table, partition| table.owners()[partition as usize])?;
         let mut counts = vec![0; self.table.lock().nodes().len()];
         for owner in owners {
             counts[owner as usize] += 1;

@@ -160,13 +160,10 @@ fn alphabet<'py>(
     names: Vec<String>,
     weights: Vec<f64>,
     by: &str,
-    kind: &str,
-    data: &Bound<'py, PyAny>,
-    width: usize,
+    keys: Column<'py>,
 ) -> PyResult<Placement> {
     let racks = vec![None; names.len()];
     let servers = servers(names, weights, racks);
-    let keys = Column::new(kind, data, width)?;
     let built = keys.whole(py, |keys| match by {
         "boundaries" => Alphabet::by_boundaries(servers, keys),
         _ => Alphabet::by_sample(servers, keys),

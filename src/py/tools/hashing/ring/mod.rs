@@ -147,15 +147,8 @@ impl Placement {
     }
 
     /// Returns the server index of each key in a column.
-    fn lookup_many<'py>(
-        &self,
-        py: Python<'py>,
-        kind: &str,
-        data: &Bound<'py, PyAny>,
-        width: usize,
-    ) -> PyResult<Bound<'py, PyArray1<i32>>> {
+    fn lookup_many<'py>(&self, py: Python<'py>, keys: Column<'py>) -> PyResult<Bound<'py, PyArray1<i32>>> {
         let scheme = self.snapshot();
-        let keys = Column::new(kind, data, width)?;
         let found = PyArray1::<i32>::zeros(py, keys.len(), false);
         let mut write = found.try_readwrite()?;
         let out = write.as_slice_mut()?;
@@ -169,15 +162,8 @@ impl Placement {
     }
 
     /// Returns the number of these keys that each server owns.
-    fn count<'py>(
-        &self,
-        py: Python<'py>,
-        kind: &str,
-        data: &Bound<'py, PyAny>,
-        width: usize,
-    ) -> PyResult<Bound<'py, PyArray1<i64>>> {
+    fn count<'py>(&self, py: Python<'py>, keys: Column<'py>) -> PyResult<Bound<'py, PyArray1<i64>>> {
         let scheme = self.snapshot();
-        let keys = Column::new(kind, data, width)?;
         let mut counts = vec![0i64; scheme.placement().servers().len()];
         let mut found = Vec::new();
         let mut tally = Tally::of(keys.len());
@@ -207,20 +193,16 @@ impl Placement {
     }
 
     /// Returns the preference lists of a column of keys, with one row of server indices per key.
-    #[pyo3(signature = (kind, data, width, n, racks_apart))]
     fn preference_lists<'py>(
         &self,
         py: Python<'py>,
-        kind: &str,
-        data: &Bound<'py, PyAny>,
-        width: usize,
+        keys: Column<'py>,
         n: usize,
         racks_apart: bool,
     ) -> PyResult<Bound<'py, PyArray2<i32>>> {
         let scheme = self.snapshot();
         let ring = ring(&scheme).map_err(|it| to_py_err(py, it))?;
         let walk = ring.walk(n, racks_apart).map_err(|it| to_py_err(py, it))?;
-        let keys = Column::new(kind, data, width)?;
         let found = PyArray2::<i32>::zeros(py, [keys.len(), n], false);
         let mut write = found.try_readwrite()?;
         let out = write.as_slice_mut()?;
@@ -348,14 +330,7 @@ impl Placement {
     }
 
     /// Stores a column of keys atomically, and returns their server indices.
-    fn place_many<'py>(
-        &self,
-        py: Python<'py>,
-        kind: &str,
-        data: &Bound<'py, PyAny>,
-        width: usize,
-    ) -> PyResult<Bound<'py, PyArray1<i32>>> {
-        let keys = Column::new(kind, data, width)?;
+    fn place_many<'py>(&self, py: Python<'py>, keys: Column<'py>) -> PyResult<Bound<'py, PyArray1<i32>>> {
         loop {
             let old = self.snapshot();
             let mut scheme = (*old).clone();

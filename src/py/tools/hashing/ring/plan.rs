@@ -22,7 +22,7 @@ fn transfers<'py>(
     racks_apart: bool,
     lost: Vec<String>,
     bytes: u64,
-    keys: Option<(String, Bound<'py, PyAny>, usize)>,
+    keys: Option<Column<'py>>,
     sizes: Option<PyReadonlyArray1<'py, u64>>,
 ) -> PyResult<Bound<'py, PyDict>> {
     let (before, after) = (before.snapshot(), after.snapshot());
@@ -30,9 +30,8 @@ fn transfers<'py>(
     let new = ring(&after).map_err(|it| to_py_err(py, it))?;
     let options = Options { copies, racks_apart, lost: &lost };
     let found = match (keys, &sizes) {
-        (Some((kind, data, width)), Some(sizes)) => {
+        (Some(keys), Some(sizes)) => {
             let sizes = sizes.as_slice()?;
-            let keys = Column::new(&kind, &data, width)?;
             keys.whole(py, |keys| moves(old, new, Content::Keys(keys, sizes), &options))?
         }
         _ => py.detach(|| moves(old, new, Content::Even(bytes), &options)),
