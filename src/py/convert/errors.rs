@@ -54,7 +54,7 @@ pub fn bad_type(parameter: &str, value: &Bound<'_, PyAny>, allowed: impl Display
 pub fn from_engine(py: Python<'_>, error: &Error, names: &Names) -> PyErr {
     let name = |id| names.get(id).map(|it| it.clone_ref(py));
     match error {
-        Error::Parameter(it) => from_invalid(py, it),
+        Error::Parameter(it) => from_invalid(it.clone()),
         Error::UnknownNode { id, .. } => {
             let known: Vec<_> = names.all().iter().map(|it| it.clone_ref(py)).collect();
             class::UnknownNode::new_err((*id, known))
@@ -78,8 +78,9 @@ pub fn from_engine(py: Python<'_>, error: &Error, names: &Names) -> PyErr {
 }
 
 /// Converts an invalid-parameter error to a `ParameterError`.
-pub fn from_invalid(py: Python<'_>, it: &Invalid) -> PyErr {
-    class::ParameterError::new_err((it.parameter.clone(), number_or_text(py, &it.value), it.allowed))
+pub fn from_invalid(error: Invalid) -> PyErr {
+    let value = Python::attach(|py| number_or_text(py, &error.value));
+    class::ParameterError::new_err((error.parameter, value, error.allowed))
 }
 
 /// Converts the rejected value, which the simulator stores as text, back to a number if possible.

@@ -35,7 +35,7 @@ fn quorum_trials<'py>(
 ) -> PyResult<Columns<'py>> {
     let (n, r, w) = shape;
     let quorum = Quorum { n, r, w };
-    quorum.check().map_err(|it| from_invalid(py, &it))?;
+    quorum.check().map_err(from_invalid)?;
     let delays = read(&delays)?;
     let local = local.as_ref().map(read).transpose()?;
     let found = run_interruptible(py, |cancelled| {
@@ -48,6 +48,6 @@ fn read(delays_in: &WarsDelays<'_>) -> PyResult<Delays> {
     let of = |place: usize, name| from_python::<Distribution>(&delays_in[place], None, name);
     let delays =
         Delays { write: of(0, "write")?, ack: of(1, "ack")?, read: of(2, "read")?, reply: of(3, "reply")? };
-    delays.check().map_err(|it| from_invalid(delays_in[0].py(), &it))?;
+    delays.check().map_err(from_invalid)?;
     Ok(delays)
 }

@@ -35,7 +35,7 @@ pub fn explore<'py>(
     settings: &Settings,
     progress: Option<&Bound<'py, PyAny>>,
 ) -> PyResult<Bound<'py, PyDict>> {
-    let any = named.build().map_err(|error| from_invalid(py, &error))?;
+    let any = named.build().map_err(from_invalid)?;
     let ran = run(py, settings, progress, Lock::Released, |options, watch| any.explore(options, watch))?;
     show::report(py, &any, &any, &ran.found, ran.timed_out)
 }

@@ -34,7 +34,7 @@ pub fn run<T: Send>(
     explore: impl FnOnce(&Options, &mut dyn FnMut(&Progress) -> bool) -> T + Send,
 ) -> PyResult<RunResult<T>> {
     let options = settings.options();
-    options.check().map_err(|it| from_invalid(py, &it))?;
+    options.check().map_err(from_invalid)?;
     let mut supervisor = Supervisor::new(settings.seconds, progress.map(|report| report.clone().unbind()));
     let mut should_continue =
         |&Progress { distinct, generated, depth, frontier, memory_bytes }: &Progress| {

@@ -168,7 +168,7 @@ impl PyRouter {
         let inner = self.engine().open()?;
         let nodes = inner.driver::<Router>().nodes();
         let plan = faults::plan(&kinds, &nodes, interval, start, until, inner.world.seed());
-        plans::show(py, &inner.env.names, &plan.map_err(|it| from_invalid(py, &it))?)
+        plans::show(py, &inner.env.names, &plan.map_err(from_invalid)?)
     }
 
     fn results(&self, py: Python<'_>) -> PyResult<String> {
@@ -184,8 +184,7 @@ impl PyRouter {
 
     #[staticmethod]
     fn check(options: &Object<'_>, node_count: usize) -> PyResult<()> {
-        router::check_options(&from_python(options, None, "")?, node_count)
-            .map_err(|it| from_invalid(options.py(), &it))
+        router::check_options(&from_python(options, None, "")?, node_count).map_err(from_invalid)
     }
 
     #[staticmethod]
@@ -197,22 +196,16 @@ impl PyRouter {
         marks_final_reads: bool,
     ) -> PyResult<String> {
         let options: Options = from_python(options, None, "")?;
-        check::check_models(&options).map_err(|error| from_invalid(py, &error))?;
+        check::check_models(&options).map_err(from_invalid)?;
         py.detach(|| check::log_results(&options, text, is_whole_test, marks_final_reads))
             .map(|results| results.to_string())
             .map_err(|error| HistoryError::new_err(("history", None::<()>, "", error.to_string())))
     }
 
     #[staticmethod]
-    fn check_faults(
-        py: Python<'_>,
-        kinds: Vec<String>,
-        node_count: u32,
-        interval: Time,
-        duration: Time,
-    ) -> PyResult<()> {
+    fn check_faults(kinds: Vec<String>, node_count: u32, interval: Time, duration: Time) -> PyResult<()> {
         let nodes: Vec<_> = (0..node_count).map(NodeId).collect();
-        faults::plan(&kinds, &nodes, interval, 0, duration, 0).map(drop).map_err(|it| from_invalid(py, &it))
+        faults::plan(&kinds, &nodes, interval, 0, duration, 0).map(drop).map_err(from_invalid)
     }
 
     #[staticmethod]
@@ -229,7 +222,7 @@ impl PyRouter {
         nodes.iter().for_each(|name| names.push(py, name));
         let ids: Vec<_> = (0..nodes.len() as u32).map(NodeId).collect();
         let plan = faults::plan(&kinds, &ids, interval, start, until, seed);
-        plans::show(py, &names, &plan.map_err(|error| from_invalid(py, &error))?)
+        plans::show(py, &names, &plan.map_err(from_invalid)?)
     }
 
     #[staticmethod]

@@ -60,7 +60,7 @@ impl Inner {
             Limits { depth: request.depth, states: request.states, memory_bytes: request.memory_bytes };
         let threads = if self.python.is_some() { 1 } else { request.threads };
         let options = Options { strategy: Strategy::BreadthFirst, limits, threads, ..Options::default() };
-        options.check().map_err(|it| distlab_py_convert::errors::from_invalid(py, &it))?;
+        options.check().map_err(distlab_py_convert::errors::from_invalid)?;
         let (program, interruptions) = (self.run.program(), request.interruptions);
         let mut supervisor = Supervisor::new(request.seconds, progress);
         let mut should_continue = |it: &Progress| {

@@ -41,6 +41,6 @@ fn schedule_tasks<'py>(
 ) -> PyResult<Bound<'py, PyAny>> {
     let work: Work = from_python(work, None, "tasks")?;
     let timing: Timing = from_python(timing, None, "timing")?;
-    let plan = py.detach(|| work.schedule_with(&timing)).map_err(|it| from_invalid(py, &it))?;
+    let plan = py.detach(|| work.schedule_with(&timing)).map_err(from_invalid)?;
     to_python(py, None, &plan)
 }

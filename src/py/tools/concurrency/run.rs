@@ -149,7 +149,7 @@ impl PyRun {
         let settings: Settings = from_python(settings, None, "")?;
         let compiled = py.detach(|| guarded(None, || golang::compile_for_version(text, minor_version)))?;
         let compiled = compiled.map_err(|it| ProgramError::new_err((it.message, it.line, it.column)))?;
-        let run = Run::new(Arc::new(compiled.program), settings).map_err(|it| from_invalid(py, &it))?;
+        let run = Run::new(Arc::new(compiled.program), settings).map_err(from_invalid)?;
         Ok((
             Self::new(run, None),
             compiled.warnings.into_iter().map(|it| (it.line, it.column, it.message)).collect(),
@@ -163,7 +163,7 @@ impl PyRun {
         settings.instant = settings.instant.min(MAX_PYTHON_ROUNDS);
         let program: Program =
             foreign_program(&main.getattr("__name__").map_or("main".to_owned(), |it| it.to_string()));
-        let mut run = Run::new(Arc::new(program), settings).map_err(|it| from_invalid(py, &it))?;
+        let mut run = Run::new(Arc::new(program), settings).map_err(from_invalid)?;
         run.set_foreign_main(MAIN);
         Ok(Self::new(run, Some((main.clone().unbind(), RunHost::new(py, main)?))))
     }

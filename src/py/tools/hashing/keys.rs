@@ -95,7 +95,7 @@ impl<'py> Column<'py> {
         &self,
         py: Python<'py>,
         each: impl FnMut(&Keys<'_>, usize, usize, usize) -> Result<(), E> + Send,
-        to_py_err: impl Fn(Python<'py>, E) -> PyErr,
+        to_py_err: impl Fn(E) -> PyErr,
     ) -> PyResult<()> {
         self.costly_chunks(py, 1, each, to_py_err)
     }
@@ -106,7 +106,7 @@ impl<'py> Column<'py> {
         py: Python<'py>,
         steps: usize,
         mut each: impl FnMut(&Keys<'_>, usize, usize, usize) -> Result<(), E> + Send,
-        to_py_err: impl Fn(Python<'py>, E) -> PyErr,
+        to_py_err: impl Fn(E) -> PyErr,
     ) -> PyResult<()> {
         let (total, chunk) = (self.len(), (CHUNK_STEPS / steps.max(1)).clamp(1, CHUNK));
         let mut buffer = KeyBuffer::default();
@@ -120,7 +120,7 @@ impl<'py> Column<'py> {
                     py.detach(|| buffer.with(|keys| each(keys, 0, to - at, at)))
                 }
             };
-            done.map_err(|it| to_py_err(py, it))?;
+            done.map_err(&to_py_err)?;
             py.check_signals()?;
         }
         Ok(())

@@ -13,9 +13,9 @@ use pyo3::types::PyBytes;
 use super::keys::{Column, with_key};
 use crate::hashing::deserialize;
 
-fn to_py_err(py: Python<'_>, error: Error, known: Vec<String>) -> PyErr {
+fn to_py_err(error: Error, known: Vec<String>) -> PyErr {
     match error {
-        Error::Invalid(it) => from_invalid(py, &it),
+        Error::Invalid(it) => from_invalid(it),
         Error::Unknown { name } => class::UnknownNode::new_err((name, known)),
     }
 }
@@ -37,17 +37,17 @@ fn dynamo_loads<'py>(
         1 => Strategy::RandomTokens { tokens },
         2 => Strategy::FixedPartitions { tokens, partitions },
         3 => Strategy::EqualTokens { partitions },
-        _ => return Err(from_invalid(py, &Invalid::new("strategy", strategy, "1, 2 or 3"))),
+        _ => return Err(from_invalid(Invalid::new("strategy", strategy, "1, 2 or 3"))),
     };
     let cluster = Cluster { nodes, copies };
-    strategy.check(cluster).map_err(|it| from_invalid(py, &it))?;
+    strategy.check(cluster).map_err(from_invalid)?;
     if u64::from(rings) * u64::from(nodes) > 1 << 28 {
-        return Err(from_invalid(py, &Invalid::new("rings", rings, "at most 2^28 for rings times nodes")));
+        return Err(from_invalid(Invalid::new("rings", rings, "at most 2^28 for rings times nodes")));
     }
     let mut all = Vec::with_capacity(rings as usize * nodes as usize);
     for ring in 0..rings {
         let loads = py.detach(|| strategy.loads(cluster, seed, ring));
-        all.extend(loads.map_err(|it| from_invalid(py, &it))?);
+        all.extend(loads.map_err(from_invalid)?);
         py.check_signals()?;
     }
     PyArray1::from_vec(py, all).reshape([rings as usize, nodes as usize])
@@ -93,7 +93,7 @@ impl Partitions {
             }
             Ok(())
         };
-        column.chunks(py, each, |py, it: Invalid| from_invalid(py, &it))?;
+        column.chunks(py, each, from_invalid)?;
         Ok(found)
     }
 }
@@ -102,17 +102,10 @@ impl Partitions {
 impl Partitions {
     /// Assigns the partitions to the nodes at random.
     #[new]
-    fn new(
-        py: Python<'_>,
-        nodes: Vec<String>,
-        partitions: u32,
-        copies: u32,
-        hash: &str,
-        seed: u64,
-    ) -> PyResult<Self> {
-        let hash: Hash = hash.parse().map_err(|it: Invalid| from_invalid(py, &it))?;
+    fn new(nodes: Vec<String>, partitions: u32, copies: u32, hash: &str, seed: u64) -> PyResult<Self> {
+        let hash: Hash = hash.parse().map_err(from_invalid)?;
         let table = EqualPartitions::new(nodes, partitions, copies, seed);
-        Ok(Self { table: Mutex::new(table.map_err(|it| to_py_err(py, it, vec![]))?), hash })
+        Ok(Self { table: Mutex::new(table.map_err(|it| to_py_err(it, vec![]))?), hash })
     }
 
     /// Returns an independent copy.
@@ -166,14 +159,14 @@ impl Partitions {
     }
 
     /// Returns the partition of `key`.
-    fn partition(&self, py: Python<'_>, key: &Bound<'_, PyAny>) -> PyResult<u32> {
+    fn partition(&self, key: &Bound<'_, PyAny>) -> PyResult<u32> {
         let hash: Result<u64, Invalid> = with_key(key, |key| Hashing::of(self.hash).one(key))?;
-        Ok(self.table.lock().partition_of(hash.map_err(|it| from_invalid(py, &it))?))
+        Ok(self.table.lock().partition_of(hash.map_err(from_invalid)?))
     }
 
     /// Returns the name of the node that owns `key`.
-    fn lookup(&self, py: Python<'_>, key: &Bound<'_, PyAny>) -> PyResult<String> {
-        let partition = self.partition(py, key)?;
+    fn lookup(&self, key: &Bound<'_, PyAny>) -> PyResult<String> {
+        let partition = self.partition(key)?;
         let table = self.table.lock();
         Ok(table.nodes()[table.owners()[partition as usize] as usize].clone())
     }
@@ -202,15 +195,15 @@ impl Partitions {
     }
 
     /// Adds a node and returns the partition moves.
-    fn join(&self, py: Python<'_>, name: &str) -> PyResult<Moves> {
+    fn join(&self, name: &str) -> PyResult<Moves> {
         let joined = self.table.lock().join(name);
-        Ok(moves(joined.map_err(|it| to_py_err(py, it, self.nodes()))?))
+        Ok(moves(joined.map_err(|it| to_py_err(it, self.nodes()))?))
     }
 
     /// Removes a node and returns the partition moves.
-    fn leave(&self, py: Python<'_>, name: &str) -> PyResult<Moves> {
+    fn leave(&self, name: &str) -> PyResult<Moves> {
         let left = self.table.lock().leave(name);
-        Ok(moves(left.map_err(|it| to_py_err(py, it, self.nodes()))?))
+        Ok(moves(left.map_err(|it| to_py_err(it, self.nodes()))?))
     }
 
     /// Serializes the table, for pickling.

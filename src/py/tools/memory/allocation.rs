@@ -12,10 +12,10 @@ pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_class::<PyPaged>()
 }
 
-fn to_py_err(py: Python<'_>, error: Error) -> PyErr {
+fn to_py_err(error: Error) -> PyErr {
     let text = error.to_string();
     match error {
-        Error::Parameter(it) => from_invalid(py, &it),
+        Error::Parameter(it) => from_invalid(it),
         Error::NoPlace { owner, size, free, largest, holes } => {
             AllocationError::new_err((owner, size, free, largest, holes))
         }
@@ -39,12 +39,12 @@ pub struct PyContiguous(Contiguous);
 #[pymethods]
 impl PyContiguous {
     #[new]
-    fn new(py: Python<'_>, size: u64, fit: &str) -> PyResult<Self> {
+    fn new(size: u64, fit: &str) -> PyResult<Self> {
         let Some(found) = Fit::ALL.into_iter().find(|it| it.name() == fit) else {
             let names = Fit::ALL.map(Fit::name).join(", ");
             return Err(ParameterError::new_err(("fit", fit.to_owned(), format!("one of {names}"))));
         };
-        Contiguous::new(size, found).map(Self).map_err(|it| from_invalid(py, &it))
+        Contiguous::new(size, found).map(Self).map_err(from_invalid)
     }
 
     /// Serializes the memory, for pickling.
@@ -68,12 +68,12 @@ impl PyContiguous {
         self.0.fit().name()
     }
 
-    fn allocate(&mut self, py: Python<'_>, owner: &str, size: u64) -> PyResult<u64> {
-        self.0.allocate(owner, size).map(|it| it.start).map_err(|it| to_py_err(py, it))
+    fn allocate(&mut self, owner: &str, size: u64) -> PyResult<u64> {
+        self.0.allocate(owner, size).map(|it| it.start).map_err(to_py_err)
     }
 
-    fn free(&mut self, py: Python<'_>, owner: &str) -> PyResult<(u64, u64)> {
-        self.0.free(owner).map(pair).map_err(|it| to_py_err(py, it))
+    fn free(&mut self, owner: &str) -> PyResult<(u64, u64)> {
+        self.0.free(owner).map(pair).map_err(to_py_err)
     }
 
     fn compact(&mut self) -> u64 {
@@ -98,8 +98,8 @@ pub struct PyPaged(Paged);
 #[pymethods]
 impl PyPaged {
     #[new]
-    fn new(py: Python<'_>, size: u64, page_size: u64) -> PyResult<Self> {
-        Paged::new(size, page_size).map(Self).map_err(|it| from_invalid(py, &it))
+    fn new(size: u64, page_size: u64) -> PyResult<Self> {
+        Paged::new(size, page_size).map(Self).map_err(from_invalid)
     }
 
     /// Serializes the memory, for pickling.
@@ -123,12 +123,12 @@ impl PyPaged {
         self.0.page_size()
     }
 
-    fn allocate(&mut self, py: Python<'_>, owner: &str, size: u64) -> PyResult<Vec<u64>> {
-        self.0.allocate(owner, size).map(<[u64]>::to_vec).map_err(|it| to_py_err(py, it))
+    fn allocate(&mut self, owner: &str, size: u64) -> PyResult<Vec<u64>> {
+        self.0.allocate(owner, size).map(<[u64]>::to_vec).map_err(to_py_err)
     }
 
-    fn free(&mut self, py: Python<'_>, owner: &str) -> PyResult<Vec<u64>> {
-        self.0.free(owner).map_err(|it| to_py_err(py, it))
+    fn free(&mut self, owner: &str) -> PyResult<Vec<u64>> {
+        self.0.free(owner).map_err(to_py_err)
     }
 
     /// Returns `(owner, frames, requested size)` for each allocation, sorted by owner.

@@ -49,7 +49,7 @@ fn mmu_compare<'py>(
             configs.par_iter().map(|config| replay(config, batch, cancelled)).collect::<Result<Vec<_>, _>>()
         })
     })?;
-    let found = found.map_err(|(at, error)| to_py_err(py, at, error))?;
+    let found = found.map_err(|(at, error)| to_py_err(at, error))?;
     found.iter().map(|it| to_python(py, None, it)).collect()
 }
 
@@ -79,13 +79,13 @@ fn replay(config: &Config, batch: Batch<'_>, cancelled: &AtomicBool) -> Result<C
     Ok(Compared { replayed: Replayed { counters, time_ns, stopped }, usage: machine.usage() })
 }
 
-fn to_py_err(py: Python<'_>, at: usize, error: Error) -> PyErr {
+fn to_py_err(at: usize, error: Error) -> PyErr {
     match error {
         Error::Invalid(mut it) => {
             if it.parameter == "address" {
                 it.parameter = format!("addresses[{at}]");
             }
-            from_invalid(py, &it)
+            from_invalid(*it)
         }
         Error::NoProcess(id) => {
             class::ParameterError::new_err((format!("processes[{at}]"), id, "an existing process"))

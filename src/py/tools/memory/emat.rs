@@ -26,7 +26,7 @@ fn emat_times<'py>(
 ) -> PyResult<Bound<'py, PyArray1<f64>>> {
     let (form, table) = (read_form(form)?, Table::new(&terms, rows)?);
     let times = py.detach(|| table.rows().map(|it| it.finite_time(form)).collect::<Result<Vec<_>, _>>());
-    Ok(PyArray1::from_vec(py, times.map_err(|it| from_invalid(py, &it))?))
+    Ok(PyArray1::from_vec(py, times.map_err(from_invalid)?))
 }
 
 type Columns<'py> = [Bound<'py, PyArray1<f64>>; 4];
@@ -44,7 +44,7 @@ fn emat_parts<'py>(
     let parts = py.detach(|| {
         table.rows().map(|it| it.finite_time(form).map(|_| it.parts(form))).collect::<Result<Vec<_>, _>>()
     });
-    let parts = parts.map_err(|it| from_invalid(py, &it))?;
+    let parts = parts.map_err(from_invalid)?;
     let columns: [fn(&Parts) -> f64; 4] = [|it| it.tlb, |it| it.walk, |it| it.data, |it| it.fault];
     Ok(columns.map(|part| PyArray1::from_iter(py, parts.iter().map(part))))
 }

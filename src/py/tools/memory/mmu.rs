@@ -32,7 +32,7 @@ fn memory_geometry<'py>(py: Python<'py>, given: &Bound<'py, PyAny>) -> PyResult<
             Geometry::new(bits, page_bits, word_bits)
         }
     };
-    let geometry = found.map_err(|it| from_invalid(py, &it))?;
+    let geometry = found.map_err(from_invalid)?;
     to_python(py, None, &geometry)
 }
 
@@ -59,9 +59,9 @@ struct Scheduled {
 #[pymethods]
 impl Mmu {
     #[new]
-    fn new(py: Python<'_>, config: &Bound<'_, PyDict>) -> PyResult<Self> {
+    fn new(config: &Bound<'_, PyDict>) -> PyResult<Self> {
         let config: Config = from_python(config.as_any(), None, "mmu")?;
-        let machine = Machine::new(&config).map_err(|it| from_invalid(py, &it))?;
+        let machine = Machine::new(&config).map_err(from_invalid)?;
         Ok(Self(Mutex::new(machine)))
     }
 
@@ -421,7 +421,7 @@ impl Mmu {
 
     fn to_py_err(&self, py: Python<'_>, process: &str, error: Error) -> PyErr {
         match error {
-            Error::Invalid(it) => from_invalid(py, &it),
+            Error::Invalid(it) => from_invalid(*it),
             Error::NoProcess(id) => {
                 let known: Vec<String> =
                     self.with_machine(py, |it| it.processes()).iter().take(20).map(u32::to_string).collect();

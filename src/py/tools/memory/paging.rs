@@ -39,7 +39,7 @@ fn paging_simulate<'py>(
 ) -> PyResult<(u64, u64, u64, u64, Option<Columns<'py>>)> {
     let writes = writes.as_ref().map(|it| it.as_slice()).transpose()?;
     let references = References { pages: pages.as_slice()?, page_bits, writes };
-    let (kind, options) = (kind(policy)?, read_options(py, options)?);
+    let (kind, options) = (kind(policy)?, read_options(options)?);
     let mut kept = details.then(Details::default);
     let mut work = |keep_going: &(dyn Fn() -> bool + Sync)| match &mut kept {
         Some(kept) => {
@@ -48,7 +48,7 @@ fn paging_simulate<'py>(
         None => simulate::simulate(&references, kind, frames, &options, &mut || keep_going()),
     };
     let counts = match references.pages.len() {
-        ..SHORT => py.detach(|| work(&|| true)).map_err(|it| to_py_err(py, it))?,
+        ..SHORT => py.detach(|| work(&|| true)).map_err(to_py_err)?,
         SHORT.. => run_interruptibly(py, work)?,
     };
     let columns = kept.map(|it| (PyArray1::from_vec(py, it.outcomes), PyArray1::from_vec(py, it.victims)));
@@ -72,7 +72,7 @@ fn paging_compare<'py>(
     let writes = writes.as_ref().map(|it| it.as_slice()).transpose()?;
     let references = References { pages: pages.as_slice()?, page_bits, writes };
     let kinds = policies.iter().map(|name| kind(name)).collect::<PyResult<Vec<_>>>()?;
-    let options = read_options(py, options)?;
+    let options = read_options(options)?;
     let counts = run_interruptibly(py, |keep_going| {
         simulate::compare(&references, &kinds, &frames, &options, keep_going)
     })?;
@@ -88,7 +88,7 @@ fn paging_distances<'py>(
     page_bits: u32,
 ) -> PyResult<Bound<'py, PyArray1<u32>>> {
     let pages = pages.as_slice()?;
-    check_length(py, pages)?;
+    check_length(pages)?;
     let mut found = Vec::with_capacity(pages.len());
     run_interruptibly(py, |keep_going| {
         distances::for_each(pages, page_bits, &mut || keep_going(), |distance| found.push(distance))
@@ -104,7 +104,7 @@ fn paging_misses<'py>(
     page_bits: u32,
 ) -> PyResult<Bound<'py, PyArray1<u64>>> {
     let pages = pages.as_slice()?;
-    check_length(py, pages)?;
+    check_length(pages)?;
     let histogram =
         run_interruptibly(py, |keep_going| distances::histogram(pages, page_bits, &mut || keep_going()))?;
     Ok(PyArray1::from_vec(py, distances::misses(&histogram)))
@@ -114,7 +114,7 @@ fn paging_misses<'py>(
 #[pyfunction]
 fn paging_distinct(py: Python<'_>, pages: Pages<'_>, page_bits: u32) -> PyResult<u64> {
     let pages = pages.as_slice()?;
-    check_length(py, pages)?;
+    check_length(pages)?;
     run_interruptibly(py, |keep_going| simulate::distinct(pages, page_bits, &mut || keep_going()))
 }
 
@@ -127,11 +127,11 @@ fn run_interruptibly<T: Send>(
     work: impl FnOnce(&(dyn Fn() -> bool + Sync)) -> Result<T, Error> + Send,
 ) -> PyResult<T> {
     let done = run_interruptible(py, |cancelled| work(&|| !cancelled.load(Ordering::Relaxed)))?;
-    done.map_err(|it| to_py_err(py, it))
+    done.map_err(to_py_err)
 }
 
-fn check_length(py: Python<'_>, pages: &[u64]) -> PyResult<()> {
-    simulate::check_length(pages).map_err(|it| from_invalid(py, &it))
+fn check_length(pages: &[u64]) -> PyResult<()> {
+    simulate::check_length(pages).map_err(from_invalid)
 }
 
 fn kind(name: &str) -> PyResult<Kind> {
@@ -141,15 +141,15 @@ fn kind(name: &str) -> PyResult<Kind> {
     })
 }
 
-fn read_options(py: Python<'_>, options: &Bound<'_, PyDict>) -> PyResult<Options> {
+fn read_options(options: &Bound<'_, PyDict>) -> PyResult<Options> {
     let options: Options = from_python(options, None, "options")?;
-    options.check().map_err(|it| from_invalid(py, &it))?;
+    options.check().map_err(from_invalid)?;
     Ok(options)
 }
 
-fn to_py_err(py: Python<'_>, error: Error) -> PyErr {
+fn to_py_err(error: Error) -> PyErr {
     match error {
-        Error::Parameter(it) => from_invalid(py, &it),
+        Error::Parameter(it) => from_invalid(it),
         Error::Interrupted => PyKeyboardInterrupt::new_err(()),
     }
 }

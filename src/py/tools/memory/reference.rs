@@ -92,7 +92,7 @@ impl TraceReader {
         malformed: &str,
         fetches: bool,
     ) -> PyResult<Self> {
-        let pieces = Pieces::of(page_bits).map_err(|it| from_invalid(py, &it))?;
+        let pieces = Pieces::of(page_bits).map_err(from_invalid)?;
         let modify = if modify == "write" { Modify::Write } else { Modify::Both };
         let malformed = if malformed == "skip" { Malformed::Skip } else { Malformed::Refuse };
         let format = Lackey::new(pieces, modify, malformed, fetches);
@@ -125,9 +125,9 @@ impl TraceReader {
                 "16" => Base::Sixteen,
                 _ => Base::Told,
             },
-            pieces: Pieces::of(page_bits).map_err(|it| from_invalid(py, &it))?,
+            pieces: Pieces::of(page_bits).map_err(from_invalid)?,
         };
-        let format = Csv::new(table).map_err(|it| from_invalid(py, &it))?;
+        let format = Csv::new(table).map_err(from_invalid)?;
         let source = Source::Csv(Reader::new(format, open::<Csv>(py, path)?));
         Ok(Self(Mutex::new(Reading { source, surplus: References::default() })))
     }
@@ -286,7 +286,7 @@ fn from_trace(py: Python<'_>, error: TraceError) -> PyErr {
             class::ParameterError::new_err((parameter, value, allowed))
         }
         TraceError::Io(error) => from_io(py, error),
-        TraceError::Invalid(it) => from_invalid(py, &it),
+        TraceError::Invalid(it) => from_invalid(it),
     }
 }
 
@@ -343,7 +343,7 @@ fn trace_split<'py>(
     page_bits: u32,
 ) -> PyResult<Columns<'py>> {
     let (addresses, kinds, sizes) = (addresses.as_slice()?, kinds.as_slice()?, sizes.as_slice()?);
-    let pieces = Pieces::of(Some(page_bits)).map_err(|it| from_invalid(py, &it))?;
+    let pieces = Pieces::of(Some(page_bits)).map_err(from_invalid)?;
     let mut interrupted = None;
     let result = py.detach(|| {
         let mut calls = 0u32;
@@ -457,7 +457,7 @@ fn requests_next<'py>(
     let next = run_interruptible(py, |cancelled| {
         oracle_general::next_requests_while(objects, &mut || !cancelled.load(Ordering::Relaxed))
     })?;
-    let next = next.map_err(|it| from_invalid(py, &it))?;
+    let next = next.map_err(from_invalid)?;
     Ok(PyArray1::from_vec(py, next))
 }
 
@@ -488,7 +488,7 @@ fn generate(
     if let Some(error) = interrupted {
         return Err(error);
     }
-    let out = result.map_err(|it| from_invalid(py, &it))?;
+    let out = result.map_err(from_invalid)?;
     let out =
         out.ok_or_else(|| PyMemoryError::new_err(format!("{count} references do not fit into memory")))?;
     Ok(PyArray1::from_vec(py, out))

@@ -37,7 +37,7 @@ type ProofParts<'py> = (u32, Bound<'py, PyList>, Bound<'py, PyList>, Bound<'py, 
 
 fn to_py_err(py: Python<'_>, error: Error) -> PyErr {
     match error {
-        Error::Invalid(it) => from_invalid(py, &it),
+        Error::Invalid(it) => from_invalid(it),
         Error::Missing => class::MissingKey::new_err(py.None()),
         Error::Mismatch { what, ours, theirs } => class::TreeMismatch::new_err((what, ours, theirs)),
         Error::Outside { key, position, first, last } => match key_to_py(py, &key) {
@@ -66,7 +66,7 @@ fn single_key(item: &Bound<'_, PyAny>) -> PyResult<Key> {
 impl MerkleTree {
     fn of(py: Python<'_>, scheme: Result<Scheme, Invalid>, shape: Result<Shape, Invalid>) -> PyResult<Self> {
         let tree = scheme.and_then(|scheme| py.detach(|| Tree::new(scheme, shape?)));
-        Ok(Self { tree: Mutex::new(Arc::new(tree.map_err(|it| from_invalid(py, &it))?)) })
+        Ok(Self { tree: Mutex::new(Arc::new(tree.map_err(from_invalid)?)) })
     }
 
     fn snapshot(&self) -> Arc<Tree> {
@@ -103,10 +103,10 @@ impl MerkleTree {
         let (count, others) = columns.lengths();
         if count != others {
             let wrong = Invalid::new("values", format!("{others} values"), "one for every key");
-            return Err(from_invalid(py, &wrong));
+            return Err(from_invalid(wrong));
         }
         let base = self.snapshot();
-        let mut builder = Builder::new(*base.scheme(), base.shape()).map_err(|it| from_invalid(py, &it))?;
+        let mut builder = Builder::new(*base.scheme(), base.shape()).map_err(from_invalid)?;
         builder.reserve(count);
         let mut chunk = Chunk::default();
         for from in (0..count).step_by(CHUNK) {
@@ -286,12 +286,12 @@ fn describe<'py>(py: Python<'py>, diff: &Diff) -> PyResult<Bound<'py, PyDict>> {
     Ok(found)
 }
 
-fn parsed<T: std::str::FromStr<Err = Invalid>>(py: Python<'_>, text: &str) -> PyResult<T> {
-    text.parse().map_err(|it| from_invalid(py, &it))
+fn parsed<T: std::str::FromStr<Err = Invalid>>(text: &str) -> PyResult<T> {
+    text.parse().map_err(from_invalid)
 }
 
-fn scheme(py: Python<'_>, hash: &str, encoding: &str) -> PyResult<Result<Scheme, Invalid>> {
-    Ok(Scheme::new(parsed(py, hash)?, parsed(py, encoding)?))
+fn scheme(hash: &str, encoding: &str) -> PyResult<Result<Scheme, Invalid>> {
+    Ok(Scheme::new(parsed(hash)?, parsed(encoding)?))
 }
 
 /// Creates an empty tree over the ring positions from `first` clockwise to `last`.
@@ -308,8 +308,8 @@ fn merkle_hashed(
     first: u128,
     last: u128,
 ) -> PyResult<MerkleTree> {
-    let shape = Shape::hashed(leaves, parsed(py, ring_hash)?, bits, first, last);
-    MerkleTree::of(py, scheme(py, hash, encoding)?, shape)
+    let shape = Shape::hashed(leaves, parsed(ring_hash)?, bits, first, last);
+    MerkleTree::of(py, scheme(hash, encoding)?, shape)
 }
 
 fn all_keys(list: &Bound<'_, PyList>, parameter: &str) -> PyResult<Vec<Key>> {
@@ -330,7 +330,7 @@ fn merkle_sorted(
     let shape = Shape::sorted(all_keys(splits, "splits")?);
     let scheme = match width {
         Some(width) => Scheme::concatenation(width),
-        None => scheme(py, hash, encoding)?,
+        None => scheme(hash, encoding)?,
     };
     MerkleTree::of(py, scheme, shape)
 }
@@ -348,7 +348,7 @@ fn merkle_splits<'py>(
     let mut all = Vec::new();
     read_keys(&column, 0, column.len(), &mut all)?;
     let leaves = leaves.unwrap_or((all.len() as u64).max(1));
-    let shape = py.detach(|| Shape::quantiles(all, leaves)).map_err(|it| from_invalid(py, &it))?;
+    let shape = py.detach(|| Shape::quantiles(all, leaves)).map_err(from_invalid)?;
     match shape.order() {
         Order::Sorted { splits } => keys_to_py(py, splits),
         Order::Hashed { .. } => Ok(PyList::empty(py)),
@@ -364,13 +364,13 @@ fn merkle_positions<'py>(
     keys: RawColumn<'py>,
 ) -> PyResult<Bound<'py, PyAny>> {
     use distlab_hashing::merkle::shape::position;
-    let hash = parsed(py, hash)?;
+    let hash = parsed(hash)?;
     let column = Column::new(&keys.0, &keys.1, keys.2)?;
     let (mut chunk, mut all) = (Vec::new(), Vec::with_capacity(column.len()));
     for from in (0..column.len()).step_by(CHUNK) {
         read_keys(&column, from, column.len().min(from + CHUNK), &mut chunk)?;
         for key in &chunk {
-            all.push(position(hash, bits, key).map_err(|it| from_invalid(py, &it))?);
+            all.push(position(hash, bits, key).map_err(from_invalid)?);
         }
         py.check_signals()?;
     }
@@ -385,7 +385,6 @@ fn merkle_positions<'py>(
 #[pyo3(signature = (kind, leaf, before, after, siblings, root, key, value = None, hash = None))]
 #[expect(clippy::too_many_arguments, reason = "Python passes the proof field by field")]
 fn merkle_verify(
-    py: Python<'_>,
     kind: (String, String, usize),
     leaf: u32,
     before: Vec<Vec<u8>>,
@@ -396,13 +395,13 @@ fn merkle_verify(
     value: Option<&Bound<'_, PyAny>>,
     hash: Option<&[u8]>,
 ) -> PyResult<bool> {
-    let function: Hash = parsed(py, &kind.0)?;
-    let encoding: Encoding = parsed(py, &kind.1)?;
+    let function: Hash = parsed(&kind.0)?;
+    let encoding: Encoding = parsed(&kind.1)?;
     let scheme = match function {
         Hash::Concatenation => Scheme::concatenation(kind.2),
         _ => Scheme::new(function, encoding),
     };
-    let scheme = scheme.map_err(|it| from_invalid(py, &it))?;
+    let scheme = scheme.map_err(from_invalid)?;
     let proof = Proof { scheme, leaf, before, after, siblings };
     if let Some(hash) = hash {
         return Ok(proof.verify_hash(root, hash));

@@ -67,7 +67,7 @@ fn build_interruptibly(
     build: impl FnOnce() -> Result<Scheme, Error> + Send + 'static,
 ) -> PyResult<Placement> {
     if size <= MAX_INLINE_SIZE {
-        return py.detach(build).map(Placement::of).map_err(|it| to_py_err(py, it));
+        return py.detach(build).map(Placement::of).map_err(to_py_err);
     }
     let (sender, receiver) = channel();
     let receiver = Mutex::new(receiver);
@@ -77,7 +77,7 @@ fn build_interruptibly(
     });
     loop {
         match py.detach(|| receiver.lock().recv_timeout(SIGNAL_CHECK_INTERVAL)) {
-            Ok(found) => return found.map(Placement::of).map_err(|it| to_py_err(py, it)),
+            Ok(found) => return found.map(Placement::of).map_err(to_py_err),
             Err(RecvTimeoutError::Timeout) => py.check_signals()?,
             Err(RecvTimeoutError::Disconnected) => {
                 let panic = py
@@ -168,7 +168,7 @@ fn alphabet<'py>(
         "boundaries" => Alphabet::by_boundaries(servers, keys),
         _ => Alphabet::by_sample(servers, keys),
     })?;
-    built.map(|it| Placement::of(Scheme::Alphabet(it))).map_err(|it| to_py_err(py, it))
+    built.map(|it| Placement::of(Scheme::Alphabet(it))).map_err(to_py_err)
 }
 
 /// Registers this module's functions.

@@ -51,7 +51,7 @@ impl Placement {
             *self.scheme.lock() = scheme;
             Ok(done)
         };
-        py.detach(change).map_err(|it| to_py_err(py, it))
+        py.detach(change).map_err(to_py_err)
     }
 
     /// Applies a short `change` in place. If `change` fails, it must do so before it modifies anything.
@@ -64,7 +64,7 @@ impl Placement {
             let _guard = self.write_lock.lock();
             change(Arc::make_mut(&mut self.scheme.lock()))
         };
-        py.detach(change).map_err(|it| to_py_err(py, it))
+        py.detach(change).map_err(to_py_err)
     }
 
     /// Compare-and-swap: installs `new` and returns `true` if the current scheme is still `old`.
@@ -82,15 +82,11 @@ impl Placement {
 }
 
 /// Converts a placement error to a Python exception.
-pub fn to_py_err(py: Python<'_>, error: Error) -> PyErr {
+pub fn to_py_err(error: Error) -> PyErr {
     match error {
-        Error::Invalid(it) => from_invalid(py, &it),
+        Error::Invalid(it) => from_invalid(it),
         Error::Unknown { name, known } => class::UnknownNode::new_err((name, known)),
     }
-}
-
-fn invalid(py: Python<'_>, error: Invalid) -> PyErr {
-    from_invalid(py, &error)
 }
 
 fn ring(scheme: &Scheme) -> Result<&HashRing, Error> {
@@ -137,12 +133,12 @@ impl Placement {
     }
 
     /// Returns the name of the server that owns `key`.
-    fn lookup(&self, py: Python<'_>, key: &Bound<'_, PyAny>) -> PyResult<String> {
+    fn lookup(&self, key: &Bound<'_, PyAny>) -> PyResult<String> {
         let scheme = self.snapshot();
         let placement = scheme.placement();
         let mut out = [0];
         with_key(key, |key| placement.assign(&Keys::Mixed(&[key]), 0, &mut Tally::default(), &mut out))?
-            .map_err(|it| invalid(py, it))?;
+            .map_err(from_invalid)?;
         Ok(placement.servers().all()[out[0] as usize].name.clone())
     }
 
@@ -156,7 +152,7 @@ impl Placement {
         let assign = |keys: &Keys<'_>, from: usize, to: usize, at: usize| {
             scheme.placement().assign(keys, from, &mut tally, &mut out[at..at + to - from])
         };
-        keys.costly_chunks(py, steps_per_key(&scheme), assign, invalid)?;
+        keys.costly_chunks(py, steps_per_key(&scheme), assign, from_invalid)?;
         drop(write);
         Ok(found)
     }
@@ -173,22 +169,15 @@ impl Placement {
             found.iter().for_each(|it| counts[*it as usize] += 1);
             Ok(())
         };
-        keys.costly_chunks(py, steps_per_key(&scheme), assign, invalid)?;
+        keys.costly_chunks(py, steps_per_key(&scheme), assign, from_invalid)?;
         Ok(PyArray1::from_vec(py, counts))
     }
 
     /// Returns the names of the first `n` distinct servers clockwise from `key`.
-    fn preference_list(
-        &self,
-        py: Python<'_>,
-        key: &Bound<'_, PyAny>,
-        n: usize,
-        racks_apart: bool,
-    ) -> PyResult<Vec<String>> {
+    fn preference_list(&self, key: &Bound<'_, PyAny>, n: usize, racks_apart: bool) -> PyResult<Vec<String>> {
         let scheme = self.snapshot();
-        let ring = ring(&scheme).map_err(|it| to_py_err(py, it))?;
-        let list =
-            with_key(key, |key| ring.preference(key, n, racks_apart))?.map_err(|it| to_py_err(py, it))?;
+        let ring = ring(&scheme).map_err(to_py_err)?;
+        let list = with_key(key, |key| ring.preference(key, n, racks_apart))?.map_err(to_py_err)?;
         Ok(list.iter().map(|it| ring.servers().all()[*it as usize].name.clone()).collect())
     }
 
@@ -201,15 +190,15 @@ impl Placement {
         racks_apart: bool,
     ) -> PyResult<Bound<'py, PyArray2<i32>>> {
         let scheme = self.snapshot();
-        let ring = ring(&scheme).map_err(|it| to_py_err(py, it))?;
-        let walk = ring.walk(n, racks_apart).map_err(|it| to_py_err(py, it))?;
+        let ring = ring(&scheme).map_err(to_py_err)?;
+        let walk = ring.walk(n, racks_apart).map_err(to_py_err)?;
         let found = PyArray2::<i32>::zeros(py, [keys.len(), n], false);
         let mut write = found.try_readwrite()?;
         let out = write.as_slice_mut()?;
         let assign = |keys: &Keys<'_>, from: usize, to: usize, at: usize| {
             ring.preferences(keys, from, &walk, &mut out[at * n..(at + to - from) * n])
         };
-        keys.costly_chunks(py, n, assign, invalid)?;
+        keys.costly_chunks(py, n, assign, from_invalid)?;
         drop(write);
         Ok(found)
     }
@@ -253,15 +242,15 @@ impl Placement {
     }
 
     /// Returns the positions and server indices of all virtual nodes, in clockwise order.
-    fn points(&self, py: Python<'_>) -> PyResult<(Vec<u128>, Vec<u32>)> {
+    fn points(&self) -> PyResult<(Vec<u128>, Vec<u32>)> {
         let scheme = self.snapshot();
-        Ok(ring(&scheme).map_err(|it| to_py_err(py, it))?.points().into_iter().unzip())
+        Ok(ring(&scheme).map_err(to_py_err)?.points().into_iter().unzip())
     }
 
     /// Returns the ring's ranges as three columns: first position, last position and server index.
-    fn ranges(&self, py: Python<'_>) -> PyResult<(Vec<u128>, Vec<u128>, Vec<u32>)> {
+    fn ranges(&self) -> PyResult<(Vec<u128>, Vec<u128>, Vec<u32>)> {
         let scheme = self.snapshot();
-        let ranges = ring(&scheme).map_err(|it| to_py_err(py, it))?.ranges();
+        let ranges = ring(&scheme).map_err(to_py_err)?.ranges();
         let bounds: (Vec<_>, Vec<_>) = ranges.iter().map(|it| (it.first, it.last)).unzip();
         Ok((bounds.0, bounds.1, ranges.iter().map(|it| it.owner).collect()))
     }
@@ -269,28 +258,28 @@ impl Placement {
     /// Returns the fraction of the ring that each server owns.
     fn shares<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyArray1<f64>>> {
         let scheme = self.snapshot();
-        Ok(PyArray1::from_vec(py, ring(&scheme).map_err(|it| to_py_err(py, it))?.shares()))
+        Ok(PyArray1::from_vec(py, ring(&scheme).map_err(to_py_err)?.shares()))
     }
 
     /// Returns the ring's `(bits, hash function, vnodes, token rule)`.
-    fn ring_settings(&self, py: Python<'_>) -> PyResult<(u32, &'static str, u32, &'static str)> {
+    fn ring_settings(&self) -> PyResult<(u32, &'static str, u32, &'static str)> {
         let scheme = self.snapshot();
-        let settings = ring(&scheme).map_err(|it| to_py_err(py, it))?.settings();
+        let settings = ring(&scheme).map_err(to_py_err)?.settings();
         Ok((settings.bits, settings.hash.name(), settings.vnodes, build::name(settings.rule)))
     }
 
     /// Returns the ring position of `key`.
-    fn position(&self, py: Python<'_>, key: &Bound<'_, PyAny>) -> PyResult<u128> {
+    fn position(&self, key: &Bound<'_, PyAny>) -> PyResult<u128> {
         let scheme = self.snapshot();
-        let ring = ring(&scheme).map_err(|it| to_py_err(py, it))?;
-        with_key(key, |key| ring.position(key))?.map_err(|it| invalid(py, it))
+        let ring = ring(&scheme).map_err(to_py_err)?;
+        with_key(key, |key| ring.position(key))?.map_err(from_invalid)
     }
 
     /// Returns the tokens of one server, in the order in which they were assigned.
-    fn tokens(&self, py: Python<'_>, name: &str) -> PyResult<Vec<u128>> {
+    fn tokens(&self, name: &str) -> PyResult<Vec<u128>> {
         let scheme = self.snapshot();
-        let ring = ring(&scheme).map_err(|it| to_py_err(py, it))?;
-        let number = ring.servers().number(name).map_err(|it| to_py_err(py, it))?;
+        let ring = ring(&scheme).map_err(to_py_err)?;
+        let number = ring.servers().number(name).map_err(to_py_err)?;
         Ok(ring.tokens()[number].clone())
     }
 
@@ -300,7 +289,7 @@ impl Placement {
         let table = match &*scheme {
             Scheme::Maglev(it) => it.table(),
             Scheme::RandomTable(it) => it.table(),
-            it => return Err(to_py_err(py, unsupported(it, "a table"))),
+            it => return Err(to_py_err(unsupported(it, "a table"))),
         };
         Ok(PyArray1::from_iter(py, table.iter().map(|it| *it as i32)))
     }
@@ -313,7 +302,7 @@ impl Placement {
     ) -> PyResult<(Vec<Bound<'py, PyBytes>>, Vec<u32>, Vec<i128>, Vec<u32>)> {
         let scheme = self.snapshot();
         let Scheme::Alphabet(it) = &*scheme else {
-            return Err(to_py_err(py, unsupported(&scheme, "ranges")));
+            return Err(to_py_err(unsupported(&scheme, "ranges")));
         };
         let ((texts, text_owners), (integers, owners)) = (it.texts(), it.integers());
         let texts = texts.iter().map(|it| PyBytes::new(py, it)).collect();
@@ -367,7 +356,7 @@ impl Placement {
     ) -> PyResult<(Numbers<'py, i64>, Numbers<'py, i64>, f64)> {
         let scheme = self.snapshot();
         let Scheme::Bounded(it) = &*scheme else {
-            return Err(to_py_err(py, unsupported(&scheme, "bounded loads")));
+            return Err(to_py_err(unsupported(&scheme, "bounded loads")));
         };
         let column = |of: Vec<u64>| PyArray1::from_iter(py, of.into_iter().map(|it| it as i64));
         Ok((column(it.loads()), column(it.room(keys.unwrap_or(it.len() as u64))), it.epsilon()))

@@ -26,8 +26,8 @@ fn transfers<'py>(
     sizes: Option<PyReadonlyArray1<'py, u64>>,
 ) -> PyResult<Bound<'py, PyDict>> {
     let (before, after) = (before.snapshot(), after.snapshot());
-    let old = ring(&before).map_err(|it| to_py_err(py, it))?;
-    let new = ring(&after).map_err(|it| to_py_err(py, it))?;
+    let old = ring(&before).map_err(to_py_err)?;
+    let new = ring(&after).map_err(to_py_err)?;
     let options = Options { copies, racks_apart, lost: &lost };
     let found = match (keys, &sizes) {
         (Some(keys), Some(sizes)) => {
@@ -36,7 +36,7 @@ fn transfers<'py>(
         }
         _ => py.detach(|| moves(old, new, Content::Even(bytes), &options)),
     };
-    columns(py, &found.map_err(|it| to_py_err(py, it))?)
+    columns(py, &found.map_err(to_py_err)?)
 }
 
 fn columns<'py>(py: Python<'py>, found: &Moves) -> PyResult<Bound<'py, PyDict>> {
