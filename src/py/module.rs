@@ -1,10 +1,51 @@
 //! The entry point of the native module `distlab._core`. This file belongs to the crate `distlab`.
-use pyo3::prelude::*;
 
 // The bindings are tested only with the GIL, so a free-threaded Python must enable it when it imports them.
-#[pymodule(name = "_core", gil_used = true)]
-fn core_module(module: &Bound<'_, PyModule>) -> PyResult<()> {
-    distlab_py_convert::register(module)?;
-    distlab_py_tools::register(module)?;
-    distlab_py_cluster::register(module)
+#[pyo3::pymodule(name = "_core", gil_used = true)]
+mod core_module {
+    #[pymodule_export]
+    use distlab_py_tools::{
+        arrow::{arrow_stream, join_words},
+        available_cores,
+        causality::PyCausality,
+        checkers::{check_deliveries, find_races, misordered_commits, stale_chunk_reads},
+        clocks::{
+            hybrid_next, lamport_next, lamport_relations, round_trip, round_trip_estimate,
+            round_trip_timeout, vector_merge, vector_next, vector_relation,
+        },
+        concurrency::requests::{
+            PyChannel, PyGo, PyMutex, PyRequest, PyRwMutex, PyShared, PyVariable, PyWaitGroup,
+        },
+        concurrency::{run::PyRun, schedule_tasks},
+        hashing::merkle::{
+            MerkleTree, merkle_hashed, merkle_positions, merkle_sorted, merkle_splits, merkle_verify,
+        },
+        hashing::ring::Placement,
+        hashing::ring::build::{alphabet, hash_ring, other_placement},
+        hashing::ring::plan::{transfer_times, transfers},
+        hashing::strategies::{Partitions, dynamo_loads},
+        history::PyHistory,
+        membership::{membership_change, quorum_index, quorum_vote},
+        memory::allocation::{PyContiguous, PyPaged},
+        memory::compare::mmu_compare,
+        memory::emat::{emat_parts, emat_solve, emat_times},
+        memory::mmu::{Mmu, memory_geometry},
+        memory::paging::{paging_compare, paging_distances, paging_distinct, paging_misses, paging_simulate},
+        memory::reference::{
+            RequestReader, TraceReader, generate_chase, generate_matrix, generate_mixed, generate_phases,
+            generate_steps, generate_uniform, generate_zipf, requests_next, requests_save, trace_save,
+            trace_split,
+        },
+        staleness::quorum_trials,
+        volumes::{volumes_throughput, volumes_unavailable},
+        words::{count_words, distinct_words, matching_lines},
+    };
+    use pyo3::prelude::*;
+
+    #[pymodule_init]
+    fn init(module: &Bound<'_, PyModule>) -> PyResult<()> {
+        distlab_py_tools::initialize_numpy(module.py());
+        distlab_py_convert::register(module)?;
+        distlab_py_cluster::register(module)
+    }
 }

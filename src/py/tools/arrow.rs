@@ -20,15 +20,9 @@ const EINVAL: c_int = 22;
 
 type Owned<T> = Option<ManuallyDrop<Box<T>>>;
 
-/// Adds this module's functions to the native module.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_function(wrap_pyfunction!(arrow_stream, m)?)?;
-    m.add_function(wrap_pyfunction!(join_words, m)?)
-}
-
 /// Concatenates `words[code]` for each of `codes`. A code that is out of range adds nothing.
 #[pyfunction]
-fn join_words<'py>(
+pub fn join_words<'py>(
     py: Python<'py>,
     codes: PyReadonlyArray1<'py, u32>,
     words: Vec<Vec<u8>>,
@@ -46,7 +40,7 @@ type ColumnArgs<'py> = (CString, CString, i64, Vec<Option<PyReadonlyArray1<'py, 
 
 /// Returns a capsule with a stream of one record batch. The buffers are copied.
 #[pyfunction]
-fn arrow_stream<'py>(
+pub fn arrow_stream<'py>(
     py: Python<'py>,
     columns: Vec<ColumnArgs<'py>>,
     rows: i64,

@@ -5,11 +5,6 @@ use numpy::{PyArray1, PyArray2, PyReadonlyArray1};
 use pyo3::prelude::*;
 use pyo3::types::PyTuple;
 
-/// Registers this file's class in the native module.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_class::<PyCausality>()
-}
-
 fn raise(error: Error) -> PyErr {
     let text = error.to_string();
     match error {

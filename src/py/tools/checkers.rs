@@ -11,14 +11,6 @@ use distlab_py_convert::interrupt::run_interruptible;
 use numpy::PyReadonlyArray1;
 use pyo3::prelude::*;
 
-/// Adds the functions of this file to the native module.
-pub(crate) fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_function(wrap_pyfunction!(find_races, m)?)?;
-    m.add_function(wrap_pyfunction!(check_deliveries, m)?)?;
-    m.add_function(wrap_pyfunction!(stale_chunk_reads, m)?)?;
-    m.add_function(wrap_pyfunction!(misordered_commits, m)?)
-}
-
 /// Runs a checker with the GIL released and a default budget. Ctrl-C cancels it.
 pub(crate) fn interruptible<T: Send>(
     py: Python<'_>,
@@ -47,7 +39,7 @@ type RaceRow = (usize, [(usize, &'static str); 2]);
 
 /// Returns the data races in the access logs of the machines of a distributed shared memory.
 #[pyfunction]
-fn find_races(py: Python<'_>, logs: Vec<LogColumns<'_>>, variables: Vec<u64>) -> PyResult<Vec<RaceRow>> {
+pub fn find_races(py: Python<'_>, logs: Vec<LogColumns<'_>>, variables: Vec<u64>) -> PyResult<Vec<RaceRow>> {
     let logs = logs.iter().map(log).collect::<PyResult<Vec<_>>>()?;
     let found =
         interruptible(py, |budget| races::find(&logs, &variables, budget))?.map_err(|error| match error {
@@ -89,7 +81,7 @@ type ReadRow = (String, f64, Vec<(u64, u64)>);
 /// Returns the indices of the file reads that saw a stale chunk. `files` is called with a list of paths if
 /// their chunks are needed.
 #[pyfunction]
-fn stale_chunk_reads(
+pub fn stale_chunk_reads(
     versions: Vec<(u64, u64, f64)>,
     replacements: Vec<(u64, u64, f64)>,
     moves: Vec<(String, Option<String>, f64)>,
@@ -116,7 +108,7 @@ fn stale_chunk_reads(
 
 /// Returns the pairs of commits, each given as (begin, end, timestamp), that violate external consistency.
 #[pyfunction]
-fn misordered_commits(py: Python<'_>, commits: Vec<(i64, i64, i64)>) -> PyResult<Vec<(usize, usize)>> {
+pub fn misordered_commits(py: Python<'_>, commits: Vec<(i64, i64, i64)>) -> PyResult<Vec<(usize, usize)>> {
     let commits: Vec<_> =
         commits.into_iter().map(|(begin, end, timestamp)| Commit { begin, end, timestamp }).collect();
     interruptible(py, |budget| timestamps::misordered(&commits, budget))?
@@ -128,7 +120,7 @@ type FindingRow = (&'static str, u64, Vec<(Vec<usize>, Vec<usize>)>);
 
 /// Checks the properties of broadcast. A log is (correct, events), and an event is (is a delivery, message).
 #[pyfunction]
-fn check_deliveries(
+pub fn check_deliveries(
     py: Python<'_>,
     logs: Vec<(bool, Vec<(bool, usize)>)>,
     byzantine: Vec<usize>,

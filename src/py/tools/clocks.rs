@@ -7,26 +7,13 @@ use distlab_components::clocks::{Entries, Error, Hybrid, Lamport, Relation, Roun
 use distlab_py_convert::errors::class::ClockError;
 use pyo3::prelude::*;
 
-/// Registers this file's functions in the native module.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_function(wrap_pyfunction!(lamport_next, m)?)?;
-    m.add_function(wrap_pyfunction!(lamport_relations, m)?)?;
-    m.add_function(wrap_pyfunction!(vector_next, m)?)?;
-    m.add_function(wrap_pyfunction!(vector_merge, m)?)?;
-    m.add_function(wrap_pyfunction!(vector_relation, m)?)?;
-    m.add_function(wrap_pyfunction!(round_trip, m)?)?;
-    m.add_function(wrap_pyfunction!(round_trip_estimate, m)?)?;
-    m.add_function(wrap_pyfunction!(round_trip_timeout, m)?)?;
-    m.add_function(wrap_pyfunction!(hybrid_next, m)?)
-}
-
 fn raise(error: Error) -> PyErr {
     ClockError::new_err(error.to_string())
 }
 
 /// Returns the Lamport counter of the next event, which is a receive if `message` is given.
 #[pyfunction]
-fn lamport_next(counter: u64, message: Option<u64>, notes: bool) -> PyResult<u64> {
+pub fn lamport_next(counter: u64, message: Option<u64>, notes: bool) -> PyResult<u64> {
     let clock = Lamport { counter, process: () };
     let rule = if notes { Rule::Notes } else { Rule::Standard };
     let next = match message {
@@ -38,7 +25,7 @@ fn lamport_next(counter: u64, message: Option<u64>, notes: bool) -> PyResult<u64
 
 /// Returns the names of the causal relations that are consistent with two Lamport counters.
 #[pyfunction]
-fn lamport_relations(a: u64, b: u64, same_process: bool) -> Vec<&'static str> {
+pub fn lamport_relations(a: u64, b: u64, same_process: bool) -> Vec<&'static str> {
     let second = Lamport { counter: b, process: !same_process };
     let open = possible_relations(&Lamport { counter: a, process: false }, &second);
     open.into_iter().map(Relation::name).collect()
@@ -46,14 +33,14 @@ fn lamport_relations(a: u64, b: u64, same_process: bool) -> Vec<&'static str> {
 
 /// A vector clock in dense or sparse form.
 #[derive(FromPyObject, IntoPyObject)]
-enum AnyVector {
+pub enum AnyVector {
     Dense(Vec<u64>),
     Sparse(BTreeMap<String, u64>),
 }
 
 /// A process: an index for a dense vector, or a name for a sparse one.
 #[derive(FromPyObject)]
-enum Process {
+pub enum Process {
     Number(usize),
     Name(String),
 }
@@ -74,7 +61,7 @@ fn both<T>(
 
 /// Returns the vector timestamp of the next event of `process`, which is a receive if `message` is given.
 #[pyfunction]
-fn vector_next(clock: AnyVector, process: Process, message: Option<AnyVector>) -> PyResult<AnyVector> {
+pub fn vector_next(clock: AnyVector, process: Process, message: Option<AnyVector>) -> PyResult<AnyVector> {
     fn next<E: Entries>(clock: Vector<E>, process: &E::Process, message: Option<E>) -> Result<E, Error> {
         let next = match message {
             Some(message) => clock.receive(&Vector(message), process),
@@ -103,7 +90,7 @@ fn vector_next(clock: AnyVector, process: Process, message: Option<AnyVector>) -
 
 /// Returns the element-wise maximum of two vectors.
 #[pyfunction]
-fn vector_merge(a: AnyVector, b: AnyVector) -> PyResult<AnyVector> {
+pub fn vector_merge(a: AnyVector, b: AnyVector) -> PyResult<AnyVector> {
     both(
         a,
         b,
@@ -114,13 +101,13 @@ fn vector_merge(a: AnyVector, b: AnyVector) -> PyResult<AnyVector> {
 
 /// Returns the name of the causal relation of the first vector to the second.
 #[pyfunction]
-fn vector_relation(a: AnyVector, b: AnyVector) -> PyResult<&'static str> {
+pub fn vector_relation(a: AnyVector, b: AnyVector) -> PyResult<&'static str> {
     both(a, b, |a, b| a.relation(&b), |a, b| a.relation(&b)).map(Relation::name)
 }
 
 /// Returns the physical time and the counter of the next event, which is a receive if `message` is given.
 #[pyfunction]
-fn hybrid_next(
+pub fn hybrid_next(
     clock: (u64, u64),
     now: u64,
     message: Option<(u64, u64)>,
@@ -143,7 +130,7 @@ fn estimate(trips: RoundTrips) -> Estimate {
 
 /// Adds a round-trip sample to the estimator with the state `known`.
 #[pyfunction]
-fn round_trip(known: Option<(u64, u64)>, took: u64) -> Estimate {
+pub fn round_trip(known: Option<(u64, u64)>, took: u64) -> Estimate {
     let mut trips = known.map_or_else(RoundTrips::default, |(smoothed, variation)| {
         RoundTrips::from_parts(smoothed, variation)
     });
@@ -153,12 +140,12 @@ fn round_trip(known: Option<(u64, u64)>, took: u64) -> Estimate {
 
 /// Returns an estimator that starts from the given smoothed round-trip time and variation.
 #[pyfunction]
-fn round_trip_estimate(smoothed: u64, variation: u64) -> Estimate {
+pub fn round_trip_estimate(smoothed: u64, variation: u64) -> Estimate {
     estimate(RoundTrips::from_estimate(smoothed, variation))
 }
 
 /// Returns the retransmission timeout of the estimator with the state `known`.
 #[pyfunction]
-fn round_trip_timeout(known: (u64, u64), granularity: u64) -> u64 {
+pub fn round_trip_timeout(known: (u64, u64), granularity: u64) -> u64 {
     RoundTrips::from_parts(known.0, known.1).timeout_with(granularity).unwrap_or_default()
 }

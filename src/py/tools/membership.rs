@@ -5,26 +5,19 @@ use distlab_components::membership::{Change, Membership};
 use distlab_py_convert::errors::class::ParameterError;
 use pyo3::prelude::*;
 
-/// Adds this file's functions to the native module.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_function(wrap_pyfunction!(quorum_index, m)?)?;
-    m.add_function(wrap_pyfunction!(quorum_vote, m)?)?;
-    m.add_function(wrap_pyfunction!(membership_change, m)?)
-}
-
 /// A configuration as voters, outgoing voters, learners, future learners, and the auto-leave flag.
 type Parts = (Vec<u32>, Vec<u32>, Vec<u32>, Vec<u32>, bool);
 
 /// Returns the highest index that a quorum has acknowledged. Members are positions in ``acked``.
 #[pyfunction]
-fn quorum_index(incoming: Vec<u32>, outgoing: Vec<u32>, acked: Vec<u64>) -> Option<u64> {
+pub fn quorum_index(incoming: Vec<u32>, outgoing: Vec<u32>, acked: Vec<u64>) -> Option<u64> {
     let of = |it: u32| acked.get(it as usize).copied().unwrap_or(0);
     Voters { incoming: &incoming, outgoing: &outgoing }.committed_index(of)
 }
 
 /// Returns the state of an election: ``"won"``, ``"lost"`` or ``"open"``. Members are positions in ``votes``.
 #[pyfunction]
-fn quorum_vote(incoming: Vec<u32>, outgoing: Vec<u32>, votes: Vec<Option<bool>>) -> &'static str {
+pub fn quorum_vote(incoming: Vec<u32>, outgoing: Vec<u32>, votes: Vec<Option<bool>>) -> &'static str {
     let of = |it: u32| votes.get(it as usize).copied().flatten();
     match (Voters { incoming: &incoming, outgoing: &outgoing }).vote_result(of) {
         Tally::Won => "won",
@@ -36,7 +29,7 @@ fn quorum_vote(incoming: Vec<u32>, outgoing: Vec<u32>, votes: Vec<Option<bool>>)
 /// Returns the configuration after ``changes``, each a ``"voter"``, ``"learner"`` or ``"remove"`` with a
 /// member. ``how`` selects a simple change, or entering or leaving joint consensus.
 #[pyfunction]
-fn membership_change(config: Parts, how: &str, changes: Vec<(String, u32)>) -> PyResult<Parts> {
+pub fn membership_change(config: Parts, how: &str, changes: Vec<(String, u32)>) -> PyResult<Parts> {
     let (voters, outgoing, learners, learners_next, auto_leave) = config;
     let config = Membership { voters, outgoing, learners, learners_next, auto_leave };
     let steps: Vec<Change<u32>> = changes

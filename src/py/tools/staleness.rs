@@ -9,11 +9,6 @@ use distlab_sim::Distribution;
 use numpy::PyArray1;
 use pyo3::prelude::*;
 
-/// Registers this file's function in the native module.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_function(wrap_pyfunction!(quorum_trials, m)?)
-}
-
 /// The four delay distributions of the WARS model: write request, write acknowledgement, read request and
 /// read response.
 type WarsDelays<'py> = [Bound<'py, PyAny>; 4];
@@ -25,7 +20,7 @@ type Columns<'py> = [Bound<'py, PyArray1<i64>>; 3];
 /// Simulates `trials` writes, each followed by a read. `shape` is (N, R, W), and `local` has the delays to a
 /// coordinator's own replica.
 #[pyfunction]
-fn quorum_trials<'py>(
+pub fn quorum_trials<'py>(
     py: Python<'py>,
     shape: (u32, u32, u32),
     delays: WarsDelays<'py>,

@@ -7,16 +7,10 @@ use distlab_py_convert::interrupt::run_interruptible;
 use numpy::PyArray1;
 use pyo3::prelude::*;
 
-/// Adds this file's functions to the native module.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_function(wrap_pyfunction!(volumes_unavailable, m)?)?;
-    m.add_function(wrap_pyfunction!(volumes_throughput, m)?)
-}
-
 /// Returns, for each seed, the nanoseconds until some volume lost its last replica, or NaN if none did by the
 /// deadline.
 #[pyfunction]
-fn volumes_unavailable<'py>(
+pub fn volumes_unavailable<'py>(
     py: Python<'py>,
     setup: &Bound<'py, PyAny>,
     mean: u64,
@@ -34,7 +28,7 @@ fn volumes_unavailable<'py>(
 /// Returns, for each interval, the numbers of completed queries, completed updates and under-replicated
 /// volumes.
 #[pyfunction]
-fn volumes_throughput<'py>(
+pub fn volumes_throughput<'py>(
     py: Python<'py>,
     setup: &Bound<'py, PyAny>,
     load: &Bound<'py, PyAny>,

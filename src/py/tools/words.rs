@@ -3,13 +3,6 @@
 use distlab_sim::SortedSet;
 use pyo3::prelude::*;
 
-/// Adds this module's functions to the native module.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_function(wrap_pyfunction!(count_words, m)?)?;
-    m.add_function(wrap_pyfunction!(distinct_words, m)?)?;
-    m.add_function(wrap_pyfunction!(matching_lines, m)?)
-}
-
 /// Splits a text into words, like Python's `str.split`.
 fn words(text: &str) -> impl Iterator<Item = &str> {
     let separates = |it: char| it.is_whitespace() || ('\x1c'..='\x1f').contains(&it);
@@ -18,18 +11,18 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
 
 /// Returns the pair `(word, 1)` for every word of `text`.
 #[pyfunction]
-fn count_words(text: &str) -> Vec<(&str, u8)> {
+pub fn count_words(text: &str) -> Vec<(&str, u8)> {
     words(text).map(|it| (it, 1)).collect()
 }
 
 /// Returns the distinct words of `text` in sorted order.
 #[pyfunction]
-fn distinct_words(text: &str) -> Vec<&str> {
+pub fn distinct_words(text: &str) -> Vec<&str> {
     words(text).collect::<SortedSet<_>>().into_iter().collect()
 }
 
 /// Returns the lines of `text` that contain `pattern`.
 #[pyfunction]
-fn matching_lines<'a>(text: &'a str, pattern: &str) -> Vec<&'a str> {
+pub fn matching_lines<'a>(text: &'a str, pattern: &str) -> Vec<&'a str> {
     text.split('\n').filter(|it| it.contains(pattern)).collect()
 }

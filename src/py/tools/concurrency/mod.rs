@@ -4,8 +4,8 @@ mod explore;
 mod generators;
 mod host;
 mod log;
-mod requests;
-mod run;
+pub mod requests;
+pub mod run;
 mod steps;
 mod values;
 
@@ -18,23 +18,9 @@ use pyo3::prelude::*;
 import_exception!(distlab.errors, DistlabError);
 import_exception!(distlab.errors, ProgramError);
 
-/// Adds this module's classes and functions to the native module.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_class::<requests::PyGo>()?;
-    m.add_class::<requests::PyRequest>()?;
-    m.add_class::<requests::PyShared>()?;
-    m.add_class::<requests::PyVariable>()?;
-    m.add_class::<requests::PyMutex>()?;
-    m.add_class::<requests::PyRwMutex>()?;
-    m.add_class::<requests::PyWaitGroup>()?;
-    m.add_class::<requests::PyChannel>()?;
-    m.add_class::<run::PyRun>()?;
-    m.add_function(wrap_pyfunction!(schedule_tasks, m)?)
-}
-
 /// Schedules tasks on cores, and returns the schedule.
 #[pyfunction]
-fn schedule_tasks<'py>(
+pub fn schedule_tasks<'py>(
     py: Python<'py>,
     work: &Bound<'py, PyAny>,
     timing: &Bound<'py, PyAny>,

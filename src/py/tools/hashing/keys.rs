@@ -55,7 +55,7 @@ impl<'py> Column<'py> {
     }
 
     /// Returns the number of keys.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         match self {
             Self::Ints(it, _) => it.len(),
             Self::Fixed(it, width) => it.len().checked_div(*width).unwrap_or(0),

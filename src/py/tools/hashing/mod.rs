@@ -1,8 +1,8 @@
 //! Python bindings for key placement and Merkle trees.
 mod keys;
-mod merkle;
-mod ring;
-mod strategies;
+pub mod merkle;
+pub mod ring;
+pub mod strategies;
 
 use distlab_py_convert::errors::class::SerializationError;
 use distlab_py_convert::saved;
@@ -13,11 +13,4 @@ use serde::de::DeserializeOwned;
 fn deserialize<T: DeserializeOwned>(kind: &str, bytes: &[u8]) -> PyResult<T> {
     saved::load(kind, bytes)
         .map_err(|it| SerializationError::new_err((kind.to_owned(), None::<()>, "", it.to_string())))
-}
-
-/// Registers the classes and functions of all submodules.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    merkle::register(m)?;
-    strategies::register(m)?;
-    ring::register(m)
 }

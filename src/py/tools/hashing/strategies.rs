@@ -23,7 +23,7 @@ fn to_py_err(error: Error, known: Vec<String>) -> PyErr {
 /// Returns the loads on `rings` random rings, with one row per ring and one column per node.
 #[pyfunction]
 #[expect(clippy::too_many_arguments, reason = "mirrors the Python signature")]
-fn dynamo_loads<'py>(
+pub fn dynamo_loads<'py>(
     py: Python<'py>,
     strategy: u32,
     nodes: u32,
@@ -217,10 +217,4 @@ impl Partitions {
         let (table, hash) = deserialize::<(EqualPartitions, Hash)>("partitions", bytes)?;
         Ok(Self { table: Mutex::new(table), hash })
     }
-}
-
-/// Registers this module's class and function.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_class::<Partitions>()?;
-    m.add_function(wrap_pyfunction!(dynamo_loads, m)?)
 }

@@ -6,12 +6,6 @@ use distlab_py_convert::saved;
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 
-/// Registers this module's classes.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_class::<PyContiguous>()?;
-    m.add_class::<PyPaged>()
-}
-
 fn to_py_err(error: Error) -> PyErr {
     let text = error.to_string();
     match error {

@@ -17,11 +17,6 @@ use super::mmu::Replayed;
 /// Number of accesses replayed between two checks for cancellation.
 const CHUNK: usize = 1 << 18;
 
-/// Registers this module's function.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_function(wrap_pyfunction!(mmu_compare, m)?)
-}
-
 /// The result of one machine: its counters and its final resource use.
 #[derive(Serialize)]
 struct Compared {
@@ -31,7 +26,7 @@ struct Compared {
 
 /// Replays the same accesses on a new machine for each configuration, in parallel.
 #[pyfunction]
-fn mmu_compare<'py>(
+pub fn mmu_compare<'py>(
     py: Python<'py>,
     configs: Vec<Bound<'py, PyDict>>,
     addresses: PyReadonlyArray1<'py, u64>,

@@ -6,19 +6,12 @@ use numpy::{PyArray1, PyReadonlyArray1};
 use pyo3::prelude::*;
 use pyo3::types::PyString;
 
-/// Registers this module's functions.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_function(wrap_pyfunction!(emat_times, m)?)?;
-    m.add_function(wrap_pyfunction!(emat_parts, m)?)?;
-    m.add_function(wrap_pyfunction!(emat_solve, m)?)
-}
-
 type Column<'py> = PyReadonlyArray1<'py, f64>;
 
 /// Returns the mean access time for each row. Each column of `terms` has one value per row, or a single value
 /// for all rows.
 #[pyfunction]
-fn emat_times<'py>(
+pub fn emat_times<'py>(
     py: Python<'py>,
     form: &Bound<'py, PyString>,
     terms: Vec<Column<'py>>,
@@ -34,7 +27,7 @@ type Columns<'py> = [Bound<'py, PyArray1<f64>>; 4];
 /// Returns the components of the mean access time for each row: TLB lookups, page walks, data accesses and
 /// page faults.
 #[pyfunction]
-fn emat_parts<'py>(
+pub fn emat_parts<'py>(
     py: Python<'py>,
     form: &Bound<'py, PyString>,
     terms: Vec<Column<'py>>,
@@ -51,7 +44,7 @@ fn emat_parts<'py>(
 
 /// Returns, for each row, the value of the term `of` for which the mean access time equals `target`.
 #[pyfunction]
-fn emat_solve<'py>(
+pub fn emat_solve<'py>(
     py: Python<'py>,
     form: &Bound<'py, PyString>,
     terms: Vec<Column<'py>>,

@@ -15,16 +15,10 @@ use pyo3::types::PyDict;
 /// Number of accesses replayed between two checks for Ctrl-C.
 const CHUNK: usize = 1 << 18;
 
-/// Registers this module's class and function.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_function(wrap_pyfunction!(memory_geometry, m)?)?;
-    m.add_class::<Mmu>()
-}
-
 /// Returns the full description of a page table layout, given a preset name or
 /// `(bits, page_bits, word_bits)`.
 #[pyfunction]
-fn memory_geometry<'py>(py: Python<'py>, given: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
+pub fn memory_geometry<'py>(py: Python<'py>, given: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
     let found = match given.extract::<String>() {
         Ok(name) => Geometry::preset(&name),
         Err(_) => {
@@ -38,7 +32,7 @@ fn memory_geometry<'py>(py: Python<'py>, given: &Bound<'py, PyAny>) -> PyResult<
 
 /// A simulated machine with an MMU, physical memory and swap.
 #[pyclass(frozen, module = "distlab._core")]
-struct Mmu(Mutex<Machine>);
+pub struct Mmu(Mutex<Machine>);
 
 /// The result of a replay.
 #[derive(Serialize)]

@@ -12,22 +12,13 @@ use pyo3::exceptions::PyKeyboardInterrupt;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
-/// Registers this module's functions.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_function(wrap_pyfunction!(paging_simulate, m)?)?;
-    m.add_function(wrap_pyfunction!(paging_compare, m)?)?;
-    m.add_function(wrap_pyfunction!(paging_distances, m)?)?;
-    m.add_function(wrap_pyfunction!(paging_misses, m)?)?;
-    m.add_function(wrap_pyfunction!(paging_distinct, m)?)
-}
-
 type Pages<'py> = PyReadonlyArray1<'py, u64>;
 
 /// Simulates one policy. Returns the numbers of hits, faults, evictions and write-backs, and with `details`
 /// also the outcome and victim of each reference.
 #[pyfunction]
 #[expect(clippy::too_many_arguments, reason = "the Python wrapper provides keywords and defaults")]
-fn paging_simulate<'py>(
+pub fn paging_simulate<'py>(
     py: Python<'py>,
     pages: Pages<'py>,
     page_bits: u32,
@@ -60,7 +51,7 @@ type Columns<'py> = (Bound<'py, PyArray1<u8>>, Bound<'py, PyArray1<u64>>);
 /// Returns the hits, faults, evictions and write-backs of every policy with every number of frames, grouped
 /// by policy.
 #[pyfunction]
-fn paging_compare<'py>(
+pub fn paging_compare<'py>(
     py: Python<'py>,
     pages: Pages<'py>,
     page_bits: u32,
@@ -82,7 +73,7 @@ fn paging_compare<'py>(
 
 /// Returns the LRU stack distance of each reference, with 0 for the first reference to a page.
 #[pyfunction]
-fn paging_distances<'py>(
+pub fn paging_distances<'py>(
     py: Python<'py>,
     pages: Pages<'py>,
     page_bits: u32,
@@ -98,7 +89,7 @@ fn paging_distances<'py>(
 
 /// Returns the number of LRU misses for each number of frames, from 1 to the number of distinct pages.
 #[pyfunction]
-fn paging_misses<'py>(
+pub fn paging_misses<'py>(
     py: Python<'py>,
     pages: Pages<'py>,
     page_bits: u32,
@@ -112,7 +103,7 @@ fn paging_misses<'py>(
 
 /// Returns the number of distinct pages.
 #[pyfunction]
-fn paging_distinct(py: Python<'_>, pages: Pages<'_>, page_bits: u32) -> PyResult<u64> {
+pub fn paging_distinct(py: Python<'_>, pages: Pages<'_>, page_bits: u32) -> PyResult<u64> {
     let pages = pages.as_slice()?;
     check_length(pages)?;
     run_interruptibly(py, |keep_going| simulate::distinct(pages, page_bits, &mut || keep_going()))

@@ -29,23 +29,6 @@ const SIGNAL_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// Number of references that are generated or written per chunk. Ctrl-C is checked between chunks.
 const CHUNK: usize = 1 << 16;
 
-/// Registers this module's classes and functions.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_class::<TraceReader>()?;
-    m.add_class::<RequestReader>()?;
-    m.add_function(wrap_pyfunction!(trace_split, m)?)?;
-    m.add_function(wrap_pyfunction!(trace_save, m)?)?;
-    m.add_function(wrap_pyfunction!(requests_save, m)?)?;
-    m.add_function(wrap_pyfunction!(requests_next, m)?)?;
-    m.add_function(wrap_pyfunction!(generate_steps, m)?)?;
-    m.add_function(wrap_pyfunction!(generate_uniform, m)?)?;
-    m.add_function(wrap_pyfunction!(generate_zipf, m)?)?;
-    m.add_function(wrap_pyfunction!(generate_phases, m)?)?;
-    m.add_function(wrap_pyfunction!(generate_matrix, m)?)?;
-    m.add_function(wrap_pyfunction!(generate_chase, m)?)?;
-    m.add_function(wrap_pyfunction!(generate_mixed, m)?)
-}
-
 type Columns<'py> = (Bound<'py, PyArray1<u64>>, Bound<'py, PyArray1<u8>>, Bound<'py, PyArray1<u32>>);
 type RequestColumns<'py> = (
     Bound<'py, PyArray1<u32>>,
@@ -67,7 +50,7 @@ fn columns(py: Python<'_>, mut it: References) -> Columns<'_> {
 
 /// An incremental reader of a Lackey or CSV trace.
 #[pyclass(frozen, module = "distlab._core")]
-struct TraceReader(Mutex<Reading>);
+pub struct TraceReader(Mutex<Reading>);
 
 /// A reader, and the references that it parsed beyond the last requested limit.
 struct Reading {
@@ -158,7 +141,7 @@ impl TraceReader {
 
 /// An incremental reader of a libCacheSim `oracleGeneral` trace.
 #[pyclass(frozen, module = "distlab._core")]
-struct RequestReader(Mutex<Reader<OracleGeneral>>);
+pub struct RequestReader(Mutex<Reader<OracleGeneral>>);
 
 #[pymethods]
 impl RequestReader {
@@ -335,7 +318,7 @@ fn check_signals(interrupted: &mut Option<PyErr>) -> bool {
 
 /// Splits references at page boundaries.
 #[pyfunction]
-fn trace_split<'py>(
+pub fn trace_split<'py>(
     py: Python<'py>,
     addresses: PyReadonlyArray1<'py, u64>,
     kinds: PyReadonlyArray1<'py, u8>,
@@ -405,7 +388,7 @@ fn save(
 
 /// Writes a trace in Lackey's format.
 #[pyfunction]
-fn trace_save(
+pub fn trace_save(
     py: Python<'_>,
     path: PathBuf,
     packing: &str,
@@ -425,7 +408,7 @@ fn trace_save(
 /// Writes a trace in libCacheSim's `oracleGeneral` format.
 #[pyfunction]
 #[expect(clippy::too_many_arguments, reason = "the Python wrapper provides keywords and defaults")]
-fn requests_save(
+pub fn requests_save(
     py: Python<'_>,
     path: PathBuf,
     packing: &str,
@@ -449,7 +432,7 @@ fn requests_save(
 
 /// Returns, for each request, the 1-based number of the next request for the same object, or -1.
 #[pyfunction]
-fn requests_next<'py>(
+pub fn requests_next<'py>(
     py: Python<'py>,
     objects: PyReadonlyArray1<'py, u64>,
 ) -> PyResult<Bound<'py, PyArray1<i64>>> {
@@ -496,19 +479,19 @@ fn generate(
 
 /// Generates a scan from `start` with stride `step`, which restarts after `period` references.
 #[pyfunction]
-fn generate_steps(py: Python<'_>, count: usize, start: u64, step: i64, period: u64) -> Generated<'_> {
+pub fn generate_steps(py: Python<'_>, count: usize, start: u64, step: i64, period: u64) -> Generated<'_> {
     generate(py, count, || Generator::steps(start, step as u64, period))
 }
 
 /// Generates uniformly random pages.
 #[pyfunction]
-fn generate_uniform(py: Python<'_>, count: usize, pages: u64, seed: u64) -> Generated<'_> {
+pub fn generate_uniform(py: Python<'_>, count: usize, pages: u64, seed: u64) -> Generated<'_> {
     generate(py, count, || Generator::uniform(pages, seed))
 }
 
 /// Generates pages with Zipf-distributed popularity.
 #[pyfunction]
-fn generate_zipf(
+pub fn generate_zipf(
     py: Python<'_>,
     count: usize,
     pages: u64,
@@ -521,7 +504,7 @@ fn generate_zipf(
 
 /// Generates references to a working set that changes from phase to phase.
 #[pyfunction]
-fn generate_phases(
+pub fn generate_phases(
     py: Python<'_>,
     count: usize,
     pages: u64,
@@ -535,7 +518,7 @@ fn generate_phases(
 
 /// Generates a traversal of a row-major matrix.
 #[pyfunction]
-fn generate_matrix(
+pub fn generate_matrix(
     py: Python<'_>,
     count: usize,
     rows: u64,
@@ -549,7 +532,7 @@ fn generate_matrix(
 
 /// Generates a pointer chase through a random cycle of nodes.
 #[pyfunction]
-fn generate_chase(
+pub fn generate_chase(
     py: Python<'_>,
     count: usize,
     nodes: u64,
@@ -562,7 +545,7 @@ fn generate_chase(
 
 /// Generates a loop that is mixed with random references.
 #[pyfunction]
-fn generate_mixed(
+pub fn generate_mixed(
     py: Python<'_>,
     count: usize,
     looped: u64,

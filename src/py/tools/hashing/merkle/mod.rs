@@ -298,7 +298,7 @@ fn scheme(hash: &str, encoding: &str) -> PyResult<Result<Scheme, Invalid>> {
 #[pyfunction]
 #[pyo3(signature = (hash, encoding, leaves, ring_hash, bits, first, last))]
 #[expect(clippy::too_many_arguments, reason = "mirrors the Python constructor")]
-fn merkle_hashed(
+pub fn merkle_hashed(
     py: Python<'_>,
     hash: &str,
     encoding: &str,
@@ -320,7 +320,7 @@ fn all_keys(list: &Bound<'_, PyList>, parameter: &str) -> PyResult<Vec<Key>> {
 /// no hash function: it takes precomputed pair hashes of that many bytes, and combines them by concatenation.
 #[pyfunction]
 #[pyo3(signature = (hash, encoding, splits, width = None))]
-fn merkle_sorted(
+pub fn merkle_sorted(
     py: Python<'_>,
     hash: &str,
     encoding: &str,
@@ -339,7 +339,7 @@ fn merkle_sorted(
 /// leaf.
 #[pyfunction]
 #[pyo3(signature = (keys, leaves = None))]
-fn merkle_splits<'py>(
+pub fn merkle_splits<'py>(
     py: Python<'py>,
     keys: RawColumn<'py>,
     leaves: Option<u64>,
@@ -357,7 +357,7 @@ fn merkle_splits<'py>(
 
 /// Returns the ring positions of `keys`: an array for rings of up to 64 bits, and a list for wider ones.
 #[pyfunction]
-fn merkle_positions<'py>(
+pub fn merkle_positions<'py>(
     py: Python<'py>,
     hash: &str,
     bits: u32,
@@ -384,7 +384,7 @@ fn merkle_positions<'py>(
 #[pyfunction]
 #[pyo3(signature = (kind, leaf, before, after, siblings, root, key, value = None, hash = None))]
 #[expect(clippy::too_many_arguments, reason = "Python passes the proof field by field")]
-fn merkle_verify(
+pub fn merkle_verify(
     kind: (String, String, usize),
     leaf: u32,
     before: Vec<Vec<u8>>,
@@ -413,14 +413,4 @@ fn merkle_verify(
     // A concatenation tree has no hash function, so it cannot verify a value.
     let can_hash = function != Hash::Concatenation;
     Ok(can_hash && values.iter().next().is_some_and(|it| proof.verify(root, &key, it)))
-}
-
-/// Registers this module's class and functions.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_class::<MerkleTree>()?;
-    m.add_function(wrap_pyfunction!(merkle_hashed, m)?)?;
-    m.add_function(wrap_pyfunction!(merkle_sorted, m)?)?;
-    m.add_function(wrap_pyfunction!(merkle_splits, m)?)?;
-    m.add_function(wrap_pyfunction!(merkle_positions, m)?)?;
-    m.add_function(wrap_pyfunction!(merkle_verify, m)?)
 }

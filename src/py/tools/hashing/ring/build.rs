@@ -94,7 +94,7 @@ fn build_interruptibly(
 #[pyfunction]
 #[pyo3(signature = (names, weights, racks, *, bits, hash, vnodes, placement, seed, tokens = None, epsilon = None))]
 #[allow(clippy::too_many_arguments)]
-fn hash_ring(
+pub fn hash_ring(
     py: Python<'_>,
     names: Vec<String>,
     weights: Vec<f64>,
@@ -125,7 +125,7 @@ fn hash_ring(
 /// depending on `kind`.
 #[pyfunction]
 #[pyo3(signature = (kind, names, weights, *, hash, seed = 0, size = 0))]
-fn other_placement(
+pub fn other_placement(
     py: Python<'_>,
     kind: &str,
     names: Vec<String>,
@@ -155,7 +155,7 @@ fn other_placement(
 /// Creates a range partitioning. The column holds the boundaries if `by` is `"boundaries"`, and a sample of
 /// keys otherwise.
 #[pyfunction]
-fn alphabet<'py>(
+pub fn alphabet<'py>(
     py: Python<'py>,
     names: Vec<String>,
     weights: Vec<f64>,
@@ -169,11 +169,4 @@ fn alphabet<'py>(
         _ => Alphabet::by_sample(servers, keys),
     })?;
     built.map(|it| Placement::of(Scheme::Alphabet(it))).map_err(to_py_err)
-}
-
-/// Registers this module's functions.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_function(wrap_pyfunction!(hash_ring, m)?)?;
-    m.add_function(wrap_pyfunction!(other_placement, m)?)?;
-    m.add_function(wrap_pyfunction!(alphabet, m)?)
 }

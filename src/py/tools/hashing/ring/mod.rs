@@ -1,6 +1,6 @@
 //! Python bindings for the algorithms that assign keys to servers.
-mod build;
-mod plan;
+pub mod build;
+pub mod plan;
 
 use std::sync::Arc;
 
@@ -382,11 +382,4 @@ impl Placement {
     fn load(bytes: &[u8]) -> PyResult<Self> {
         deserialize("placement", bytes).map(Self::of)
     }
-}
-
-/// Registers the class and functions of this module and its submodules.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_class::<Placement>()?;
-    build::register(m)?;
-    plan::register(m)
 }

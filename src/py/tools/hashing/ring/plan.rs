@@ -14,7 +14,7 @@ use super::{Column, Numbers, Placement, ring, to_py_err};
 #[pyfunction]
 #[pyo3(signature = (before, after, *, copies, racks_apart, lost, bytes = 0, keys = None, sizes = None))]
 #[allow(clippy::too_many_arguments)]
-fn transfers<'py>(
+pub fn transfers<'py>(
     py: Python<'py>,
     before: &Placement,
     after: &Placement,
@@ -58,7 +58,7 @@ fn columns<'py>(py: Python<'py>, found: &Moves) -> PyResult<Bound<'py, PyDict>> 
 /// bandwidth in bytes per second.
 #[pyfunction]
 #[allow(clippy::too_many_arguments)]
-fn transfer_times<'py>(
+pub fn transfer_times<'py>(
     py: Python<'py>,
     source: PyReadonlyArray1<'py, i32>,
     target: PyReadonlyArray1<'py, i32>,
@@ -93,10 +93,4 @@ fn transfer_times<'py>(
         PyArray1::from_iter(py, times.iter().map(|it| it.0)),
         PyArray1::from_iter(py, times.iter().map(|it| it.1)),
     ))
-}
-
-/// Registers this module's functions.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_function(wrap_pyfunction!(transfers, m)?)?;
-    m.add_function(wrap_pyfunction!(transfer_times, m)?)
 }
