@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import html
 import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
@@ -17,6 +16,7 @@ from .. import _deferred, units
 from .._core import nanoseconds
 from .._expect import LIST, NONE, PATH, expect
 from .._saved import Savable, written
+from .._tables import table as table
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.guesses import missing_attribute
 from ..frames import Columns
@@ -454,10 +454,3 @@ class Trace(Savable):
 
 def _counted(counts: Mapping[str, int]) -> str:
     return ", ".join(f"{count} {name}" for name, count in counts.items())
-
-
-def table(head: Any, rows: Any, caption: str = "") -> str:
-    """Return an HTML table."""
-    cells = "".join(f"<th>{html.escape(str(it))}</th>" for it in head)
-    lines = "".join("<tr>" + "".join(f"<td>{html.escape(str(it))}</td>" for it in row) + "</tr>" for row in rows)
-    return f"<table><caption>{html.escape(caption)}</caption><tr>{cells}</tr>{lines}</table>"

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import html
 import sys
 import time
 from collections.abc import Iterable, Mapping, Sequence
@@ -15,6 +14,7 @@ import numpy.typing as npt
 from .. import _deferred
 from .._room import fits
 from .._saved import Savable
+from .._tables import table
 from ..errors import ParameterError, ParameterTypeError
 from ..units import choice
 from ._keys import Keys, reiterable
@@ -104,11 +104,8 @@ class Comparison(Savable):
         return "\n".join(lines)
 
     def _repr_html_(self) -> str:
-        def line(row: list[str], tag: str) -> str:
-            return "<tr>" + "".join(f"<{tag}>{html.escape(it)}</{tag}>" for it in row) + "</tr>"
-
         head, *rows = self._cells()
-        return f"<table>{line(head, 'th')}{''.join(line(it, 'td') for it in rows)}</table>"
+        return table(head, rows)
 
 
 def compare(

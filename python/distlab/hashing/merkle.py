@@ -13,6 +13,7 @@ import numpy.typing as npt
 
 from .. import _core, _deferred
 from .._saved import Savable, savable
+from .._tables import table, table_row
 from ..errors import ParameterError, ParameterTypeError
 from ..units import called, choice, text
 from ._keys import Key
@@ -138,13 +139,9 @@ class TreeDiff(Savable):
         )
 
     def _repr_html_(self) -> str:
-        def line(row: Sequence[Any], tag: str) -> str:
-            cells = ("" if it is None else html.escape(str(it)) for it in row)
-            return "<tr>" + "".join(f"<{tag}>{it}</{tag}>" for it in cells) + "</tr>"
-
-        rows = "".join(line(it, "td") for it in self.messages)
-        total = line(["total", None, None, self.hashes, sum(it.keys for it in self.messages), self.bytes], "th")
-        return f"<p>{html.escape(repr(self)[1:-1])}</p><table>{line(Message._fields, 'th')}{rows}{total}</table>"
+        rows = (["" if cell is None else cell for cell in message] for message in self.messages)
+        total = table_row(["total", "", "", self.hashes, sum(it.keys for it in self.messages), self.bytes], headers=6)
+        return f"<p>{html.escape(repr(self)[1:-1])}</p>" + table(Message._fields, rows, footer=total)
 
 
 @dataclass(frozen=True)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import html
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal
@@ -12,6 +11,7 @@ import numpy.typing as npt
 
 from .. import _core, _deferred, units
 from .._saved import Savable
+from .._tables import table
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from ..frames import Columns
 from ..units import Bandwidth, Size, choice, flag, real
@@ -137,16 +137,13 @@ class MovementPlan(Savable):
         return f"<MovementPlan of {len(self)} copies, {self.total_bytes} bytes in {self.duration:.6g} s{lost}>"
 
     def _repr_html_(self) -> str:
-        head = "<tr><th>start (s)</th><th>stop (s)</th><th>from</th><th>to</th><th>bytes</th><th>positions</th></tr>"
-        shown = range(min(len(self), 50))
-        rows = "".join(
-            f"<tr><td>{self.start[i]:.3f}</td><td>{self.stop[i]:.3f}</td>"
-            f"<td>{html.escape(self.nodes[self.source[i]])}</td><td>{html.escape(self.nodes[self.target[i]])}</td>"
-            f"<td>{self.bytes[i]}</td><td>{self.first[i]} to {self.last[i]}</td></tr>"
-            for i in shown
-        )
+        rows = []
+        for i in range(min(len(self), 50)):
+            times = f"{self.start[i]:.3f}", f"{self.stop[i]:.3f}"
+            nodes = self.nodes[self.source[i]], self.nodes[self.target[i]]
+            rows.append((*times, *nodes, self.bytes[i], f"{self.first[i]} to {self.last[i]}"))
         more = f"<tr><td colspan=6>and {len(self) - 50} more</td></tr>" if len(self) > 50 else ""
-        return f"<table>{head}{rows}{more}</table>"
+        return table(("start (s)", "stop (s)", "from", "to", "bytes", "positions"), rows, footer=more)
 
 
 def movement_plan(

@@ -13,6 +13,7 @@ import numpy.typing as npt
 from .. import _core, _deferred, units
 from .._room import collected
 from .._saved import Savable, savable
+from .._tables import table
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Size, text
 from ._keys import Key, Keys, column
@@ -257,14 +258,10 @@ class DynamoFigure(Savable):
         )
 
     def _repr_html_(self) -> str:
-        head = "<tr><th>strategy</th><th>metadata</th><th>efficiency</th><th>deviation</th><th>published</th></tr>"
+        head = ("strategy", "metadata", "efficiency", "deviation", "published")
         rows = zip(*self.columns().values(), strict=True)
-        lines = "".join(
-            f"<tr><td>{a}</td><td>{b}</td><td>{c:.3f}</td><td>{d:.3f}</td>"
-            f"<td>{'' if np.isnan(e) else f'{e:.3f}'}</td></tr>"
-            for a, b, c, d, e in rows
-        )
-        return f"<p>{html.escape(repr(self)[1:-1])}</p><table>{head}{lines}</table>"
+        cells = ((a, b, f"{c:.3f}", f"{d:.3f}", "" if np.isnan(e) else f"{e:.3f}") for a, b, c, d, e in rows)
+        return f"<p>{html.escape(repr(self)[1:-1])}</p>" + table(head, cells)
 
 
 def dynamo_figure(

@@ -14,6 +14,7 @@ from numpy.typing import ArrayLike, NDArray
 from .. import _core, _deferred
 from .._room import range_fits
 from .._saved import Savable
+from .._tables import table
 from ..errors import ParameterError, ParameterTypeError
 from . import _arguments as arguments
 from .geometry import Geometry
@@ -59,16 +60,9 @@ class _Comparison(Savable):
 
     def _repr_html_(self) -> str:
         columns = self.columns()
-        head = "".join(f"<th>{name}</th>" for name in columns)
-        rows = "".join(
-            "<tr>"
-            + "".join(f"<td>{it:,.6g}</td>" if isinstance(it, float) else f"<td>{it:,}</td>" for it in row)
-            + "</tr>"
-            for row in zip(*(it.tolist() for it in columns.values()), strict=True)
-        )
-        return (
-            f"<p>{html.escape(repr(self)[1:-1])}</p><table><thead><tr>{head}</tr></thead><tbody>{rows}</tbody></table>"
-        )
+        rows = zip(*(column.tolist() for column in columns.values()), strict=True)
+        cells = ([f"{cell:,.6g}" if isinstance(cell, float) else f"{cell:,}" for cell in row] for row in rows)
+        return f"<p>{html.escape(repr(self)[1:-1])}</p>" + table(columns, cells)
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
         """Plot one result against the varied parameters: see :func:`distlab.plot.mmu_comparison`."""

@@ -19,6 +19,7 @@ from numpy.typing import ArrayLike, NDArray
 
 from .. import _core, _deferred
 from .._saved import Savable
+from .._tables import table
 from ..errors import ParameterError, ParameterTypeError
 from . import _arguments as arguments
 from . import _policies
@@ -201,20 +202,15 @@ class Simulation(_Equal):
         return f"<{self.policy}, {self.frames:,} frames: {counts}, {self.evictions:,} evictions>"
 
     def _repr_html_(self) -> str:
-        title = html.escape(repr(self))
         if self.outcomes is None or len(self) > _MAX_HTML_SIZE or self.frames > _MAX_HTML_SIZE:
-            return f"<p>{title}</p>"
+            return f"<p>{html.escape(repr(self))}</p>"
         steps = self.steps()
         marks = {"hit": "", "filled": "F", "replaced": "F", "wrote back": "F, W"}
         rows = [("reference", [str(it.page) for it in steps])]
         for frame in range(self.frames):
             rows.append((f"frame {frame}", ["" if it.frames[frame] is None else str(it.frames[frame]) for it in steps]))
         rows.append(("fault", [marks[it.outcome] for it in steps]))
-        lines = "".join(
-            f"<tr><th>{name}</th>" + "".join(f"<td>{html.escape(it)}</td>" for it in cells) + "</tr>"
-            for name, cells in rows
-        )
-        return f"<table><caption>{title}</caption>{lines}</table>"
+        return table((), ((name, *cells) for name, cells in rows), repr(self), row_names=True)
 
 
 @dataclass(frozen=True, repr=False, eq=False)

@@ -10,6 +10,7 @@ from numpy.typing import NDArray
 
 from .. import _deferred
 from .._saved import Savable
+from .._tables import table
 from ..errors import ParameterError
 
 if TYPE_CHECKING:
@@ -129,9 +130,8 @@ class Counters(Savable):
         return {it.name: getattr(self, it.name) for it in fields(self)}
 
     def _repr_html_(self) -> str:
-        shown = {name: count for name, count in self.as_dict().items() if count or name == "accesses"}
-        rows = "".join(f"<tr><th>{name}</th><td>{count:,}</td></tr>" for name, count in shown.items())
-        return f"<table><tbody>{rows}</tbody></table>"
+        rows = [(name, f"{count:,}") for name, count in self.as_dict().items() if count or name == "accesses"]
+        return table((), rows, row_names=True)
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
         """Plot the counters that are not 0, on a logarithmic axis: see :func:`distlab.plot.bars`.
@@ -360,13 +360,10 @@ class Timetable(Savable):
         return self.busy_ns / self.total_ns if self.total_ns else float("nan")
 
     def _repr_html_(self) -> str:
-        head = "".join(f"<th>{it}</th>" for it in ("process", "cpu (ns)", "blocked (ns)", "finished (ns)", "transfers"))
+        head = ("process", "cpu (ns)", "blocked (ns)", "finished (ns)", "transfers")
         names = ("cpu_ns", "blocked_ns", "finished_ns", "transfers")
-        rows = "".join(
-            f"<tr><th>{process}</th>" + "".join(f"<td>{stats[name]:,.10g}</td>" for name in names) + "</tr>"
-            for process, stats in self.processes.items()
-        )
-        return f"<p>{self.__repr__()[1:-1]}</p><table><thead><tr>{head}</tr></thead><tbody>{rows}</tbody></table>"
+        rows = [(process, *(f"{stats[name]:,.10g}" for name in names)) for process, stats in self.processes.items()]
+        return f"<p>{self.__repr__()[1:-1]}</p>" + table(head, rows, row_names=True)
 
     def __repr__(self) -> str:
         return (

@@ -23,6 +23,7 @@ from numpy.typing import ArrayLike, NDArray
 
 from .. import _core, _deferred
 from .._saved import Savable, replacing
+from .._tables import table
 from ..errors import ParameterError, ParameterTypeError, TraceError
 from . import _arguments as arguments
 
@@ -269,13 +270,12 @@ class MemoryTrace(Savable):
         return f"MemoryTrace({_counted(len(self), 'reference')}: {counts}{skipped})"
 
     def _repr_html_(self) -> str:
-        head = "".join(f"<th>{name}</th>" for name in ("", "references", "bytes", "distinct 4 KiB pages"))
         rows = []
         for code, name in [*enumerate(("read", "write", "fetch")), (None, "all")]:
             part = self if code is None else self[self.kinds == code]
             cells = (len(part), int(part.sizes.sum(dtype=np.uint64)), len(np.unique(part.pages())))
-            rows.append(f"<tr><th>{name}</th>" + "".join(f"<td>{it:,}</td>" for it in cells) + "</tr>")
-        return f"<table><thead><tr>{head}</tr></thead><tbody>{''.join(rows)}</tbody></table>"
+            rows.append((name, *(f"{cell:,}" for cell in cells)))
+        return table(("", "references", "bytes", "distinct 4 KiB pages"), rows, row_names=True)
 
 
 @dataclass(frozen=True, init=False, eq=False, repr=False)

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import html
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from .. import _deferred
 from .._saved import Savable
+from .._tables import table
 from . import _arguments as arguments
 
 if TYPE_CHECKING:
@@ -285,9 +285,8 @@ class Translation(Savable):
 
     def _repr_html_(self) -> str:
         where = "refused" if self.physical_address is None else f"{self.physical_address:#x}"
-        head = f"{self.kind} {self.virtual_address:#x} &rarr; {where} ({self.outcome})"
-        body = "".join(f"<tr><th>{name}</th><td>{html.escape(text)}</td></tr>" for name, text in self.rows())
-        return f"<table><caption>{head}</caption><tbody>{body}</tbody></table>"
+        head = f"{self.kind} {self.virtual_address:#x} \N{RIGHTWARDS ARROW} {where} ({self.outcome})"
+        return table((), self.rows(), head, row_names=True)
 
     def plot(self, ax: Axes | None = None) -> Axes:
         """Plot the page table walk: see :func:`distlab.plot.page_walk`."""
