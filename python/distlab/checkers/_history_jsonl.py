@@ -7,11 +7,9 @@ import math
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any, NamedTuple
 
-import numpy as np
-
 from .. import _core
 from . import _history_text as texts
-from ._history_columns import OPTIONAL
+from ._history_columns import OPTIONAL, _listed
 
 
 def lines(table: Mapping[str, Any], operations: Iterable[NamedTuple], *, skip: Collection[str]) -> str:
@@ -45,10 +43,6 @@ def rows(objects: Iterable[tuple[object, Any]], *, nil_is_unknown: bool) -> list
         if nil_is_unknown and is_read and row["result"] is None and row["status"] == 0:
             row["status"] = 1
     return found
-
-
-def _listed(column: Any) -> list[Any]:
-    return column.tolist() if isinstance(column, np.ndarray) else list(column)
 
 
 def _json(value: Any) -> Any:

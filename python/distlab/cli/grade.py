@@ -18,7 +18,7 @@ from ..assignments import catalog
 from ..assignments.grading import Settings, grade, is_replaceable
 from ..errors import ParameterError
 from .report.grades import Graded, write_report, write_scores
-from .status import Parser
+from .status import Parser, duration
 from .terminal import show
 
 MIN_MEMORY_BYTES = 500_000_000
@@ -64,7 +64,7 @@ def _parse(arguments: Sequence[str]) -> argparse.Namespace:
     add("name", metavar="NAME", help=f"one of {', '.join(catalog.names())}")
     add("folders", type=Path, nargs="+", metavar="DIR", help=f"a submission: a folder with {catalog.SOLUTION}")
     add("--out", type=Path, default="grades", metavar="DIR", help="folder for scores and reports (default: grades)")
-    add("--time-limit", type=_duration, default=120, metavar="SECONDS", help="real time for each test (default: 120)")
+    add("--time-limit", type=duration, default=120, metavar="SECONDS", help="real time for each test (default: 120)")
     add("--memory", default="2GB", metavar="SIZE", help="address space for each submission, on Linux (default: 2GB)")
     add("--seed", type=int, default=0, metavar="N", help="base of the seeds, as pytest's --dl-base (default: 0)")
     cores = min(available_cores(), 8)
@@ -75,13 +75,6 @@ def _parse(arguments: Sequence[str]) -> argparse.Namespace:
     if find_spec("pytest") is None:
         parser.error(str(MissingExtra("pytest", "assignments")))
     return options
-
-
-def _duration(text: str) -> float | str:
-    try:
-        return float(text)
-    except ValueError:
-        return text
 
 
 def _named(folders: Sequence[Path]) -> dict[str, Path]:

@@ -15,7 +15,7 @@ from ..errors import DistlabError, ParameterError, ParameterTypeError
 from ..processes._commands.progress import Progress
 from ..processes._commands.request import CPU_LIMIT, SEEDS, TIME_LIMIT, Request
 from ..processes._commands.result import CommandRuns
-from .status import Parser, Status
+from .status import Parser, Status, duration
 from .terminal import show, show_error
 
 MAX_LINE_LENGTH = 100_000
@@ -40,7 +40,7 @@ def _parser() -> Parser:
         ("--time-limit", TIME_LIMIT, "the virtual time after which a seed fails"),
         ("--cpu-limit", CPU_LIMIT, "the CPU time within one virtual second after which a seed has no verdict"),
     ):
-        add(flag, type=_duration, default=default, metavar="T", help=f"{text} (default: {default})")
+        add(flag, type=duration, default=default, metavar="T", help=f"{text} (default: {default})")
     add("--env", action="append", default=[], metavar="NAME[=VALUE]", help="set a variable, or pass on yours")
     add("--clean-env", action="store_true", help="take no variables from your environment but PATH and HOME")
     add("--no-yields", action="store_true", help="build go test and go run without seeded yields")
@@ -95,13 +95,6 @@ def _request(flags: argparse.Namespace) -> Request:
         jobs=flags.jobs,
         inherits=not flags.clean_env,
     )
-
-
-def _duration(text: str) -> float | str:
-    try:
-        return float(text)
-    except ValueError:
-        return text
 
 
 def _variable(text: str) -> tuple[str, str]:

@@ -57,3 +57,11 @@ def interrupt_on_signals() -> None:
     for number in STOP_SIGNALS:
         if signal.getsignal(number) != signal.SIG_IGN:
             signal.signal(number, interrupt)
+
+
+def duration(text: str) -> float | str:
+    """Convert a plain number of seconds, and leave a text with a unit unchanged."""
+    try:
+        return float(text)
+    except ValueError:
+        return text

@@ -119,6 +119,13 @@ class Transaction(Op):
         return [tuple(it) for it in done.get("accesses", ())]
 
 
+def name_of(txn: Any) -> str:
+    """Format a transaction ID as ``client.count``, or as ``client.incarnation.count`` once the client has crashed."""
+    client, seq = (txn["client"], txn["seq"]) if isinstance(txn, dict) else txn
+    incarnation, count = (seq >> 32) + 1, seq & 0xFFFF_FFFF
+    return f"{client}.{count}" if incarnation == 1 else f"{client}.{incarnation}.{count}"
+
+
 class TransactionClient:
     """A client node that runs transactions. :meth:`Transactions.client` creates it."""
 

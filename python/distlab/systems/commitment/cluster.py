@@ -23,7 +23,7 @@ from ...cluster.workloads.workload import Load
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...units import Duration
 from ..sizes import MAX_CLIENTS, client_names, limited_names, new_clients
-from ..transactions import without_retries
+from ..transactions import name_of, without_retries
 from .doubts import DECIDED, doubts
 
 __all__ = ["AtomicCommit", "CommitClient", "CommitOp"]
@@ -82,12 +82,12 @@ class CommitOp(Op):
     def txn(self) -> str | None:
         _, fields = self._parsed_reply()
         if "txn" in fields:
-            return _name(fields["txn"])
+            return name_of(fields["txn"])
         client = self._row["node"]
         state = self._cluster._live(client)
         for txn, asking in ({} if state is None else state["asking"]).items():
             if asking["op"] == self.number:
-                return _name(txn)
+                return name_of(txn)
         return None
 
 
@@ -347,11 +347,11 @@ class AtomicCommit(Cluster):
         [{'c0.1': 'collecting'}, {'c0.1': 'prepared'}, {'c0.1': 'prepared'}]
         """
         disk = self._disk(self._known(node))
-        found = {_name(txn): next(iter(it)) if isinstance(it, dict) else it for txn, it in disk["settled"].items()}
+        found = {name_of(txn): next(iter(it)) if isinstance(it, dict) else it for txn, it in disk["settled"].items()}
         for txn, it in disk["open"].items():
             ((state, fields),) = it.items()
             if state != "announcing":
-                found[_name(txn)] = "precommitted" if fields.get("precommitted") else state
+                found[name_of(txn)] = "precommitted" if fields.get("precommitted") else state
         return found
 
     def decision(self, node: str, txn: str | CommitOp) -> str | None:
@@ -399,7 +399,7 @@ class AtomicCommit(Cluster):
         held = {}
         for node in self._participants:
             state = self._live(node)
-            held[node] = {} if state is None else {key: _name(txn) for key, txn in state["locks"].items()}
+            held[node] = {} if state is None else {key: name_of(txn) for key, txn in state["locks"].items()}
         return held
 
     # -- blocking and message costs -------------------------------------------------------------------
@@ -571,13 +571,6 @@ def _operation(op: Any, parameter: str) -> Any:
     if fields is None or len(given) not in (len(fields), len(fields) - (kind == "add")):
         raise ParameterError(parameter, op, allowed)
     return {kind: dict(zip(fields, given, strict=False))} if fields else kind
-
-
-def _name(txn: Any) -> str:
-    """Format a transaction's name: ``client.count``, or ``client.incarnation.count`` after a crash of the client."""
-    client, seq = (txn["client"], txn["seq"]) if isinstance(txn, dict) else txn
-    incarnation, count = (seq >> 32) + 1, seq & 0xFFFF_FFFF
-    return f"{client}.{count}" if incarnation == 1 else f"{client}.{incarnation}.{count}"
 
 
 # Old names, which released versions exported.

@@ -12,6 +12,7 @@ from ...cluster import Op
 from ...errors import ManualModeError, ParameterError, TransactionAborted, TransactionPending
 from ...units import Duration
 from ..transactions import _operation
+from ..transactions import name_of as name_of
 
 if TYPE_CHECKING:
     from .cluster import Spanner
@@ -256,13 +257,6 @@ class SpannerSteps:
 
     def __repr__(self) -> str:
         return f"<SpannerSteps of {self._client}: {self._ended or 'open'}>"
-
-
-def name_of(txn: Any) -> str:
-    """Format a transaction ID as ``client.count``, or as ``client.incarnation.count`` once the client has crashed."""
-    client, seq = (txn["client"], txn["seq"]) if isinstance(txn, dict) else txn
-    incarnation, count = (seq >> 32) + 1, seq & 0xFFFF_FFFF
-    return f"{client}.{count}" if incarnation == 1 else f"{client}.{incarnation}.{count}"
 
 
 class SpannerClient:
