@@ -59,11 +59,6 @@ impl PyCausality {
         self.0.layout().unmatched()
     }
 
-    #[getter]
-    fn vector_bytes(&self) -> usize {
-        self.0.vector_bytes()
-    }
-
     /// Returns, for each pair of rows, whether the first happened before the second.
     fn happen_before<'py>(
         &mut self,
