@@ -173,7 +173,7 @@ def times(invoked: Any, completed: Any) -> dict[str, Any]:
         invoked, completed = _parse_integers(invoked), _parse_integers(completed)
         given = {"invoked": np.asarray(invoked), "completed": np.asarray(completed)}
     if any(it.dtype.kind in "mM" for it in given.values()):
-        return _exact({name: _to_nanoseconds(name, it) for name, it in given.items()}, 1e9)
+        return _exact({name: _to_nanoseconds(it) for name, it in given.items()}, 1e9)
     if any(_is_large(given[name], column) for name, column in (("invoked", invoked), ("completed", completed))):
         return _exact({"invoked": _listed(invoked), "completed": _listed(completed)}, 1)
     if all(it.dtype.kind in "iu" for it in given.values()):
@@ -205,7 +205,7 @@ def _is_large(given: NDArray[Any], column: Any) -> bool:
     return any(isinstance(it, int | np.integer) and abs(int(it)) > _MAX_EXACT_FLOAT for it in column)
 
 
-def _to_nanoseconds(name: str, column: NDArray[Any]) -> list[int | None]:
+def _to_nanoseconds(column: NDArray[Any]) -> list[int | None]:
     """Convert datetimes or timedeltas to nanoseconds, with None for missing values."""
     if column.dtype.kind not in "mM":
         column = np.array([None if it is None else np.datetime64(it) for it in column.tolist()], dtype="datetime64[ns]")

@@ -70,10 +70,8 @@ def _middle(ax: Axes, x: float, y: float, text: str, **options: Any) -> None:
     ax.text(x, y, text, **settings | options)
 
 
-def _arrow(ax: Axes, start: tuple[float, float], end: tuple[float, float], color: str, curve: float = 0.0) -> None:
+def _arrow(ax: Axes, start: tuple[float, float], end: tuple[float, float], color: str) -> None:
     arrow = {"arrowstyle": "-|>", "color": color, "linewidth": 1.2, "shrinkA": 0, "shrinkB": 0}
-    if curve:
-        arrow["connectionstyle"] = f"arc3,rad={curve}"
     ax.annotate("", end, start, arrowprops=arrow, zorder=3)
 
 
