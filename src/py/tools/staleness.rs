@@ -9,11 +9,6 @@ use distlab_sim::Distribution;
 use numpy::PyArray1;
 use pyo3::prelude::*;
 
-/// Registers this file's function in the native module.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_function(wrap_pyfunction!(quorum_trials, m)?)
-}
-
 /// The four delay distributions of the WARS model: write request, write acknowledgement, read request and
 /// read response.
 type WarsDelays<'py> = [Bound<'py, PyAny>; 4];
@@ -25,7 +20,7 @@ type Columns<'py> = [Bound<'py, PyArray1<i64>>; 3];
 /// Simulates `trials` writes, each followed by a read. `shape` is (N, R, W), and `local` has the delays to a
 /// coordinator's own replica.
 #[pyfunction]
-fn quorum_trials<'py>(
+pub fn quorum_trials<'py>(
     py: Python<'py>,
     shape: (u32, u32, u32),
     delays: WarsDelays<'py>,
@@ -35,7 +30,7 @@ fn quorum_trials<'py>(
 ) -> PyResult<Columns<'py>> {
     let (n, r, w) = shape;
     let quorum = Quorum { n, r, w };
-    quorum.check().map_err(|it| from_invalid(py, &it))?;
+    quorum.check().map_err(from_invalid)?;
     let delays = read(&delays)?;
     let local = local.as_ref().map(read).transpose()?;
     let found = run_interruptible(py, |cancelled| {
@@ -48,6 +43,6 @@ fn read(delays_in: &WarsDelays<'_>) -> PyResult<Delays> {
     let of = |place: usize, name| from_python::<Distribution>(&delays_in[place], None, name);
     let delays =
         Delays { write: of(0, "write")?, ack: of(1, "ack")?, read: of(2, "read")?, reply: of(3, "reply")? };
-    delays.check().map_err(|it| from_invalid(delays_in[0].py(), &it))?;
+    delays.check().map_err(from_invalid)?;
     Ok(delays)
 }

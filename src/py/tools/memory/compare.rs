@@ -17,11 +17,6 @@ use super::mmu::Replayed;
 /// Number of accesses replayed between two checks for cancellation.
 const CHUNK: usize = 1 << 18;
 
-/// Registers this module's function.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_function(wrap_pyfunction!(mmu_compare, m)?)
-}
-
 /// The result of one machine: its counters and its final resource use.
 #[derive(Serialize)]
 struct Compared {
@@ -31,7 +26,7 @@ struct Compared {
 
 /// Replays the same accesses on a new machine for each configuration, in parallel.
 #[pyfunction]
-fn mmu_compare<'py>(
+pub fn mmu_compare<'py>(
     py: Python<'py>,
     configs: Vec<Bound<'py, PyDict>>,
     addresses: PyReadonlyArray1<'py, u64>,
@@ -49,7 +44,7 @@ fn mmu_compare<'py>(
             configs.par_iter().map(|config| replay(config, batch, cancelled)).collect::<Result<Vec<_>, _>>()
         })
     })?;
-    let found = found.map_err(|(at, error)| to_py_err(py, at, error))?;
+    let found = found.map_err(|(at, error)| to_py_err(at, error))?;
     found.iter().map(|it| to_python(py, None, it)).collect()
 }
 
@@ -79,13 +74,13 @@ fn replay(config: &Config, batch: Batch<'_>, cancelled: &AtomicBool) -> Result<C
     Ok(Compared { replayed: Replayed { counters, time_ns, stopped }, usage: machine.usage() })
 }
 
-fn to_py_err(py: Python<'_>, at: usize, error: Error) -> PyErr {
+fn to_py_err(at: usize, error: Error) -> PyErr {
     match error {
         Error::Invalid(mut it) => {
             if it.parameter == "address" {
                 it.parameter = format!("addresses[{at}]");
             }
-            from_invalid(py, &it)
+            from_invalid(*it)
         }
         Error::NoProcess(id) => {
             class::ParameterError::new_err((format!("processes[{at}]"), id, "an existing process"))

@@ -6,19 +6,12 @@ use numpy::{PyArray1, PyReadonlyArray1};
 use pyo3::prelude::*;
 use pyo3::types::PyString;
 
-/// Registers this module's functions.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_function(wrap_pyfunction!(emat_times, m)?)?;
-    m.add_function(wrap_pyfunction!(emat_parts, m)?)?;
-    m.add_function(wrap_pyfunction!(emat_solve, m)?)
-}
-
 type Column<'py> = PyReadonlyArray1<'py, f64>;
 
 /// Returns the mean access time for each row. Each column of `terms` has one value per row, or a single value
 /// for all rows.
 #[pyfunction]
-fn emat_times<'py>(
+pub fn emat_times<'py>(
     py: Python<'py>,
     form: &Bound<'py, PyString>,
     terms: Vec<Column<'py>>,
@@ -26,7 +19,7 @@ fn emat_times<'py>(
 ) -> PyResult<Bound<'py, PyArray1<f64>>> {
     let (form, table) = (read_form(form)?, Table::new(&terms, rows)?);
     let times = py.detach(|| table.rows().map(|it| it.finite_time(form)).collect::<Result<Vec<_>, _>>());
-    Ok(PyArray1::from_vec(py, times.map_err(|it| from_invalid(py, &it))?))
+    Ok(PyArray1::from_vec(py, times.map_err(from_invalid)?))
 }
 
 type Columns<'py> = [Bound<'py, PyArray1<f64>>; 4];
@@ -34,7 +27,7 @@ type Columns<'py> = [Bound<'py, PyArray1<f64>>; 4];
 /// Returns the components of the mean access time for each row: TLB lookups, page walks, data accesses and
 /// page faults.
 #[pyfunction]
-fn emat_parts<'py>(
+pub fn emat_parts<'py>(
     py: Python<'py>,
     form: &Bound<'py, PyString>,
     terms: Vec<Column<'py>>,
@@ -44,14 +37,14 @@ fn emat_parts<'py>(
     let parts = py.detach(|| {
         table.rows().map(|it| it.finite_time(form).map(|_| it.parts(form))).collect::<Result<Vec<_>, _>>()
     });
-    let parts = parts.map_err(|it| from_invalid(py, &it))?;
+    let parts = parts.map_err(from_invalid)?;
     let columns: [fn(&Parts) -> f64; 4] = [|it| it.tlb, |it| it.walk, |it| it.data, |it| it.fault];
     Ok(columns.map(|part| PyArray1::from_iter(py, parts.iter().map(part))))
 }
 
 /// Returns, for each row, the value of the term `of` for which the mean access time equals `target`.
 #[pyfunction]
-fn emat_solve<'py>(
+pub fn emat_solve<'py>(
     py: Python<'py>,
     form: &Bound<'py, PyString>,
     terms: Vec<Column<'py>>,

@@ -15,16 +15,10 @@ use pyo3::types::PyDict;
 /// Number of accesses replayed between two checks for Ctrl-C.
 const CHUNK: usize = 1 << 18;
 
-/// Registers this module's class and function.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_function(wrap_pyfunction!(memory_geometry, m)?)?;
-    m.add_class::<Mmu>()
-}
-
 /// Returns the full description of a page table layout, given a preset name or
 /// `(bits, page_bits, word_bits)`.
 #[pyfunction]
-fn memory_geometry<'py>(py: Python<'py>, given: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
+pub fn memory_geometry<'py>(py: Python<'py>, given: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyAny>> {
     let found = match given.extract::<String>() {
         Ok(name) => Geometry::preset(&name),
         Err(_) => {
@@ -32,13 +26,13 @@ fn memory_geometry<'py>(py: Python<'py>, given: &Bound<'py, PyAny>) -> PyResult<
             Geometry::new(bits, page_bits, word_bits)
         }
     };
-    let geometry = found.map_err(|it| from_invalid(py, &it))?;
+    let geometry = found.map_err(from_invalid)?;
     to_python(py, None, &geometry)
 }
 
 /// A simulated machine with an MMU, physical memory and swap.
 #[pyclass(frozen, module = "distlab._core")]
-struct Mmu(Mutex<Machine>);
+pub struct Mmu(Mutex<Machine>);
 
 /// The result of a replay.
 #[derive(Serialize)]
@@ -59,9 +53,9 @@ struct Scheduled {
 #[pymethods]
 impl Mmu {
     #[new]
-    fn new(py: Python<'_>, config: &Bound<'_, PyDict>) -> PyResult<Self> {
+    fn new(config: &Bound<'_, PyDict>) -> PyResult<Self> {
         let config: Config = from_python(config.as_any(), None, "mmu")?;
-        let machine = Machine::new(&config).map_err(|it| from_invalid(py, &it))?;
+        let machine = Machine::new(&config).map_err(from_invalid)?;
         Ok(Self(Mutex::new(machine)))
     }
 
@@ -421,7 +415,7 @@ impl Mmu {
 
     fn to_py_err(&self, py: Python<'_>, process: &str, error: Error) -> PyErr {
         match error {
-            Error::Invalid(it) => from_invalid(py, &it),
+            Error::Invalid(it) => from_invalid(*it),
             Error::NoProcess(id) => {
                 let known: Vec<String> =
                     self.with_machine(py, |it| it.processes()).iter().take(20).map(u32::to_string).collect();

@@ -12,22 +12,13 @@ use pyo3::exceptions::PyKeyboardInterrupt;
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
-/// Registers this module's functions.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_function(wrap_pyfunction!(paging_simulate, m)?)?;
-    m.add_function(wrap_pyfunction!(paging_compare, m)?)?;
-    m.add_function(wrap_pyfunction!(paging_distances, m)?)?;
-    m.add_function(wrap_pyfunction!(paging_misses, m)?)?;
-    m.add_function(wrap_pyfunction!(paging_distinct, m)?)
-}
-
 type Pages<'py> = PyReadonlyArray1<'py, u64>;
 
 /// Simulates one policy. Returns the numbers of hits, faults, evictions and write-backs, and with `details`
 /// also the outcome and victim of each reference.
 #[pyfunction]
 #[expect(clippy::too_many_arguments, reason = "the Python wrapper provides keywords and defaults")]
-fn paging_simulate<'py>(
+pub fn paging_simulate<'py>(
     py: Python<'py>,
     pages: Pages<'py>,
     page_bits: u32,
@@ -39,7 +30,7 @@ fn paging_simulate<'py>(
 ) -> PyResult<(u64, u64, u64, u64, Option<Columns<'py>>)> {
     let writes = writes.as_ref().map(|it| it.as_slice()).transpose()?;
     let references = References { pages: pages.as_slice()?, page_bits, writes };
-    let (kind, options) = (kind(policy)?, read_options(py, options)?);
+    let (kind, options) = (kind(policy)?, read_options(options)?);
     let mut kept = details.then(Details::default);
     let mut work = |keep_going: &(dyn Fn() -> bool + Sync)| match &mut kept {
         Some(kept) => {
@@ -48,7 +39,7 @@ fn paging_simulate<'py>(
         None => simulate::simulate(&references, kind, frames, &options, &mut || keep_going()),
     };
     let counts = match references.pages.len() {
-        ..SHORT => py.detach(|| work(&|| true)).map_err(|it| to_py_err(py, it))?,
+        ..SHORT => py.detach(|| work(&|| true)).map_err(to_py_err)?,
         SHORT.. => run_interruptibly(py, work)?,
     };
     let columns = kept.map(|it| (PyArray1::from_vec(py, it.outcomes), PyArray1::from_vec(py, it.victims)));
@@ -60,7 +51,7 @@ type Columns<'py> = (Bound<'py, PyArray1<u8>>, Bound<'py, PyArray1<u64>>);
 /// Returns the hits, faults, evictions and write-backs of every policy with every number of frames, grouped
 /// by policy.
 #[pyfunction]
-fn paging_compare<'py>(
+pub fn paging_compare<'py>(
     py: Python<'py>,
     pages: Pages<'py>,
     page_bits: u32,
@@ -72,7 +63,7 @@ fn paging_compare<'py>(
     let writes = writes.as_ref().map(|it| it.as_slice()).transpose()?;
     let references = References { pages: pages.as_slice()?, page_bits, writes };
     let kinds = policies.iter().map(|name| kind(name)).collect::<PyResult<Vec<_>>>()?;
-    let options = read_options(py, options)?;
+    let options = read_options(options)?;
     let counts = run_interruptibly(py, |keep_going| {
         simulate::compare(&references, &kinds, &frames, &options, keep_going)
     })?;
@@ -82,13 +73,13 @@ fn paging_compare<'py>(
 
 /// Returns the LRU stack distance of each reference, with 0 for the first reference to a page.
 #[pyfunction]
-fn paging_distances<'py>(
+pub fn paging_distances<'py>(
     py: Python<'py>,
     pages: Pages<'py>,
     page_bits: u32,
 ) -> PyResult<Bound<'py, PyArray1<u32>>> {
     let pages = pages.as_slice()?;
-    check_length(py, pages)?;
+    check_length(pages)?;
     let mut found = Vec::with_capacity(pages.len());
     run_interruptibly(py, |keep_going| {
         distances::for_each(pages, page_bits, &mut || keep_going(), |distance| found.push(distance))
@@ -98,13 +89,13 @@ fn paging_distances<'py>(
 
 /// Returns the number of LRU misses for each number of frames, from 1 to the number of distinct pages.
 #[pyfunction]
-fn paging_misses<'py>(
+pub fn paging_misses<'py>(
     py: Python<'py>,
     pages: Pages<'py>,
     page_bits: u32,
 ) -> PyResult<Bound<'py, PyArray1<u64>>> {
     let pages = pages.as_slice()?;
-    check_length(py, pages)?;
+    check_length(pages)?;
     let histogram =
         run_interruptibly(py, |keep_going| distances::histogram(pages, page_bits, &mut || keep_going()))?;
     Ok(PyArray1::from_vec(py, distances::misses(&histogram)))
@@ -112,9 +103,9 @@ fn paging_misses<'py>(
 
 /// Returns the number of distinct pages.
 #[pyfunction]
-fn paging_distinct(py: Python<'_>, pages: Pages<'_>, page_bits: u32) -> PyResult<u64> {
+pub fn paging_distinct(py: Python<'_>, pages: Pages<'_>, page_bits: u32) -> PyResult<u64> {
     let pages = pages.as_slice()?;
-    check_length(py, pages)?;
+    check_length(pages)?;
     run_interruptibly(py, |keep_going| simulate::distinct(pages, page_bits, &mut || keep_going()))
 }
 
@@ -127,11 +118,11 @@ fn run_interruptibly<T: Send>(
     work: impl FnOnce(&(dyn Fn() -> bool + Sync)) -> Result<T, Error> + Send,
 ) -> PyResult<T> {
     let done = run_interruptible(py, |cancelled| work(&|| !cancelled.load(Ordering::Relaxed)))?;
-    done.map_err(|it| to_py_err(py, it))
+    done.map_err(to_py_err)
 }
 
-fn check_length(py: Python<'_>, pages: &[u64]) -> PyResult<()> {
-    simulate::check_length(pages).map_err(|it| from_invalid(py, &it))
+fn check_length(pages: &[u64]) -> PyResult<()> {
+    simulate::check_length(pages).map_err(from_invalid)
 }
 
 fn kind(name: &str) -> PyResult<Kind> {
@@ -141,15 +132,15 @@ fn kind(name: &str) -> PyResult<Kind> {
     })
 }
 
-fn read_options(py: Python<'_>, options: &Bound<'_, PyDict>) -> PyResult<Options> {
+fn read_options(options: &Bound<'_, PyDict>) -> PyResult<Options> {
     let options: Options = from_python(options, None, "options")?;
-    options.check().map_err(|it| from_invalid(py, &it))?;
+    options.check().map_err(from_invalid)?;
     Ok(options)
 }
 
-fn to_py_err(py: Python<'_>, error: Error) -> PyErr {
+fn to_py_err(error: Error) -> PyErr {
     match error {
-        Error::Parameter(it) => from_invalid(py, &it),
+        Error::Parameter(it) => from_invalid(it),
         Error::Interrupted => PyKeyboardInterrupt::new_err(()),
     }
 }

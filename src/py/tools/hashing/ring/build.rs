@@ -67,7 +67,7 @@ fn build_interruptibly(
     build: impl FnOnce() -> Result<Scheme, Error> + Send + 'static,
 ) -> PyResult<Placement> {
     if size <= MAX_INLINE_SIZE {
-        return py.detach(build).map(Placement::of).map_err(|it| to_py_err(py, it));
+        return py.detach(build).map(Placement::of).map_err(to_py_err);
     }
     let (sender, receiver) = channel();
     let receiver = Mutex::new(receiver);
@@ -77,7 +77,7 @@ fn build_interruptibly(
     });
     loop {
         match py.detach(|| receiver.lock().recv_timeout(SIGNAL_CHECK_INTERVAL)) {
-            Ok(found) => return found.map(Placement::of).map_err(|it| to_py_err(py, it)),
+            Ok(found) => return found.map(Placement::of).map_err(to_py_err),
             Err(RecvTimeoutError::Timeout) => py.check_signals()?,
             Err(RecvTimeoutError::Disconnected) => {
                 let panic = py
@@ -94,7 +94,7 @@ fn build_interruptibly(
 #[pyfunction]
 #[pyo3(signature = (names, weights, racks, *, bits, hash, vnodes, placement, seed, tokens = None, epsilon = None))]
 #[allow(clippy::too_many_arguments)]
-fn hash_ring(
+pub fn hash_ring(
     py: Python<'_>,
     names: Vec<String>,
     weights: Vec<f64>,
@@ -125,7 +125,7 @@ fn hash_ring(
 /// depending on `kind`.
 #[pyfunction]
 #[pyo3(signature = (kind, names, weights, *, hash, seed = 0, size = 0))]
-fn other_placement(
+pub fn other_placement(
     py: Python<'_>,
     kind: &str,
     names: Vec<String>,
@@ -155,28 +155,18 @@ fn other_placement(
 /// Creates a range partitioning. The column holds the boundaries if `by` is `"boundaries"`, and a sample of
 /// keys otherwise.
 #[pyfunction]
-fn alphabet<'py>(
+pub fn alphabet<'py>(
     py: Python<'py>,
     names: Vec<String>,
     weights: Vec<f64>,
     by: &str,
-    kind: &str,
-    data: &Bound<'py, PyAny>,
-    width: usize,
+    keys: Column<'py>,
 ) -> PyResult<Placement> {
     let racks = vec![None; names.len()];
     let servers = servers(names, weights, racks);
-    let keys = Column::new(kind, data, width)?;
     let built = keys.whole(py, |keys| match by {
         "boundaries" => Alphabet::by_boundaries(servers, keys),
         _ => Alphabet::by_sample(servers, keys),
     })?;
-    built.map(|it| Placement::of(Scheme::Alphabet(it))).map_err(|it| to_py_err(py, it))
-}
-
-/// Registers this module's functions.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_function(wrap_pyfunction!(hash_ring, m)?)?;
-    m.add_function(wrap_pyfunction!(other_placement, m)?)?;
-    m.add_function(wrap_pyfunction!(alphabet, m)?)
+    built.map(|it| Placement::of(Scheme::Alphabet(it))).map_err(to_py_err)
 }

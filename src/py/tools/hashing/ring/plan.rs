@@ -14,7 +14,7 @@ use super::{Column, Numbers, Placement, ring, to_py_err};
 #[pyfunction]
 #[pyo3(signature = (before, after, *, copies, racks_apart, lost, bytes = 0, keys = None, sizes = None))]
 #[allow(clippy::too_many_arguments)]
-fn transfers<'py>(
+pub fn transfers<'py>(
     py: Python<'py>,
     before: &Placement,
     after: &Placement,
@@ -22,22 +22,21 @@ fn transfers<'py>(
     racks_apart: bool,
     lost: Vec<String>,
     bytes: u64,
-    keys: Option<(String, Bound<'py, PyAny>, usize)>,
+    keys: Option<Column<'py>>,
     sizes: Option<PyReadonlyArray1<'py, u64>>,
 ) -> PyResult<Bound<'py, PyDict>> {
     let (before, after) = (before.snapshot(), after.snapshot());
-    let old = ring(&before).map_err(|it| to_py_err(py, it))?;
-    let new = ring(&after).map_err(|it| to_py_err(py, it))?;
+    let old = ring(&before).map_err(to_py_err)?;
+    let new = ring(&after).map_err(to_py_err)?;
     let options = Options { copies, racks_apart, lost: &lost };
     let found = match (keys, &sizes) {
-        (Some((kind, data, width)), Some(sizes)) => {
+        (Some(keys), Some(sizes)) => {
             let sizes = sizes.as_slice()?;
-            let keys = Column::new(&kind, &data, width)?;
             keys.whole(py, |keys| moves(old, new, Content::Keys(keys, sizes), &options))?
         }
         _ => py.detach(|| moves(old, new, Content::Even(bytes), &options)),
     };
-    columns(py, &found.map_err(|it| to_py_err(py, it))?)
+    columns(py, &found.map_err(to_py_err)?)
 }
 
 fn columns<'py>(py: Python<'py>, found: &Moves) -> PyResult<Bound<'py, PyDict>> {
@@ -59,7 +58,7 @@ fn columns<'py>(py: Python<'py>, found: &Moves) -> PyResult<Bound<'py, PyDict>> 
 /// bandwidth in bytes per second.
 #[pyfunction]
 #[allow(clippy::too_many_arguments)]
-fn transfer_times<'py>(
+pub fn transfer_times<'py>(
     py: Python<'py>,
     source: PyReadonlyArray1<'py, i32>,
     target: PyReadonlyArray1<'py, i32>,
@@ -94,10 +93,4 @@ fn transfer_times<'py>(
         PyArray1::from_iter(py, times.iter().map(|it| it.0)),
         PyArray1::from_iter(py, times.iter().map(|it| it.1)),
     ))
-}
-
-/// Registers this module's functions.
-pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
-    m.add_function(wrap_pyfunction!(transfers, m)?)?;
-    m.add_function(wrap_pyfunction!(transfer_times, m)?)
 }
