@@ -79,9 +79,9 @@ pub struct RequestGenerator(Generator);
 #[pymethods]
 impl RequestGenerator {
     #[new]
-    fn new(py: Python<'_>, workload: &Object<'_>, kv: &Object<'_>, seed: u64) -> PyResult<Self> {
+    fn new(workload: &Object<'_>, kv: &Object<'_>, seed: u64) -> PyResult<Self> {
         let (workload, kv) = (from_python(workload, None, "workload")?, from_python(kv, None, "kv")?);
-        Generator::with_kv(workload, kv, None, seed, 0).map(Self).map_err(|error| from_invalid(py, &error))
+        Generator::with_kv(workload, kv, None, seed, 0).map(Self).map_err(from_invalid)
     }
 
     fn next_arrival(&mut self, now_ns: Time) -> Option<(Time, u32)> {

@@ -40,6 +40,7 @@ def test_a_backlog_does_not_change_the_verdict_on_the_requests_before_it():
 def test_a_value_that_is_written_once_may_come_back_by_an_addition():
     rows = [("write", 2, None), ("write", 1, None), ("increment", 1, None), ("read", None, 2)]
     earlier = [(*row, 0, 2 * step, 2 * step + 1) for step, row in enumerate(rows)]
+    earlier.append(("write", 5, None, 0, 2, 3))  # so that the search has a choice
     assert check(earlier).ok
     assert check([*earlier, *((*row[:4], row[4] + 9, row[5] + 9) for row in BACKLOG)]).ok is not False
 
