@@ -202,6 +202,16 @@ macro_rules! protocols {
                     _ => None,
                 }
             }
+            fn trace_state(&self, disk: &AnyDisk, recorder: &mut distlab_sim::StateRecorder<'_>) {
+                match (self, disk) {
+                    $((Self::$Variant(node), AnyDisk::$Variant(disk)) => node.trace_state(disk, recorder),)*
+                    _ => {}
+                }
+            }
+            #[inline]
+            fn traced_message(msg: &AnyMsg) -> Option<AnyMsg> {
+                match msg { $(AnyMsg::$Variant(msg) => $module::Node::traced_message(msg).map(AnyMsg::$Variant),)* }
+            }
             fn calls_out(&self) -> bool {
                 match self { $(Self::$Variant(node) => node.calls_out(),)* }
             }

@@ -28,6 +28,12 @@ impl Clock {
         self.counter_at(now).saturating_add(self.offset)
     }
 
+    /// Returns the time of the last change of rate, the reading minus that time, and the drift since then.
+    pub(crate) fn error_line(&self) -> [i64; 3] {
+        let error = self.counter.saturating_add(self.offset).saturating_sub_unsigned(self.since);
+        [self.since as i64, error, if self.frozen { -BILLION as i64 } else { self.ppb }]
+    }
+
     /// Returns the value of the counter at world time `now`.
     #[inline]
     pub fn counter_at(&self, now: Time) -> i64 {

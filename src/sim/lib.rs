@@ -28,12 +28,14 @@ mod operation;
 mod pair_set;
 #[doc(hidden)]
 pub mod parallel;
+mod payloads;
 mod protocol;
 mod queue;
 mod random_duration;
 mod rng;
 pub mod schedule;
 pub mod sorted;
+mod states;
 mod storage;
 mod timeline;
 mod timers;
@@ -81,6 +83,13 @@ pub use value::{Value, basic};
 pub use world::{
     ArmedTimer, Config, Delivery, Handoff, Invariants, Limits, NodeSnapshot, Pending, PendingKind, Restored,
     Service, World, WorldSnapshot, with_node_names,
+};
+
+// The details for pictures, which only the built-in protocols and the bindings use.
+#[doc(hidden)]
+pub use {
+    payloads::Payloads,
+    states::{StateRecorder, States, TracedState},
 };
 
 // Former names, kept for compatibility.

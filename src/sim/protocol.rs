@@ -121,6 +121,9 @@ pub trait Protocol: Data {
     type Disk: Storage;
     /// The monitor that checks the protocol's invariants, or `()` if there are none.
     type Monitor: Monitor<Self>;
+    /// Whether the trace uses `traced_message` and `trace_state`. Otherwise their recorders are not compiled.
+    #[doc(hidden)]
+    const TRACES_DETAILS: bool = false;
 
     /// Returns the initial disk contents of a new or wiped node.
     fn format(&self) -> Self::Disk {
@@ -162,6 +165,15 @@ pub trait Protocol: Data {
     /// Returns the node's role and term for the trace's timeline: by default those in its status.
     fn traced_role(&self, disk: &Self::Disk) -> Option<(Arc<str>, i64)> {
         super::timeline::role_in(self.status(disk))
+    }
+    /// Records the part of the state that plots show. It is called after every event, unless it has recorded
+    /// nothing at the node's start. It must be cheap, and call no user-supplied code.
+    #[doc(hidden)]
+    fn trace_state(&self, _disk: &Self::Disk, _recorder: &mut crate::StateRecorder<'_>) {}
+    /// Returns the copy of `msg` that a full trace keeps, or `None` if keeping it could call user-supplied code.
+    #[doc(hidden)]
+    fn traced_message(msg: &Self::Msg) -> Option<Self::Msg> {
+        Some(msg.clone())
     }
     /// Returns the inputs after which [`traced_role`](Self::traced_role) may differ.
     fn role_changes(&self) -> RoleChanges {

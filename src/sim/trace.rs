@@ -184,6 +184,13 @@ impl Trace {
         self.dropped + self.rows.len() as u64
     }
 
+    /// Returns the position in `labels` of the last note among them, in the rows from number `first` on.
+    pub(super) fn last_note(&self, first: u64, labels: &[&str]) -> Option<usize> {
+        let rows = self.rows.iter().rev().take((self.recorded() - first) as usize);
+        let mut notes = rows.filter(|row| row.kind == RowKind::Note);
+        notes.find_map(|row| labels.iter().position(|label| *label == self.labels[row.label as usize]))
+    }
+
     /// Adds `change` to the timeline, unless the trace is off.
     pub(super) fn record_change(&mut self, change: Change) {
         if self.summary() {

@@ -58,6 +58,13 @@ impl Software {
         self.ahead.saturating_add(self.slewed(reading))
     }
 
+    /// Returns the hardware reading when the target was set, the correction and the amount left to slew at that
+    /// reading, and the slew rate in parts per billion.
+    #[doc(hidden)]
+    pub fn parameters(&self) -> [i64; 4] {
+        [self.since, self.ahead, self.left, self.slew_ppb.into()]
+    }
+
     /// Returns the amount that remains to be slewed at a hardware reading.
     pub fn remaining(&self, reading: i64) -> i64 {
         self.left - self.slewed(reading)

@@ -16,7 +16,8 @@ use std::hash::{Hash, Hasher};
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Cx, Fingerprint, NodeId, OpId, Operation, Outcome, Protocol, Request, Span, Status, Time, Value,
+    Cx, Fingerprint, NodeId, OpId, Operation, Outcome, Protocol, Request, Span, StateRecorder, Status, Time,
+    Value,
 };
 
 /// An account.
@@ -165,6 +166,10 @@ impl Protocol for Node {
     fn status(&self, (): &()) -> Status {
         let facts = [("balance", self.balance), ("sent", self.sent), ("received", self.received)];
         facts.map(|(name, value)| (name, Value::Int(value as i64))).to_vec()
+    }
+
+    fn trace_state(&self, (): &(), recorder: &mut StateRecorder<'_>) {
+        recorder.record(&[self.balance as i64], None);
     }
 
     /// Transfers 1, or 0 from an empty account, to an account that depends on the key. That may be this account.

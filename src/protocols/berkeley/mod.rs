@@ -22,7 +22,8 @@ use std::sync::Arc;
 use distlab_components::clocks::{Discipline, Exchange, Progress, Software};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Broken, Cx, NodeId, OpId, Protocol, Reading, SortedMap, Span, Status, Step, Time, TimeEstimate, View,
+    Broken, Cx, NodeId, OpId, Protocol, Reading, SortedMap, Span, StateRecorder, Status, Step, Time,
+    TimeEstimate, View,
 };
 
 const MILLISECOND: Time = 1_000_000;
@@ -142,6 +143,10 @@ impl Protocol for Node {
     fn status(&self, (): &()) -> Status {
         let role = if self.config.members.is_empty() { "member" } else { "master" };
         vec![("role", role.into()), ("adjusted_ns", self.adjusted.into())]
+    }
+
+    fn trace_state(&self, _: &Self::Disk, recorder: &mut StateRecorder<'_>) {
+        recorder.record_clock(self.clock.parameters());
     }
 
     fn time(&self, reading: Reading) -> TimeEstimate {

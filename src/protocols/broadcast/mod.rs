@@ -42,7 +42,8 @@ pub use config::{Config, Mutant, Order, Reliability};
 pub use disk::{Disk, Phase, Vote, Write};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Access, Cx, NodeId, OpId, Operation, Protocol, Request, RoleChanges, SortedMap, Status, Verb,
+    Access, Cx, NodeId, OpId, Operation, Protocol, Request, RoleChanges, SortedMap, StateRecorder, Status,
+    Verb,
 };
 use holdback::Holdback;
 pub use holdback::Id;
@@ -135,6 +136,11 @@ impl Protocol for Node {
         ];
         status.extend(counts.map(|(name, count)| (name, (count as i64).into())));
         status
+    }
+
+    fn trace_state(&self, disk: &Disk, recorder: &mut StateRecorder<'_>) {
+        let held_back = disk.accepted.len().saturating_sub(disk.delivered.len());
+        recorder.record(&[disk.delivered.len() as i64, held_back as i64], None);
     }
 
     fn role_changes(&self) -> RoleChanges {

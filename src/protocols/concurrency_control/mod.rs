@@ -66,7 +66,7 @@ pub use coordinator::{Coordinator, Round};
 pub use disk::{Decided, Disk, Ended, Prepared, Write};
 pub use distlab_components::program::{KeyAccess, Next, Op, Reason, Run, Style, Version};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Cx, OpId, Operation, Outcome, Protocol, Request, Status, Value, by_role};
+use distlab_sim::{Cx, OpId, Operation, Outcome, Protocol, Request, StateRecorder, Status, Value, by_role};
 pub use invariants::Monitor;
 pub use message::{Body, Call, End, Item, Msg, Reply, Report, Serial, Share, Timer, TxnId};
 pub use server::Server;
@@ -110,6 +110,14 @@ impl Protocol for Node {
             Self::Server(server) => server.status(disk),
             Self::Coordinator(coordinator) => coordinator.status(disk),
             Self::Client(client) => client.status(),
+        }
+    }
+    /// Records the first that applies of 1: a lock is awaited, 2: prepared, 3: locks are held, 4: validating; or 0.
+    fn trace_state(&self, disk: &Disk, recorder: &mut StateRecorder<'_>) {
+        match self {
+            Self::Server(server) => server.trace_state(disk, recorder),
+            Self::Coordinator(coordinator) => coordinator.trace_state(recorder),
+            Self::Client(_) => {}
         }
     }
     fn compose(&self, request: &Request) -> Option<Call> {

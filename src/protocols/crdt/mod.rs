@@ -34,12 +34,15 @@ mod tests;
 mod types;
 mod workload;
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 pub use config::{Config, Kind, Mutant, Ship};
 use distlab_components::versions::{Actor, DotSet};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Cx, NodeId, OpId, Operation, Outcome, Protocol, Request, SortedMap, Span, Status, Value};
+use distlab_sim::{
+    Cx, NodeId, OpId, Operation, Outcome, Protocol, Request, SortedMap, Span, StateRecorder, Status, Value,
+};
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{Call, Log, Msg, Replica, Reply, Timer, Update};
 use types::Effect;
@@ -144,18 +147,20 @@ impl Protocol for Node {
     }
 
     fn status(&self, log: &Log) -> Status {
-        let mut stored = Replica::new(self.config.kind);
-        if !self.started {
-            log.0.iter().for_each(|it| stored.absorb(it, &self.config));
-        }
-        let replica = if self.started { &*self.replica } else { &stored };
-        let updates: i64 = replica.seen.runs().iter().map(|it| i64::from(it.last - it.first) + 1).sum();
+        let replica = self.current(log);
         vec![
-            ("updates", updates.into()),
+            ("updates", updates(&replica).into()),
             ("value", replica.state.value()),
             ("held_back", (self.waiting.len() as i64).into()),
             ("peers_behind", (self.peers.values().filter(|it| it.is_behind).count() as i64).into()),
         ]
+    }
+
+    fn trace_state(&self, log: &Log, recorder: &mut StateRecorder<'_>) {
+        if recorder.has_written() {
+            let replica = self.current(log);
+            replica.state.trace(&|| updates(&replica), recorder);
+        }
     }
 
     fn compose(&self, request: &Request) -> Option<Call> {
@@ -171,7 +176,22 @@ impl Protocol for Node {
     }
 }
 
+/// Returns the number of updates that a replica includes.
+fn updates(replica: &Replica) -> i64 {
+    replica.seen.runs().iter().map(|run| i64::from(run.last - run.first) + 1).sum()
+}
+
 impl Node {
+    /// Returns the replica, which is rebuilt from the log if the node is down.
+    fn current(&self, log: &Log) -> Cow<'_, Replica> {
+        if self.started {
+            return Cow::Borrowed(&self.replica);
+        }
+        let mut stored = Replica::new(self.config.kind);
+        log.0.iter().for_each(|msg| stored.absorb(msg, &self.config));
+        Cow::Owned(stored)
+    }
+
     /// Creates a node that has not started yet.
     pub fn new(config: Config) -> Self {
         Self { config: config.into(), ..Self::default() }

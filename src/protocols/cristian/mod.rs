@@ -24,7 +24,7 @@ use std::sync::Arc;
 use distlab_components::clocks::{Discipline, Exchange, Progress, Software, within_bound};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Broken, Cx, NodeId, OpId, Protocol, Reading, Span, Status, Step, Time, TimeEstimate, View,
+    Broken, Cx, NodeId, OpId, Protocol, Reading, Span, StateRecorder, Status, Step, Time, TimeEstimate, View,
 };
 
 const SECOND: Time = 1_000_000_000;
@@ -168,6 +168,10 @@ impl Protocol for Node {
             ]);
         }
         facts
+    }
+
+    fn trace_state(&self, _: &Self::Disk, recorder: &mut StateRecorder<'_>) {
+        recorder.record_clock(self.clock.parameters());
     }
 
     fn time(&self, reading: Reading) -> TimeEstimate {

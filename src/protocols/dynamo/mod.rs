@@ -73,7 +73,9 @@ pub use client::Client;
 pub use config::{Config, Coordinator, Hints, Mutant, Quorum, Repair};
 pub use disk::{Disk, Hint, Record, Write};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Access, NodeId, Operation, Outcome, Part, Protocol, Request, Status, Value, by_role};
+use distlab_sim::{
+    Access, NodeId, Operation, Outcome, Part, Protocol, Request, StateRecorder, Status, Value, by_role,
+};
 pub use invariants::Monitor;
 pub use message::{
     Answer, Call, ClientRequest, MerkleNode, Msg, Packet, Reply, RequestKind, RequestOptions, Timer,
@@ -134,6 +136,11 @@ impl Protocol for Node {
         match self {
             Self::Server(server) => server.status(disk),
             Self::Client(client) => client.status(),
+        }
+    }
+    fn trace_state(&self, disk: &Disk, recorder: &mut StateRecorder<'_>) {
+        if let Self::Server(server) = self {
+            server.trace_state(disk, recorder);
         }
     }
     fn compose(&self, request: &Request) -> Option<Call> {

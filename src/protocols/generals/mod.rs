@@ -36,7 +36,7 @@ use std::sync::Arc;
 
 pub use config::{Config, Lie, Mutant, Order};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Cx, NodeId, Protocol, SortedMap, SortedSet, Span, Status, Work};
+use distlab_sim::{Cx, NodeId, Protocol, SortedMap, SortedSet, Span, StateRecorder, Status, Work};
 pub use invariants::{INVARIANTS, Monitor};
 
 /// The generals through which an order has passed, starting with the commander.
@@ -142,6 +142,10 @@ impl Protocol for Node {
             ("heard", (self.heard.len() as i64).into()),
             ("undecided", i64::from(self.decided.is_none()).into()),
         ]
+    }
+    /// Records the decision (0: none, 1: retreat, 2: attack), and the number of orders heard.
+    fn trace_state(&self, (): &(), recorder: &mut StateRecorder<'_>) {
+        recorder.record(&[self.decided.map_or(0, |order| order as i64 + 1), self.heard.len() as i64], None);
     }
 }
 

@@ -59,7 +59,9 @@ pub use config::{Ack, Config, LogKind, Mutant, Push};
 pub use disk::{Disk, Journal, Mark, Marks, Replica, ReplicaMap, Write};
 use distlab_components::store::files as names;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Operation, Outcome, Protocol, Request, RoleChanges, Status, Value, by_role};
+use distlab_sim::{
+    Operation, Outcome, Protocol, Request, RoleChanges, StateRecorder, Status, Value, by_role,
+};
 pub use invariants::Monitor;
 pub use master::{Lease, Master};
 pub use message::*;
@@ -109,6 +111,15 @@ impl Protocol for Node {
             Self::Master(master) => master.status(disk),
             Self::Server(server) => server.status(disk.replicas.len()),
             Self::Client(client) => client.status(),
+        }
+    }
+    /// Records whether chunks lack replicas, one is being copied and a lease is held, and then the number of replicas.
+    /// That number is -1 for the master, and -2 for a shadow.
+    fn trace_state(&self, disk: &Disk, recorder: &mut StateRecorder<'_>) {
+        match self {
+            Self::Master(master) => master.trace_state(recorder),
+            Self::Server(server) => server.trace_state(disk, recorder),
+            Self::Client(_) => {}
         }
     }
     fn role_changes(&self) -> RoleChanges {

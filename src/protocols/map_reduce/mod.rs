@@ -58,7 +58,8 @@ pub use config::{Config, Costs, Mutant};
 pub use coordinator::{Coordinator, JobState, LiveAttempt, MachineInfo, Phase, Saved, Task, WinningAttempt};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Cx, Effect, NodeId, OpId, Operation, Outcome, Protocol, Request, RoleChanges, Status, Value,
+    Cx, Effect, NodeId, OpId, Operation, Outcome, Protocol, Request, RoleChanges, StateRecorder, Status,
+    Value,
 };
 pub use hashed::{Holding, MapEventLog, StoredOutputs, Submitted};
 pub use invariants::Monitor;
@@ -213,6 +214,14 @@ impl Protocol for Node {
             Self::Files(node) => node.status(&disk.files),
             Self::Machine(machine) => [machine.server.status(&disk.files), machine.status()].concat(),
             Self::Coordinator(coordinator) => coordinator.status(),
+        }
+    }
+    /// Records the state in the file system. For the coordinator, the number of replicas is -3.
+    fn trace_state(&self, disk: &Disk, recorder: &mut StateRecorder<'_>) {
+        match self {
+            Self::Files(node) => node.trace_state(&disk.files, recorder),
+            Self::Machine(machine) => machine.server.trace_state(&disk.files, recorder),
+            Self::Coordinator(_) => recorder.record(&[0, 0, 0, -3], None),
         }
     }
     fn role_changes(&self) -> RoleChanges {

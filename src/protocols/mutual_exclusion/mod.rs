@@ -42,7 +42,8 @@ pub use config::{Algorithm, Config, Mutant};
 use distlab_components::clocks::{Lamport, Rule};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Cx, NodeId, OpId, Outcome, Protocol, Request, SortedMap, SortedSet, Span, Status, Time, Whole,
+    Cx, NodeId, OpId, Outcome, Protocol, Request, SortedMap, SortedSet, Span, StateRecorder, Status, Time,
+    Whole,
 };
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{Call, Msg, Reply, Stamp, Timer};
@@ -179,6 +180,16 @@ impl Protocol for Node {
         facts.extend(stamp.map(|it| ("stamp", i64::try_from(it.counter).unwrap_or(i64::MAX).into())));
         facts.extend([("lined_up", count(self.next.len())), ("been_up", disk.0.into())]);
         facts
+    }
+
+    /// Records the phase (0: outside, 1: forgotten, 2: waiting, 3: inside), and the timestamp of the request.
+    fn trace_state(&self, _: &Whole<bool>, recorder: &mut StateRecorder<'_>) {
+        let state = match self.phase {
+            Phase::Outside => [self.forgotten.into(), 0],
+            Phase::Waiting { stamp, .. } => [2, stamp.counter as i64],
+            Phase::Inside { stamp, .. } => [3, stamp.counter as i64],
+        };
+        recorder.record(&state, None);
     }
 
     fn compose(&self, _: &Request) -> Option<Call> {

@@ -63,7 +63,7 @@ use std::sync::Arc;
 pub use config::{Config, Mutant};
 use distlab_components::clocks::{Interval, Software, truechimers};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Cx, NodeId, Protocol, Reading, SortedMap, Status, Time, TimeEstimate};
+use distlab_sim::{Cx, NodeId, Protocol, Reading, SortedMap, StateRecorder, Status, Time, TimeEstimate};
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{Msg, Timer};
 pub use stage::Stage;
@@ -170,6 +170,10 @@ impl Protocol for Node {
         }
         facts.push(("steps", i64::from(self.clock.steps()).into()));
         facts
+    }
+
+    fn trace_state(&self, _: &Self::Disk, recorder: &mut StateRecorder<'_>) {
+        recorder.record_clock(self.clock.parameters());
     }
 
     fn time(&self, reading: Reading) -> TimeEstimate {

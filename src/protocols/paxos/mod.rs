@@ -108,6 +108,16 @@ impl Protocol for Node {
             Self::Client(client) => client.status(),
         }
     }
+    fn traced_message(msg: &Msg) -> Option<Msg> {
+        match msg {
+            Msg::Promise { snapshot: Some(snapshot), .. } | Msg::Chosen { snapshot: Some(snapshot), .. }
+                if snapshot.replica.is_custom() =>
+            {
+                None
+            }
+            _ => Some(msg.clone()),
+        }
+    }
     fn role_changes(&self) -> RoleChanges {
         RoleChanges::WithNotes
     }

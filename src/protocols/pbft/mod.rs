@@ -106,6 +106,16 @@ impl Protocol for Node {
             Self::Client(client) => client.status(),
         }
     }
+    fn traced_message(msg: &Msg) -> Option<Msg> {
+        match msg {
+            Msg::Missed { missed }
+                if missed.stable.as_ref().is_some_and(|stable| stable.state.is_custom()) =>
+            {
+                None
+            }
+            _ => Some(msg.clone()),
+        }
+    }
     fn role_changes(&self) -> RoleChanges {
         if matches!(self, Self::Server(_)) { RoleChanges::WithNotes } else { RoleChanges::AtStart }
     }

@@ -22,6 +22,11 @@ impl Replica {
         Self { machine: Machine::new(kind), sessions: Answered::default() }
     }
 
+    /// Returns `true` if the state machine is user-defined.
+    pub(crate) fn is_custom(&self) -> bool {
+        matches!(self.machine, Machine::Custom(_))
+    }
+
     /// Returns the state as correct servers agree on it, which is without the aliases of a user-defined machine.
     pub(super) fn by_value(&self) -> Cow<'_, Self> {
         let Machine::Custom(machine) = &self.machine else { return Cow::Borrowed(self) };

@@ -166,6 +166,12 @@ impl Protocol for Node {
             (Self::Service(_), Disk::Own(_)) => Status::new(),
         }
     }
+    fn traced_message(msg: &Msg) -> Option<Msg> {
+        match msg {
+            Msg::State { snapshot, .. } if snapshot.replica.is_custom() => None,
+            _ => Some(msg.clone()),
+        }
+    }
     fn role_changes(&self) -> RoleChanges {
         if matches!(self, Self::Server(_)) { RoleChanges::WithNotes } else { RoleChanges::AtStart }
     }

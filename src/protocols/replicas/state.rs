@@ -45,6 +45,11 @@ pub struct Replica {
 }
 
 impl Replica {
+    /// Returns `true` if the state machine is user-defined.
+    pub(crate) fn is_custom(&self) -> bool {
+        matches!(self.machine, Machine::Custom(_))
+    }
+
     /// Creates the state before the first request.
     pub fn new(kind: &MachineKind) -> Self {
         Self { machine: Machine::new(kind), answered: Answered::default(), count: 0 }

@@ -75,7 +75,8 @@ pub use disk::{Disk, Write};
 use distlab_components::json::Json;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Access, Cx, Ghost, Label, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value, Verb,
+    Access, Cx, Ghost, Label, NodeId, OpId, Operation, Outcome, Protocol, Request, StateRecorder, Status,
+    Value, Verb,
 };
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{Call, Kind, Msg, Packet, Reply, Timer};
@@ -220,6 +221,12 @@ impl Protocol for Node {
                 ("life", count(disk.life.into())),
             ],
             None => vec![("open", count(self.caller.open.len() as u64)), ("sent", count(self.caller.sent))],
+        }
+    }
+
+    fn trace_state(&self, disk: &Disk, recorder: &mut StateRecorder<'_>) {
+        if disk.service.is_some() {
+            recorder.record(&[(self.desk.running() > 0).into(), disk.runs as i64], None);
         }
     }
 

@@ -53,7 +53,8 @@ pub use barrier::BarrierArrivals;
 pub use config::{Config, Costs, Kind, Mutant, Start};
 pub use diff::Diff;
 use distlab_sim::{
-    Access as Kinds, Cx, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value, Verb,
+    Access as Kinds, Cx, NodeId, OpId, Operation, Outcome, Protocol, Request, StateRecorder, Status, Value,
+    Verb,
 };
 pub use history::{ProgramHistory, ProgramOp};
 pub use intervals::IntervalLog;
@@ -107,6 +108,25 @@ impl Protocol for Machine {
     }
     fn status(&self, (): &()) -> Status {
         self.report_status()
+    }
+    /// Records the number of writable pages and the first three of them, and then the same of the readable ones.
+    fn trace_state(&self, (): &(), recorder: &mut StateRecorder<'_>) {
+        if !recorder.affords(self.memory.pages.len()) {
+            return;
+        }
+        let mut lists = [[0; 4]; 2];
+        for (number, page) in self.memory.pages.iter().enumerate() {
+            let list = match page.access {
+                Access::Write => &mut lists[0],
+                Access::Read => &mut lists[1],
+                Access::None => continue,
+            };
+            list[0] += 1;
+            if list[0] <= 3 {
+                list[list[0] as usize] = number as i64;
+            }
+        }
+        recorder.record(lists.as_flattened(), None);
     }
     fn weight(msg: &Msg) -> Option<u64> {
         Some(Self::message_size(msg))

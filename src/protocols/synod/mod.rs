@@ -29,10 +29,13 @@ mod proposer;
 
 pub use config::{Config, Mutant};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Cx, OpId, Operation, Outcome, Protocol, Request, RoleChanges, Status, by_role};
+use distlab_sim::{
+    Cx, OpId, Operation, Outcome, Protocol, Request, RoleChanges, StateRecorder, Status, by_role,
+};
 pub use invariants::Monitor;
 pub(crate) use message::Ballot;
 use message::{Call, Disk, Msg, Reply, Timer};
+use proposer::Phase;
 
 /// A node of the Synod protocol.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -70,6 +73,23 @@ impl Protocol for Node {
             Self::Acceptor(_) => acceptor::status(disk),
             Self::Proposer(proposer) => proposer.status(disk),
         }
+    }
+    /// Records an acceptor's promised and accepted ballots with the accepted value, or a proposer's phase and round
+    /// with the value that it proposes or has learned.
+    fn trace_state(&self, disk: &Disk, recorder: &mut StateRecorder<'_>) {
+        if let Self::Proposer(proposer) = self {
+            let (phase, value) = match &proposer.phase {
+                Phase::Idle => (0, proposer.learned.as_ref()),
+                Phase::Preparing { .. } => (1, None),
+                Phase::Accepting(proposal) => (2, Some(&proposal.value)),
+                Phase::BackingOff { .. } => (3, None),
+            };
+            return recorder.record(&[phase, disk.round as i64], value);
+        }
+        let (vote, parts) =
+            (disk.votes.last(), |ballot: Ballot| [ballot.round as i64, ballot.proposer.0.into()]);
+        let ballots = [parts(disk.promised), vote.map_or([0, 0], |vote| parts(vote.ballot))];
+        recorder.record(ballots.as_flattened(), vote.map(|vote| &vote.value));
     }
     fn role_changes(&self) -> RoleChanges {
         RoleChanges::Anytime

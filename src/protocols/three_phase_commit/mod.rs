@@ -59,7 +59,7 @@ pub use coordinator::Coordinator;
 use distlab_components::commitment::Ledger;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Broken, Cx, NodeId, OpId, Operation, Outcome, Part, Protocol, Request, Status, Step, View,
+    Broken, Cx, NodeId, OpId, Operation, Outcome, Part, Protocol, Request, StateRecorder, Status, Step, View,
 };
 pub use message::{InDoubtState, Msg, Timer};
 pub use participant::Participant;
@@ -133,6 +133,11 @@ impl Protocol for Node {
             Self::Coordinator(coordinator) => coordinator.status(),
             Self::Participant(participant) => participant.status(),
             Self::Client(client) => client.status(),
+        }
+    }
+    fn trace_state(&self, disk: &Ledger, recorder: &mut StateRecorder<'_>) {
+        if !matches!(self, Self::Client(_)) {
+            two_phase::records::trace_state(matches!(self, Self::Participant(_)).then_some(disk), recorder);
         }
     }
     fn compose(&self, request: &Request) -> Option<Call> {

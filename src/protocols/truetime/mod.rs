@@ -49,7 +49,8 @@ pub use config::{Config, Kind, Mutant};
 use distlab_components::clocks::{Interval, marzullo};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Cx, Ghost, NodeId, OpId, Outcome, Protocol, Reading, Request, Span, Status, Time, TimeEstimate,
+    Cx, Ghost, NodeId, OpId, Outcome, Protocol, Reading, Request, Span, StateRecorder, Status, Time,
+    TimeEstimate,
 };
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{Call, Msg, Reply, Timer};
@@ -183,6 +184,11 @@ impl Protocol for Node {
         let count = |it: usize| (it as i64).into();
         facts.extend([("liars", count(self.liars.len())), ("waits", count(self.waits.len()))]);
         facts
+    }
+
+    fn trace_state(&self, _: &Self::Disk, recorder: &mut StateRecorder<'_>) {
+        let ahead = self.known.filter(|_| !self.evicted).map_or(0, |known| middle(known.ahead));
+        recorder.record_clock([0, ahead, 0, 0]);
     }
 
     fn time(&self, reading: Reading) -> TimeEstimate {

@@ -68,7 +68,7 @@ pub use config::{ClientConfig, Config, Mutant};
 pub use coordinator::Coordinator;
 use distlab_components::commitment::{self, Ledger};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Cx, NodeId, OpId, Operation, Outcome, Protocol, Request, Status};
+use distlab_sim::{Cx, NodeId, OpId, Operation, Outcome, Protocol, Request, StateRecorder, Status};
 pub(crate) use invariants::check_with_clients;
 pub use invariants::{INVARIANTS, Monitor, check};
 pub use message::{Call, Msg, Reply, Timer};
@@ -127,6 +127,11 @@ impl Protocol for Node {
             Self::Coordinator(coordinator) => coordinator.status(),
             Self::Participant(participant) => participant.status(disk.in_doubt().count()),
             Self::Client(client) => client.status(),
+        }
+    }
+    fn trace_state(&self, disk: &Ledger, recorder: &mut StateRecorder<'_>) {
+        if !matches!(self, Self::Client(_)) {
+            records::trace_state(matches!(self, Self::Participant(_)).then_some(disk), recorder);
         }
     }
     fn compose(&self, request: &Request) -> Option<Call> {

@@ -7,7 +7,7 @@ use distlab_components::commitment::{
     Txn, Values, Write, stage,
 };
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Cx, NodeId, Protocol};
+use distlab_sim::{Cx, NodeId, Protocol, StateRecorder};
 
 /// A participant's state of a transaction before the vote. At least one of the two fields is set.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -104,4 +104,19 @@ pub fn result(ledger: &Ledger, txn: Txn) -> (Decision, Answers) {
         Some(RecordedOutcome::Committed { answers, .. }) => (Decision::Commit, answers.clone()),
         Some(RecordedOutcome::Aborted) | None => (Decision::Abort, Answers::default()),
     }
+}
+
+/// Records whether a participant, whose ledger is given, is in doubt, and the node's last decision (0: none,
+/// 1: commit, 2: abort).
+pub(crate) fn trace_state(participant: Option<&Ledger>, recorder: &mut StateRecorder<'_>) {
+    if !recorder.has_written() && !recorder.has_noted() {
+        return;
+    }
+    let is_in_doubt = participant.is_some_and(|ledger| !ledger.open.is_empty());
+    let note = recorder.last_note(if participant.is_some() {
+        &["committed", "aborted"]
+    } else {
+        &["commit", "abort"]
+    });
+    recorder.record(&[is_in_doubt.into(), note.map_or(recorder.previous(1), |index| index as i64 + 1)], None);
 }

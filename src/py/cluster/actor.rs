@@ -17,7 +17,7 @@ use distlab_py_convert::fault;
 use distlab_py_convert::plain::Plain;
 use distlab_sim::{
     Broken, Cx, Effect, Json, Monitor, NodeId, NodeView, OpId, Operation, Outcome, Part, Protocol, Reading,
-    Request, RoleChanges, Status, Step, Storage, TimeEstimate, View, Whole, lie,
+    Request, RoleChanges, StateRecorder, Status, Step, Storage, TimeEstimate, View, Whole, lie,
 };
 use pyo3::prelude::*;
 
@@ -203,6 +203,7 @@ impl Protocol for Actor {
     type Reply = Reply;
     type Disk = Disk;
     type Monitor = ActorMonitor;
+    const TRACES_DETAILS: bool = true;
 
     fn format(&self) -> Disk {
         match self {
@@ -367,6 +368,26 @@ impl Protocol for Actor {
             (Self::Python(node), Disk::Python(disk)) => node.status(disk),
             (Self::Host(host), Disk::Python(disk)) => host.node.status(disk),
             _ => Status::new(),
+        }
+    }
+    #[inline]
+    fn trace_state(&self, disk: &Disk, recorder: &mut StateRecorder<'_>) {
+        if let (Self::Builtin(node), Disk::Builtin(disk)) = (self.core(), disk) {
+            node.trace_state(disk, recorder);
+        }
+    }
+    fn traced_message(msg: &Msg) -> Option<Msg> {
+        match msg {
+            Msg::Builtin(msg) => AnyNode::traced_message(msg).map(Msg::Builtin),
+            Msg::Python(_) => Some(msg.clone()),
+            Msg::Snapshot(control) => match &**control {
+                snapshot::Msg::App(msg) | snapshot::Msg::Red((msg, ..)) => Self::traced_message(msg),
+                // These may hold users' objects, and only their id is shown.
+                snapshot::Msg::Report(report) => Some(snapshot::Msg::Begin(report.0).into()),
+                snapshot::Msg::Late(late) => Some(snapshot::Msg::Begin(late.0).into()),
+                _ => Some(msg.clone()),
+            },
+            Msg::Packet(_) | Msg::External(_) => None,
         }
     }
     fn traced_role(&self, disk: &Disk) -> Option<(Arc<str>, i64)> {

@@ -26,6 +26,7 @@ use pyo3::prelude::*;
 /// Adds this crate's classes and functions to the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_class::<world::PyWorld>()?;
+    m.add_class::<world::PyPayloads>()?;
     m.add_class::<world::PyRouter>()?;
     #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
     m.add_class::<traced::PyTracedCommand>()?;

@@ -111,8 +111,16 @@ impl<P: Protocol> World<P> {
         if let Fault::Whoever { role, stand_in, fault: inner } = fault {
             return self.apply_to_role(fault, role, *stand_in, inner);
         }
-        let (now, node) = (self.core.now, fault.nodes().first().copied().unwrap_or(NO_NODE));
+        let node = fault.nodes().first().copied().unwrap_or(NO_NODE);
         self.record_fault(node, fault);
+        let result = self.execute_fault(node, fault);
+        self.record_state(node);
+        result
+    }
+
+    /// Executes a fault whose first node is `node`.
+    fn execute_fault(&mut self, node: NodeId, fault: &Fault) -> Result<(), Error> {
+        let now = self.core.now;
         match fault {
             Fault::Crash { lose_unsynced: false, corrupt, .. } => return self.crash_process(node, *corrupt),
             Fault::Crash { torn, corrupt, .. } => return self.crash(node, *torn, *corrupt, false),
@@ -163,7 +171,7 @@ impl<P: Protocol> World<P> {
                 self.nodes[node.index()].machine.disk.set_full(*full);
                 self.settle_disk(node);
             }
-            Fault::Whoever { .. } => unreachable!("faults by role are handled above"),
+            Fault::Whoever { .. } => unreachable!("faults by role are handled by the caller"),
         }
         Ok(())
     }
@@ -314,6 +322,7 @@ impl<P: Protocol> World<P> {
         let ppb = machine.wander.next(machine.clock.drift(), &mut machine.clock_rng);
         machine.clock.set_drift(self.core.now, ppb);
         self.reclock(id);
+        self.record_state(id);
         self.schedule_wander(id);
     }
 

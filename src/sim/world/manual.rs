@@ -200,6 +200,7 @@ impl<P: Protocol> World<P> {
             unreachable!("the event is a message")
         };
         let kind = if self.core.trace.full() { label(msg) } else { "" };
+        self.core.record_payload(self.core.queue.next_number(), msg);
         let copy = self.core.queue.push(at, copy);
         // No handler caused the duplicate, so the row gives the original message as its cause.
         let cause = std::mem::replace(&mut self.core.cause, id);
@@ -353,6 +354,7 @@ impl<P: Protocol> World<P> {
         node.machine.disk.mark_all_durable();
         self.settle_disk(id);
         self.record_role(id);
+        self.record_state(id);
         self.check_invariants(id, StepKind::Edited)
     }
 

@@ -4,6 +4,7 @@
 //! deterministic. Clone the world to fork a run, and serialize it to save a checkpoint.
 mod background;
 mod callers;
+mod details;
 mod expired;
 mod external;
 mod faults;
@@ -56,7 +57,7 @@ use super::queue::{MAX_PENDING, Queue};
 use super::trace::{NO_NODE, Row, RowKind, Trace, TraceLevel};
 use super::transfer::{Transfer, Transits};
 use super::workload::Generator;
-use crate::{SortedMap, SortedSet};
+use crate::{Payloads, SortedMap, SortedSet, States};
 
 /// The configuration of a [`World`].
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -225,6 +226,10 @@ struct Core<P: Protocol> {
     /// The inputs that nodes have handled, if the caller collects them.
     #[serde(skip, default = "Option::default")]
     inputs: Option<Vec<(NodeId, u64, Input<P>)>>,
+    #[serde(default = "Payloads::default")]
+    payloads: Payloads<P::Msg>,
+    #[serde(default)]
+    states: States,
 }
 
 /// A deterministic discrete-event simulation of nodes that run protocol `P`.
@@ -288,6 +293,8 @@ impl<P: Protocol> World<P> {
             expired: Some(SortedMap::new()),
             scheduled: None,
             inputs: None,
+            payloads: Payloads::default(),
+            states: States::default(),
         };
         let mut world = Self {
             seed,
@@ -474,6 +481,7 @@ impl<P: Protocol> World<P> {
     /// Discards the rows recorded so far.
     pub fn clear_trace(&mut self) {
         self.core.trace.clear();
+        (self.core.payloads, self.core.states) = Default::default();
     }
     /// Sets the amount of detail that the trace records from now on.
     pub fn set_trace(&mut self, level: TraceLevel) {

@@ -151,10 +151,12 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
 /// Returns the size of a message in bytes, from [`Protocol::weight`] or by serializing it.
 #[inline(never)]
 pub(super) fn size_of_message<P: Protocol>(msg: &P::Msg) -> u64 {
-    P::weight(msg).unwrap_or_else(|| {
-        let counter = postcard::ser_flavors::Size::default();
-        postcard::serialize_with_flavor(msg, counter).expect("messages are serializable") as u64
-    })
+    P::weight(msg).unwrap_or_else(|| serialized_size::<P>(msg))
+}
+
+pub(super) fn serialized_size<P: Protocol>(msg: &P::Msg) -> u64 {
+    let counter = postcard::ser_flavors::Size::default();
+    postcard::serialize_with_flavor(msg, counter).expect("messages are serializable") as u64
 }
 
 impl Choice {
@@ -271,10 +273,12 @@ impl<P: Protocol> Core<P> {
         let kind = self.count_sent(from, &msg);
         if to.0 >= count {
             self.metrics.unheard += 1;
+            self.record_payload(self.queue.next_number(), &msg);
             return self.trace_dropped(from, to, kind, "no such node");
         }
         if !machine.omissions.is_empty() && machine.omits(&msg, to, true) {
             self.metrics.omitted += 1;
+            self.record_payload(self.queue.next_number(), &msg);
             return self.trace_dropped(from, to, kind, "omitted");
         }
         if !machine.lies.is_empty() {
@@ -307,6 +311,7 @@ impl<P: Protocol> Core<P> {
         machine: &mut Machine<P>,
     ) {
         let kind = if self.trace.full() { label(&msg) } else { "" };
+        self.record_payload(self.queue.next_number(), &msg); // each path below gives it that id
         let size = if self.links.network.needs_sizes() { self.measure(from, &msg) } else { 0 };
         if self.links.network.has_shared_bandwidth() || sender != from {
             return self.start_transfer((sender, to), from, msg, size, left, machine);
@@ -324,6 +329,7 @@ impl<P: Protocol> Core<P> {
                 let arrive = |msg, it: Transfer| Event::Arrive { from, to, msg, lasted: it.duration() };
                 let id = self.queue.push(first.last, arrive(msg.clone(), first));
                 self.record(RowKind::Send, from, to, id, || kind);
+                self.record_payload(self.queue.next_number(), &msg);
                 let copy = self.queue.push(second.last, arrive(msg, second));
                 self.record(RowKind::Duplicate, from, to, copy, || kind);
             }

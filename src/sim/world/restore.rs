@@ -123,9 +123,11 @@ impl<P: Protocol> World<P> {
             *self.core.node_load.levels(id, self.core.now) = Levels::default();
             let mut port = Port { id, core: &mut self.core, machine, count, effects: 0 };
             timers.into_iter().for_each(|(timer, span)| port.set_timer(timer, span));
+            self.record_state(id);
         }
         for (from, to, msg) in messages {
             let kind = if self.core.trace.full() { label(&msg) } else { "" };
+            self.core.record_payload(self.core.queue.next_number(), &msg);
             let event = if from == to {
                 let incarnation = self.nodes[to.index()].machine.incarnation;
                 Event::Loopback { node: to, incarnation, msg }

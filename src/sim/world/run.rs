@@ -9,6 +9,7 @@ use crate::error::Error;
 use crate::fingerprint::HasherPair;
 use crate::label::label;
 use crate::protocol::{Cx, Input, Label, NodeId, OpId, Protocol, StepKind, Time};
+use crate::states::Handled;
 use crate::timeline::RoleChanges;
 use crate::timers::Due;
 use crate::trace::{NO_NODE, RowKind};
@@ -336,6 +337,7 @@ impl<P: Protocol> World<P> {
         }
         let now = node.machine.clock.reading(self.core.now);
         let (rows, starts) = (self.core.trace.recorded(), matches!(input, Input::Start));
+        let earlier_writes = self.core.metrics.writes;
         let mut port = Port { id, core: &mut self.core, machine: &mut node.machine, count, effects: 0 };
         let kind = kind_of(&input);
         let writes = Cell::new(0);
@@ -358,6 +360,14 @@ impl<P: Protocol> World<P> {
         };
         if role_may_differ {
             self.record_role(id);
+        }
+        if starts {
+            self.record_state(id);
+        } else if P::TRACES_DETAILS && self.core.trace.summary() && self.core.states.latest(id).is_some() {
+            self.read_state(
+                id,
+                Some(Handled { rows, has_written: self.core.metrics.writes != earlier_writes }),
+            );
         }
         self.check_limits(id, effects, kind)?;
         if self.core.watchers.has_new() {

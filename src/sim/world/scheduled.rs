@@ -191,6 +191,7 @@ impl<P: Protocol> World<P> {
         if is_duplicate {
             self.core.metrics.duplicated += 1;
             self.core.cause = original;
+            self.core.record_payload(number, &msg);
             self.core.record(RowKind::Duplicate, from, to, number, || label(&msg));
         }
         self.core.cause = number;

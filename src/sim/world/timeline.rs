@@ -10,6 +10,7 @@ impl<P: Protocol> World<P> {
     pub fn restate_timeline(&mut self) {
         let now = self.core.now;
         self.core.trace.record_change(Change::new(now, ChangeKind::Restate));
+        self.begin_states();
         let mut faults = Vec::new();
         for index in 0..self.nodes.len() {
             let node = NodeId(index as u32);
@@ -17,6 +18,7 @@ impl<P: Protocol> World<P> {
                 self.record_start(node);
                 self.record_role(node);
             }
+            self.record_state(node);
             let machine = &self.nodes[index].machine;
             if machine.down {
                 faults.push(Fault::crash(node));

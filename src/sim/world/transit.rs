@@ -53,6 +53,7 @@ impl<P: Protocol> Core<P> {
             Fate::Twice(passing, again) => {
                 self.metrics.duplicated += 1;
                 let copy = self.queue.number();
+                self.record_payload(copy, &msg);
                 self.record(RowKind::Duplicate, sender, to, copy, || label(&msg));
                 self.schedule_hop(number, sender, msg.clone(), Transit { passing, stage, ..transit });
                 return self.schedule_hop(copy, sender, msg, Transit { passing: again, stage, ..transit });

@@ -82,6 +82,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
             replay.step(&step)?;
         }
         let mut loop_start = None;
+        let mut rows = vec![replay.world().trace().rows().len()];
         for (index, state) in found.states.iter().enumerate() {
             if let Some(property) = liveness {
                 let simulated = self.simulated_state(replay.world(), state)?;
@@ -96,8 +97,10 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
             if let Some(action) = found.actions.get(index).or(found.closing.as_ref()) {
                 replay.step(&self.describe(state, action))?;
                 self.check_handler()?;
+                rows.push(replay.world().trace().rows().len());
             }
         }
+        self.checker.on_replay(found.property, replay.world(), rows);
         if invariant.is_some() {
             let violation = replay.world().violation();
             require(violation.is_some(), "the invariant holds after every step")?;

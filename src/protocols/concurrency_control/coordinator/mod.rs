@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 use distlab_components::serial::validate;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Cx, Ghost, NodeId, OpId, Status};
+use distlab_sim::{Cx, Ghost, NodeId, OpId, StateRecorder, Status};
 pub use rounds::Round;
 
 use super::Node;
@@ -129,6 +129,10 @@ impl Coordinator {
             ("rounds", count(self.rounds.len())),
             ("unfinished", count(disk.decided.len())),
         ]
+    }
+
+    pub(super) fn trace_state(&self, recorder: &mut StateRecorder<'_>) {
+        recorder.record(&[if self.rounds.is_empty() { 0 } else { 4 }], None);
     }
 
     /// Handles a commit request, which may be a retransmission.

@@ -16,7 +16,7 @@ use std::sync::Arc;
 use distlab_components::locks::LockTable;
 use distlab_components::program::{KeyAccess, Reason};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Cx, Ghost, NodeId, Status};
+use distlab_sim::{Cx, Ghost, NodeId, StateRecorder, Status};
 use timestamps::ByKey;
 
 use super::Node;
@@ -130,6 +130,16 @@ impl Server {
             ("waiting", count(self.waiting.len())),
             ("prepared", count(disk.prepared.len())),
         ]
+    }
+
+    pub(super) fn trace_state(&self, disk: &Disk, recorder: &mut StateRecorder<'_>) {
+        let activity = match () {
+            () if !self.waiting.is_empty() => 1,
+            () if !disk.prepared.is_empty() => 2,
+            () if !self.owners.is_empty() => 3,
+            () => 0,
+        };
+        recorder.record(&[activity], None);
     }
 
     fn on_access(&mut self, cx: &mut Cx<'_, Node>, txn: TxnId, step: u32, key: &Arc<str>, need: KeyAccess) {

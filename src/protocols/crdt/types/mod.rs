@@ -8,7 +8,7 @@ use counter::Counter;
 use distlab_components::versions::Dot;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::extended::Container;
-use distlab_sim::{NodeId, Reading, Value};
+use distlab_sim::{NodeId, Reading, StateRecorder, Value};
 use register::Register;
 use rga::{Id, ROOT, Rga};
 use sets::{OrSet, TwoPhaseSet};
@@ -68,6 +68,35 @@ impl State {
             }
             Self::OrSet(it) => Value::container(Container::Set, it.elements.values().cloned()),
             Self::Rga(it) => it.visible().map(|it| it.1).collect::<String>().as_str().into(),
+        }
+    }
+
+    /// Records a counter's or a register's value. Of a collection, records the size with the value or, if that is
+    /// large, with the number of updates. If reading it is too costly, records only an estimate of the size, which
+    /// is off by concurrent additions of one element, and by updates that have arrived out of order.
+    pub(super) fn trace(&self, updates: &dyn Fn() -> i64, recorder: &mut StateRecorder<'_>) {
+        const MAX_ELEMENTS: usize = 100;
+        const WORK_PER_ELEMENT: usize = 16;
+        let (added, removed) = match self {
+            Self::Counter(counter) => return recorder.record(&[counter.value()], None),
+            Self::Register(register) => return recorder.record(&[0], Some(&register.value)),
+            Self::TwoPhaseSet(set) => (set.added.len(), set.removed.len()),
+            Self::OrSet(set) => (set.elements.len(), 0),
+            Self::Rga(text) => (text.inserted(), text.deleted.len()),
+        };
+        if !recorder.affords(WORK_PER_ELEMENT * (added + 4)) {
+            return recorder.record(&[added.saturating_sub(removed) as i64], None);
+        }
+        let value = self.value();
+        let size = match &value {
+            Value::Text(text) => text.chars().count(),
+            Value::List(items) => items.len() - 1, // the first item marks the list as a set
+            _ => 0,
+        };
+        if size > MAX_ELEMENTS {
+            recorder.record(&[size as i64, updates()], None);
+        } else {
+            recorder.record(&[size as i64], Some(&value));
         }
     }
 

@@ -35,6 +35,11 @@ impl Rga {
         all.filter(|it| !self.deleted.contains(&it.0))
     }
 
+    /// Returns the number of characters, including the deleted ones.
+    pub(super) fn inserted(&self) -> usize {
+        self.tree.len()
+    }
+
     /// Inserts `text` after `parent`, with the IDs that follow `id`.
     pub fn insert(&mut self, mut parent: Id, mut id: Id, text: &str) {
         for character in text.chars() {

@@ -15,7 +15,7 @@ pub use anti_entropy::PartitionTree;
 use distlab_components::answered::{Answered, Memory};
 use distlab_components::versions::{Dot, Rule, Siblings, Version};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Cx, NodeId, OpId, Protocol, SortedMap, SortedSet, Span, Status};
+use distlab_sim::{Cx, NodeId, OpId, Protocol, SortedMap, SortedSet, Span, StateRecorder, Status};
 pub use rebalancing::Fetching;
 pub use requests::{Placement, Request, Requester, Work};
 pub use tombstones::Tombstones;
@@ -285,6 +285,10 @@ impl Server {
             ("hints", number(disk.hints.len())),
             ("unreachable", number(self.down.0.len())),
         ]
+    }
+
+    pub(super) fn trace_state(&self, disk: &Disk, recorder: &mut StateRecorder<'_>) {
+        recorder.record(&[disk.hints.len() as i64, self.down.0.len() as i64, disk.copies.len() as i64], None);
     }
 
     // -- replicas -------------------------------------------------------------------------------------

@@ -21,7 +21,9 @@ use std::sync::Arc;
 
 use distlab_components::locks::LockTable;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Chunked, Cx, Ghost, NodeId, OpId, Protocol, SortedMap, SortedSet, Span, Status};
+use distlab_sim::{
+    Chunked, Cx, Ghost, NodeId, OpId, Protocol, SortedMap, SortedSet, Span, StateRecorder, Status,
+};
 pub use leases::Lease;
 use leases::{GrantRound, PendingWrite};
 pub use log::MAX_LOG_RECORDS;
@@ -312,6 +314,10 @@ impl Master {
             ("lacking", count(self.needs.len())),
             ("cloning", count(self.clones.len())),
         ]
+    }
+
+    pub(super) fn trace_state(&self, recorder: &mut StateRecorder<'_>) {
+        recorder.record(&[(!self.needs.is_empty()).into(), 0, 0, if self.leads { -1 } else { -2 }], None);
     }
 
     /// Applies a record to the namespace, and appends it to the log.

@@ -17,7 +17,9 @@ use std::sync::Arc;
 
 use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Cx, Ghost, NodeId, OpId, Reading, SortedMap, SortedSet, Span, Status, Work};
+use distlab_sim::{
+    Cx, Ghost, NodeId, OpId, Reading, SortedMap, SortedSet, Span, StateRecorder, Status, Work,
+};
 use heartbeat::IncomingClone;
 pub use mutations::PrimaryState;
 
@@ -207,6 +209,15 @@ impl Server {
             ("leads", (leads as i64).into()),
             ("copying", (self.making.len() as i64).into()),
         ]
+    }
+
+    pub(super) fn trace_state(&self, disk: &super::Disk, recorder: &mut StateRecorder<'_>) {
+        let leads = if recorder.affords(self.roles.len()) {
+            self.roles.values().any(|role| role.lead.is_some() && role.until.is_some()).into()
+        } else {
+            recorder.previous(2)
+        };
+        recorder.record(&[0, (!self.making.is_empty()).into(), leads, disk.replicas.len() as i64], None);
     }
 
     /// Starts a disk operation of `bytes` bytes, and sends `msg` when it completes.

@@ -23,6 +23,14 @@ pub trait Show<M: Model> {
     fn detail(&self, _py: Python<'_>, _found: &Counterexample<M>) -> PyResult<String> {
         Ok(String::new())
     }
+    /// Returns the trace of a counterexample, the number of its rows at each step, and the contents of its messages.
+    fn recording<'py>(
+        &self,
+        _py: Python<'py>,
+        _found: &Counterexample<M>,
+    ) -> PyResult<Option<Bound<'py, PyTuple>>> {
+        Ok(None)
+    }
     /// Returns the responses along a counterexample, each as (step index, node, call, reply).
     fn replies<'py>(
         &self,
@@ -121,6 +129,7 @@ fn path<'py, M: Model>(
     shown.set_item("before", show.before(py, found)?)?;
     shown.set_item("replies", show.replies(py, found)?)?;
     shown.set_item("detail", show.detail(py, found)?)?;
+    shown.set_item("recording", show.recording(py, found)?)?;
     shown.set_item("lasso", found.lasso)?;
     Ok(shown)
 }

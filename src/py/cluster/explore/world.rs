@@ -10,7 +10,8 @@ use distlab_py_convert::bridge::from_python;
 use distlab_py_convert::errors::class::{InternalError, UnexplorableError};
 use distlab_py_convert::errors::from_engine;
 use distlab_py_convert::fault;
-use distlab_sim::{Error, Invariants, NodeId, Outcome, Protocol};
+use distlab_sim::{Error, Invariants, NodeId, Outcome, Payloads, Protocol, Trace, World};
+use parking_lot::Mutex;
 use pyo3::intern;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString, PyTuple};
@@ -20,10 +21,10 @@ use super::run::{Lock, run};
 use super::settings::Settings;
 use super::show::{self, Show};
 use super::view::{in_view, summary};
-use crate::actor::{Actor, Call};
+use crate::actor::{Actor, Call, Msg};
 use crate::context::{HandlerEnv, in_env};
 use crate::shown;
-use crate::world::{Inner, PyWorld};
+use crate::world::{Inner, PyPayloads, PyWorld, trace};
 
 type Object<'py> = Bound<'py, PyAny>;
 
@@ -55,6 +56,15 @@ pub struct PyProperties {
     properties: Vec<Property>,
     predicates: Vec<Py<PyAny>>,
     env: HandlerEnv,
+    recordings: Mutex<Vec<Recording>>,
+}
+
+/// The last replay of a counterexample to a property, from which its diagram is drawn.
+struct Recording {
+    property: Option<usize>,
+    trace: Trace,
+    rows: Vec<usize>,
+    payloads: Payloads<Msg>,
 }
 
 impl PyProperties {
@@ -71,6 +81,7 @@ impl PyProperties {
             properties: claims.iter().map(property).collect(),
             predicates: claims.iter().map(|it| it.2.clone_ref(py)).collect(),
             env,
+            recordings: Mutex::default(),
         }
     }
 }
@@ -109,6 +120,17 @@ impl Checker<Actor> for PyProperties {
             }
         });
         Err(fault.error)
+    }
+
+    fn on_replay(&self, property: Option<usize>, world: &World<Actor>, rows: Vec<usize>) {
+        let mut recordings = self.recordings.lock();
+        recordings.retain(|recording| recording.property != property);
+        recordings.push(Recording {
+            property,
+            trace: world.trace().clone(),
+            rows,
+            payloads: world.payloads().clone(),
+        });
     }
 
     fn internal_error(&self, detail: String) -> PyErr {
@@ -163,6 +185,19 @@ impl Show<WorldModel<Actor, PyProperties>> for WorldPresenter<'_> {
         };
         let view = self.worlds.view(last);
         in_view(py, &view, &self.inner.env, |view| predicate::detail(function.bind(py), view.as_any()))?
+    }
+
+    fn recording<'py>(
+        &self,
+        py: Python<'py>,
+        found: &Counterexample<WorldModel<Actor, PyProperties>>,
+    ) -> PyResult<Option<Bound<'py, PyTuple>>> {
+        let recordings = self.worlds.checker().recordings.lock();
+        let Some(last) = recordings.iter().find(|last| last.property == found.property) else {
+            return Ok(None);
+        };
+        let columns = trace(py, &self.inner.env.names, &last.trace, 0)?;
+        (columns, &last.rows, PyPayloads(last.payloads.clone())).into_pyobject(py).map(Some)
     }
 
     fn replies<'py>(

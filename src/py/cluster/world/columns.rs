@@ -6,7 +6,7 @@ use distlab_py_convert::plain::Plain;
 use distlab_py_convert::value::object;
 use distlab_sim::{
     Change, History, NO_LOAD, NO_NODE, NodeId, NodeLoad, Op, Operation, Outcome, Protocol, Row, RowKind,
-    SortedMap, TimeEstimate, Trial, Usage, Value,
+    SortedMap, TimeEstimate, Trace, Trial, Usage, Value,
 };
 use numpy::PyArray1;
 use pyo3::IntoPyObjectExt;
@@ -24,8 +24,12 @@ fn index(node: NodeId) -> i32 {
 }
 
 /// Returns the trace as columns, skipping the first `start` rows that it still holds.
-pub fn trace<'py>(py: Python<'py>, inner: &Inner, start: usize) -> PyResult<Bound<'py, PyDict>> {
-    let trace = inner.world.trace();
+pub fn trace<'py>(
+    py: Python<'py>,
+    names: &Names,
+    trace: &Trace,
+    start: usize,
+) -> PyResult<Bound<'py, PyDict>> {
     let columns = PyDict::new(py);
     let rows = || trace.rows().skip(start);
     fn column<'a, T>(rows: impl Iterator<Item = &'a Row>, of: impl Fn(&Row) -> T) -> Vec<T> {
@@ -40,7 +44,7 @@ pub fn trace<'py>(py: Python<'py>, inner: &Inner, start: usize) -> PyResult<Boun
     columns.set_item("cause", PyArray1::from_vec(py, column(rows(), |it| it.cause)))?;
     columns.set_item("kinds", RowKind::NAMES.to_vec())?;
     columns.set_item("labels", trace.labels().iter().map(|it| &**it).collect::<Vec<_>>())?;
-    columns.set_item("nodes", PyList::new(py, inner.env.names.all())?)?;
+    columns.set_item("nodes", PyList::new(py, names.all())?)?;
     columns.set_item("dropped", trace.dropped())?;
     columns.set_item("level", to_python(py, None, &trace.level())?)?;
     Ok(columns)

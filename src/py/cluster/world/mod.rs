@@ -1,6 +1,7 @@
 //! The native `World` class, which serves all protocols. Its Python documentation is in `_core.pyi`.
 mod columns;
 mod convert;
+mod details;
 mod driven;
 mod engine;
 mod interrupt;
@@ -13,7 +14,8 @@ mod snapshot;
 
 use std::collections::BTreeSet;
 
-pub use columns::history;
+pub use columns::{history, trace};
+pub use details::PyPayloads;
 use distlab_check::adversary::Adversary;
 use distlab_check::plans::FaultRun;
 use distlab_protocols::invariants_of;
@@ -34,7 +36,7 @@ pub use engine::Inner;
 use engine::{Engine, Locked};
 use parking_lot::Mutex;
 use pyo3::prelude::*;
-use pyo3::types::{PyBool, PyBytes, PyDict, PyList, PyString};
+use pyo3::types::{PyBool, PyBytes, PyDict, PyList, PyString, PyTuple};
 pub use router::PyRouter;
 
 use super::actor::{Actor, ActorMonitor};
@@ -678,7 +680,38 @@ impl PyWorld {
     #[pyo3(signature = (start = 0))]
     fn trace<'py>(&self, py: Python<'py>, start: usize) -> PyResult<Bound<'py, PyDict>> {
         self.0.fetch_activity(py)?;
-        columns::trace(py, &*self.0.open()?, start)
+        let inner = self.0.open()?;
+        columns::trace(py, &inner.env.names, inner.world.trace(), start)
+    }
+
+    fn payloads(&self) -> PyResult<Option<PyPayloads>> {
+        let inner = self.0.open()?;
+        let has_hosts = inner.world.nodes().iter().any(|node| matches!(node.spawned(), Actor::Host(_)));
+        Ok((!has_hosts && !self.0.is_driven()).then(|| PyPayloads(inner.world.payloads().clone())))
+    }
+
+    fn past_states<'py>(
+        &self,
+        py: Python<'py>,
+        begin_ns: Time,
+        end_ns: Time,
+        interval_ns: Time,
+        limit: usize,
+    ) -> PyResult<Bound<'py, PyList>> {
+        let inner = self.0.open()?;
+        details::states(py, &inner.env.names, inner.world.states().read(begin_ns, end_ns, interval_ns, limit))
+    }
+
+    fn present_states<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyList>> {
+        let mut inner = self.0.open()?;
+        let states = inner.world.present_states();
+        details::states(py, &inner.env.names, states)
+    }
+
+    fn missing_states<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyTuple>> {
+        let inner = self.0.open()?;
+        let states = inner.world.states();
+        (states.since, states.skipped_from, states.thinned()).into_pyobject(py)
     }
 
     #[pyo3(signature = (start = 0))]
@@ -814,6 +847,7 @@ impl PyWorld {
         })?;
         world.record_node_load();
         world.postpone_paused_starts();
+        world.begin_states();
         let mut env = HandlerEnv::new(py)?;
         world.nodes().iter().for_each(|node| env.names.push(py, node.name()));
         let calls_out = world.nodes().iter().any(|node| node.state().unwrap_or(node.spawned()).calls_out());

@@ -1,0 +1,324 @@
+//! The past states of nodes, as far as plots need them: a compact log of changes, in bounded memory.
+//!
+//! A protocol reduces a node to a few integers and at most one value. The log is split into segments, each with a
+//! keyframe: the states of all nodes at its start. So reading a window costs in proportion to the window. The first
+//! and the latest segments are complete. Of those between them, only evenly spaced keyframes are kept.
+//!
+//! An entry is a sequence of varints: the time since the previous entry, the node, a header, and the zigzag-encoded
+//! integers. A value follows in postcard. Saved files contain these bytes, so a protocol may only
+//! append integers to its state.
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use distlab_data::{Deserialize, Serialize};
+
+use crate::{Bytes, Clock, NodeId, Time, Trace, Value};
+
+/// The limits of the first segments, the keyframes in the middle, and the latest segments, in bytes.
+const MAX_BYTES: [usize; 3] = [2 << 20, 1 << 20, 5 << 20];
+/// The minimum length of the changes of a segment, and the estimated memory of an empty one, in bytes.
+const SEGMENT_BYTES: usize = 4096;
+const OVERHEAD_BYTES: usize = 128;
+/// The work that a node may spend on reading its state in a burst, and on average for each event. A unit is about
+/// one comparison.
+const MAX_WORK: usize = 50_000;
+const WORK_PER_EVENT: usize = 12;
+/// The flags in the header of an entry, and the factor of its number of integers.
+const IS_UP: u64 = 1;
+const HAS_VALUE: u64 = 2;
+const PER_INTEGER: u64 = 4;
+
+/// The state that a node took at some time.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct TracedState {
+    /// The world time of the change.
+    pub time: Time,
+    /// The node.
+    pub node: NodeId,
+    /// Whether the node was up. Otherwise this describes its initial state with its disk.
+    pub is_up: bool,
+    /// The integers, whose meaning the protocol defines. There is at least one.
+    pub integers: Vec<i64>,
+    /// The value, if the protocol has recorded one.
+    pub value: Option<Value>,
+}
+
+impl TracedState {
+    #[inline]
+    fn encode(&self, previous: Time, out: &mut Vec<u8>) {
+        put(out, self.time.wrapping_sub(previous));
+        put(out, self.node.0.into());
+        let flags = (u64::from(self.is_up) * IS_UP) | (u64::from(self.value.is_some()) * HAS_VALUE);
+        put(out, (self.integers.len() as u64 * PER_INTEGER) | flags);
+        for integer in &self.integers {
+            put(out, ((integer << 1) ^ (integer >> 63)) as u64);
+        }
+        if let Some(value) = &self.value {
+            postcard::to_io(value, out).expect("values are serializable");
+        }
+    }
+
+    /// Replaces this state by the next entry in `bytes`. Returns `None` at their end, or if they are damaged.
+    fn decode(&mut self, bytes: &mut &[u8]) -> Option<()> {
+        self.time = self.time.wrapping_add(take(bytes)?);
+        self.node = NodeId(take(bytes)? as u32);
+        let header = take(bytes)?;
+        (self.is_up, self.value) = (header & IS_UP != 0, None);
+        self.integers.clear();
+        for _ in 0..header / PER_INTEGER {
+            let zigzag = take(bytes)?;
+            self.integers.push((zigzag >> 1) as i64 ^ -((zigzag & 1) as i64));
+        }
+        if header & HAS_VALUE != 0 {
+            let (value, rest) = postcard::take_from_bytes(bytes).ok()?;
+            (self.value, *bytes) = (Some(value), rest);
+        }
+        Some(())
+    }
+}
+
+#[inline(always)] // a build for size would call it for each integer
+fn put(out: &mut Vec<u8>, mut number: u64) {
+    while number >= 0x80 {
+        out.push(number as u8 | 0x80);
+        number >>= 7;
+    }
+    out.push(number as u8);
+}
+
+fn take(bytes: &mut &[u8]) -> Option<u64> {
+    let (number, rest) = postcard::take_from_bytes(bytes).ok()?;
+    *bytes = rest;
+    Some(number)
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+struct Segment {
+    number: u64,
+    start: Time,
+    keyframe: Bytes,
+    changes: Bytes,
+}
+
+impl Segment {
+    fn size(&self) -> usize {
+        OVERHEAD_BYTES + self.keyframe.len() + self.changes.len()
+    }
+}
+
+/// The closed segments, in the three parts of [`MAX_BYTES`].
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+struct Archive {
+    parts: [VecDeque<Segment>; 3],
+    sizes: [usize; 3],
+    /// The number of times that every other keyframe in the middle was removed.
+    halvings: u32,
+    /// The start of the first segment that has lost its changes.
+    thinned_from: Option<Time>,
+}
+
+impl Archive {
+    fn push(&mut self, segment: Segment) {
+        let part = if self.sizes[0] < MAX_BYTES[0] { 0 } else { 2 };
+        self.sizes[part] += segment.size();
+        self.parts[part].push_back(segment);
+        let ([_, middle, latest], [_, middle_size, latest_size]) = (&mut self.parts, &mut self.sizes);
+        while *latest_size > MAX_BYTES[2]
+            && let Some(mut oldest) = latest.pop_front()
+        {
+            *latest_size -= oldest.size();
+            self.thinned_from.get_or_insert(oldest.start);
+            if oldest.number.trailing_zeros() >= self.halvings {
+                oldest.changes = Bytes::default();
+                *middle_size += oldest.size();
+                middle.push_back(oldest);
+            }
+        }
+        while *middle_size > MAX_BYTES[1] {
+            self.halvings += 1;
+            middle.retain(|segment| segment.number.trailing_zeros() >= self.halvings);
+            *middle_size = middle.iter().map(Segment::size).sum();
+        }
+    }
+}
+
+/// The recorder's knowledge of one node.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+struct Tracked {
+    /// The last recorded state. It has no integers if the node's protocol records nothing.
+    latest: TracedState,
+    /// The work that later events have not yet paid for.
+    work: usize,
+}
+
+/// The log of the states of all nodes. Clones share the closed segments.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct States {
+    archive: Arc<Archive>,
+    /// The open segment, its changes, and the time of the last of them (0 if there is none).
+    open: Segment,
+    changes: Vec<u8>,
+    previous: Time,
+    nodes: Vec<Tracked>,
+    /// The time at which recording began, if that was not the start of the run.
+    pub since: Option<Time>,
+    /// The first time at which a state was too large to be read.
+    pub skipped_from: Option<Time>,
+}
+
+impl States {
+    /// Returns the period of which only keyframes are left.
+    pub fn thinned(&self) -> Option<(Time, Time)> {
+        Some((self.archive.thinned_from?, self.archive.parts[2].front().unwrap_or(&self.open).start))
+    }
+
+    /// Returns each node's last state before `begin`, and its changes until `end`, in order. Unless `interval` is 0,
+    /// returns only its last change in each interval from `begin` on. Stops when it has more than `limit` states.
+    pub fn read(&self, begin: Time, end: Time, interval: Time, limit: usize) -> Vec<TracedState> {
+        let open = Segment { changes: self.changes[..].into(), ..self.open.clone() };
+        let segments: Vec<_> = self.archive.parts.iter().flatten().chain([&open]).collect();
+        let first = segments.partition_point(|segment| segment.start < begin).saturating_sub(1);
+        let mut found: Vec<TracedState> = Vec::new();
+        // For each node, the position of its last state in `found`, and the time before which a change replaces it.
+        let mut last = vec![(0, 0); self.nodes.len()];
+        let mut continued = None;
+        for segment in segments[first..].iter().take_while(|segment| segment.start <= end) {
+            let keyframe = if continued == Some(segment.number) { &[] } else { &segment.keyframe[..] };
+            continued = (!segment.changes.is_empty()).then_some(segment.number + 1);
+            for mut bytes in [keyframe, &segment.changes] {
+                let mut state = TracedState::default();
+                while found.len() <= limit && state.decode(&mut bytes).is_some() && state.time <= end {
+                    let time = state.time;
+                    let Some((position, until)) = last.get_mut(state.node.index()) else { break };
+                    if time < *until {
+                        std::mem::swap(&mut found[*position], &mut state);
+                        state.time = time;
+                        continue;
+                    }
+                    let offset = time.saturating_sub(begin).checked_next_multiple_of(interval);
+                    *until = offset.map_or(begin, |offset| begin.saturating_add(offset).saturating_add(1));
+                    *position = found.len();
+                    found.push(state.clone());
+                }
+            }
+        }
+        found
+    }
+
+    /// Returns the last recorded state of a node.
+    #[inline]
+    pub(crate) fn latest(&self, node: NodeId) -> Option<&TracedState> {
+        self.nodes.get(node.index()).map(|tracked| &tracked.latest).filter(|state| !state.integers.is_empty())
+    }
+
+    /// Returns `true` if no node has been read yet.
+    pub(crate) fn is_new(&self) -> bool {
+        self.nodes.is_empty()
+    }
+
+    /// Makes room for `count` nodes.
+    pub(crate) fn cover(&mut self, count: usize) {
+        self.nodes.resize_with(count, Tracked::default);
+    }
+
+    #[cold]
+    fn close_segment(&mut self, now: Time) {
+        let (mut keyframe, mut previous) = (Vec::new(), 0);
+        for Tracked { latest, .. } in self.nodes.iter().filter(|tracked| !tracked.latest.integers.is_empty())
+        {
+            latest.encode(std::mem::replace(&mut previous, latest.time), &mut keyframe);
+        }
+        let number = self.open.number + 1;
+        let next = Segment { number, start: now, keyframe: keyframe.into(), changes: Bytes::default() };
+        let closed = Segment { changes: self.changes[..].into(), ..std::mem::replace(&mut self.open, next) };
+        Arc::make_mut(&mut self.archive).push(closed);
+        self.changes.clear();
+        self.previous = 0;
+    }
+}
+
+/// The handler call after which a state is read.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Handled {
+    /// The number of trace rows that were recorded before it.
+    pub rows: u64,
+    pub has_written: bool,
+}
+
+/// Receives the state of one node from [`Protocol::trace_state`](crate::Protocol::trace_state).
+#[derive(Debug)]
+pub struct StateRecorder<'a> {
+    pub(crate) states: &'a mut States,
+    pub(crate) trace: &'a Trace,
+    pub(crate) clock: &'a Clock,
+    pub(crate) now: Time,
+    pub(crate) node: NodeId,
+    pub(crate) is_up: bool,
+    /// `None` after a start, a fault or an edit, which may have changed anything.
+    pub(crate) handled: Option<Handled>,
+}
+
+impl StateRecorder<'_> {
+    /// Records a state, if it differs from the node's last one.
+    pub fn record(&mut self, integers: &[i64], value: Option<&Value>) {
+        let states = &mut *self.states;
+        let latest = &mut states.nodes[self.node.index()].latest;
+        let mut differs = latest.is_up != self.is_up;
+        if latest.integers.len() != integers.len() || latest.value.as_ref() != value {
+            latest.integers.resize(integers.len(), 0);
+            (latest.value, differs) = (value.cloned(), true);
+        }
+        for (known, integer) in latest.integers.iter_mut().zip(integers) {
+            differs |= std::mem::replace(known, *integer) != *integer;
+        }
+        if differs {
+            (latest.time, latest.node, latest.is_up) = (self.now, self.node, self.is_up);
+            latest.encode(std::mem::replace(&mut states.previous, self.now), &mut states.changes);
+            if states.changes.len() >= SEGMENT_BYTES + 8 * states.open.keyframe.len() {
+                states.close_segment(self.now);
+            }
+        }
+    }
+
+    /// Records the four parameters of a software clock's correction, followed by those of the hardware clock: its
+    /// last change of rate, its error at that time, and its drift in parts per billion.
+    pub fn record_clock(&mut self, [a, b, c, d]: [i64; 4]) {
+        let [since, error, ppb] = self.clock.error_line();
+        self.record(&[a, b, c, d, since, error, ppb], None);
+    }
+
+    /// Returns `true` if the node may spend `work` on reading its state. So a large state is read less often.
+    pub fn affords(&mut self, work: usize) -> bool {
+        let spent = &mut self.states.nodes[self.node.index()].work;
+        *spent = spent.saturating_sub(WORK_PER_EVENT);
+        if *spent > MAX_WORK && self.handled.is_some() {
+            self.states.skipped_from.get_or_insert(self.now);
+            return false;
+        }
+        *spent += work;
+        true
+    }
+
+    /// Returns `true` if the disk may have changed since the node was last read.
+    #[inline]
+    pub fn has_written(&self) -> bool {
+        self.handled.is_none_or(|handled| handled.has_written)
+    }
+
+    /// Returns `true` if the handler may have recorded a note.
+    #[inline]
+    pub fn has_noted(&self) -> bool {
+        self.handled.is_some_and(|handled| handled.rows != self.trace.recorded())
+    }
+
+    /// Returns the position in `labels` of the handler's last note among them.
+    pub fn last_note(&self, labels: &[&str]) -> Option<usize> {
+        self.trace.last_note(self.handled?.rows, labels)
+    }
+
+    /// Returns an integer of the node's last state, or 0 if it has none.
+    pub fn previous(&self, index: usize) -> i64 {
+        self.states.nodes[self.node.index()].latest.integers.get(index).copied().unwrap_or(0)
+    }
+}
