@@ -274,6 +274,21 @@ class Request:
     def done(self) -> bool:
         """Whether a program has yielded the request."""
 
+_TracedState = tuple[int, str, bool, list[int], list[Any]]
+
+@final
+class Payloads:
+    """The contents of the messages of a trace. ``bytes`` of it can be saved, and passed to the constructor."""
+
+    def __new__(cls, saved: bytes) -> Payloads: ...
+    def __bytes__(self) -> bytes: ...
+    @property
+    def last_evicted(self) -> int | None:
+        """The id of the newest message that was evicted."""
+
+    def read(self, ids: list[int], nodes: list[str]) -> dict[int, Any]:
+        """Return those of the messages that are kept, as ``World.pending`` shows them. ``nodes`` are the names."""
+
 @final
 class World:
     """A deterministic simulation of nodes and their network.
@@ -541,6 +556,22 @@ class World:
 
     def trace(self, start: int = 0) -> TraceColumns:
         """Return the trace, from the ``start``-th row that is still kept."""
+
+    def payloads(self) -> Payloads | None:
+        """Return the contents of the traced messages; None for hosts and real processes, which record none."""
+
+    def past_states(self, begin_ns: int, end_ns: int, interval_ns: int, limit: int) -> list[_TracedState]:
+        """Return each node's state before ``begin_ns``, and its changes until ``end_ns``.
+
+        Unless ``interval_ns`` is 0, only a node's last change in each interval is returned. The list ends once it is
+        longer than ``limit``.
+        """
+
+    def present_states(self) -> list[_TracedState]:
+        """Return the present states in the form of the recorded ones."""
+
+    def missing_states(self) -> tuple[int | None, int | None, tuple[int, int] | None]:
+        """Return when recording began late, when a large state was first skipped, and the period that was thinned."""
 
     def node_load(self) -> NodeLoadColumns:
         """Return the load of each node over time."""

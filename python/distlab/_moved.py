@@ -101,7 +101,7 @@ _GROUPS = {
     ("cluster", "cluster.nodes"): (
         "_context_use consensus inspection node node_load portrait programs remembering state_view"
     ),
-    ("cluster", "cluster.replay"): ("journal patches payloads source"),
+    ("cluster", "cluster.replay"): ("journal patches source"),
     ("experiments", "experiments.sweeps"): ("_checkpoint _keys _rows elections sweep volumes"),
     ("experiments", "experiments.swarms"): (
         "_tally evidence failure fault_run promises random_plans recovery replay_code run scorecard shrinking "
@@ -122,9 +122,7 @@ _GROUPS = {
         "_changes _cluster _connectivity _exploration _history _lanes _load _logs _node_columns _node_load _phases "
         "_plan _run _timeline"
     ),
-    ("plot", "plot.diagrams"): (
-        "_arrow_labels _arrows _causality _contents _isolated _message_text _overlays _spacetime"
-    ),
+    ("plot", "plot.diagrams"): ("_arrow_labels _arrows _causality _contents _message_text _overlays _spacetime"),
     ("plot", "plot.systems"): (
         "_calls _clocks _congestion _elections _failures _goroutines _hashing _jobs _layout _placement _policies "
         "_pool _queueing _replication _speed_up _systems _timetable"

@@ -14,7 +14,7 @@ from numpy.lib.mixins import NDArrayOperatorsMixin
 from numpy.typing import NDArray
 
 from .. import _deferred, units
-from .._core import nanoseconds
+from .._core import Payloads, nanoseconds
 from .._expect import LIST, NONE, PATH, expect
 from .._saved import Savable, written
 from ..errors import ParameterError, ParameterTypeError
@@ -300,7 +300,8 @@ class Trace(Savable):
 
     level: str | None = None
     _timeline: dict[str, Any] | None = None  # the parameters of faults and the roles of nodes, which plots read
-    _origin: Any = None  # the run, which diagrams repeat to read the contents of its messages; it is not saved
+    # The contents of messages, as bytes after loading. Earlier versions saved none; None if the cluster records none.
+    _payloads: Payloads | bytes | None = b""
 
     def __init__(self, columns: Mapping[str, Any], dropped: int = 0, level: str | None = None) -> None:
         self.columns: dict[str, Any] = Columns(columns)
@@ -308,13 +309,12 @@ class Trace(Savable):
         self.level = level
 
     def _parts(self) -> dict[str, Any]:
-        return {name: it for name, it in super()._parts().items() if name != "_origin"}
+        return super()._parts() | ({"_payloads": bytes(self._payloads)} if self._payloads else {})
 
     @classmethod
     def _made_of(cls, parts: Mapping[str, Any]) -> Self:
-        trace = cls(**{name: it for name, it in parts.items() if name != "_timeline"})
-        if "_timeline" in parts:
-            trace._timeline = parts["_timeline"]
+        trace = cls(**{name: part for name, part in parts.items() if not name.startswith("_")})
+        vars(trace).update({name: part for name, part in parts.items() if name.startswith("_")})
         return trace
 
     def __setstate__(self, state: dict[str, Any]) -> None:  # loads pickles of version 0.1.0

@@ -20,7 +20,6 @@ from .nodes.node_load import NodeLoad
 from .nodes.portrait import LogSummary, NodeSummary, plain_portrait
 from .options import TraceLevel
 from .replay.journal import Journal
-from .replay.payloads import Origin
 
 if TYPE_CHECKING:
     from .base import Cluster
@@ -321,8 +320,7 @@ class Observed(Journal):
         """The trace: the events recorded so far."""
         trace = Trace._of(self._world.trace())
         trace._timeline = self._timeline()
-        if trace.level == "full":
-            trace._origin = Origin(self._run_record(), self._world.events, self._world.fingerprint)
+        trace._payloads = self._world.payloads()
         return trace
 
     def _timeline(self) -> dict[str, Any]:

@@ -119,6 +119,7 @@ def replay(
         for name, predicate in always.items():
             if (detail := _violation(predicate, fork)) is not None:
                 found = _counterexample(cluster, name, steps[: index + 1], detail=detail, calls=calls, clock=clock)
+                found._keep_recording(fork)
                 raise PropertyViolation(name, found)
     return fork
 

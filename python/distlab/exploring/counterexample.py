@@ -18,7 +18,7 @@ from .. import _deferred, units
 from .._core import decode, load_data, save_data
 from .._expect import INTEGER, LIST, NONE, PATH, TEXT, expect
 from .._saved import sealed, unsealed, write_whole
-from ..checkers.records import table
+from ..checkers.records import Trace, table
 from ..errors import ParameterError, ParameterTypeError, SaveFileError
 from ._regression_test import source
 from ._step_text import StepText
@@ -28,6 +28,7 @@ from .specs import BuiltIn
 
 __all__ = ["Counterexample"]
 
+_COLUMN_TYPES = {"time_ns": "i8", "kind": "u1", "node": "i4", "peer": "i4", "label": "u4", "id": "u8", "cause": "u8"}
 _KIND = "counterexample"
 _FORMAT_1 = "distlab counterexample 1"  # the text format of version 0.1.0
 
@@ -83,6 +84,9 @@ class Counterexample:
      1  press -> 1
      2  press -> 2
     """
+
+    # The native trace of a cluster's steps, its number of rows before and after each step, and the messages' contents.
+    _recording: tuple[Mapping[str, Any], Sequence[int], Any] | None = None
 
     def __init__(
         self,
@@ -141,7 +145,7 @@ class Counterexample:
             replies=found["replies"],
             clock=(options or {}).get("clock", "refused"),
         )
-        made._options = options
+        made._options, made._recording = options, found["recording"]
         return made
 
     def __len__(self) -> int:
@@ -238,16 +242,19 @@ class Counterexample:
     def _replay(self, steps: int, **options: Any) -> Any:
         return self.system.replay([*self.before, *self.actions[:steps]], calls=self.calls, clock=self.clock, **options)
 
-    def _trace_by_steps(self) -> dict[str, Any]:
-        payloads: dict[int, Any] = {}
+    def _keep_recording(self, replayed: Any) -> None:
+        """Keep the trace of a cluster that has replayed the steps."""
+        self._recording = replayed._world.trace(), replayed._steps[len(self.before) :], replayed._world.payloads()
 
-        def read(cluster: Any) -> bool:
-            payloads.update((it["id"], it["payload"]) for it in cluster._world.pending() if it["kind"] == "message")
-            return True
-
-        read(self.system)
-        cluster = self._replay(len(self.actions), always={"payloads": read})
-        return _by_steps(cluster.trace.columns, cluster._steps[len(self.before) :]) | {"payloads": payloads}
+    def _trace_by_steps(self) -> Trace:
+        if self._recording is None:  # a file of an earlier version has only the steps
+            self._keep_recording(self.replay())
+        assert self._recording is not None
+        raw, ends, payloads = self._recording
+        arrays = {name: np.asarray(raw[name], dtype) for name, dtype in _COLUMN_TYPES.items()}
+        trace = Trace(_by_steps(Trace._of({**raw, **arrays}).columns, ends), level="full")
+        trace._payloads = payloads
+        return trace
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the steps: as a space-time diagram of a cluster, or as the changes between states of a specification.
@@ -279,7 +286,12 @@ class Counterexample:
         names = ("property", "claim", "kinds", "lasso", "detail", "actions", "before", "calls", "states", "replies")
         cluster = self.system.save() if self._is_cluster else None
         clock = {"clock": self.clock} if self.clock == "frozen" else {}
-        return {**{name: getattr(self, name) for name in names}, **clock, "cluster": cluster}
+        data = {**{name: getattr(self, name) for name in names}, **clock, "cluster": cluster}
+        if self._recording is not None:
+            raw, ends, payloads = self._recording
+            lists = {name: np.asarray(raw[name], dtype).tolist() for name, dtype in _COLUMN_TYPES.items()}
+            data["recording"] = {**raw, **lists}, ends, bytes(payloads)
+        return data
 
     @classmethod
     def load(
@@ -333,18 +345,20 @@ class Counterexample:
         if self._is_cluster:
             own = dict.fromkeys(type(it) for it in self.system._world.python_nodes().values())
             return _opened, (save_data(_KIND, self._data()), None, [it for it in own if _importable(it)])
-        left_out = ("system", "property", "replies", "clock", "_predicate", "_options")
+        left_out = ("system", "property", "replies", "clock", "_predicate", "_options", "_recording")
         known = {name: it for name, it in vars(self).items() if name not in left_out}
         return _pickled, (sealed("Counterexample", (self.system, {**known, "name": self.property})),)
 
 
 def _opened(content: bytes, spec: Spec | BuiltIn | None = None, nodes: Sequence[type] = ()) -> Counterexample:
     saved = _of_format_1(content) if content.lstrip().startswith(b"{") else load_data(_KIND, content, nodes)
-    cluster = saved.pop("cluster")
+    cluster, recording = saved.pop("cluster"), saved.pop("recording", None)
     if cluster is None and spec is None:
         raise ParameterError("spec", spec, "the specification that was explored")
     system = spec if cluster is None else _deferred.cluster.load(cluster, nodes)
-    return Counterexample(system, saved.pop("property"), **saved)
+    found = Counterexample(system, saved.pop("property"), **saved)
+    found._recording = recording
+    return found
 
 
 def _of_format_1(content: bytes) -> dict[str, Any]:

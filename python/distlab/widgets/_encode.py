@@ -144,10 +144,10 @@ def encode_contents(source: Any, trace: records.Trace, since: float) -> dict[str
     sends = sends[max(min(first, len(sends) - MAX_CONTENTS), 0) :][:MAX_CONTENTS]
     ids = columns["id"][sends].tolist()
     labels = {id: str(columns["labels"][it]) for id, it in zip(ids, columns["label"][sends].tolist(), strict=True)}
-    found = contents_of(source, labels, float(columns["time"][sends[0]]) if len(sends) else 0.0).fields
+    found, problem = contents_of(source, labels)
     known = {row: found[id] for row, id in zip(sends.tolist(), ids, strict=True) if found.get(id)}
     texts = ["\t".join([in_full(it), *wordings(it)[1:]]).replace("\n", " ") for it in known.values()]
-    return {"rows": column(np.asarray(list(known), np.int64)), "texts": words(texts)}
+    return {"rows": column(np.asarray(list(known), np.int64)), "texts": words(texts), "problem": problem}
 
 
 def encode_cut(cut: DrawnCut) -> dict[str, Any]:

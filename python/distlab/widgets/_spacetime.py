@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Collection, Mapping
 from types import MappingProxyType
 from typing import Any
 
@@ -10,7 +10,6 @@ import numpy as np
 
 from .. import units
 from .._core import nanoseconds
-from ..cluster import Cluster
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from ..errors.vacuous import quietly
 from ..plot.common._style import SMALL
@@ -133,13 +132,10 @@ def spacetime(
     }
     if units.flag(contents, "contents"):
         payload["contents"] = _encode.encode_contents(recorded, trace, (_window(window) or [0.0])[0])
+        payload["notice"] = payload["contents"].pop("problem") or trace.gap
     selected = -1 if cone is None else event_of(order, cone, "cone")
     shown = {"window": payload["window"], "nodes": nodes, "labels": labels, "cut": cut, "cone": cone, "chain": chain}
-    found = SpaceTime(trace, payload, selected, height_of(height), shown | {"contents": contents})
-    if trace.gap is not None and isinstance(source, Cluster):
-        given: dict[str, Any] = {"nodes": nodes, "kinds": kinds, "contents": contents, "title": title, "height": height}
-        found._again = lambda: spacetime(source.again(), window, **given)
-    return found
+    return SpaceTime(trace, payload, selected, height_of(height), shown | {"contents": contents})
 
 
 class SpaceTime(Picture):
@@ -161,8 +157,7 @@ class SpaceTime(Picture):
 
     _module = "spacetime.js"
     _kind = "space-time diagram"
-    _traits = MappingProxyType({"selected": ("Int", -1), "live": ("Bool", False), "again": ("Int", 0)})
-    _again: Callable[[], SpaceTime] | None = None  # repeats the run with a full trace, and returns its view
+    _traits = MappingProxyType({"selected": ("Int", -1)})
 
     def __init__(
         self, trace: Any, payload: dict[str, Any], selected: int, height: int, shown: Mapping[str, Any]
@@ -176,25 +171,6 @@ class SpaceTime(Picture):
 
     def _values(self) -> dict[str, Any]:
         return {"selected": self.selected}
-
-    def widget(self) -> Any:
-        new = self._widget is None
-        found = super().widget()
-        if new and self._again is not None:
-            found.live = True
-            found.observe(lambda _: self._record(), names="again")
-        return found
-
-    def _record(self) -> None:
-        """Repeat the run with a full trace, at the user's request, and show the result."""
-        assert self._again is not None
-        try:
-            found = self._again()
-            self.trace, self.payload = found.trace, found.payload
-        except Exception as error:  # the widget waits for a response, so every error is reported to it
-            self.payload = {**self.payload, "notice": f"The run cannot be repeated: {error}"}
-        self._widget.live = False
-        self._widget.payload = self.payload
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the diagram as a static figure, with the options of :func:`distlab.plot.spacetime`."""

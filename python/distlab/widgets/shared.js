@@ -226,8 +226,6 @@ const CSS = `
  background:var(--back);font-size:17px;text-align:center;padding:12px;opacity:0;transition:opacity .3s}
 .dlst-hint.shown{opacity:.86}
 .dlst-notice{padding:5px 10px;border-bottom:1px solid var(--edge);border-left:4px solid var(--fault)}
-.dlst-notice button{font:inherit;color:inherit;background:var(--back);border:1px solid var(--soft);border-radius:4px;
- padding:1px 9px;margin-left:10px;cursor:pointer}
 .dlst-tip b{display:block}
 .dlst-tip dl{display:grid;grid-template-columns:auto 1fr;gap:0 8px;margin:2px 0 0}
 .dlst-tip dt{color:var(--soft)}

@@ -24,9 +24,7 @@ class Page {
     this.alone = typeof model.get("height") === "string" && window === window.top;
     this.hint = make("div", { class: "dlst-hint", "aria-hidden": "true" }, `${COMMAND} + wheel to zoom, or click first`);
     this.stage = make("div", { class: `dlst-stage${this.alone ? " alone" : ""}` }, this.canvas, this.hint, this.tip);
-    const notice = data.notice
-      ? [make("div", { class: "dlst-notice", role: "status" }, data.notice, ...this.rerunButton())]
-      : [];
+    const notice = data.notice ? [make("div", { class: "dlst-notice", role: "status" }, data.notice)] : [];
     const body = make("div", { class: "dlst-body" }, this.stage, this.panel);
     this.root = make("div", { class: "dlst" }, this.bar(), ...notice, body);
     enclose(el, this.root, CSS, model.get("height") ?? 480);
@@ -65,19 +63,6 @@ class Page {
       }),
       this.status,
     );
-  }
-
-  /** Returns a button that asks the kernel to repeat the run with a full trace, or nothing if that is not possible. */
-  rerunButton() {
-    if (!this.model.get("live")) return [];
-    const ask = () => {
-      button.disabled = true;
-      button.textContent = "running …";
-      this.model.set("again", (this.model.get("again") ?? 0) + 1);
-      this.model.save_changes();
-    };
-    const button = make("button", { type: "button", onclick: ask }, "Run it again");
-    return [button];
   }
 
   watchTheme() {
@@ -447,7 +432,7 @@ class Page {
  * Renders a model into an element, and again when its payload changes.
  *
  * The model has `get(name)`, `set(name, value)`, `save_changes()`, `on(name, act)` and `off(name, act)`, and the values
- * `payload`, `height`, `selected`, `live` and `again`. Returns a cleanup function. `el.diagram` is set for tests.
+ * `payload`, `height` and `selected`. Returns a cleanup function. `el.diagram` is set for tests.
  */
 async function render({ model, el }) {
   let page = null,

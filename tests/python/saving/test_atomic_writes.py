@@ -152,8 +152,6 @@ DIRECT = {
     ("hosts/patches/filesystem/windows_calls.py", "shutil.copyfile"): "copies such a file for its program",
     ("hosts/patches/filesystem/windows_calls.py", "shutil.copystat"): "likewise",
     ("hosts/commands/mounts.py", "open"): "writes the temporary system files of a host, such as its /etc/hosts",
-    ("plot/diagrams/_isolated.py", "open"): "a pipe",
-    ("plot/diagrams/_isolated.py", "os.open"): "the null device",
     ("checkers/verdict.py", "figure.savefig"): "to memory",
     ("widgets/_picture.py", "figure.savefig"): "to memory",
 }

@@ -202,32 +202,3 @@ def test_one_finger_scrolls_the_page_and_two_zoom(opened):
     page.settle()
     begin, end = view(page)
     assert end - begin < 0.6 * (before[1] - before[0])
-
-
-def test_a_run_without_messages_is_run_again_at_a_click(browser):
-    pytest.importorskip("anywidget")
-    picture = dl.spacetime(dl.Raft(3, seed=7).run_for("0.4s"), title="again")
-    widget, context = picture.widget(), browser.new_context(viewport={"width": 1100, "height": 700})
-    page = Page(context.new_page())
-    embed(page.page, picture, live=widget.live, again=0)
-    page.page.locator(".dlst-notice button").click()
-    assert page.page.locator(".dlst-notice button").is_disabled()
-    widget.again = page.page.evaluate("model.saved.again")
-    page.page.evaluate(
-        "async ([payload, live]) => { model.set('live', live); await model.change('payload', payload); }",
-        [widget.payload, widget.live],
-    )
-    page.settle()
-    assert page.page.locator(".dlst-notice").count() == 0
-    assert "messages in view" in page.page.locator(".dlst-status").inner_text()
-    assert page.page.evaluate("picture.diagram.diagram.sent.count") == len(picture.trace.rows("send")) > 10
-    assert page.errors == []
-    context.close()
-
-
-def test_a_run_that_cannot_be_repeated_reports_why():
-    pytest.importorskip("anywidget")
-    picture = dl.spacetime(dl.load(dl.Raft(3, seed=7).run_for("0.4s").save()))
-    picture.widget().again = 1
-    assert "it was loaded from a file" in picture.widget().payload["notice"]
-    assert picture.widget().live is False

@@ -142,8 +142,7 @@ def spacetime(
     limit : int
         The maximum number of messages to draw.
     contents : bool
-        Whether to label the arrows of a small diagram. A trace does not store contents, so the run is repeated in a
-        child process, where your handlers' output and their changes to your variables are discarded.
+        Whether to label the arrows of a small diagram. A full trace keeps the contents of its latest messages.
     seed : int, optional
         The seed of the run, for the caption.
 
@@ -183,7 +182,6 @@ def spacetime(
     given.check_common(ax, seed)
     trace = trace_of(trace)
     rows, order = Trace.of(trace), None
-    true_time = rows.time
     limit = _limit(limit)
     units.choice(axis, "axis", ("time", "order"))
     if axis == "order" or any(it is not None for it in (cut, cone, chain)):
@@ -200,7 +198,7 @@ def spacetime(
     if len(messages.sent) > limit:
         raise TooManyArrows(len(messages.sent), limit)
     around = None if cone is None or order is None else cone_of(order, event_of(order, cone, "cone"), rows.time)
-    said = _contents(trace, rows, messages, true_time) if contents else Contents({})
+    said = _contents(trace, rows, messages) if contents else Contents({})
     ax = style.axes(ax, _figure_size(len(lanes), has_contents=any(said.fields.values())))
     ax.set(
         xlim=(begin, end),
@@ -241,12 +239,12 @@ def _name_lanes(ax: Axes, names: list[str]) -> None:
     ax.spines["left"].set_visible(False)
 
 
-def _contents(trace: Any, rows: Trace, messages: Messages, true_time: NDArray[np.float64]) -> Contents:
+def _contents(trace: Any, rows: Trace, messages: Messages) -> Contents:
     """Return the contents of the messages, if they are few enough to label."""
     if not 0 < len(messages.row) <= MAX_CONTENTS:
         return Contents({})
     kinds = dict(zip(rows.id[messages.row].tolist(), messages.label.tolist(), strict=True))
-    return contents_of(trace, kinds, float(true_time[messages.row].min()))
+    return contents_of(trace, kinds)
 
 
 def _label_arrows(

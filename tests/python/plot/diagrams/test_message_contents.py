@@ -11,7 +11,7 @@ import pytest
 
 import distlab as dl
 from distlab.plot.common._kind_colours import TOGETHER, colours_of
-from distlab.plot.diagrams import _contents
+from distlab.plot.diagrams._contents import contents_of
 from distlab.plot.diagrams._message_text import fields_of, in_full, wordings
 from support.greeters import greeters
 
@@ -97,10 +97,8 @@ def test_python_nodes_have_literal_labels_and_their_handlers_leave_no_mark(capfd
     assert capfd.readouterr() == ("", "")
 
 
-def test_a_run_that_does_not_repeat_gets_a_remark_and_no_wrong_label():
-    ax = dl.plot.spacetime(sending(None))
-    assert not labels(ax)
-    assert "the run cannot be repeated" in remarks(ax)
+def test_a_run_that_does_not_repeat_has_the_contents_that_it_sent():
+    assert words(dl.plot.spacetime(sending(None))) == [str(RECEIVED[-1][1])]
 
 
 @pytest.mark.thorough
@@ -113,19 +111,54 @@ def test_manual_mode_forks_and_the_order_axis_have_contents():
     assert words(dl.plot.spacetime(copy, axis="order")) == ["37"]
 
 
-@pytest.mark.thorough
-def test_no_run_is_repeated_for_a_large_diagram_a_long_run_or_hosts(monkeypatch):
-    monkeypatch.setattr(_contents, "isolated", lambda _: pytest.fail("the run is repeated"))
-    dl.plot.spacetime(two_proposals(), contents=False)
-    dl.spacetime(two_proposals(), contents=False)
-    dl.plot.spacetime(dl.Raft(5, seed=1, trace="full").run_for("1s"))
-    dl.spacetime(greeters(seed=1, trace="full").run_for("1s"))
-    monkeypatch.setattr(_contents, "MAX_EVENTS", 10)
-    assert "the run has over 10 events" in remarks(dl.plot.spacetime(two_proposals()))
+def contents(trace):
+    return contents_of(trace, {row["id"]: row["label"] for row in trace._rows_of("send", "duplicate")})
 
 
-def test_a_pickled_trace_does_not_contain_its_run():
-    assert pickle.loads(pickle.dumps(two_proposals().trace))._origin is None
+@pytest.mark.parametrize(
+    "network", [{"loss": 1.0}, {"duplicate": 1.0}, {"interface": "1MB/s", "duplicate": 0.5, "loss": 0.3}], ids=str
+)
+def test_dropped_and_duplicated_messages_have_contents(network):
+    bank = dl.Bank(["p", "q", "cut", "mute"], every=0, trace="full", network=dl.Network(**network))
+    bank.isolate("cut").omit("mute", send=1)
+    amounts = {"p": 3, "cut": 5, "mute": 7}
+    for sender in list(amounts) * 8:
+        bank.transfer(sender, "q", amounts[sender])
+    trace = bank.run_for("1s").trace
+    expected = {row["id"]: [("", str(amounts[row["node"]]))] for row in trace._rows_of("send", "duplicate")}
+    assert contents(trace) == (expected, None) and len(expected) >= 24
+
+
+def test_copies_of_a_cluster_or_a_trace_have_its_contents():
+    synod = two_proposals()
+    expected = contents(synod.trace)
+    for trace in (synod.fork().trace, dl.load(synod.save()).trace, pickle.loads(pickle.dumps(synod.trace))):
+        assert contents(trace) == expected and len(expected.fields) == 24
+
+
+def test_a_diagram_says_which_contents_are_missing():
+    large = sending(bytes(5 << 20))
+    assert "no contents for 1 of 1 messages: too large" in remarks(dl.plot.spacetime(large))
+    assert "too large" in dl.spacetime(large).payload["notice"]
+    assert "not saved" in contents(dl.Trace(large.trace.columns, level="full")).problem
+    assert contents(greeters(seed=1, trace="full").run_for("1s").trace) == ({}, None)
+
+
+class Flooder(dl.Node):
+    def on_call(self, cx, op, call):
+        for number in range(40):
+            cx.send("n1", ("blob", number, bytes(1 << 20)))
+
+    def on_message(self, cx, sender, msg):
+        pass
+
+
+def test_the_oldest_contents_are_evicted():
+    cluster = dl.Cluster.of([Flooder(), Flooder()], trace="full")
+    cluster.call("n0", "go")
+    fields, problem = contents(cluster.run_for("1s").trace)
+    assert [int(content[0][1]) for content in fields.values()] == list(range(9, 40))
+    assert problem == "no contents for 9 of 40 messages: only the latest are kept"
 
 
 @dataclass(frozen=True)
