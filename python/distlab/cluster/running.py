@@ -53,10 +53,9 @@ class Repeatable(Journal):
             raise ParameterError(
                 "cluster", self, allowed, "it was loaded from a file, or too many calls were made on it"
             )
-        arguments, options = diary.made
         level = units.choice(trace, "trace", ("off", "summary", "full"))
         world = cast("Cluster", self)._world
-        found = diary._replace(made=(arguments, {**options, "trace": level})).again(world.events)
+        found = diary.again(world.events, trace=level)
         if not world.manual:
             found._world.run_until(world.now)
         if found._world.fingerprint != world.fingerprint:

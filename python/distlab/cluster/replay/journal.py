@@ -15,6 +15,7 @@ from ...errors import InvariantViolation, ParameterError, ParameterTypeError, Un
 from ...errors.vacuous import quietly
 from ..faults import watching
 from ..faults.plan import Plan, brief, from_core
+from .repeating import repetition
 from .source import Source, refusal
 
 if TYPE_CHECKING:
@@ -338,13 +339,19 @@ class RunRecord(NamedTuple):
             lines.insert(0, refusal(problem))
         return "\n".join(lines)
 
-    def again(self, events: int) -> Cluster:
-        """Return a new cluster that has repeated the first ``events`` events of the run; later calls are scheduled."""
+    def again(self, events: int, **changes: Any) -> Cluster:
+        """Return a new cluster that has repeated the first ``events`` events of the run; later calls are scheduled.
+
+        ``changes`` replace options of its constructor.
+        """
         if self.made is None or self.left_out:
             raise ValueError(f"the cluster was loaded from a file, or more than {MAX_CALLS:,} calls were made on it")
         arguments, options = self.made
-        with quietly():
-            cluster = self.kind(*arguments, **options)
+        with repetition(lambda: self.kind(*arguments, **options | changes), keep=True) as cluster:
+            self._repeat_calls(cluster, events)
+        return cluster
+
+    def _repeat_calls(self, cluster: Cluster, events: int) -> None:
         if self.tolerance is not None:
             cluster.tolerance = self.tolerance
 
@@ -368,7 +375,6 @@ class RunRecord(NamedTuple):
                 cluster._plan(max(call.now_ns, cluster._world.now), call.do)
         if not cluster.manual:
             advance(self.now_ns, None)
-        return cluster
 
     @property
     def replay(self) -> str:

@@ -22,6 +22,7 @@ from ..._usercode.watchdog import was_stopped
 from ...cluster.faults.watching import watching
 from ...cluster.real_time import RealTime
 from ...cluster.replay.journal import MANUAL
+from ...cluster.replay.repeating import repetition
 from ...cluster.replay.source import Source, refusal
 from ...errors import PropertyViolation
 
@@ -139,9 +140,8 @@ def _view(cluster: Cluster, path: Path) -> None:
         record = cluster._run_record()
         if record.made is None or record.left_out or not cluster._is_all_python or was_stopped(error):
             raise
-        traced = record._replace(made=(record.made[0], record.made[1] | {"trace": "full"}))
         with watching() as repeated, suppress(*_HANDLER_ERRORS):
-            traced.again(cluster._world.events + 1)
+            record.again(cluster._world.events + 1, trace="full")
         _deferred.widgets.spacetime(repeated.clusters[0], title=path.parent.name).to_html(path)
 
 
@@ -156,10 +156,7 @@ def _manual_page(cluster: Cluster, path: Path) -> None:
 
 def _page(cluster: Cluster, path: Path) -> None:
     """Write an HTML player of the last events, by repeating the run up to that point and recording the rest."""
-    again = cluster._run_record().again(cluster._world.events - MAX_EVENTS)
-    try:
+    with repetition(lambda: cluster._run_record().again(cluster._world.events - MAX_EVENTS)) as again:
         again.watch(False)
         until, title = max(cluster.now, again.now), path.parent.name
         _deferred.widgets.player(again, until, events=MAX_EVENTS + 100, title=title).to_html(path)
-    finally:
-        again._release()

@@ -17,6 +17,7 @@ from ..._usercode.watchdog import was_stopped
 from ...checkers.story import Story
 from ...cluster import Cluster
 from ...cluster.faults.plan import Plan, _ns, brief
+from ...cluster.replay.repeating import repetition
 from ...errors import ConsistencyViolation, InvariantViolation
 from ...errors.runs import property_title
 from ...units import Duration
@@ -125,16 +126,18 @@ class Failure(Savable):
         with progress_bar(progress, None, "run") as done:
             shrinker = Shrinker(self.run, self.seed, self.plan, self.broken, time.monotonic() + limit, done)
             shrinker.shrink(faults_only=faults_only, is_random=self.strategy == "random")
+
+        def result() -> Failure:
+            with repetition(lambda: self.run.make(self.seed)) as cluster:
+                found = shrinker.run(self.seed, cluster, shrinker.plan)
+                if found.error is None or violated(found.error) != self.broken:
+                    return self
+                return replace(failure_of(found, self.strategy), is_shrunk=shrinker.is_complete)
+
         try:
-            found = shrinker.run(self.seed, self.run.make(self.seed), shrinker.plan)
+            return result()
         except KeyboardInterrupt:  # this run gives the result so far, so only a second Ctrl+C ends it
-            found = shrinker.run(self.seed, self.run.make(self.seed), shrinker.plan)
-        try:
-            if found.error is None or violated(found.error) != self.broken:
-                return self
-            return replace(failure_of(found, self.strategy), is_shrunk=shrinker.is_complete)
-        finally:
-            found.cluster._release()
+            return result()
 
     def story(self, max_steps: int | None = None) -> Story:
         """Repeat the run, and return the steps that lead to the violation. After :meth:`shrink`, they are few.
@@ -186,9 +189,8 @@ class Failure(Savable):
         repeats = error is None and self.run.make is not _not_pickled
         if repeats:
             shrunk = self.shrink(time_limit=SHRINK_SECONDS)
-            found = shrunk.run(self.seed, self.run.make(self.seed), shrunk.plan)
-            found.cluster._release()
-            error = found.error
+            with repetition(lambda: self.run.make(self.seed)) as cluster:
+                error = shrunk.run(self.seed, cluster, shrunk.plan).error
         has_story = repeats and error is not None
         if error is None:
             error = InvariantViolation(self.broken, self.detail, self.seed, time=self.time, plan=self.plan)
@@ -205,11 +207,11 @@ class Failure(Savable):
 
     def cluster(self, trace: str | None = None) -> Cluster:
         """Repeat the run until the failure is found, and return the cluster. ``trace="full"`` records every message."""
-        cluster = self.run.make(self.seed)
-        if trace is not None:
-            with units.called("trace", "level"):
-                cluster.set_trace(trace, clear=True)  # type: ignore[arg-type]
-        return self.run(self.seed, cluster, self.plan).cluster
+        with repetition(lambda: self.run.make(self.seed), keep=True) as cluster:
+            if trace is not None:
+                with units.called("trace", "level"):
+                    cluster.set_trace(trace, clear=True)  # type: ignore[arg-type]
+            return self.run(self.seed, cluster, self.plan).cluster
 
     @property
     def _headline(self) -> str:

@@ -18,6 +18,7 @@ from ... import units
 from ...cluster.faults.delta_debugging import minimize
 from ...cluster.faults.event_schedule import EventSchedule, nodes_of
 from ...cluster.faults.plan import Plan, PlanPart, _ns
+from ...cluster.replay.repeating import repetition
 from ...errors import ConsistencyViolation
 from ..stories.recording import recorded_schedule
 from .fault_run import PREFIX_CLOSED, violated
@@ -131,14 +132,9 @@ class Shrinker:
         """Run a plan, and return the outcome if it has the same failure."""
         self._check_time()
         run = run or self.run
-        cluster = run.make(self._seed)
-        cluster._writes_replays = run.check is not None and stop_ns is None  # only the caller's check could read one
-        try:
-            if traced:
-                cluster._world.set_trace("full")
+        with repetition(lambda: run.make(self._seed), traced=traced) as cluster:
+            cluster._writes_replays = run.check is not None and stop_ns is None  # only the caller's check reads one
             outcome = run(self._seed, cluster, plan, stop_ns)
-        finally:
-            cluster._release()
         if not self._is_same(outcome.error):
             return None
         self._time_ns = _ns(outcome.time)

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, cast
 from ...checkers.story import Story
 from ...cluster import Cluster
 from ...cluster.faults.plan import Plan, _ns
+from ...cluster.replay.repeating import repetition
 from ...errors import ConsistencyViolation, DistlabError
 from ..stories.host_reports import without_output
 from ..stories.host_steps import HostObserver
@@ -60,8 +61,8 @@ def story_of_hosts(
     run: Run, seed: int, plan: Plan, title: str, broken: str, end_ns: int, max_steps: int | None, remark: str
 ) -> Story:
     """Repeat a run of hosts that failed at ``end_ns``, and observe all of it."""
-    with without_output(), cast("Hosts", run.make(seed)) as hosts:
-        hosts.set_trace("full")
+    with without_output(), repetition(lambda: run.make(seed), traced=True) as cluster:
+        hosts = cast("Hosts", cluster)
         hosts._after_step = observer = HostObserver(hosts._world, hosts._site, end_ns)
         outcome = run(seed, hosts, plan)
         if outcome.error is None or violated(outcome.error) != broken:
@@ -87,9 +88,8 @@ def story_of_hosts(
 
 def story_of(run: Run, seed: int, plan: Plan, title: str, broken: str, max_steps: int, remark: str) -> Story:
     """Repeat a failed run twice: first to find the time of its last inputs, and then to observe them."""
-    cluster = run.make(seed).set_trace("full")
-    first = run(seed, cluster, plan)
-    cluster._release()
+    with repetition(lambda: run.make(seed), traced=True) as cluster:
+        first = run(seed, cluster, plan)
     if first.error is None or violated(first.error) != broken:
         return Story(title, (), (), remark=_NOT_REPEATED)
     end_ns = _ns(first.time)
@@ -100,12 +100,11 @@ def story_of(run: Run, seed: int, plan: Plan, title: str, broken: str, max_steps
     ]
     examined = INPUTS_PER_STEP * max_steps
     begin_ns = times[-examined] if len(times) > examined else 0
-    cluster = run.make(seed).set_trace("full")
-    cluster._after_step = observer = _observer(cluster, begin_ns, end_ns)
-    run(seed, cluster, plan)
-    with suppress(DistlabError):
-        observer()  # the step that violates an invariant raises before it is observed
-    cluster._release()
+    with repetition(lambda: run.make(seed), traced=True) as cluster:
+        cluster._after_step = observer = _observer(cluster, begin_ns, end_ns)
+        run(seed, cluster, plan)
+        with suppress(DistlabError):
+            observer()  # the step that violates an invariant raises before it is observed
     names = cluster._world.names
     steps = sorted([*fault_steps(plan, names, begin_ns, end_ns), *observer.steps], key=lambda step: step.time_ns)
     verdict = first.error.verdict if isinstance(first.error, ConsistencyViolation) else None
