@@ -23,6 +23,8 @@ const OVERHEAD_BYTES: usize = 128;
 /// one comparison.
 const MAX_WORK: usize = 50_000;
 const WORK_PER_EVENT: usize = 12;
+/// The maximum length of an entry without its value, which allows for eight integers.
+const MAX_ENTRY_BYTES: usize = 96;
 /// The flags in the header of an entry, and the factor of its number of integers.
 const IS_UP: u64 = 1;
 const HAS_VALUE: u64 = 2;
@@ -45,15 +47,17 @@ pub struct TracedState {
 }
 
 impl TracedState {
-    #[inline]
     fn encode(&self, previous: Time, out: &mut Vec<u8>) {
-        put(out, self.time.wrapping_sub(previous));
-        put(out, self.node.0.into());
+        let (mut buffer, mut integers) = ([0; MAX_ENTRY_BYTES], self.integers.as_slice());
         let flags = (u64::from(self.is_up) * IS_UP) | (u64::from(self.value.is_some()) * HAS_VALUE);
-        put(out, (self.integers.len() as u64 * PER_INTEGER) | flags);
-        for integer in &self.integers {
-            put(out, ((integer << 1) ^ (integer >> 63)) as u64);
+        let mut end = put(&mut buffer, 0, self.time.wrapping_sub(previous));
+        end = put(&mut buffer, end, self.node.0.into());
+        end = put(&mut buffer, end, (integers.len() as u64 * PER_INTEGER) | flags);
+        while let [integer, rest @ ..] = integers {
+            end = put(&mut buffer, end, ((*integer << 1) ^ (*integer >> 63)) as u64);
+            integers = rest;
         }
+        out.extend_from_slice(&buffer[..end]);
         if let Some(value) = &self.value {
             postcard::to_io(value, out).expect("values are serializable");
         }
@@ -78,13 +82,15 @@ impl TracedState {
     }
 }
 
+/// Writes a varint at `position`, and returns the position after it.
 #[inline(always)] // a build for size would call it for each integer
-fn put(out: &mut Vec<u8>, mut number: u64) {
+fn put(buffer: &mut [u8; MAX_ENTRY_BYTES], mut position: usize, mut number: u64) -> usize {
     while number >= 0x80 {
-        out.push(number as u8 | 0x80);
-        number >>= 7;
+        buffer[position] = number as u8 | 0x80;
+        (position, number) = (position + 1, number >> 7);
     }
-    out.push(number as u8);
+    buffer[position] = number as u8;
+    position + 1
 }
 
 fn take(bytes: &mut &[u8]) -> Option<u64> {
@@ -206,8 +212,14 @@ impl States {
         found
     }
 
+    /// Returns `true` if a node has recorded a state.
+    #[inline(always)] // a part of `dispatch`, which a build for size would otherwise call
+    pub(crate) fn tracks(&self, node: NodeId) -> bool {
+        let nodes = self.nodes.as_slice();
+        node.index() < nodes.len() && !nodes[node.index()].latest.integers.is_empty()
+    }
+
     /// Returns the last recorded state of a node.
-    #[inline]
     pub(crate) fn latest(&self, node: NodeId) -> Option<&TracedState> {
         self.nodes.get(node.index()).map(|tracked| &tracked.latest).filter(|state| !state.integers.is_empty())
     }
@@ -222,8 +234,12 @@ impl States {
         self.nodes.resize_with(count, Tracked::default);
     }
 
-    #[cold]
+    /// Starts a new segment, unless keyframes would then take much of the memory.
+    #[inline(never)]
     fn close_segment(&mut self, now: Time) {
+        if self.changes.len() < 8 * self.open.keyframe.len() {
+            return;
+        }
         let (mut keyframe, mut previous) = (Vec::new(), 0);
         for Tracked { latest, .. } in self.nodes.iter().filter(|tracked| !tracked.latest.integers.is_empty())
         {
@@ -260,23 +276,30 @@ pub struct StateRecorder<'a> {
 }
 
 impl StateRecorder<'_> {
-    /// Records a state, if it differs from the node's last one.
+    /// Records a state of one to eight integers, if it differs from the node's last one.
     pub fn record(&mut self, integers: &[i64], value: Option<&Value>) {
-        let states = &mut *self.states;
-        let latest = &mut states.nodes[self.node.index()].latest;
+        let latest = &mut self.states.nodes.as_mut_slice()[self.node.index()].latest;
         let mut differs = latest.is_up != self.is_up;
-        if latest.integers.len() != integers.len() || latest.value.as_ref() != value {
+        if latest.integers.len() != integers.len() {
             latest.integers.resize(integers.len(), 0);
+            differs = true;
+        }
+        if (value.is_some() || latest.value.is_some()) && latest.value.as_ref() != value {
             (latest.value, differs) = (value.cloned(), true);
         }
-        for (known, integer) in latest.integers.iter_mut().zip(integers) {
-            differs |= std::mem::replace(known, *integer) != *integer;
+        // This runs after every event, and a build for size does not inline iterators.
+        let (known, mut index) = (latest.integers.as_mut_slice(), 0);
+        while index < integers.len() {
+            differs |= known[index] != integers[index];
+            known[index] = integers[index];
+            index += 1;
         }
         if differs {
             (latest.time, latest.node, latest.is_up) = (self.now, self.node, self.is_up);
-            latest.encode(std::mem::replace(&mut states.previous, self.now), &mut states.changes);
-            if states.changes.len() >= SEGMENT_BYTES + 8 * states.open.keyframe.len() {
-                states.close_segment(self.now);
+            latest.encode(self.states.previous, &mut self.states.changes);
+            self.states.previous = self.now;
+            if self.states.changes.len() >= SEGMENT_BYTES {
+                self.states.close_segment(self.now);
             }
         }
     }
@@ -301,9 +324,9 @@ impl StateRecorder<'_> {
     }
 
     /// Returns `true` if the disk may have changed since the node was last read.
-    #[inline]
+    #[inline(always)]
     pub fn has_written(&self) -> bool {
-        self.handled.is_none_or(|handled| handled.has_written)
+        !matches!(self.handled, Some(Handled { has_written: false, .. }))
     }
 
     /// Returns `true` if the handler may have recorded a note.

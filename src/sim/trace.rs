@@ -155,7 +155,7 @@ impl Trace {
 
     #[inline]
     pub(super) fn summary(&self) -> bool {
-        self.level >= TraceLevel::Summary
+        !matches!(self.level, TraceLevel::Off)
     }
 
     /// Iterates over the rows, oldest first.

@@ -85,6 +85,8 @@ def legal_prefix(verdict: Verdict) -> LegalPrefix | None:
     history = verdict.history
     if verdict.model != "linearizable" or not verdict.culprits or history.native.is_transactional:
         return None
+    if _is_machine(verdict._options.get("spec", history.spec)):
+        return None  # showing a verdict must not apply the commands to the user's state machine again
     try:
         with quietly():
             # A verdict that was saved or sent to another process has lost the arguments of its check.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import pickle
+import sys
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
@@ -11,7 +12,7 @@ from typing import Any, ClassVar, Literal, Unpack
 
 from .. import _deferred, units
 from ..checkers.broadcast import BroadcastReport, Deliveries, check_logs, known_nodes
-from ..cluster import Cluster, Op
+from ..cluster import Op
 from ..cluster.faults.scenarios import Limit, MutantScenario
 from ..cluster.faults.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
 from ..cluster.faults.watching import watching
@@ -245,8 +246,8 @@ class Broadcast(ReadableCluster):
         A message that is still in flight counts as never delivered, so let the group finish first.
         :func:`distlab.check_broadcast` applies the same checker to your own nodes.
 
-        The error of ``raise_if_bad()`` has the time of the wrong delivery, or the present time for a missing one. To
-        find the former, the run is repeated, unless ``trace="full"`` has recorded it.
+        The error of ``raise_if_bad()`` has the time of the wrong delivery, or the present time for a missing one. If
+        the trace was off, the run is repeated to find the former.
 
         Parameters
         ----------
@@ -280,27 +281,21 @@ class Broadcast(ReadableCluster):
 
     def _deliveries(self, logs: Mapping[str, list[tuple[str, Any]]]) -> Deliveries:
         """Return the times of the deliveries in ``logs``. One that no trace has is dated now."""
-        rows = self._fully_traced().trace.rows("remark", "delivers")
-        # If a crash has undone a delivery, a later row has the same position.
-        times = {(row["node"], row["id"]): row["time"] for row in rows}
+        world = self._world
+        if self.trace.level == "off":
+            with watching(), suppress(DistlabError):  # the repetition is not one of the clusters of a test
+                world = self.again(trace="summary")._world
+        times, counts = dict[tuple[str, int], float](), dict[str, int]()
+        # If a crash has undone a delivery, a later one has the same position.
+        for time_ns, node, _, (count, _), _ in world.past_states(0, world.now, 0, sys.maxsize):
+            times |= {(node, before + 1): units.seconds(time_ns) for before in range(counts.get(node, 0), count)}
+            counts[node] = count
+        times |= {(row["node"], row["id"]): row["time"] for row in self.trace.rows("remark", "delivers")}
         deliveries: dict[tuple[str, Any], list[float]] = {}
         for node, log in logs.items():
             for position, message in enumerate((message for kind, message in log if kind == "deliver"), 1):
                 deliveries.setdefault((node, message), []).append(times.get((node, position), self.now))
         return deliveries
-
-    def _fully_traced(self) -> Cluster:
-        """Return a repetition of the run with a full trace, or this cluster if none is needed or possible."""
-        record = self._run_record()
-        if self.trace.level == "full" or record.made is None or record.left_out or record.is_live:
-            return self
-        arguments, options = record.made
-        traced = record._replace(made=(arguments, options | {"trace": "full"}))
-        with watching(), suppress(DistlabError):  # the repetition is not one of the clusters of a test
-            repeated = traced.again(self._world.events)
-            if repeated.fingerprint == self.fingerprint:
-                return repeated
-        return self
 
     def _liars(self) -> set[str]:
         """Return the nodes that have had a Byzantine fault, according to the trace or the recorded calls."""

@@ -111,22 +111,23 @@ impl Protocol for Machine {
     }
     /// Records the number of writable pages and the first three of them, and then the same of the readable ones.
     fn trace_state(&self, (): &(), recorder: &mut StateRecorder<'_>) {
-        if !recorder.affords(self.memory.pages.len()) {
+        let pages = self.memory.pages.as_slice();
+        if !recorder.affords(pages.len()) {
             return;
         }
-        let mut lists = [[0; 4]; 2];
-        for (number, page) in self.memory.pages.iter().enumerate() {
-            let list = match page.access {
-                Access::Write => &mut lists[0],
-                Access::Read => &mut lists[1],
-                Access::None => continue,
-            };
-            list[0] += 1;
-            if list[0] <= 3 {
-                list[list[0] as usize] = number as i64;
+        let (mut state, mut number) = ([0; 8], 0);
+        // This runs after every event, and a build for size does not inline iterators.
+        while number < pages.len() {
+            if !matches!(pages[number].access, Access::None) {
+                let list = if matches!(pages[number].access, Access::Write) { 0 } else { 4 };
+                state[list] += 1;
+                if state[list] <= 3 {
+                    state[list + state[list] as usize] = number as i64;
+                }
             }
+            number += 1;
         }
-        recorder.record(lists.as_flattened(), None);
+        recorder.record(&state, None);
     }
     fn weight(msg: &Msg) -> Option<u64> {
         Some(Self::message_size(msg))

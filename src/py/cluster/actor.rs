@@ -370,9 +370,10 @@ impl Protocol for Actor {
             _ => Status::new(),
         }
     }
-    #[inline]
+    #[inline(always)] // a build for size would call it after each event
     fn trace_state(&self, disk: &Disk, recorder: &mut StateRecorder<'_>) {
-        if let (Self::Builtin(node), Disk::Builtin(disk)) = (self.core(), disk) {
+        let node = if let Self::Snapshot(_) = self { self.core() } else { self };
+        if let (Self::Builtin(node), Disk::Builtin(disk)) = (node, disk) {
             node.trace_state(disk, recorder);
         }
     }

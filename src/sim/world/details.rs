@@ -64,7 +64,7 @@ impl<P: Protocol> World<P> {
         }
     }
 
-    #[inline]
+    #[inline(always)] // a part of `dispatch`, which a build for size would otherwise call
     pub(super) fn read_state(&mut self, id: NodeId, handled: Option<Handled>) {
         let (Core { states, trace, now, .. }, node) = (&mut self.core, &self.nodes[id.index()]);
         let (clock, is_up) = (&node.machine.clock, node.state.is_some());

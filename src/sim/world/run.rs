@@ -363,7 +363,7 @@ impl<P: Protocol> World<P> {
         }
         if starts {
             self.record_state(id);
-        } else if P::TRACES_DETAILS && self.core.trace.summary() && self.core.states.latest(id).is_some() {
+        } else if P::TRACES_DETAILS && self.core.states.tracks(id) && self.core.trace.summary() {
             self.read_state(
                 id,
                 Some(Handled { rows, has_written: self.core.metrics.writes != earlier_writes }),

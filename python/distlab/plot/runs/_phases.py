@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import math
+import sys
 from bisect import bisect_left
 from collections import Counter
-from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from datetime import timedelta
 from itertools import cycle, pairwise
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -16,13 +17,14 @@ import numpy as np
 from ... import units
 from ..._core import nanoseconds
 from ..._expect import LIST, NONE, NUMBER, expect
+from ...checkers.records import Trace
 from ...cluster import Cluster
 from ...errors import ParameterError
-from ...systems._replay import Change, Past, Reader, past_of
+from ...systems._past import Recording, State, is_recorded, recording_of
 from ..common import _arguments as given
 from ..common import _style as style
 from ._lanes import BAR, Lanes
-from ._run import DOWN, PAUSED, Run
+from ._run import CHANGES, DOWN, PAUSED, Run
 from ._timeline import MAX_HEIGHT, _limits, _rows, timeline
 
 if TYPE_CHECKING:
@@ -44,6 +46,37 @@ MAX_LABELS = 400
 
 MAX_NAMED_CURVES = 14
 """The maximum number of curves that have a colour and a name in the legend."""
+
+
+class Change(NamedTuple):
+    """A node takes a new value at ``time``, in seconds."""
+
+    time: float
+    node: str
+    value: Any
+
+
+@dataclass
+class Past:
+    """The values that nodes have had.
+
+    Attributes
+    ----------
+    changes : list of Change
+        The first value of each node and its changes, in the order in which they happened.
+    remark : str or None
+        The reason why some changes may be missing, for a caption.
+    """
+
+    changes: list[Change] = field(default_factory=list)
+    remark: str | None = None
+    _latest: dict[str, Any] = field(default_factory=dict)
+
+    def add(self, time: float, node: str, value: Any) -> None:
+        """Record a value, unless the node already has it."""
+        if node not in self._latest or self._latest[node] != value:
+            self._latest[node] = value
+            self.changes.append(Change(time, node, value))
 
 
 class Phase(NamedTuple):
@@ -85,15 +118,19 @@ class Picture:
         begin, end = _limits(window, until)
         if begin > 0 and begin >= cluster.now:
             raise ParameterError("window", window, f"a window that begins before the end of the run, {cluster.now:g} s")
-        self.window = begin, cluster.now if end is None else end
+        self.now_ns = cluster._world.now
+        self.window = begin, units.seconds(self.now_ns) if end is None else end
         self.is_axis_given = end is not None or bool(self.faults)
-        self.run = Run.of(cluster.trace)
+        self.window_ns = max(round(begin * units.SECOND), 0), self.now_ns
+        if self.window[1] < units.seconds(self.now_ns):
+            self.window_ns = self.window_ns[0], round(self.window[1] * units.SECOND)
+        self.run = _without_roles(cluster)
         self.rows, self.servers = _rows(self.run, nodes), set(cluster.nodes)
 
     @property
     def is_empty(self) -> bool:
         """Whether there is nothing to draw. :meth:`timeline` then explains why."""
-        has_acted = self.cluster.manual and not self.is_axis_given and bool(self.cluster._recorded_calls)
+        has_acted = self.cluster.manual and not self.is_axis_given and _has_changed(self.cluster)
         is_unrecorded = any(a <= self.window[0] and self.window[1] <= b for a, b in self.run.gaps)
         return not self.run.spans or is_unrecorded or (min(self.window[1], self.cluster.now) <= 0 and not has_acted)
 
@@ -101,10 +138,23 @@ class Picture:
         """Draw only the roles and faults."""
         return timeline(self.cluster, self.ax, faults=self.faults, **self.options)
 
-    def past(self, read: Reader, *, sampled: bool = False) -> Past:
-        """Return the values that ``read`` has had for the rows that are not clients."""
-        nodes = [it for it in self.rows if it in self.servers]
-        return past_of(self.cluster, read, nodes, self.window, sampled=sampled) if nodes else Past()
+    def recording(self) -> Recording:
+        """Return the recorded states of the rows that are not clients."""
+        states, remarks, interval_ns = recording_of(self.cluster, *self.window_ns, self.now_ns)
+        if any(start < self.window[1] and self.window[0] < end for start, end in self.run.gaps if start > 0):
+            remarks.append("no states while the trace was off")
+        nodes = self.servers.intersection(self.rows)
+        return Recording([state for state in states if state.node in nodes], remarks, interval_ns)
+
+    def past(self, read: Callable[[State], Any]) -> Past:
+        """Return the changes of ``read`` of those states. A sampled state is dated at its sample."""
+        states, remarks, interval_ns = self.recording()
+        past, (begin_ns, end_ns) = Past(remark=", ".join(remarks) or None), self.window_ns
+        for state in states:
+            delay_ns = (begin_ns - state.time_ns) % interval_ns if interval_ns else 0
+            time_ns = min(state.time_ns + delay_ns, end_ns) if delay_ns else state.time_ns
+            past.add(units.seconds(time_ns), state.node, read(state))
+        return past
 
     def bars(
         self,
@@ -140,9 +190,10 @@ class Picture:
     def curves(self, past: Past, ylabel: str, *, remark: str | None = None, steps: bool = True) -> Axes:
         """Draw a curve for each node from the numbers in ``past``, and shade the faults."""
         ax = style.axes(self.ax, (8.0, 3.6))
-        by_node: dict[str, list[Change]] = {}
+        by_node: dict[str, list[Change]] = {node: [] for node in self.rows}
         for change in past.changes:
-            by_node.setdefault(change.node, []).append(change)
+            by_node[change.node].append(change)
+        by_node = {node: changes for node, changes in by_node.items() if changes}
         is_named, (begin, end) = len(by_node) <= MAX_NAMED_CURVES, self.window
         for index, (node, changes) in enumerate(by_node.items()):
             first = max((at for at, it in enumerate(changes) if it.time <= begin), default=0)
@@ -164,6 +215,25 @@ class Picture:
         count = None if is_named else f"{len(by_node):,} nodes"
         style.caption(ax, remark, count, past.remark, style.seed_text(self.seed))
         return ax
+
+
+def _has_changed(cluster: Cluster) -> bool:
+    """Return whether anything may have happened but the starts of the nodes."""
+    world = cluster._world
+    states = [State(*state) for state in world.past_states(0, world.now, 0, world.node_count)]
+    is_edited = len({state.node for state in states}) < len(states) or not is_recorded(cluster)
+    return bool(is_edited or world.events > world.node_count or cluster.metrics["calls"] or world.timeline()["faults"])
+
+
+def _without_roles(cluster: Cluster) -> Run:
+    """Return the outages and faults of a run. It reads the trace's many rows only if its timeline is incomplete."""
+    timeline = cluster._timeline()
+    if timeline["dropped"] or timeline["row"][:1].tolist() != [0]:
+        return Run.of(cluster.trace)
+    kept = timeline["kind"] != CHANGES.index("role")
+    trace = Trace._of(cluster._world.trace(sys.maxsize))
+    trace._timeline = {name: part[kept] if isinstance(part, np.ndarray) else part for name, part in timeline.items()}
+    return Run.of(trace)
 
 
 class _Axis:

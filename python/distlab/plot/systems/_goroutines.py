@@ -191,7 +191,7 @@ def interleaving(found: Interleaving, ax: Axes | None = None, *, title: str | No
     given.instance(Interleaving, found, "found")
     title = given.optional_text(title, "title")
     steps = found.steps[:_MAX_STEPS]
-    functions = found.replay().timeline.functions
+    _, functions = found._described
     rows = {number: row for row, number in enumerate(sorted({it.goroutine for it in steps}))}
     ax = given.axes(ax, (min(1.4 + 0.82 * max(len(steps), 3), 13), 0.8 + 0.42 * max(len(rows), 1)))
     for column, step in enumerate(steps):

@@ -8,14 +8,16 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
+import numpy as np
+
 from ... import units
 from ...checkers._history_columns import STATUS
 from ...cluster import Cluster
 from ...errors import ParameterTypeError
+from ...systems._past import MAX_CHANGES, SAMPLES, State, is_recorded, is_short, sample_count
 from ...systems._readable import ballot_text, short
-from ...systems._replay import SAMPLES, Change, Past
 from ..common._text import literal_text
-from ..runs._phases import BLUE, CYAN, GREEN, LIGHT, ORANGE, PINK, RED, VIOLET, YELLOW, Phase, Picture
+from ..runs._phases import BLUE, CYAN, GREEN, LIGHT, ORANGE, PINK, RED, VIOLET, YELLOW, Change, Past, Phase, Picture
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -24,9 +26,6 @@ OPTIONS = ("window", "until", "nodes", "faults", "seed")
 
 MAX_CLIENT_ROWS = 8
 """The maximum number of clients that get a row without being named in ``nodes``."""
-
-MAX_ELEMENTS = 100
-"""The maximum size of a set or a text that is written out."""
 
 MAX_MARKS = 3
 """The maximum number of chosen values that are marked."""
@@ -85,18 +84,12 @@ def _with_requests(
     cluster, names = picture.cluster, picture.cluster._world.names
     found: Mapping[str, Any] = cluster._world.outcomes()
     kinds = {it: f"request {it}" for it in OUTCOMES} | dict(words or {})
-    periods: list[Period] = []
-    for node, called, replied, outcome in zip(
-        *(found[it].tolist() for it in ("node", "called_ns", "replied_ns", "outcome")),
-        strict=True,
-    ):
-        end, status = (math.nan, "pending") if replied < 0 else (units.seconds(replied), STATUS[outcome])
-        periods.append((names[node], units.seconds(called), end, status))
-    callers = {it[0] for it in periods} - picture.servers
-    clients = [it for it in names if it in callers]
+    callers = {names[index]: index for index in np.flatnonzero(np.bincount(found["node"])).tolist()}
+    clients = [name for name in callers if name not in picture.servers]
     if picture.options["nodes"] is None:
         picture.rows = list(dict.fromkeys([*picture.rows, *clients[:MAX_CLIENT_ROWS]]))
     shown = [it for it in clients if it in picture.rows]
+    periods = _requests(picture, found, {name: callers[name] for name in shown})
 
     def worst(active: Collection[str]) -> Phase:
         return next((Phase(kinds[it]) for it in ("fail", "info", "pending", "ok") if it in active), Phase())
@@ -107,36 +100,60 @@ def _with_requests(
     return picture.bars(_merged(past, _of_periods(shown, periods, worst)), colours, remark=remark)
 
 
-def _first_of(facts: Mapping[str, Any], kinds: Mapping[str, str], text: str = "") -> Phase:
-    """Return the phase for the first entry of a status, among the keys of ``kinds``, that is not zero."""
-    return Phase(next((kind for name, kind in kinds.items() if facts.get(name)), ""), text)
+def _requests(picture: Picture, found: Mapping[str, Any], clients: Mapping[str, int]) -> list[Period]:
+    """Return the requests in the window with their outcomes. Of many, those without a visible gap are merged."""
+    (begin_ns, end_ns), never = picture.window_ns, np.iinfo(np.int64).max
+    replied = np.where(found["replied_ns"] < 0, never, found["replied_ns"])
+    rows = np.flatnonzero((found["called_ns"] <= end_ns) & (replied >= begin_ns))
+    rows = rows[np.argsort(found["called_ns"][rows], kind="stable")]
+    outcomes = np.where(replied[rows] == never, "pending", np.array(STATUS)[found["outcome"][rows]])
+    periods: list[tuple[int, Period]] = []
+    for status in OUTCOMES:
+        alike = rows[outcomes == status]
+        for name, index in clients.items():
+            own = alike[found["node"][alike] == index]
+            starts, ends = found["called_ns"][own], replied[own]
+            if len(rows) > MAX_CHANGES and len(own):
+                ends = np.maximum.accumulate(ends)
+                is_first = np.r_[True, starts[1:] - ends[:-1] > (end_ns - begin_ns) / SAMPLES]
+                own, starts, ends = own[is_first], starts[is_first], ends[np.roll(is_first, -1)]
+            for row, start, end in zip(own.tolist(), starts.tolist(), ends.tolist(), strict=True):
+                stop = math.nan if end == never else units.seconds(end)
+                periods.append((row, (name, units.seconds(start), stop, status)))
+    return [period for _, period in sorted(periods)]
+
+
+def _first_of(kinds: Iterable[str], state: State, text: str) -> Phase:
+    """Return the phase for the first of a state's leading integers, one for each kind, that is not zero."""
+    return Phase(next((kind for kind, count in zip(kinds, state.integers, strict=False) if count), ""), text)
 
 
 # -- agreement ----------------------------------------------------------------------------------------
 
 
 def _synod(picture: Picture, synod: Any) -> Axes:
-    quorum, acceptors = synod._quorums[1], set(synod.acceptors)
+    quorum, acceptors, names = synod._quorums[1], set(synod.acceptors), dict(enumerate(synod._world.names))
 
-    def read(cluster: Any, node: str) -> tuple[Phase, Any]:
-        state = cluster.state(node)
-        if node in acceptors:
-            lines = [f"promised {ballot_text(state['promised'])}"] if state["promised"] else []
-            if state["accepted"] is None:
-                return Phase("promise only" * bool(lines), "".join(lines).replace(" ", "\n", 1)), None
-            ballot, value = state["accepted"]
-            lines = [f"accepted {short(value)}", f"in {ballot_text(ballot)}"]
-            if state["promised"] != ballot:
-                lines = [f"promised {ballot_text(state['promised'])}", f"has {short(value)} of {ballot_text(ballot)}"]
-            return Phase(short(value), "\n".join(lines)), (ballot, short(value))
-        ballot = ballot_text(state["ballot"])
-        if state["role"] == "preparing":
-            return Phase("phase 1", f"prepare\n{ballot}"), None
-        if state["role"] == "accepting":
-            return Phase(short(state["value"]), f"accept {short(state['value'])}\nin {ballot}"), None
-        if state["role"] == "idle" and state["learned"] is not None:
-            return Phase(short(state["learned"]), f"learned\n{short(state['learned'])}"), None
-        return Phase("", "backs off" * (state["role"] == "backing_off")), None
+    def ballot_of(number: int, proposer: int) -> str:
+        return ballot_text(synod._ballots.read({"round": number, "proposer": names.get(proposer, proposer)}))
+
+    def read(state: State) -> tuple[Phase, Any]:
+        value = short(state.values[0]) if state.values else ""
+        if state.node in acceptors:
+            promised, ballot = ballot_of(*state.integers[:2]), ballot_of(*state.integers[2:])
+            if not value:
+                return Phase("promise only", f"promised\n{promised}") if state.integers[0] else Phase(), None
+            if promised != ballot:
+                return Phase(value, f"promised {promised}\nhas {value} of {ballot}"), (ballot, value)
+            return Phase(value, f"accepted {value}\nin {ballot}"), (ballot, value)
+        phase, number = state.integers
+        ballot = ballot_text((number, state.node))
+        return (
+            Phase(value, value and f"learned\n{value}"),
+            Phase("phase 1", f"prepare\n{ballot}"),
+            Phase(value, f"accept {value}\nin {ballot}"),
+            Phase("", "backs off"),
+        )[phase], None
 
     rows, picture.rows = picture.rows, synod.nodes  # the votes of all acceptors count
     found, picture.rows = picture.past(read), rows
@@ -147,7 +164,7 @@ def _synod(picture: Picture, synod: Any) -> Axes:
             voters.setdefault(vote, set()).add(node)
             if len(voters[vote]) >= quorum:
                 marks.setdefault(vote[1], len(past.changes) - 1)
-    is_exact = found.remark is None
+    is_exact = found.remark is None and is_short(synod)
     labelled = [(index, f"{value} chosen") for value, index in marks.items()][: MAX_MARKS * is_exact]
     chosen = " and ".join(dict.fromkeys(map(short, synod._chosen_values())))
     remark = None if labelled else f"{chosen or 'no value'} chosen"
@@ -157,18 +174,29 @@ def _synod(picture: Picture, synod: Any) -> Axes:
 def _generals(picture: Picture, generals: Any) -> Axes:
     traitors, commander = set(generals.traitors), generals.nodes[0]
 
-    def read(cluster: Cluster, node: str) -> Phase:
-        facts = cluster.status(node)
-        if node in traitors:
+    def read(state: State) -> Phase:
+        decided, heard = state.integers
+        if state.node in traitors:
             return Phase("traitor", "traitor")
-        if facts["decided"] is not None:
-            return Phase(facts["decided"], f"{'orders' if node == commander else 'decides'}\n{facts['decided']}")
-        return Phase("", f"heard\n{facts['heard']}" if facts["heard"] else "")
+        if order := ("", "retreat", "attack")[decided]:
+            return Phase(order, f"{'orders' if state.node == commander else 'decides'}\n{order}")
+        return Phase("", f"heard\n{heard}" if heard else "")
 
     return picture.bars(picture.past(read), {"attack": BLUE, "retreat": ORANGE, "traitor": RED})
 
 
 def _commitment(picture: Picture, cluster: Any) -> Axes:
+    def read(state: State) -> Phase:
+        is_in_doubt, decision = state.integers
+        kind = "in doubt" if is_in_doubt else ("", "committed", "aborted")[decision]
+        return Phase(kind, kind)
+
+    past = picture.past(read) if is_recorded(cluster) else _noted_decisions(picture, cluster)
+    return picture.bars(past, {"in doubt": ORANGE, "committed": GREEN, "aborted": PINK})
+
+
+def _noted_decisions(picture: Picture, cluster: Any) -> Past:
+    """Derive the phases from all notes of the trace, for live clusters and the saves of earlier versions."""
     doubts = cluster.in_doubt_intervals()
     columns = (doubts[it].tolist() for it in ("node", "start", "end"))
     waits = _of_periods(
@@ -187,15 +215,14 @@ def _commitment(picture: Picture, cluster: Any) -> Axes:
             last[node] = value
         kind = "in doubt" if is_waiting.get(node) else last.get(node, "")
         past.add(time, node, Phase(kind, kind))
-    return picture.bars(past, {"in doubt": ORANGE, "committed": GREEN, "aborted": PINK})
+    return past
 
 
 def _mutual_exclusion(picture: Picture, _: Any) -> Axes:
-    def read(cluster: Cluster, node: str) -> Phase:
-        facts = cluster.status(node)
-        if facts["phase"] == "outside":
-            return Phase()
-        return Phase(facts["phase"], facts["phase"] + (f"\nt = {facts['stamp']}" if "stamp" in facts else ""))
+    def read(state: State) -> Phase:
+        phase, stamp = state.integers
+        kind = ("", "forgotten", "waiting", "inside")[phase]
+        return Phase(kind, f"{kind}\nt = {stamp}" if kind in ("waiting", "inside") else kind)
 
     return picture.bars(picture.past(read), {"waiting": YELLOW, "inside": BLUE, "forgotten": RED})
 
@@ -205,40 +232,38 @@ def _mutual_exclusion(picture: Picture, _: Any) -> Axes:
 
 def _crdt(picture: Picture, crdt: Any) -> Axes:
     if crdt.kind.endswith("counter"):
-        return picture.curves(picture.past(lambda it, node: it.value(node)), "value of the counter")
+        return picture.curves(picture.past(lambda state: state.integers[0]), "value of the counter")
 
-    def read(cluster: Any, node: str) -> tuple[str, Any]:
-        value = cluster.value(node)
-        size = value if crdt.kind == "lww-register" else len(value)
-        if crdt.kind != "lww-register" and size > MAX_ELEMENTS:
-            return f"size {size:,}, {_counted(cluster.status(node)['updates'], 'update')}", size
-        return short(value) if value not in (None, "", set()) else "", size
+    def read(state: State) -> tuple[str | None, Any]:
+        size, *updates = state.integers
+        if not state.values:
+            return f"size {size:,}, {_counted(updates[0], 'update')}" if updates else None, size
+        (value,) = state.values
+        return short(value) if value not in (None, "", set()) else "", value if crdt.kind == "lww-register" else size
 
-    # Reading a large value after each event would take quadratic time.
-    past = picture.past(read, sampled=crdt.metrics["calls"] > SAMPLES)
+    past = picture.past(read)
     begin, end = picture.window
     values = {it.value[0] for it in past.changes if begin <= it.time <= end}
-    if len(values) > len(LIGHT) and all(type(it.value[1]) in (int, float, type(None)) for it in past.changes):
+    is_many = len(values) > len(LIGHT) or None in values  # None: only the size was recorded
+    if is_many and all(type(it.value[1]) in (int, float, type(None)) for it in past.changes):
         sizes = {"lww-register": "value", "mv-register": "concurrent values", "rga": "characters"}
         numbers = _mapped(past, lambda it: math.nan if it[1] is None else it[1])
         return picture.curves(numbers, sizes.get(crdt.kind, "elements"))
-    return picture.bars(_mapped(past, lambda it: Phase(it[0], it[0] or "empty")), {})
+    texts = _mapped(past, lambda it: f"size {it[1]:,}" if it[0] is None else it[0])
+    return picture.bars(_mapped(texts, lambda text: Phase(text, text or "empty")), {})
 
 
 def _broadcast(picture: Picture, group: Any) -> Axes:
-    def read(cluster: Cluster, node: str) -> tuple[int, int, int]:
-        facts = cluster.status(node)
-        return facts["broadcast"], facts["delivered"], facts["held_back"]
-
-    counts = picture.past(read)
-    logs = {
-        it: group._stored(it, "delivered", {"id": True, "payload": True}) for it in {it.node for it in counts.changes}
-    }
+    counts = picture.past(lambda state: state.integers)
+    delivered_counts = [change.value[0] for change in counts.changes] or [0]
+    is_many = max(delivered_counts) >= len(LIGHT)
+    shown = slice(max(min(delivered_counts) - len(LIGHT), 0), max(delivered_counts)) if is_many else slice(len(LIGHT))
+    logs = {node: group._stored(node, "delivered", shown) for node in {change.node for change in counts.changes}}
     remark = _order_remark({it: [tuple(one["id"].values()) for one in logs[it]] for it in picture.rows if it in logs})
-    if max(map(len, logs.values()), default=0) >= len(LIGHT):
-        return picture.curves(_mapped(counts, lambda it: it[1]), "messages delivered", remark=remark)
+    if is_many:
+        return picture.curves(_mapped(counts, lambda it: it[0]), "messages delivered", remark=remark)
     past, before = Past(remark=counts.remark), dict[str, tuple[int, int]]()
-    for time, node, (_, delivered, held) in counts.changes:
+    for time, node, (delivered, held) in counts.changes:
         known, was_held = before.get(node, (0, 0))
         if node not in before or delivered < known:
             past.add(time, node, Phase())
@@ -268,19 +293,19 @@ def _order_remark(logs: Mapping[str, list[Any]]) -> str | None:
 
 
 def _bank(picture: Picture, _: Any) -> Axes:
-    past = picture.past(lambda it, node: it.status(node)["balance"] if it.up(node) else math.nan)
+    past = picture.past(lambda state: state.integers[0] if state.is_up else math.nan)
     return picture.curves(past, "balance")
 
 
-def _dsm(picture: Picture, _: Any) -> Axes:
-    def read(cluster: Any, node: str) -> Phase:
-        pages = cluster.pages(node) if cluster.up(node) else {}
+def _dsm(picture: Picture, dsm: Any) -> Axes:
+    names = list(dsm._pages)
+
+    def read(state: State) -> Phase:
         lines = {}
-        for access in ("write", "read"):
-            if names := [name for name, it in pages.items() if it == access]:
-                lines[f"may {access}"] = (
-                    f"{access} {' '.join(names) if len(names) <= 3 else _counted(len(names), 'page')}"
-                )
+        for access, (count, *first) in (("write", state.integers[:4]), ("read", state.integers[4:])):
+            if count and state.is_up:
+                listed = " ".join(names[page] for page in first[:count])
+                lines[f"may {access}"] = f"{access} {listed if count <= len(first) else _counted(count, 'page')}"
         return Phase(next(iter(lines), ""), "\n".join(lines.values()))
 
     return picture.bars(picture.past(read), {"may write": ORANGE, "may read": BLUE})
@@ -290,24 +315,25 @@ def _dsm(picture: Picture, _: Any) -> Axes:
 
 
 def _dynamo(picture: Picture, _: Any) -> Axes:
-    kinds = {"hints": "holds hints", "unreachable": "cannot reach a peer"}
+    colours = {"holds hints": BLUE, "cannot reach a peer": ORANGE}
 
-    def read(cluster: Cluster, node: str) -> Phase:
-        facts = cluster.status(node)
-        lines = [_counted(facts[f"{it}s"], it) for it in ("key", "hint") if facts[f"{it}s"]]
-        return _first_of(facts, kinds, "\n".join(lines))
+    def read(state: State) -> Phase:
+        hints, _, keys = state.integers
+        lines = [_counted(count, noun) for count, noun in ((keys, "key"), (hints, "hint")) if count]
+        return _first_of(colours, state, "\n".join(lines))
 
-    return _with_requests(picture, picture.past(read), dict(zip(kinds.values(), (BLUE, ORANGE), strict=True)))
+    return _with_requests(picture, picture.past(read), colours)
 
 
 def _gfs(picture: Picture, _: Any) -> Axes:
-    kinds = {"lacking": "chunks lack replicas", "copying": "copies a chunk", "leads": "holds a lease"}
+    colours = {"chunks lack replicas": ORANGE, "copies a chunk": VIOLET, "holds a lease": BLUE}
 
-    def read(cluster: Cluster, node: str) -> Phase:
-        facts = cluster.status(node)
-        return _first_of(facts, kinds, _counted(facts["replicas"], "chunk") if "replicas" in facts else facts["role"])
+    def read(state: State) -> Phase:
+        replicas = state.integers[3]
+        role = {-1: "master", -2: "shadow", -3: "coordinator"}.get(replicas)
+        return _first_of(colours, state, _counted(replicas, "chunk") if role is None else role if state.is_up else "")
 
-    return _with_requests(picture, picture.past(read), dict(zip(kinds.values(), (ORANGE, VIOLET, BLUE), strict=True)))
+    return _with_requests(picture, picture.past(read), colours)
 
 
 def _map_reduce(picture: Picture, cluster: Any) -> Axes:
@@ -324,9 +350,8 @@ def _map_reduce(picture: Picture, cluster: Any) -> Axes:
 
 
 def _transactions(picture: Picture, _: Any) -> Axes:
-    kinds = {"waiting": "a lock is awaited", "prepared": "prepared", "owners": "locks are held", "rounds": "validates"}
-    past = picture.past(lambda it, node: _first_of(it.status(node), kinds))
-    colours = dict(zip(kinds.values(), (ORANGE, VIOLET, BLUE, CYAN), strict=True))
+    colours = {"a lock is awaited": ORANGE, "prepared": VIOLET, "locks are held": BLUE, "validates": CYAN}
+    past = picture.past(lambda state: Phase(("", *colours)[state.integers[0]]))
     return _with_requests(
         picture, past, colours, {"ok": "commits", "fail": "aborts", "info": "outcome unknown", "pending": "running"}
     )
@@ -335,10 +360,9 @@ def _transactions(picture: Picture, _: Any) -> Axes:
 def _rpc(picture: Picture, rpc: Any) -> Axes:
     picture.servers = set(rpc.servers)
 
-    def read(cluster: Cluster, node: str) -> Phase:
-        facts = cluster.status(node)
-        count = facts.get("executions", 0)
-        return _first_of(facts, {"running": "executes"}, f"{count:,}\nexecuted" if count else "")
+    def read(state: State) -> Phase:
+        _, count = state.integers
+        return _first_of(["executes"], state, f"{count:,}\nexecuted" if count else "")
 
     words = {"ok": "call returns", "fail": "call fails", "info": "outcome unknown", "pending": "call pending"}
     return _with_requests(picture, picture.past(read), {"executes": BLUE}, words)
@@ -365,13 +389,29 @@ def _detection(picture: Picture, cluster: Any) -> Axes:
     )
 
 
-def _clocks(picture: Picture, _: Any) -> Axes:
-    def read(cluster: Any, node: str) -> tuple[float, float]:
-        # The time makes each sample a change, which a line between samples needs.
-        return cluster.now, 1e3 * cluster.clock(node).error if cluster.up(node) else math.nan
+def _clock_error(state: State, time_ns: int) -> float:
+    """Return a node's clock minus true time in milliseconds, at a time at which the state holds."""
+    corrected_at, correction, left, slew_ppb, since_ns, error, drift_ppb = state.integers
+    error += (time_ns - since_ns) * drift_ppb // 10**9
+    slewed = min(max(time_ns + error - corrected_at, 0) * slew_ppb // 10**9, abs(left))
+    return (error + correction + math.copysign(slewed, left)) / 1e6 if state.is_up else math.nan
 
-    past = picture.past(read, sampled=True)
-    errors = replace(past, changes=[it._replace(value=it.value[1]) for it in past.changes])
+
+def _clocks(picture: Picture, cluster: Any) -> Axes:
+    states, remarks, _ = picture.recording()
+    times = np.linspace(picture.window_ns[0], picture.window_ns[1], sample_count(cluster) + 1).round().tolist()
+    errors = Past(remark=", ".join(dict.fromkeys([f"sampled at {len(times)} times", *remarks])))
+    gaps = [(start * units.SECOND, end * units.SECOND) for start, end in picture.run.gaps]
+    gaps += filter(None, [cluster._world.missing_states()[2]])
+    latest, waiting = dict[str, State](), states[::-1]
+    for time_ns in map(int, times):
+        while waiting and waiting[-1].time_ns <= time_ns:
+            state = waiting.pop()
+            latest[state.node] = state
+        is_unknown = any(start < time_ns < end for start, end in gaps)  # the clocks may have been corrected since
+        for node, state in latest.items():
+            error = _clock_error(state, state.time_ns if is_unknown else time_ns)
+            errors.changes.append(Change(units.seconds(time_ns), node, error))
     return picture.curves(errors, "clock minus true time (ms)", steps=False)
 
 

@@ -76,7 +76,6 @@ impl State {
     /// is off by concurrent additions of one element, and by updates that have arrived out of order.
     pub(super) fn trace(&self, updates: &dyn Fn() -> i64, recorder: &mut StateRecorder<'_>) {
         const MAX_ELEMENTS: usize = 100;
-        const WORK_PER_ELEMENT: usize = 16;
         let (added, removed) = match self {
             Self::Counter(counter) => return recorder.record(&[counter.value()], None),
             Self::Register(register) => return recorder.record(&[0], Some(&register.value)),
@@ -84,7 +83,8 @@ impl State {
             Self::OrSet(set) => (set.elements.len(), 0),
             Self::Rga(text) => (text.inserted(), text.deleted.len()),
         };
-        if !recorder.affords(WORK_PER_ELEMENT * (added + 4)) {
+        let work_per_element = if matches!(self, Self::Rga(_)) { 32 } else { 16 };
+        if !recorder.affords(work_per_element * (added + 4)) {
             return recorder.record(&[added.saturating_sub(removed) as i64], None);
         }
         let value = self.value();

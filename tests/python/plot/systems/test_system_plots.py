@@ -5,8 +5,7 @@ import pytest
 from matplotlib.figure import Figure
 
 import distlab as dl
-from distlab.systems import _replay
-from distlab.systems._replay import past_of
+from distlab.systems import _past
 
 
 def drawn(cluster, **options):
@@ -46,9 +45,10 @@ def cart():
     return cart.run_for("1s").heal().run_for("1s")
 
 
-@pytest.mark.parametrize("limit", [_replay.MAX_EXACT_EVENTS, 0], ids=["every event", "sampled"])
+@pytest.mark.parametrize("limit", [_past.MAX_SHORT_RUN, 0], ids=["every event", "sampled"])
 def test_the_curves_of_a_counter_are_the_values_that_its_replicas_had(limit, monkeypatch):
-    monkeypatch.setattr(_replay, "MAX_EXACT_EVENTS", limit)
+    monkeypatch.setattr(_past, "MAX_SHORT_RUN", limit)
+    monkeypatch.setattr(_past, "MAX_CHANGES", limit)
     views = counter(check_invariants=True)
     seen = {time: views.run(until=time).values() for time in (np.arange(1, 51) / 50).tolist()}
     before, ax = views.fingerprint, drawn(views)
@@ -132,18 +132,68 @@ def test_a_counterexample_names_both_chosen_values():
     assert texts(drawn(synod.replay(steps)))[-1].startswith("'tea' and 'coffee' chosen")
 
 
-def test_a_run_that_cannot_be_repeated_shows_its_present_state_and_says_so():
-    ax = drawn(dl.load(cart().save()))
-    assert kinds(ax, "n0") == ["{'eggs', 'milk'}"] and "loaded from a file" in texts(ax)[-1]
-    changed = cart()
-    changed._world.call("n0", {"crdt": {"add": "unrecorded"}})
-    assert "cannot be repeated" in past_of(changed.run(), dl.Crdt.value, ["n0"], (0, 1)).remark
+def shapes(ax):
+    boxes = [(it.get_gid(), [path.vertices.tolist() for path in it.get_paths()]) for it in ax.collections]
+    return texts(ax), boxes, [str(line.get_xydata().tolist()) for line in ax.lines]
 
 
-def test_the_past_follows_a_fork_with_another_seed():
-    fork = counter().run(until="0.3s").fork(seed=9).run(until="1s")
-    past = past_of(fork, dl.Crdt.value, fork.nodes, (0, 1))
-    assert past.remark is None and any(0.3 < it.time < 1 for it in past.changes)
+@pytest.mark.parametrize(
+    "run",
+    [
+        cart,
+        lambda: counter().run(until="0.3s").fork(seed=9).run(until="1s"),
+        lambda: dl.Synod(manual=True).set_state("a0", accepted=(2, "x")),
+        lambda: dl.Ntp((1, 1), drift_ppm={"s1n0": 50}).run_for("200s"),
+        lambda: dl.Generals(4, traitors=["g1"]).run(),
+        *(
+            lambda system=system: loaded(system, until=0.4)
+            for system in (dl.Broadcast, dl.Dsm, dl.Dynamo, dl.Gfs, dl.Rpc, dl.Transactions, dl.TwoPhaseCommit)
+        ),
+    ],
+)
+def test_a_copy_has_the_picture_of_its_original(run):
+    cluster = run()
+    saved = cluster.save()
+    assert shapes(drawn(dl.load(saved))) == shapes(drawn(cluster.fork())) == shapes(drawn(cluster))
+    assert cluster.save() == saved
+
+
+def test_a_picture_says_when_states_were_not_recorded():
+    late = counter(trace="off").run(until="0.5s").set_trace("summary").run(until="1s")
+    assert "states before 0.5 s were not recorded" in texts(drawn(late))[-1]
+    assert texts(drawn(late, window=(0.6, 1)))[-1] == "seed 1"
+    late.set_trace("off").run(until="2s").set_trace("summary")
+    assert "no states while the trace was off" in texts(drawn(late))[-1]
+
+
+def test_a_large_set_is_drawn_by_its_size_and_says_that_it_is_approximate():
+    grown = dl.Crdt("g-set")
+    grown.workload(rate=1_000, limit=600)
+    halfway = len(grown.run(until="0.3s").value("n0"))
+    ax = drawn(grown.run(), until="0.3s")
+    assert ax.lines[0].get_ydata()[-1] == halfway and "large states are approximate" in texts(ax)[-1]
+
+
+@pytest.mark.thorough
+def test_a_long_run_keeps_its_first_and_last_states_and_samples_between_them():
+    bank, balances = dl.Bank(3, every="1ms", balance=10**15), {}
+    for time in (0.1, 60, 200):
+        balances[time] = bank.run(until=time).status("n0")["balance"]
+    for time, balance in balances.items():
+        ax = drawn(bank, window=(time - 0.1, time))
+        assert ("only samples are kept" in texts(ax)[-1]) == (time == 60)
+        assert time == 60 or (ax.lines[0].get_ydata()[-1] == balance and len(ax.lines[0].get_xdata()) > 100)
+    assert np.diff(drawn(bank).lines[0].get_xdata()).max() < 1
+    assert len(bank._world.past_states(0, bank._world.now, 0, 10**9)) < 0.6 * bank.metrics["events"]
+
+
+@pytest.mark.parametrize("system", [dl.TwoPhaseCommit, dl.ThreePhaseCommit])
+def test_the_recorded_phases_of_commitment_are_those_of_its_notes(system, monkeypatch):
+    cluster = loaded(system, until=0.4)
+    recorded = drawn(cluster, until=0.4)
+    monkeypatch.setattr("distlab.plot.systems._systems.is_recorded", lambda _: False)
+    noted = drawn(cluster, until=0.4)
+    assert all(bars(recorded, node) == bars(noted, node) for node in cluster.nodes)
 
 
 def test_the_options_of_the_timeline_apply():

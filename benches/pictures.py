@@ -1,0 +1,85 @@
+"""CPU time of runs with the default trace, and of their plots. It uses only the public interface.
+
+Usage: python benches/pictures.py [runs | plots] [NAME ...]
+"""
+
+import sys
+import time
+
+import distlab as dl
+
+
+def loaded(system, *arguments, **options):
+    def create():
+        cluster = system(*arguments, **options)
+        cluster.workload(rate=200)
+        return cluster
+
+    return create
+
+
+def mutex():
+    cluster = dl.MutualExclusion()
+    cluster.workload()
+    return cluster
+
+
+#: Each system whose states are recorded, with the simulated seconds of its run.
+SYSTEMS = {
+    "2pc": (loaded(dl.TwoPhaseCommit), 10),
+    "3pc": (loaded(dl.ThreePhaseCommit), 10),
+    "bank": (lambda: dl.Bank(3, every="5ms"), 100),
+    "berkeley": (dl.Berkeley, 100_000),
+    "broadcast": (loaded(dl.Broadcast), 10),
+    "counter": (loaded(dl.Crdt, "pn-counter"), 50),
+    "cristian": (dl.Cristian, 100_000),
+    "dsm": (loaded(dl.Dsm), 30),
+    "dynamo": (loaded(dl.Dynamo), 10),
+    "generals": (lambda: dl.Generals(10, rounds=3), 10),
+    "gfs": (loaded(dl.Gfs), 10),
+    "mutex": (mutex, 15),
+    "ntp": (dl.Ntp, 30_000),
+    "or-set": (loaded(dl.Crdt, "or-set"), 10),
+    "register": (loaded(dl.Crdt, "lww-register"), 50),
+    "rga": (loaded(dl.Crdt, "rga"), 2),
+    "rpc": (loaded(dl.Rpc), 50),
+    "synod": (loaded(dl.Synod), 20),
+    "transactions": (loaded(dl.Transactions), 10),
+    "truetime": (dl.TrueTime, 30_000),
+}
+
+
+def cpu_seconds(function, *arguments, **options):
+    start = time.process_time()
+    function(*arguments, **options)
+    return time.process_time() - start
+
+
+def runs(names):
+    """Print the best of seven runs of each system."""
+    for name in names or SYSTEMS:
+        create, seconds = SYSTEMS[name]
+        print(f"{name:<13}{1e3 * min(cpu_seconds(create().run_for, seconds) for _ in range(7)):8.2f} ms")
+
+
+def plots(names):
+    """Print the time of a run of ten minutes, and of plotting and rendering all of it and single seconds."""
+    from matplotlib.figure import Figure
+
+    def render(cluster, window):
+        cluster.plot(Figure().add_subplot(), window=window).figure.draw_without_rendering()
+
+    for name in names or ["2pc"]:
+        create, _ = SYSTEMS[name]
+        render(create().run_for(1), None)  # imports modules, and loads fonts
+        cluster = create()
+        run = cpu_seconds(cluster.run_for, 600)
+        print(f"{name}: run {run:.2f} s")
+        for window in (None, (0, 1), (300, 301), (599, 600)):
+            plot = cpu_seconds(render, cluster, window)
+            print(f"  plot of {window or 'all'}: {plot:.2f} s, {plot / run:.2f} of the run")
+
+
+if __name__ == "__main__":
+    for part in sys.argv[1:2] or ["runs", "plots"]:
+        {"runs": runs, "plots": plots}[part](sys.argv[2:])
