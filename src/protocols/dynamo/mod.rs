@@ -74,7 +74,8 @@ pub use config::{Config, Coordinator, Hints, Mutant, Quorum, Repair};
 pub use disk::{Disk, Hint, Record, Write};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Access, KvRequest, NodeId, Operation, Outcome, Part, Protocol, Request, Status, Value, by_role,
+    Access, KvRequest, NodeId, Operation, Outcome, Part, Protocol, Request, StateRecorder, Status, Value,
+    by_role,
 };
 pub use invariants::Monitor;
 pub use message::{
@@ -136,6 +137,11 @@ impl Protocol for Node {
         match self {
             Self::Server(server) => server.status(disk),
             Self::Client(client) => client.status(),
+        }
+    }
+    fn trace_state(&self, disk: &Disk, recorder: &mut StateRecorder<'_>) {
+        if let Self::Server(server) = self {
+            server.trace_state(disk, recorder);
         }
     }
     fn compose(&self, request: &Request) -> Option<Call> {

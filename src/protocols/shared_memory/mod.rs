@@ -53,7 +53,8 @@ pub use barrier::BarrierArrivals;
 pub use config::{Config, Costs, Kind, Mutant, Start};
 pub use diff::Diff;
 use distlab_sim::{
-    Access as Kinds, Cx, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value, Verb,
+    Access as Kinds, Cx, NodeId, OpId, Operation, Outcome, Protocol, Request, StateRecorder, Status, Value,
+    Verb,
 };
 pub use history::{ProgramHistory, ProgramOp};
 pub use intervals::IntervalLog;
@@ -107,6 +108,26 @@ impl Protocol for Machine {
     }
     fn status(&self, (): &()) -> Status {
         self.report_status()
+    }
+    /// Records the number of writable pages and the first three of them, and then the same of the readable ones.
+    fn trace_state(&self, (): &(), recorder: &mut StateRecorder<'_>) {
+        let pages = self.memory.pages.as_slice();
+        if !recorder.affords(pages.len()) {
+            return;
+        }
+        let (mut state, mut number) = ([0; 8], 0);
+        // This runs after every event, and a build for size does not inline iterators.
+        while number < pages.len() {
+            if !matches!(pages[number].access, Access::None) {
+                let list = if matches!(pages[number].access, Access::Write) { 0 } else { 4 };
+                state[list] += 1;
+                if state[list] <= 3 {
+                    state[list + state[list] as usize] = number as i64;
+                }
+            }
+            number += 1;
+        }
+        recorder.record(&state, None);
     }
     fn weight(msg: &Msg) -> Option<u64> {
         Some(Self::message_size(msg))
