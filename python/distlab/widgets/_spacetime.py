@@ -118,7 +118,7 @@ def spacetime(
     allowed = [str(it) for it in trace.columns["labels"]]
     chosen = _known("labels", _names("labels", labels, allowed), allowed)
     marked = _known("kinds", _names("kinds", kinds, MARKED), (*MARKED, "start", "write"))
-    payload = _encode.encode(trace, order) | {
+    payload: dict[str, Any] = _encode.encode(trace, order) | {
         "cuts": [_encode.encode_cut(it) for it in cuts_of(order, cut)],
         "chain": chain_of(order, chain).tolist(),
         "details": _encode.encode_details(details, len(trace)),
