@@ -1,5 +1,7 @@
 """Each system's ``plot()`` shows what the system does, and the past that it shows is the true one."""
 
+from pathlib import Path
+
 import numpy as np
 import pytest
 from matplotlib.figure import Figure
@@ -245,3 +247,10 @@ def test_the_curves_of_clocks_are_their_errors():
     errors = dl.clock_errors(ntp, "100s", every="10s", nodes=["s1n0"])
     (curve,) = [it for it in drawn(ntp).lines if it.get_label() == "s1n0"]
     assert np.interp(errors.time, *curve.get_data()) == pytest.approx(1e3 * errors.error[:, 0])
+
+
+def test_the_save_of_an_earlier_version_says_that_it_has_no_states():
+    bank = dl.load(Path(__file__).parents[3] / "released/7ca00897/files/saves/bank.distlab")
+    remark = f"states before {bank.now:g} s were not recorded"
+    ax = drawn(bank.run_for("1s"))
+    assert remark in texts(ax)[-1] and ax.lines[0].get_ydata()[-1] == bank.status(bank.nodes[0])["balance"]
