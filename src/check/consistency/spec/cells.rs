@@ -190,9 +190,7 @@ impl Cells {
 
     /// Lets a search skip the steps that overwrite a unique value before an operation has seen it.
     pub(crate) fn look_ahead(&mut self, history: &History, rows: &[u32]) {
-        if self.computed.is_some() {
-            return; // an append or an addition may restore any value
-        }
+        debug_assert!(self.computed.is_none(), "an append or an addition may restore any value");
         for (op, row) in (0..).zip(rows) {
             if let Some(value) = self.produces(op) {
                 self.unique.entry(value).or_default().0.push(op);
