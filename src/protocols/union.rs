@@ -202,6 +202,7 @@ macro_rules! protocols {
                     _ => None,
                 }
             }
+            #[inline(always)] // it has one caller, which runs after each event
             fn trace_state(&self, disk: &AnyDisk, recorder: &mut distlab_sim::StateRecorder<'_>) {
                 match (self, disk) {
                     $((Self::$Variant(node), AnyDisk::$Variant(disk)) => node.trace_state(disk, recorder),)*

@@ -47,22 +47,6 @@ pub struct TracedState {
 }
 
 impl TracedState {
-    fn encode(&self, previous: Time, out: &mut Vec<u8>) {
-        let (mut buffer, mut integers) = ([0; MAX_ENTRY_BYTES], self.integers.as_slice());
-        let flags = (u64::from(self.is_up) * IS_UP) | (u64::from(self.value.is_some()) * HAS_VALUE);
-        let mut end = put(&mut buffer, 0, self.time.wrapping_sub(previous));
-        end = put(&mut buffer, end, self.node.0.into());
-        end = put(&mut buffer, end, (integers.len() as u64 * PER_INTEGER) | flags);
-        while let [integer, rest @ ..] = integers {
-            end = put(&mut buffer, end, ((*integer << 1) ^ (*integer >> 63)) as u64);
-            integers = rest;
-        }
-        out.extend_from_slice(&buffer[..end]);
-        if let Some(value) = &self.value {
-            postcard::to_io(value, out).expect("values are serializable");
-        }
-    }
-
     /// Replaces this state by the next entry in `bytes`. Returns `None` at their end, or if they are damaged.
     fn decode(&mut self, bytes: &mut &[u8]) -> Option<()> {
         self.time = self.time.wrapping_add(take(bytes)?);
@@ -82,9 +66,59 @@ impl TracedState {
     }
 }
 
+/// Encoded entries. They are written in place, because appending to a vector takes several calls in a build for size.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+struct Entries {
+    buffer: Vec<u8>,
+    /// The number of bytes of `buffer` that are in use.
+    len: usize,
+    /// The time of the last entry, or 0.
+    time: Time,
+}
+
+impl Entries {
+    #[inline(always)]
+    fn push(&mut self, state: &TracedState) {
+        if self.buffer.len() < self.len + MAX_ENTRY_BYTES {
+            self.buffer.resize(self.len + 2 * MAX_ENTRY_BYTES, 0);
+        }
+        let (buffer, mut integers) = (self.buffer.as_mut_slice(), state.integers.as_slice());
+        let flags = (u64::from(state.is_up) * IS_UP) | (u64::from(state.value.is_some()) * HAS_VALUE);
+        let mut end = put(buffer, self.len, state.time.wrapping_sub(self.time));
+        end = put(buffer, end, state.node.0.into());
+        end = put(buffer, end, (integers.len() as u64 * PER_INTEGER) | flags);
+        while let [integer, rest @ ..] = integers {
+            end = put(buffer, end, ((*integer << 1) ^ (*integer >> 63)) as u64);
+            integers = rest;
+        }
+        (self.len, self.time) = (end, state.time);
+        if let Some(value) = &state.value {
+            self.push_value(value);
+        }
+    }
+
+    #[inline(never)]
+    fn push_value(&mut self, value: &Value) {
+        loop {
+            match postcard::to_slice(value, &mut self.buffer[self.len..]) {
+                Ok(written) => {
+                    self.len += written.len();
+                    return;
+                }
+                Err(postcard::Error::SerializeBufferFull) => self.buffer.resize(2 * self.buffer.len(), 0),
+                Err(error) => unreachable!("values are serializable: {error}"),
+            }
+        }
+    }
+
+    fn bytes(&self) -> Bytes {
+        self.buffer[..self.len].into()
+    }
+}
+
 /// Writes a varint at `position`, and returns the position after it.
 #[inline(always)] // a build for size would call it for each integer
-fn put(buffer: &mut [u8; MAX_ENTRY_BYTES], mut position: usize, mut number: u64) -> usize {
+fn put(buffer: &mut [u8], mut position: usize, mut number: u64) -> usize {
     while number >= 0x80 {
         buffer[position] = number as u8 | 0x80;
         (position, number) = (position + 1, number >> 7);
@@ -162,10 +196,9 @@ struct Tracked {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct States {
     archive: Arc<Archive>,
-    /// The open segment, its changes, and the time of the last of them (0 if there is none).
+    /// The open segment, and its changes.
     open: Segment,
-    changes: Vec<u8>,
-    previous: Time,
+    changes: Entries,
     nodes: Vec<Tracked>,
     /// The time at which recording began, if that was not the start of the run.
     pub since: Option<Time>,
@@ -182,7 +215,7 @@ impl States {
     /// Returns each node's last state before `begin`, and its changes until `end`, in order. Unless `interval` is 0,
     /// returns only its last change in each interval from `begin` on. Stops when it has more than `limit` states.
     pub fn read(&self, begin: Time, end: Time, interval: Time, limit: usize) -> Vec<TracedState> {
-        let open = Segment { changes: self.changes[..].into(), ..self.open.clone() };
+        let open = Segment { changes: self.changes.bytes(), ..self.open.clone() };
         let segments: Vec<_> = self.archive.parts.iter().flatten().chain([&open]).collect();
         let first = segments.partition_point(|segment| segment.start < begin).saturating_sub(1);
         let mut found: Vec<TracedState> = Vec::new();
@@ -237,20 +270,19 @@ impl States {
     /// Starts a new segment, unless keyframes would then take much of the memory.
     #[inline(never)]
     fn close_segment(&mut self, now: Time) {
-        if self.changes.len() < 8 * self.open.keyframe.len() {
+        if self.changes.len < 8 * self.open.keyframe.len() {
             return;
         }
-        let (mut keyframe, mut previous) = (Vec::new(), 0);
+        let mut keyframe = Entries::default();
         for Tracked { latest, .. } in self.nodes.iter().filter(|tracked| !tracked.latest.integers.is_empty())
         {
-            latest.encode(std::mem::replace(&mut previous, latest.time), &mut keyframe);
+            keyframe.push(latest);
         }
         let number = self.open.number + 1;
-        let next = Segment { number, start: now, keyframe: keyframe.into(), changes: Bytes::default() };
-        let closed = Segment { changes: self.changes[..].into(), ..std::mem::replace(&mut self.open, next) };
+        let next = Segment { number, start: now, keyframe: keyframe.bytes(), changes: Bytes::default() };
+        let closed = Segment { changes: self.changes.bytes(), ..std::mem::replace(&mut self.open, next) };
         Arc::make_mut(&mut self.archive).push(closed);
-        self.changes.clear();
-        self.previous = 0;
+        (self.changes.len, self.changes.time) = (0, 0);
     }
 }
 
@@ -296,9 +328,8 @@ impl StateRecorder<'_> {
         }
         if differs {
             (latest.time, latest.node, latest.is_up) = (self.now, self.node, self.is_up);
-            latest.encode(self.states.previous, &mut self.states.changes);
-            self.states.previous = self.now;
-            if self.states.changes.len() >= SEGMENT_BYTES {
+            self.states.changes.push(latest);
+            if self.states.changes.len >= SEGMENT_BYTES {
                 self.states.close_segment(self.now);
             }
         }

@@ -30,7 +30,7 @@ mod proposer;
 pub use config::{Config, Mutant};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
-    Cx, OpId, Operation, Outcome, Protocol, Request, RoleChanges, StateRecorder, Status, by_role,
+    Cx, OpId, Operation, Outcome, Protocol, Request, RoleChanges, StateRecorder, Status, by_role, label,
 };
 pub use invariants::Monitor;
 pub(crate) use message::Ballot;
@@ -90,6 +90,10 @@ impl Protocol for Node {
             (disk.votes.last(), |ballot: Ballot| [ballot.round as i64, ballot.proposer.0.into()]);
         let ballots = [parts(disk.promised), vote.map_or([0, 0], |vote| parts(vote.ballot))];
         recorder.record(ballots.as_flattened(), vote.map(|vote| &vote.value));
+    }
+    fn traced_role(&self, _: &Disk) -> Option<(std::sync::Arc<str>, i64)> {
+        let role = if let Self::Proposer(proposer) = self { label(&proposer.phase) } else { "acceptor" };
+        Some((role.into(), 0))
     }
     fn role_changes(&self) -> RoleChanges {
         RoleChanges::Anytime

@@ -353,13 +353,10 @@ impl<P: Protocol> World<P> {
         let effects = port.effects + writes.get();
         port.core.metrics.writes += writes.get();
         port.settle();
-        let role_may_differ = match state.role_changes() {
-            RoleChanges::AtStart => starts,
-            RoleChanges::WithNotes => starts || self.core.trace.recorded() != rows,
-            RoleChanges::Anytime => true,
-        };
-        if role_may_differ {
-            self.record_role(id);
+        match state.role_changes() {
+            RoleChanges::AtStart if !starts => {}
+            RoleChanges::WithNotes if !starts && self.core.trace.recorded() == rows => {}
+            _ => self.record_role(id),
         }
         if starts {
             self.record_state(id);
