@@ -42,7 +42,7 @@ use std::sync::Arc;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
     Crash, Cx, Effect, Json, KvRequest, NodeId, OpId, Operation, Order, Outcome, Protocol, Reading, Request,
-    RoleChanges, Span, Status, TimeEstimate, lie,
+    RoleChanges, Span, StateRecorder, Status, TimeEstimate, lie,
 };
 pub use global::{Flaw, Global};
 pub use message::{Algorithm, Id, Msg, Recorded};
@@ -345,6 +345,18 @@ impl<P: Protocol> Protocol for Snapshot<P> {
     }
     fn traced_role(&self, disk: &P::Disk) -> Option<(Arc<str>, i64)> {
         self.inner.traced_role(disk)
+    }
+    fn trace_state(&self, disk: &P::Disk, recorder: &mut StateRecorder<'_>) {
+        self.inner.trace_state(disk, recorder);
+    }
+    fn traced_message(msg: &Self::Msg) -> Option<Self::Msg> {
+        match msg {
+            Msg::App(msg) | Msg::Red((msg, ..)) => P::traced_message(msg).map(Msg::App),
+            // These may hold users' objects, and only their id is shown.
+            Msg::Report(report) => Some(Msg::Begin(report.0)),
+            Msg::Late(late) => Some(Msg::Begin(late.0)),
+            _ => Some(msg.clone()),
+        }
     }
     fn calls_out(&self) -> bool {
         self.inner.calls_out()

@@ -384,13 +384,7 @@ impl Protocol for Actor {
         match msg {
             Msg::Builtin(msg) => AnyNode::traced_message(msg).map(Msg::Builtin),
             Msg::Python(_) => Some(msg.clone()),
-            Msg::Snapshot(control) => match &**control {
-                snapshot::Msg::App(msg) | snapshot::Msg::Red((msg, ..)) => Self::traced_message(msg),
-                // These may hold users' objects, and only their id is shown.
-                snapshot::Msg::Report(report) => Some(snapshot::Msg::Begin(report.0).into()),
-                snapshot::Msg::Late(late) => Some(snapshot::Msg::Begin(late.0).into()),
-                _ => Some(msg.clone()),
-            },
+            Msg::Snapshot(control) => Snapshot::<Self>::traced_message(control).map(Msg::from),
             Msg::Packet(_) | Msg::External(_) => None,
         }
     }
