@@ -5,6 +5,7 @@ Usage: python benches/pictures.py [runs | plots] [NAME ...]
 
 import sys
 import time
+from statistics import median
 
 import distlab as dl
 
@@ -56,10 +57,10 @@ def cpu_seconds(function, *arguments, **options):
 
 
 def runs(names):
-    """Print the best of seven runs of each system."""
+    """Print the median of seven runs of each system."""
     for name in names or SYSTEMS:
         create, seconds = SYSTEMS[name]
-        print(f"{name:<13}{1e3 * min(cpu_seconds(create().run_for, seconds) for _ in range(7)):8.2f} ms")
+        print(f"{name:<13}{1e3 * median(cpu_seconds(create().run_for, seconds) for _ in range(7)):8.2f} ms")
 
 
 def plots(names):
@@ -76,7 +77,7 @@ def plots(names):
         run = cpu_seconds(cluster.run_for, 600)
         print(f"{name}: run {run:.2f} s")
         for window in (None, (0, 1), (300, 301), (599, 600)):
-            plot = cpu_seconds(render, cluster, window)
+            plot = median(cpu_seconds(render, cluster, window) for _ in range(3))
             print(f"  plot of {window or 'all'}: {plot:.2f} s, {plot / run:.2f} of the run")
 
 
