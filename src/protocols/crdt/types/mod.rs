@@ -72,15 +72,15 @@ impl State {
     }
 
     /// Records a counter's or a register's value. Of a collection, records the size with the value or, if that is
-    /// large, with the number of updates. If reading it is too costly, records only an estimate of the size, which
-    /// is off by concurrent additions of one element, and by updates that have arrived out of order.
+    /// large, with the number of updates. If reading it is too costly, records only the size. That of a
+    /// two-phase set or a text is then off by the updates that have arrived out of order.
     pub(super) fn trace(&self, updates: &dyn Fn() -> i64, recorder: &mut StateRecorder<'_>) {
         const MAX_ELEMENTS: usize = 100;
         let (added, removed) = match self {
             Self::Counter(counter) => return recorder.record(&[counter.value()], None),
             Self::Register(register) => return recorder.record(&[0], Some(&register.value)),
             Self::TwoPhaseSet(set) => (set.added.len(), set.removed.len()),
-            Self::OrSet(set) => (set.elements.len(), 0),
+            Self::OrSet(set) => (set.size(), 0),
             Self::Rga(text) => (text.inserted(), text.deleted.len()),
         };
         let work_per_element = if matches!(self, Self::Rga(_)) { 32 } else { 16 };

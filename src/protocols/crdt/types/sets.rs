@@ -1,7 +1,7 @@
 //! The two-phase set and the observed-remove set, which also implements the multi-value register.
 use distlab_components::versions::{Dot, DotSet, Run};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{SortedMap, SortedSet, Value};
+use distlab_sim::{Ghost, SortedMap, SortedSet, Value};
 
 use crate::crdt::{Config, Mutant};
 
@@ -29,9 +29,55 @@ pub struct OrSet {
     pub elements: SortedMap<Dot, Value>,
     /// The causal context: the dots of all known updates.
     context: DotSet,
+    #[serde(skip)]
+    additions: Ghost<Additions>,
+}
+
+/// The number of additions from which a set counts them by element, so that its size is cheap to record.
+const MIN_COUNTED: usize = 32;
+
+/// The number of additions of each element. Most copies are only sent, so a copy counts again when it changes.
+#[derive(Debug, Default)]
+struct Additions(Option<Box<SortedMap<Value, u32>>>);
+
+impl Clone for Additions {
+    fn clone(&self) -> Self {
+        Self(None)
+    }
 }
 
 impl OrSet {
+    /// Returns the number of distinct elements.
+    pub(super) fn size(&self) -> usize {
+        self.additions.0.0.as_ref().map_or_else(|| self.count_additions().len(), |counts| counts.len())
+    }
+
+    fn count_additions(&self) -> SortedMap<Value, u32> {
+        let mut counts = SortedMap::new();
+        self.elements.values().for_each(|element| *counts.entry(element.clone()).or_default() += 1);
+        counts
+    }
+
+    /// Inserts or, for `None`, removes the addition with this dot.
+    fn set(&mut self, dot: Dot, element: Option<&Value>) {
+        if self.additions.0.0.is_none() && self.elements.len() >= MIN_COUNTED {
+            self.additions.0.0 = Some(Box::new(self.count_additions()));
+        }
+        let replaced = match element {
+            Some(element) => self.elements.insert(dot, element.clone()),
+            None => self.elements.remove(&dot),
+        };
+        let Some(counts) = &mut self.additions.0.0 else { return };
+        if let Some(element) = element {
+            *counts.entry(element.clone()).or_default() += 1;
+        }
+        if let Some(replaced) = replaced
+            && let Some(count @ 2..) = counts.remove(&replaced)
+        {
+            counts.insert(replaced, count - 1);
+        }
+    }
+
     pub fn dots_of(&self, element: &Value) -> Vec<Dot> {
         self.elements.iter().filter(|it| it.1 == element).map(|it| *it.0).collect()
     }
@@ -40,10 +86,12 @@ impl OrSet {
     /// needs causal delivery.
     pub fn replace(&mut self, dot: Dot, observed: &[Dot], element: Option<&Value>) {
         for removed in observed {
-            self.elements.remove(removed);
+            self.set(*removed, None);
             self.context = self.context.with(None, *removed);
         }
-        self.elements.extend(element.map(|it| (dot, it.clone())));
+        if element.is_some() {
+            self.set(dot, element);
+        }
         self.context = self.context.with(None, dot);
     }
 
@@ -56,11 +104,11 @@ impl OrSet {
         }
         let is_union = config.breaks(Mutant::MergeByUnion);
         for dot in removed.iter().filter(|_| !is_union) {
-            self.elements.remove(dot);
+            self.set(*dot, None);
         }
         for (dot, element) in &other.elements {
             if !self.context.has(*dot) || is_union {
-                self.elements.insert(*dot, element.clone());
+                self.set(*dot, Some(element));
             }
         }
         self.context.join(&other.context);

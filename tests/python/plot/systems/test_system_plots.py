@@ -168,6 +168,19 @@ def test_a_picture_says_when_states_were_not_recorded():
     assert "no states while the trace was off" in texts(drawn(late))[-1]
 
 
+@pytest.mark.parametrize("ship", ["state", "delta", "operations"])
+def test_concurrent_additions_of_an_element_count_once(ship):
+    shared = dl.Crdt("or-set", ship=ship, seed=1)
+    for node in shared.nodes:
+        for element in range(200):
+            shared.update(node, "add", element)
+    shared = dl.load(shared.run(until="2s").save())
+    for element in range(30):
+        shared.update("n0", "remove", element)
+    ax = drawn(shared.run(until="5s"), until="4s")
+    assert [(max(line.get_ydata()), line.get_ydata()[-1]) for line in ax.lines[:3]] == [(200, 170)] * 3
+
+
 def test_a_large_set_is_drawn_by_its_size_and_says_that_it_is_approximate():
     grown = dl.Crdt("g-set")
     grown.workload(rate=1_000, limit=600)
