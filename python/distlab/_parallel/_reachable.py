@@ -166,6 +166,8 @@ def _is_logger(value: Any) -> bool:
 
 def _require_trusted(reached: Reached) -> None:
     value, library = reached.value, _library(reached.value)
+    if isinstance(value, np.random.BitGenerator):
+        raise Declined(f"your runs share the random generator {_name(reached)}")
     if library and not _is_trusted(library) and not _is_logger(value):
         through = "" if reached.name == library else f" through {_name(reached)}"
         raise Declined(f"your code uses {library.lstrip('_')}{through}")

@@ -7,8 +7,6 @@ use crate::operation::{Access, Request, Verb};
 use crate::protocol::{NodeId, OpId, Protocol};
 use crate::workload::{Arrival, Generator, KvMix, Schedule, Workload};
 
-const ACCEPTED_KINDS: &str = "kinds of operation that the clients of this system accept";
-
 impl<P: Protocol> World<P> {
     /// Starts a workload. Returns its index, which its operations carry in the history.
     ///
@@ -52,7 +50,9 @@ impl<P: Protocol> World<P> {
                 }
             }
             if let Some(refused) = kv.probes(&probes[0]).find(|probe| state.compose_kv(probe).is_none()) {
-                return Err(Error::parameter("mix", crate::label(&refused), ACCEPTED_KINDS));
+                let allowed =
+                    "a mix without it, such as one of read and update: this system has no such operation";
+                return Err(Error::parameter("mix", crate::label(&refused), allowed));
             }
         }
         for Arrival { at, client } in generator.start() {
@@ -148,7 +148,7 @@ fn unsupported(generator: &Generator, client: &str, kind: Access) -> Error {
         return Error::parameter("clients", client, "nodes that accept a workload's requests");
     }
     let kind = if let Access::Only(verb) = kind { crate::label(&verb) } else { crate::label(&kind) };
-    Error::parameter("trace.kinds", kind, ACCEPTED_KINDS)
+    Error::parameter("trace.kinds", kind, "kinds of operation that the clients of this system accept")
 }
 
 /// Sets the value of a lock request to the name of the requesting client.

@@ -6,6 +6,7 @@ import sys
 import warnings
 from unittest import mock
 
+import numpy as np
 import pytest
 
 import distlab as dl
@@ -216,6 +217,14 @@ def test_a_small_swarm_starts_no_worker_and_has_no_remark(lab):
     program = lab.load()
     assert lab.swarm(program).ok and not lab.in_workers
     assert "one core" not in str(lab.swarm(program, check=[].append))
+
+
+def test_a_small_but_slow_swarm_names_the_reason_and_the_option(lab):
+    lab.monkeypatch.setattr(_placement, "WORKER_EVENTS", 10**9)
+    lab.monkeypatch.setattr(_placement, "WORKER_SECONDS", -1)
+    rng = np.random.default_rng(1)
+    text = str(lab.swarm(lab.load(), check=lambda cluster: rng.random() < 1))
+    assert "random generator 'rng'" in text and "executor=" in text
 
 
 def test_observers_see_every_run(lab):

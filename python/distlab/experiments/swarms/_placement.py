@@ -53,8 +53,9 @@ class Placement:
 
     @property
     def one_core_reason(self) -> str:
-        """The reason why workers could not be used. It is empty for a small swarm, however slow the machine is."""
-        return self._reason if self._events >= WORKER_EVENTS else ""
+        """The reason why workers could not be used. It is empty for a swarm that is small and quick."""
+        is_slow = not self._is_hosts and time.monotonic() - self._began > 2 * WORKER_SECONDS
+        return self._reason if self._events >= WORKER_EVENTS or is_slow else ""
 
     def __iter__(self) -> Iterator[Tally]:
         try:

@@ -130,7 +130,7 @@ def test_a_store_without_cas_deletes(system):
         store.run_for("1s")
         assert load.counts()["ok"] == 1
     assert dl.Op(store, store.metrics["calls"] - 1).result in ([], [["r", "k0", None]])
-    with pytest.raises(dl.ParameterError, match=r"mix.*accept.*cas"):
+    with pytest.raises(dl.ParameterError, match=r"mix.*read and update.*cas"):
         store.workload(mix=MIX, width=1)
 
 
