@@ -116,13 +116,13 @@ def test_endure_dates_a_wrong_delivery_as_the_invariants_do():
     assert times[0] == times[1] < group.now
 
 
-def test_a_loaded_broadcast_without_a_full_trace_is_dated_at_the_end(tmp_path):
+def test_a_loaded_broadcast_without_a_full_trace_is_dated_by_its_delivery(tmp_path):
     group = dl.Broadcast(3, seed=1, mutant="no_dedup")
     group.broadcast("n0", "m")
     group.run(until="1s").save(tmp_path / "group")
     with pytest.raises(dl.InvariantViolation) as caught:
         dl.load(tmp_path / "group").check().raise_if_bad()
-    assert caught.value.time == 1
+    assert caught.value.time == pytest.approx(0.002, abs=0.001)
 
 
 def test_a_consistency_failure_under_the_plugin_is_dated_by_a_stale_read(pytester, monkeypatch):
