@@ -29,6 +29,7 @@ impl Clock {
     }
 
     /// Returns the time of the last change of rate, the reading minus that time, and the drift since then.
+    #[inline]
     pub(crate) fn error_line(&self) -> [i64; 3] {
         let error = self.counter.saturating_add(self.offset).saturating_sub_unsigned(self.since);
         [self.since as i64, error, if self.frozen { -BILLION as i64 } else { self.ppb }]

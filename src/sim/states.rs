@@ -47,6 +47,16 @@ pub struct TracedState {
 }
 
 impl TracedState {
+    /// Sets the number of integers and the value. Returns `true` if either has changed.
+    fn reshape(&mut self, len: usize, value: Option<&Value>) -> bool {
+        let differs = self.integers.len() != len || self.value.as_ref() != value;
+        if differs {
+            self.integers.resize(len, 0);
+            self.value = value.cloned();
+        }
+        differs
+    }
+
     /// Replaces this state by the next entry in `bytes`. Returns `None` at their end, or if they are damaged.
     fn decode(&mut self, bytes: &mut &[u8]) -> Option<()> {
         self.time = self.time.wrapping_add(take(bytes)?);
@@ -119,6 +129,16 @@ impl Entries {
 /// Writes a varint at `position`, and returns the position after it.
 #[inline(always)] // a build for size would call it for each integer
 fn put(buffer: &mut [u8], mut position: usize, mut number: u64) -> usize {
+    if (0x80..1 << 56).contains(&number) {
+        // Spreads groups of 7 bits over bytes. The end of the loop below is mispredicted for times.
+        let last = number.ilog2() as usize / 7;
+        number = (number & 0xfff_ffff) | ((number >> 28) << 32);
+        number = (number & 0x0000_3fff_0000_3fff) | ((number & 0x0fff_c000_0fff_c000) << 2);
+        number = (number & 0x007f_007f_007f_007f) | ((number & 0x3f80_3f80_3f80_3f80) << 1);
+        number |= 0x8080_8080_8080_8080 & ((1 << (8 * last)) - 1);
+        buffer[position..position + 8].copy_from_slice(&number.to_le_bytes());
+        return position + last + 1;
+    }
     while number >= 0x80 {
         buffer[position] = number as u8 | 0x80;
         (position, number) = (position + 1, number >> 7);
@@ -267,6 +287,16 @@ impl States {
         self.nodes.resize_with(count, Tracked::default);
     }
 
+    /// Appends the latest state of a node to the log.
+    fn append(&mut self, now: Time, node: NodeId, is_up: bool) {
+        let latest = &mut self.nodes.as_mut_slice()[node.index()].latest;
+        (latest.time, latest.node, latest.is_up) = (now, node, is_up);
+        self.changes.push(latest);
+        if self.changes.len >= SEGMENT_BYTES {
+            self.close_segment(now);
+        }
+    }
+
     /// Starts a new segment, unless keyframes would then take much of the memory.
     #[inline(never)]
     fn close_segment(&mut self, now: Time) {
@@ -309,40 +339,35 @@ pub struct StateRecorder<'a> {
 
 impl StateRecorder<'_> {
     /// Records a state of one to eight integers, if it differs from the node's last one.
+    #[inline(always)] // most events change nothing, and then make no call
     pub fn record(&mut self, integers: &[i64], value: Option<&Value>) {
         let latest = &mut self.states.nodes.as_mut_slice()[self.node.index()].latest;
-        let mut differs = latest.is_up != self.is_up;
-        if latest.integers.len() != integers.len() {
-            latest.integers.resize(integers.len(), 0);
-            differs = true;
-        }
-        if (value.is_some() || latest.value.is_some()) && latest.value.as_ref() != value {
-            (latest.value, differs) = (value.cloned(), true);
+        let mut differences = i64::from(latest.is_up != self.is_up);
+        if latest.integers.len() != integers.len() || value.is_some() || latest.value.is_some() {
+            differences |= i64::from(latest.reshape(integers.len(), value));
         }
         // This runs after every event, and a build for size does not inline iterators.
-        let (known, mut index) = (latest.integers.as_mut_slice(), 0);
+        let (known, mut index) = (&mut latest.integers[..integers.len()], 0);
         while index < integers.len() {
-            differs |= known[index] != integers[index];
+            differences |= known[index] ^ integers[index];
             known[index] = integers[index];
             index += 1;
         }
-        if differs {
-            (latest.time, latest.node, latest.is_up) = (self.now, self.node, self.is_up);
-            self.states.changes.push(latest);
-            if self.states.changes.len >= SEGMENT_BYTES {
-                self.states.close_segment(self.now);
-            }
+        if differences != 0 {
+            self.states.append(self.now, self.node, self.is_up);
         }
     }
 
     /// Records the four parameters of a software clock's correction, followed by those of the hardware clock: its
     /// last change of rate, its error at that time, and its drift in parts per billion.
+    #[inline]
     pub fn record_clock(&mut self, [a, b, c, d]: [i64; 4]) {
         let [since, error, ppb] = self.clock.error_line();
         self.record(&[a, b, c, d, since, error, ppb], None);
     }
 
     /// Returns `true` if the node may spend `work` on reading its state. So a large state is read less often.
+    #[inline]
     pub fn affords(&mut self, work: usize) -> bool {
         let spent = &mut self.states.nodes[self.node.index()].work;
         *spent = spent.saturating_sub(WORK_PER_EVENT);
@@ -374,5 +399,14 @@ impl StateRecorder<'_> {
     /// Returns an integer of the node's last state, or 0 if it has none.
     pub fn previous(&self, index: usize) -> i64 {
         self.states.nodes[self.node.index()].latest.integers.get(index).copied().unwrap_or(0)
+    }
+}
+
+#[test]
+fn varints_of_every_length_are_read_back() {
+    for number in (0..64).flat_map(|shift| [1 << shift, u64::MAX >> shift, 0x9e37_79b9_7f4a_7c15 >> shift]) {
+        let mut buffer = [0; 10];
+        let end = put(&mut buffer, 0, number);
+        assert_eq!(postcard::take_from_bytes(&buffer[..end]), Ok((number, &[][..])));
     }
 }

@@ -119,6 +119,9 @@ pub struct Trace {
     dropped: u64,
     labels: Vec<Label>,
     numbers: SortedMap<Label, u32>,
+    /// A cache for `numbers`, indexed by a hash of the label. It saves about a tenth of a run of RPC.
+    #[serde(skip)]
+    recent: crate::Ghost<[u32; 31]>,
     #[serde(default)]
     timeline: Timeline,
 }
@@ -132,6 +135,7 @@ impl Trace {
             dropped: 0,
             labels: Vec::new(),
             numbers: SortedMap::new(),
+            recent: Default::default(),
             timeline: Timeline::default(),
         }
     }
@@ -228,7 +232,14 @@ impl Trace {
     }
 
     pub(super) fn number_of(&mut self, label: &str) -> u32 {
+        let ends =
+            if let [first, .., last] = *label.as_bytes() { u16::from_le_bytes([first, last]) } else { 0 };
+        let slot = (usize::from(ends) + 5 * label.len()) % self.recent.len();
+        if self.labels.get(self.recent[slot] as usize).is_some_and(|cached| cached == label) {
+            return self.recent[slot];
+        }
         if let Some(&number) = self.numbers.get(label) {
+            self.recent[slot] = number;
             return number;
         }
         let number = self.labels.len() as u32;

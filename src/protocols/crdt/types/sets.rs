@@ -1,7 +1,7 @@
 //! The two-phase set and the observed-remove set, which also implements the multi-value register.
 use distlab_components::versions::{Dot, DotSet, Run};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Ghost, SortedMap, SortedSet, Value};
+use distlab_sim::{Fingerprint, Ghost, SortedMap, SortedSet, Value};
 
 use crate::crdt::{Config, Mutant};
 
@@ -36,9 +36,9 @@ pub struct OrSet {
 /// The number of additions from which a set counts them by element, so that its size is cheap to record.
 const MIN_COUNTED: usize = 32;
 
-/// The number of additions of each element. Most copies are only sent, so a copy counts again when it changes.
+/// The number of additions by the hash of their element. Most copies are only sent, so a copy has none until it changes.
 #[derive(Debug, Default)]
-struct Additions(Option<Box<SortedMap<Value, u32>>>);
+struct Additions(Option<Box<SortedMap<u64, u32>>>);
 
 impl Clone for Additions {
     fn clone(&self) -> Self {
@@ -52,9 +52,9 @@ impl OrSet {
         self.additions.0.0.as_ref().map_or_else(|| self.count_additions().len(), |counts| counts.len())
     }
 
-    fn count_additions(&self) -> SortedMap<Value, u32> {
+    fn count_additions(&self) -> SortedMap<u64, u32> {
         let mut counts = SortedMap::new();
-        self.elements.values().for_each(|element| *counts.entry(element.clone()).or_default() += 1);
+        self.elements.values().for_each(|element| *counts.entry(Fingerprint::of(element)).or_default() += 1);
         counts
     }
 
@@ -69,9 +69,9 @@ impl OrSet {
         };
         let Some(counts) = &mut self.additions.0.0 else { return };
         if let Some(element) = element {
-            *counts.entry(element.clone()).or_default() += 1;
+            *counts.entry(Fingerprint::of(element)).or_default() += 1;
         }
-        if let Some(replaced) = replaced
+        if let Some(replaced) = replaced.as_ref().map(Fingerprint::of)
             && let Some(count @ 2..) = counts.remove(&replaced)
         {
             counts.insert(replaced, count - 1);
