@@ -80,7 +80,10 @@ impl State {
             Self::Counter(counter) => return recorder.record(&[counter.value()], None),
             Self::Register(register) => return recorder.record(&[0], Some(&register.value)),
             Self::TwoPhaseSet(set) => (set.added.len(), set.removed.len()),
-            Self::OrSet(set) => (set.size(), 0),
+            Self::OrSet(set) => match set.size() {
+                size @ ..=MAX_ELEMENTS => (size, 0),
+                size => return recorder.record(&[size as i64, updates()], None),
+            },
             Self::Rga(text) => (text.inserted(), text.deleted.len()),
         };
         let work_per_element = if matches!(self, Self::Rga(_)) { 32 } else { 16 };
