@@ -25,7 +25,7 @@ def mutex():
     return cluster
 
 
-#: Each system whose states are recorded, with the simulated seconds of its run.
+#: Each system whose states are recorded, and three others, with the simulated seconds of its run.
 SYSTEMS = {
     "2pc": (loaded(dl.TwoPhaseCommit), 10),
     "3pc": (loaded(dl.ThreePhaseCommit), 10),
@@ -41,6 +41,9 @@ SYSTEMS = {
     "mutex": (mutex, 15),
     "ntp": (dl.Ntp, 30_000),
     "or-set": (loaded(dl.Crdt, "or-set"), 10),
+    "paxos": (loaded(dl.Paxos), 20),
+    "pool": (loaded(dl.LoadBalancer), 50),
+    "raft": (loaded(dl.Raft), 20),
     "register": (loaded(dl.Crdt, "lww-register"), 50),
     "rga": (loaded(dl.Crdt, "rga"), 2),
     "rpc": (loaded(dl.Rpc), 50),
