@@ -47,6 +47,9 @@ _TRANSPARENT = (
 )
 """The native classes whose objects have no mutable state but their references."""
 
+_LAZY_ANNOTATIONS = ("__annotate_func__", "__annotations_cache__")
+"""The attributes in which Python 3.14 keeps the annotations of a class. They change when the class is inspected."""
+
 _IMMUTABLE_TYPE = 1 << 8
 """The type flag of Python's native classes (``Py_TPFLAGS_IMMUTABLETYPE``)."""
 
@@ -215,6 +218,8 @@ def _references(reached: Reached) -> Iterable[Reference]:
         is_named = source is not None and reached.via == "global"
         if _library(value) or (source and is_named and reached.name not in _uses(source.value.__code__).escaping):
             return walker.references(value, reached.names or ())
+    if issubclass(type(value), type):
+        return [found for found in walker.references(value) if found[1] not in _LAZY_ANNOTATIONS]
     if _is_logger(value):
         return [("attribute", "level", value.getEffectiveLevel()), ("attribute", "disabled", value.disabled)]
     return [("native", "", value())] if type(value) is weakref.ref else walker.references(value)

@@ -67,7 +67,8 @@ def digests(value):
 
 
 @pytest.mark.parametrize("name", VALUES)
-def test_digests_have_their_known_values(name):
+def test_digests_have_their_known_values(name, monkeypatch):
+    monkeypatch.delattr("__main__.__file__", raising=False)  # without workers, the main module is pytest's
     assert digests(VALUES[name]) == KNOWN[name]
 
 

@@ -1,13 +1,16 @@
 """The walker finds an object behind every kind of reference, and so do the features that use it."""
 
 import logging
+import sys
 from collections import OrderedDict, defaultdict, deque
 from functools import cache, cached_property, partial, reduce
+from pathlib import Path
 from types import FunctionType, MappingProxyType, ModuleType, SimpleNamespace
 
 import pytest
 
 from distlab._usercode.digests import identity_of
+from distlab._usercode.modules import is_installed
 from distlab._usercode.walker import attributes_of, walk
 from distlab.assignments.module_state import ModuleState
 from distlab.mapreduce.memo import memoized
@@ -120,3 +123,8 @@ def test_slots_are_restored():
     for variable in variables:
         variable.restore()
     assert attributes_of(holder) == {"_Slotted__held": None, "count": 0}
+
+
+def test_the_extension_modules_of_python_for_windows_are_not_the_users(tmp_path):
+    assert is_installed(str(Path(sys.base_exec_prefix, "DLLs", "_ctypes.pyd")))
+    assert not is_installed(str(tmp_path / "DLLs" / "own.pyd"))
