@@ -187,7 +187,7 @@ def uses_workers(**options):
 if __name__ == "__main__":
     os.environ["PARENT"] = str(os.getpid())
     from distlab.experiments.swarms import _placement as module
-    module.WORKER_SECONDS, module.cores = 0, lambda: 2
+    module.WORKER_SECONDS, module.cores = -1, lambda: 2
     print("default", *uses_workers())
     print("sweep", any(dl.sweep(lambda seed: {"worker": is_worker(make(seed))}, {}, seeds=2)["worker"]))
     with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool:

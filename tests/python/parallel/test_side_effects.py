@@ -68,7 +68,7 @@ class Lab:
             with mock.patch.multiple(_placement, tallies_of=None, require_unpatched=None):
                 require_unpatched()
 
-        settings = {"WORKER_EVENTS": 0, "WORKER_SECONDS": 0, "cores": (2).__int__, "CAN_FORK": hasattr(os, "fork")}
+        settings = {"WORKER_EVENTS": 0, "WORKER_SECONDS": -1, "cores": (2).__int__, "CAN_FORK": hasattr(os, "fork")}
         for name, value in (settings | {"tallies_of": record, "require_unpatched": require_no_other_patch}).items():
             monkeypatch.setattr(_placement, name, value)
         monkeypatch.syspath_prepend(folder)
@@ -263,7 +263,7 @@ def test_a_new_process_does_not_repeat_the_output_of_an_import(lab, capfd):
 def test_a_script_needs_no_guard_and_no_cloudpickle(can_fork, has_cloudpickle, tmp_path):
     script = f"""
         from distlab.experiments.swarms import _placement
-        vars(_placement).update(WORKER_EVENTS=0, WORKER_SECONDS=0, CAN_FORK={can_fork}, cores=(2).__int__)
+        vars(_placement).update(WORKER_EVENTS=0, WORKER_SECONDS=-1, CAN_FORK={can_fork}, cores=(2).__int__)
         if not {has_cloudpickle}:
             sys.modules["cloudpickle"] = None
         os.mkdir("once")
