@@ -1,4 +1,4 @@
-"""Reads the access logs that nginx, Apache and Envoy write as text.
+"""Reads the access logs that nginx, Apache, Envoy and HAProxy write as text.
 
 Their lines share a timestamp in brackets and a request line in quotes. What follows differs between configurations,
 so its fields are found in the first lines of the file.
@@ -37,6 +37,9 @@ _ENVOY = re.compile(
 )
 """Matches the rest of a line in Envoy's default format, and in Istio's, which has more fields after the flags."""
 
+_HAPROXY = re.compile(r"\] \S++ \S++ (?:-?\d++/){3}(?P<upstream_service_time>-?\d++)/\+?(?P<duration>\d++) ")
+"""Matches the timers TR/Tw/Tc/Tr/Ta of HAProxy's ``option httplog``, which follow the time, frontend and server."""
+
 _SECONDS = re.compile(r'\d{1,5}\.\d+|"\d{1,5}\.\d{3}"')
 _WITH_UNIT = re.compile(r"\d+(\.\d+)?(ns|us|µs|ms|s)")
 
@@ -60,6 +63,9 @@ class AccessLog(FileRecords):
         is_envoy = 2 * sum(bool(_ENVOY.match(it[4])) and "/" not in it[1] for it in self._first) > len(self._first)
         fields = {"time": _group(1), "method": _group(2), "url": _group(3), "path": _paths}
         further = _envoy_fields() if is_envoy else _common_fields([it[4] for it in self._first])
+        is_haproxy = 2 * sum(bool(_HAPROXY.match(line.string, line.end(1))) for line in self._first) > len(self._first)
+        if is_haproxy:
+            further = {name: _haproxy_timer(name) for name in _HAPROXY.groupindex} | further
         fields |= {name: getter for name, getter in further.items() if name not in fields}
         self.header, self._getters = list(fields), list(fields.values())
         # The fields of every such line are not up for detection, whatever key=value fields follow them.
@@ -69,7 +75,13 @@ class AccessLog(FileRecords):
         if wanted["cost"] == AUTO and UNNAMED_INTEGER in fields:
             self.positions.setdefault("cost", self.header.index(UNNAMED_INTEGER))
         cost = self.header[self.positions["cost"]] if "cost" in self.positions else None
-        self.cost_unit = "ms" if is_envoy and cost in ("duration", "upstream_service_time") else None
+        self.cost_unit = "ms" if (is_envoy or is_haproxy) and cost in ("duration", "upstream_service_time") else None
+        if wanted["cost"] == AUTO and cost == "request_time":
+            self.other_costs = [
+                name
+                for name, cells in zip(self.header, samples, strict=True)
+                if name.startswith("field") and 2 * sum(bool(_SECONDS.fullmatch(cell)) for cell in cells) > len(cells)
+            ]
 
     def batches(self) -> Iterator[Batch]:
         for numbers, lines in self.text.blocks():
@@ -107,6 +119,10 @@ def _hosts(found: Sequence[re.Match[str]]) -> list[str]:
 def _in_rest(pattern: re.Pattern[str], group: int | str = 1) -> _Getter:
     """Return a getter for a group of a pattern that matches the text after the request line."""
     return lambda found: [(match[group] or "-").strip('"') if (match := pattern.match(it[4])) else "-" for it in found]
+
+
+def _haproxy_timer(name: str) -> _Getter:
+    return lambda found: [match[name] if (match := _HAPROXY.match(line.string, line.end(1))) else "-" for line in found]
 
 
 def _envoy_fields() -> dict[str, _Getter]:

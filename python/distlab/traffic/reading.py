@@ -155,6 +155,7 @@ class _Reader:
         times, first_reading = self.times.finish(self.options.origin)
         order = np.argsort(times, kind="stable")
         times = times[order]
+        self._report_assumed_seconds(times)
         if interval := self._interval(times, first_reading):
             times = spread_out(times, interval)
         if int(times[-1]) / (speed := self.options.speed) > MAX_TIME:
@@ -249,6 +250,15 @@ class _Reader:
                 "of them to RequestTrace.read or from_columns, or key=None"
             )
 
+    def _report_assumed_seconds(self, times: Nanoseconds) -> None:
+        """Warn of sorted times without a unit that span more than a day, since they are often milliseconds."""
+        days = int(times[-1] - times[0]) / (24 * UNITS["h"])
+        if self.times.assumes_seconds and days > 1 and not self.is_arrays and self.names["time"] != "seconds":
+            self.warnings.append(
+                f"{self.records.name}: {self.names['time'] or 'time'!r} is taken as seconds, so the trace spans "
+                f"{days:,.1f} days; pass unit='s' to confirm that, or another unit, such as unit='ms'"
+            )
+
     # -- coarse times -------------------------------------------------------------------------------------
 
     def _interval(self, times: Nanoseconds, first_reading: int | None) -> int:
@@ -264,6 +274,11 @@ class _Reader:
             return interval
         # Other times may be bursts that were written on purpose, so they need more evidence.
         if grid and isinstance(self.records, FileRecords) and (grid.is_uneven or interval == units.SECOND):
+            if not grid.is_uneven:
+                self.warnings.append(
+                    f"{self.records.name} has equal bursts at whole seconds, which are taken as rounded times and "
+                    "spread out; pass spread=True to confirm that, or spread=False to keep the bursts"
+                )
             return interval
         if grid and grid.is_uneven:
             self.warnings.append(
@@ -290,6 +305,11 @@ class _Reader:
         if self.costs is None or unit is None:
             return None
         costs, name = self.costs.seconds(unit), self.names["cost"]
+        if others := self.records.other_costs:
+            self.warnings.append(
+                f"{self.records.name}: the first of several unnamed decimals is taken as the cost; pass cost={name!r} "
+                f"to confirm that, or choose a later one: {', '.join(map(repr, others))}"
+            )
         missing = np.isnan(costs)
         if missing.all() or np.isinf(costs).any():
             problem = "all its values are missing" if missing.all() else "a cost is above 100 years; check cost_unit="
@@ -308,6 +328,11 @@ class _Reader:
         name = self.names["cost"]
         if self.options.cost_unit is not None:
             return self.options.cost_unit
+        if self.records.cost_unit == "s" and not unit_in(name) and not costs.look_like_seconds(name):
+            self.warnings.append(
+                f"{self.records.name}: {name!r} is taken as seconds, but its numbers are whole or large; pass "
+                "cost_unit='s' to confirm that, or another unit, such as cost_unit='ms' or 'ns'"
+            )
         if unit := "s" if self.is_arrays else unit_in(name) or self.records.cost_unit:
             return UNITS[unit]
         if name == UNNAMED_INTEGER and self.records.is_http:

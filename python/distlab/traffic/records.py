@@ -44,6 +44,8 @@ class Records:
         The unit in which this format writes the chosen cost column.
     cost_error : DistlabError or None
         The reason why the cost column cannot be used, if the format gives one.
+    other_costs : sequence of str
+        The unnamed columns that look like costs as much as the one that was guessed.
     skipped, first_skipped
         The number of rows so far that are no requests, and the place and text of the first.
     """
@@ -55,6 +57,7 @@ class Records:
     is_http = False
     cost_unit: str | None = None
     cost_error: DistlabError | None = None
+    other_costs: Sequence[str] = ()
     skipped = 0
     first_skipped: tuple[int, str] | None = None
 

@@ -61,6 +61,7 @@ class TimeColumn:
         self._unit, self._fail = unit, fail
         self._parts: list[_Part] = []
         self._previous: tuple[int, Any] | None = None
+        self.assumes_seconds = False  # set by `finish`, for plain numbers whose unit nothing tells
 
     def add(self, cells: Sequence[Any] | NDArray[Any], places: Sequence[int]) -> None:
         """Append rows, or raise ``BadCell``."""
@@ -98,6 +99,7 @@ class TimeColumn:
                 raise self._fail(*low, 'seconds or a Unix timestamp; for another unit, pass unit="ms", "us" or "ns"')
         scale = UNITS[unit or "s"] if form == "number" else 1
         is_unix = form == "number" and first * scale >= UNIX_TIME
+        self.assumes_seconds = form == "number" and unit is None and not is_unix
         is_far = first > max(UNITS["h"] // units.SECOND, 10 * (last - first)) and not is_unix
         if form == "number" and unit is None and origin is None and is_far and isinstance(low[1], str):
             # These may be readings of a clock, or the day numbers in which spreadsheets store dates.

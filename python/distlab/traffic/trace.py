@@ -149,9 +149,9 @@ class RequestTrace(Savable):
     ) -> Self:
         r"""Read a trace of at most 20,000,000 requests from an access log, JSON lines or a CSV file.
 
-        The content tells the format (nginx, Apache, Envoy, JSON lines, CSV) and the compression (gzip, bzip2, xz). A
-        warning counts the lines of a log that are no requests. In a CSV file, titles above the header, empty rows and
-        comments that start with ``#`` are ignored, and a single column needs no header.
+        The content tells the format (nginx, Apache, Envoy, HAProxy, JSON lines, CSV) and the compression (gzip, bzip2,
+        xz). A warning counts the lines of a log that are no requests. In a CSV file, titles above the header, empty
+        rows and comments that start with ``#`` are ignored, and a single column needs no header.
 
         Parameters
         ----------

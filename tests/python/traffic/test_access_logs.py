@@ -97,6 +97,7 @@ def rows_of(trace):
 # -- formats ----------------------------------------------------------------------------------------------
 
 
+@pytest.mark.filterwarnings("ignore:.*several unnamed decimals")  # the format "timed common"
 @pytest.mark.parametrize("name", FORMATS)
 def test_every_log_gives_its_requests_in_order(name):
     trace = read(written(FORMATS[name], ROWS[::-1]))
@@ -467,6 +468,7 @@ JUNK += [bytes([it]) for it in b'"\\[]{}-,:=. \n\r']
 
 
 @pytest.mark.usefixtures("tiny_batches")
+@pytest.mark.filterwarnings("ignore:.*several unnamed decimals")  # the format "timed common"
 @pytest.mark.parametrize("family", ["common", "envoy", "json", "csv"])
 def test_random_logs_are_read_exactly_and_damaged_ones_are_read_or_refused(family):
     def family_of(form):

@@ -1,0 +1,70 @@
+"""A doubtful guess warns, and the option that the warning names settles it."""
+
+import io
+import json
+
+import pytest
+
+import distlab as dl
+
+
+def read(lines, **options):
+    return dl.RequestTrace.read(io.StringIO("".join(f"{line}\n" for line in lines)), **options)
+
+
+def nginx(rest):
+    return [f'192.0.2.1 - - [01/May/2024:12:00:0{s} +0000] "GET /a HTTP/1.1" 200 5 "-" "curl" {rest}' for s in range(9)]
+
+
+def caddy(duration):
+    request = {"remote_ip": "192.0.2.1", "method": "GET", "uri": "/a"}
+    return [json.dumps({"ts": 1714564800.5 + s, "request": request, "duration": duration}) for s in range(9)]
+
+
+@pytest.mark.parametrize("end", [600_000, 3_600_000])
+def test_integer_times_that_span_days_may_have_another_unit(end):
+    times = range(0, end + 1, 1_000)
+    for lines in ["timestamp", *times], [json.dumps({"timestamp": time}) for time in times]:
+        with pytest.warns(RuntimeWarning, match="'timestamp' is taken as seconds.* days.*unit='ms'"):
+            assert read(lines).times[-1] == end
+        assert read(lines, unit="s").times[-1] == end
+        assert read(lines, unit="ms").times[-1] == end / 1_000
+
+
+@pytest.mark.parametrize(
+    "lines", [["time_s", 0, 864_000], ["time", "0h", "240h"], ["time", 1_700_000_000, 1_700_864_000]]
+)
+def test_a_long_trace_with_a_known_unit_is_not_doubted(lines):
+    assert read(lines).times[-1] == 864_000
+
+
+def test_equal_bursts_are_spread_with_a_warning():
+    times = [second for second in range(10) for _ in range(50)]
+    with pytest.warns(RuntimeWarning, match="spread=False"):
+        assert read(["time", *times]) == read(["time", *times], spread=True)
+    assert read(["time", *times], spread=False).times.tolist() == times
+
+
+@pytest.mark.parametrize(("duration", "unit"), [(83_000_000, "ns"), (83, "ms")])
+def test_whole_durations_of_caddy_may_have_another_unit(duration, unit):
+    with pytest.warns(RuntimeWarning, match="'duration' is taken as seconds.*cost_unit="):
+        read(caddy(duration))
+    assert read(caddy(duration), cost_unit=unit).costs == pytest.approx(read(caddy(0.083)).costs)
+
+
+@pytest.mark.parametrize(
+    ("rest", "field"),
+    [("0.000 0.079 0.080 0.081", "field7"), ("90 2.500 [shop-80] [] 192.0.2.9:80 512 0.080 200 5f2c", "field11")],
+)
+def test_several_unnamed_decimals_are_listed(rest, field):
+    with pytest.warns(RuntimeWarning, match=f"cost=.*'{field}'"):
+        read(nginx(rest))
+    assert read(nginx(rest), cost=field).costs[0] == 0.08
+
+
+@pytest.mark.parametrize("prefix", ["", "May  1 12:00:00 lb haproxy[7]: "])
+def test_the_cost_in_a_log_of_haproxy_is_the_servers_response_time(prefix):
+    rest = 'web app/s1 1/2/3/86/+95 200 49 - - ---- 3/3/2/2/0 0/0 "GET /a HTTP/1.1"'
+    lines = [f"{prefix}192.0.2.1:39000 [01/May/2024:12:00:0{s}.412] {rest}" for s in range(9)]
+    assert read(lines).costs.tolist() == [0.086] * 9
+    assert read(lines, cost="duration").costs.tolist() == [0.095] * 9
