@@ -13,6 +13,7 @@ from ..common import _arguments as given
 from ..common import _style as style
 from ..common._empty import nothing_to_draw
 from ..common._text import literal_text
+from ..runs._run import DOWN, PAUSED, Run
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -21,6 +22,7 @@ MAX_ROWS = 40
 """With more machines than this, only the number of running tasks is drawn."""
 
 COLOURS = {"map": style.BLUE, "reduce": style.VERMILLION}
+OUTAGES = {DOWN: ("crashed", "xxx"), PAUSED: ("paused", "...")}
 PANELS = ("input", "shuffle", "output")
 
 
@@ -35,7 +37,7 @@ def job_tasks(tasks: Any, ax: Axes | None = None, *, seed: int | None = None) ->
     Parameters
     ----------
     tasks : Tasks or JobOp
-        The attempts, or the job.
+        The attempts, or the job. With the job, rows also show the crashes and pauses in its cluster's trace.
     ax : matplotlib.axes.Axes, optional
         The axes to draw on. Defaults to a new figure.
     seed : int, optional
@@ -68,6 +70,8 @@ def job_tasks(tasks: Any, ax: Axes | None = None, *, seed: int | None = None) ->
     ax = style.axes(ax, (7.4, min(1.3 + 0.3 * len(nodes), 9.0) if few else 3.4))
     if few:
         _by_machine(ax, found, nodes, ends)
+        if hasattr(tasks, "_cluster"):
+            _mark_outages(ax, Run.of(tasks._cluster.trace), nodes, float(np.min(found["start"])), latest)
     else:
         _running(ax, found, ends)
     ax.set(xlabel="simulated time (s)", xlim=(float(np.min(found["start"])), latest))
@@ -104,6 +108,20 @@ def _by_machine(ax: Axes, tasks: Mapping[str, Any], nodes: Sequence[str], ends: 
     ax.set_yticks(range(len(nodes)), nodes)
     ax.set_ylim(len(nodes) - 0.4, -0.6)
     ax.tick_params(axis="y", length=0)
+
+
+def _mark_outages(ax: Axes, run: Run, nodes: Sequence[str], start: float, end: float) -> None:
+    """Hatch the row of a machine while it is down or paused. Its tasks end only when the coordinator notices."""
+    for state, (label, hatch) in OUTAGES.items():
+        bars = [
+            (row, min(span.end, end) - span.start, span.start)
+            for row, node in enumerate(nodes)
+            for span in run.spans.get(node, ())
+            if span.state == state and span.start < end and span.end > start
+        ]
+        if bars:
+            rows, widths, lefts = zip(*bars, strict=True)
+            ax.barh(rows, widths, 0.84, lefts, fill=False, edgecolor="0.4", linewidth=0.6, hatch=hatch, label=label)
 
 
 def _running(ax: Axes, tasks: Mapping[str, Any], ends: Any) -> None:

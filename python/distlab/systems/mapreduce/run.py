@@ -184,7 +184,7 @@ class JobOp(Op):
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot a timeline of the tasks on each machine: :func:`distlab.plot.job_tasks`."""
-        return self.tasks.plot(ax, **options)
+        return _deferred.plot.job_tasks(self, ax, **options)
 
     def local(self) -> LocalRun:
         """Run the job on the same input in this process, for debugging or as a reference result."""
