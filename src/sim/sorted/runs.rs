@@ -87,20 +87,23 @@ impl<T> Runs<T> {
     /// Finds an item by binary search with `compare`. Returns the item and its position, or the insertion
     /// point if there is no match.
     pub fn search(&self, compare: impl Fn(&T) -> Ordering) -> Result<(At, &T), At> {
-        let (run, items) = match self {
-            Self::One(items) => (0, items),
+        let (run, items, found) = match self {
+            Self::One(items) => (0, items, items.binary_search_by(compare)),
             Self::Many(many) => {
                 // A backlog is used mostly at its ends, so they are tried first. An overloaded pool gains 10 %.
                 let (is_reached, last) = (|run: &Vec<T>| compare(&run[0]).is_le(), many.runs.len() - 1);
                 let run = match &many.runs[1..] {
                     [.., run] if is_reached(run) => last,
                     [second, ..] if !is_reached(second) => 0,
-                    later => later.partition_point(is_reached),
+                    later => match search_with_branches(later, |run| compare(&run[0])) {
+                        Ok(index) => index + 1,
+                        Err(index) => index,
+                    },
                 };
-                (run, &many.runs[run])
+                (run, &many.runs[run], search_with_branches(&many.runs[run], compare))
             }
         };
-        match items.binary_search_by(compare) {
+        match found {
             Ok(index) => Ok((At { run, index }, &items[index])),
             Err(index) => Err(At { run, index }),
         }
@@ -273,4 +276,19 @@ impl<T: Clone> Clone for Runs<T> {
 #[inline(never)]
 fn copy<T: Clone>(run: &[T]) -> Vec<T> {
     run.to_vec()
+}
+
+/// Like `binary_search_by`, which is branchless. With branches the CPU loads ahead in data that is not in its cache,
+/// and an overloaded pool that cancels hedges gains over 10 %.
+fn search_with_branches<T>(items: &[T], compare: impl Fn(&T) -> Ordering) -> Result<usize, usize> {
+    let (mut low, mut high) = (0, items.len());
+    while low < high {
+        let middle = low.midpoint(high);
+        match compare(&items[middle]) {
+            Ordering::Less => low = middle + 1,
+            Ordering::Equal => return Ok(middle),
+            Ordering::Greater => high = middle,
+        }
+    }
+    Err(low)
 }
