@@ -10,9 +10,9 @@ use crate::raft::log::Command;
 
 /// The leader's pending ReadIndex reads (thesis, section 6.4).
 ///
-/// A read starts a new heartbeat round. Once a majority has replied to that round, no leader of a higher term
+/// A read waits for the next heartbeat round. Once a majority has replied to that round, no leader of a higher term
 /// existed when the read arrived. The applied state then includes every earlier write, and the read can be
-/// served.
+/// served. The round starts as soon as no earlier read waits for replies, so the reads that arrive until then share it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Reads {
     /// Reads with the round that confirms each, in round order.
@@ -62,7 +62,7 @@ impl Server {
         }
     }
 
-    /// Starts a heartbeat round that confirms `reads`, or postpones them until the term's first commit.
+    /// Queues `reads` for the next heartbeat round, or postpones them until the term's first commit.
     fn begin_reads(&mut self, cx: &mut Cx<'_, Node>, reads: Vec<Read>) {
         let disk = cx.disk();
         let early = disk.log.term_at(self.commit) != Some(disk.term);
@@ -78,11 +78,9 @@ impl Server {
             }
             return;
         }
-        let round = self.begin_round(cx);
-        let Some(leader) = self.leader_mut() else { return };
+        let round = leader.round + 1;
         leader.reads.waiting.extend(reads.into_iter().map(|read| (round, read)));
-        self.broadcast_heartbeat(cx);
-        self.serve_confirmed_reads(cx); // a single voter is its own quorum
+        self.serve_confirmed_reads(cx);
     }
 
     /// Starts the postponed reads after the first commit of the term.
@@ -95,7 +93,7 @@ impl Server {
         }
     }
 
-    /// Serves the reads whose round a quorum has confirmed.
+    /// Serves the reads whose round a quorum has confirmed, and starts the round of the others if it is due.
     pub(super) fn serve_confirmed_reads(&mut self, cx: &mut Cx<'_, Node>) {
         let Role::Leader(leader) = &self.role else { return };
         let (me, begun) = (cx.id, leader.round);
@@ -105,8 +103,14 @@ impl Server {
         let waiting = &mut leader.reads.waiting;
         let ready = waiting.partition_point(|(round, _)| u64::from(*round) <= confirmed);
         let ready: Vec<_> = waiting.drain(..ready).collect();
+        let needs_round = waiting.front().is_some_and(|(round, _)| *round > begun);
         for (_, (requester, op)) in ready {
             self.serve_read(cx, requester, &op);
+        }
+        if needs_round {
+            self.begin_round(cx);
+            self.broadcast_heartbeat(cx);
+            self.serve_confirmed_reads(cx); // a single voter is its own quorum
         }
     }
 
