@@ -1,0 +1,166 @@
+"""Output analysis of simulations: the end of the warm-up, and confidence intervals for correlated samples.
+
+Every series is in time order. Callers validate ``q`` and ``confidence``. ``benches/steady_state.py`` measures the
+coverage of the intervals and the rate of false remarks.
+"""
+
+from __future__ import annotations
+
+import math
+from functools import lru_cache
+from typing import NamedTuple
+
+import numpy as np
+from numpy.typing import ArrayLike, NDArray
+
+__all__ = ["WarmUp", "mean_interval", "quantile_interval", "replication_interval", "warm_up"]
+
+Floats = NDArray[np.float64]
+
+MIN_SAMPLES = 40
+"""The length of the shortest series that is analysed."""
+
+MIN_CHANGE = 0.05
+"""The smallest relative change of level that counts as a warm-up or a trend."""
+
+_UNKNOWN = (math.nan, math.nan)
+
+
+class WarmUp(NamedTuple):
+    """The number of leading samples to drop, and whether the series settles. If it does not, ``count`` is 0."""
+
+    count: int  # type: ignore[assignment]  # hides tuple.count
+    is_steady: bool
+
+
+def warm_up(values: ArrayLike) -> WarmUp:
+    """Find the warm-up of a series by the marginal standard error rule, MSER (White 1997).
+
+    MSER cuts a little off most stationary series too, so its cut is taken only if the start differs significantly from
+    the rest. A warm-up is at most half of the series. Samples that are not finite are skipped, but count as positions.
+    A series that is too short to tell counts as steady.
+    """
+    series = _finite(values)
+    if len(series) < MIN_SAMPLES or series.min() == series.max():
+        return WarmUp(0, True)
+    errors, half = _marginal_errors(series), len(series) // 2
+    cut = int(errors[: half + 1].argmin())
+    is_late = errors[: len(series) * 9 // 10].argmin() > half
+    if (is_late and (_has_trend(series) or _has_late_step(series))) or _has_trend(series[cut:], reversals=1):
+        return WarmUp(0, False)
+    if not cut or not _start_differs(series, cut):
+        return WarmUp(0, True)
+    return WarmUp(int(np.flatnonzero(np.isfinite(np.asarray(values, np.float64)))[cut]), True)
+
+
+def mean_interval(values: ArrayLike, confidence: float = 0.95) -> tuple[float, float]:
+    """Return a confidence interval for the mean of a stationary series, by batch means; nan if it is too short.
+
+    A run that missed the rare long queues has both a low mean and a low variance. So the side of the long tail is
+    widened by the skewness correction of Willink (2005).
+    """
+    series = _finite(values)
+    if len(series) < MIN_SAMPLES:
+        return _UNKNOWN
+    if series.min() == series.max():
+        return float(series[0]), float(series[0])
+    mean, batches = float(series.mean()), _batch_count(series)
+    error = float(_batch_means(series, batches).std(ddof=1)) / math.sqrt(batches)
+    below = above = t = _student_t(confidence, batches - 1)
+    short = _batch_means(series, 20) - mean
+    skew = float(np.mean((short / (short.std() or math.inf)) ** 3)) / (6 * math.sqrt(len(short)))
+    if abs(skew) > 1e-6:
+        below, above = (abs((math.cbrt(1 + 6 * skew * (side - skew)) - 1) / (2 * skew)) for side in (t, -t))
+    return max(mean - max(below, t) * error, float(series.min())), mean + max(above, t) * error
+
+
+def quantile_interval(values: ArrayLike, q: float, confidence: float = 0.95) -> tuple[float, float]:
+    """Return a confidence interval for a quantile of a stationary series; nan with under five samples beyond it.
+
+    It spans two intervals, since each alone is too narrow in the tail of a queue: that of sectioning (Asmussen and
+    Glynn 2007, III.5a), and that of the fraction of samples below the quantile (Woodruff 1952).
+    """
+    series = _finite(values)
+    if len(series) < MIN_SAMPLES or round(len(series) * min(q, 1 - q), 6) < 5:
+        return _UNKNOWN
+    estimate, batches = float(np.quantile(series, q)), _batch_count(series)
+    sections = np.array([np.quantile(section, q) for section in np.array_split(series, batches)])
+    scale = _student_t(confidence, batches - 1) / math.sqrt(batches)
+    margin = scale * math.sqrt(np.sum((sections - estimate) ** 2) / (batches - 1))
+    share = scale * float(_batch_means((series <= estimate).astype(np.float64), batches).std(ddof=1))
+    low, high = np.quantile(series, [max(q - share, 0), min(q + share, 1)]).tolist()
+    return max(min(low, estimate - margin), float(series.min())), max(high, estimate + margin)
+
+
+def replication_interval(values: ArrayLike, confidence: float = 0.95) -> tuple[float, float]:
+    """Return Student's t interval for the mean of independent runs; nan with fewer than two finite values."""
+    runs = _finite(values)
+    if len(runs) < 2:
+        return _UNKNOWN
+    margin = _student_t(confidence, len(runs) - 1) * float(runs.std(ddof=1)) / math.sqrt(len(runs))
+    return float(runs.mean()) - margin, float(runs.mean()) + margin
+
+
+def _finite(values: ArrayLike) -> Floats:
+    series = np.asarray(values, np.float64)
+    return series[np.isfinite(series)]
+
+
+def _batch_means(series: Floats, batches: int) -> Floats:
+    edges = np.arange(batches + 1) * len(series) // batches
+    return np.asarray(np.add.reduceat(series, edges[:-1]) / np.diff(edges))
+
+
+def _batch_count(series: Floats) -> int:
+    """Return the number of batches: fewer and longer ones if short batches are correlated with their neighbours."""
+    short = _batch_means(series, min(len(series), 160)) - series.mean()
+    return 5 if short[1:] @ short[:-1] > 0.4 * (short @ short) else 10
+
+
+def _marginal_errors(series: Floats) -> Floats:
+    """Return the MSER statistic for each cut: the variance of the remaining samples, divided by their number."""
+    backwards = series[::-1] - series[-1]  # makes the error of a constant tail exactly zero
+    kept = np.arange(1.0, len(series) + 1)
+    return np.asarray((np.cumsum(backwards**2) - np.cumsum(backwards) ** 2 / kept) / kept**2)[::-1]
+
+
+def _is_material(first: float, second: float) -> bool:
+    return not math.isclose(first, second, rel_tol=MIN_CHANGE)
+
+
+def _has_trend(series: Floats, reversals: int = 4) -> bool:
+    """Return whether ten batch means rise or fall, but for ``reversals`` of their 45 pairs (the Mann-Kendall test)."""
+    means = _batch_means(series, 10)
+    score = np.triu(np.sign(means - means[:, None])).sum()
+    return bool(abs(score) >= 45 - 2 * reversals) and _is_material(means[0], means[-1])
+
+
+def _has_late_step(series: Floats) -> bool:
+    """Return whether the last tenth is at a level far from that of the first half."""
+    means = _batch_means(series, 40)
+    early, late = means[:20], means[-4:]
+    is_far = abs(early.mean() - late.mean()) > 5 * (early.std() + late.std())
+    return bool(is_far) and _is_material(early.mean(), late.mean())
+
+
+def _start_differs(series: Floats, cut: int) -> bool:
+    """Return whether the samples before ``cut``, or their first quarter, are far outside all later windows as long."""
+    level = float(series[cut:].mean())
+    sums = np.concatenate([[0], np.cumsum(series[cut:] - level)])
+    for width in (cut, math.ceil(cut / 4)):
+        start, windows = float(series[:width].mean()), (sums[width:] - sums[:-width]) / width
+        # Few windows show little of the spread. High starts need more evidence, since queues have long upper tails.
+        factor = (2 if start > level else 1.25) + 12 * width / len(sums)
+        extreme = windows.max() if start > level else -windows.min()
+        if 3 * width < len(sums) and abs(start - level) > factor * extreme and _is_material(start, level):
+            return True
+    return False
+
+
+@lru_cache
+def _student_t(confidence: float, degrees: int) -> float:
+    """Return the two-sided critical value of Student's t distribution."""
+    # With t = sqrt(degrees) * tan(angle), the density of the angle is proportional to cos(angle) ** (degrees - 1).
+    angles = np.linspace(0, min(math.pi / 2, 10 / math.sqrt(degrees)), 10_001)
+    mass = np.concatenate([[0], np.cumsum(np.cos((angles[1:] + angles[:-1]) / 2) ** (degrees - 1))])
+    return math.sqrt(degrees) * math.tan(np.interp(confidence * mass[-1], mass, angles))
