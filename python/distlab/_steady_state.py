@@ -43,13 +43,15 @@ def warm_up(values: ArrayLike) -> WarmUp:
     series = _finite(values)
     if len(series) < MIN_SAMPLES or series.min() == series.max():
         return WarmUp(0, True)
-    errors, half = _marginal_errors(series), len(series) // 2
-    cut = int(errors[: half + 1].argmin())
-    is_late = errors[: len(series) * 9 // 10].argmin() > half
+    half = len(series) // 2
+    cut, is_late = _mser_cut(series, half), _mser_cut(series, len(series) * 9 // 10) > half
     if (is_late and (_has_trend(series) or _has_late_step(series))) or _has_trend(series[cut:], reversals=1):
         return WarmUp(0, False)
     if not cut or not _start_differs(series, cut):
         return WarmUp(0, True)
+    early, _, late = _batch_means(series[cut:], 3)
+    if cut > len(series) / 8 and series[:cut].mean() < early < 0.97 * late:  # a queue that is still filling
+        return WarmUp(0, False)
     return WarmUp(int(np.flatnonzero(np.isfinite(np.asarray(values, np.float64)))[cut]), True)
 
 
@@ -114,7 +116,23 @@ def _batch_means(series: Floats, batches: int) -> Floats:
 def _batch_count(series: Floats) -> int:
     """Return the number of batches: fewer and longer ones if short batches are correlated with their neighbours."""
     short = _batch_means(series, min(len(series), 160)) - series.mean()
-    return 5 if short[1:] @ short[:-1] > 0.4 * (short @ short) else 10
+    correlation = short[1:] @ short[:-1] / (short @ short or math.inf)
+    return 4 if correlation > 0.7 else 5 if correlation > 0.3 else 10
+
+
+def _mser_cut(series: Floats, most: int) -> int:
+    """Return the best cut of at most ``most`` samples. Batches reveal a slow drift, and single samples a sharp edge."""
+    size = max(len(series) // 200, 1)
+    batches = len(series) // size
+    coarse = size * int(_marginal_errors(_batch_means(series[: batches * size], batches))[: most // size + 1].argmin())
+    fine = int(_marginal_errors(series)[: most + 1].argmin())
+    return fine if fine and (fine > coarse - size or _is_sharp(series, fine, coarse)) else coarse
+
+
+def _is_sharp(series: Floats, fine: int, coarse: int) -> bool:
+    """Return whether the samples between two cuts are near the final level, compared with those before them."""
+    level = series[coarse:].mean()
+    return bool(abs(series[fine:coarse].mean() - level) < 0.1 * abs(series[:fine].mean() - level))
 
 
 def _marginal_errors(series: Floats) -> Floats:
@@ -144,15 +162,19 @@ def _has_late_step(series: Floats) -> bool:
 
 
 def _start_differs(series: Floats, cut: int) -> bool:
-    """Return whether the samples before ``cut``, or their first quarter, are far outside all later windows as long."""
+    """Return whether the samples before ``cut``, or the first of them, are far outside all later windows as long."""
     level = float(series[cut:].mean())
-    sums = np.concatenate([[0], np.cumsum(series[cut:] - level)])
-    for width in (cut, math.ceil(cut / 4)):
+    sums = np.concatenate([[0], np.cumsum(series[cut:])])
+    for width in (cut, min(cut, max(cut // 4, 10)), min(cut, max(cut // 16, 50))):
         start, windows = float(series[:width].mean()), (sums[width:] - sums[:-width]) / width
-        # Few windows show little of the spread. High starts need more evidence, since queues have long upper tails.
-        factor = (2 if start > level else 1.25) + 12 * width / len(sums)
-        extreme = windows.max() if start > level else -windows.min()
-        if 3 * width < len(sums) and abs(start - level) > factor * extreme and _is_material(start, level):
+        if 3 * width >= len(sums) or not _is_material(start, level):
+            continue
+        extreme = float(windows.max() if start > level else windows.min())
+        factor = 2 + 12 * width / len(sums)  # few windows show little of the spread
+        if 0 < start < extreme < level:  # a filling queue is bounded by zero, so ratios are compared
+            if math.log(level / start) > 0.8 * factor * math.log(level / extreme):
+                return True
+        elif abs(start - level) > factor * abs(extreme - level):
             return True
     return False
 
