@@ -622,8 +622,8 @@ class History(Savable):
     @property
     def latency(self) -> Latency:
         """The latencies of the operations."""
-        now = None if self._run_record is None else self._run_record.time
-        return Latency(self.columns["latency"], self.columns)._as_of(now)
+        latency, run = Latency(self.columns["latency"], self.columns), self._run_record
+        return latency if run is None else latency._as_of(run.time, run.change_times if run.is_complete else None)
 
     def counts(self) -> dict[str, int]:
         """Return the number of operations with each status: ``"ok"``, ``"fail"`` and ``"info"``."""

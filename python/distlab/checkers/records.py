@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
@@ -16,11 +17,13 @@ from .. import _deferred, units
 from .._core import Payloads, nanoseconds
 from .._expect import LIST, NONE, PATH, expect
 from .._saved import Savable, written
+from .._steady_state import MIN_CHANGE, mean_interval, quantile_interval
 from .._tables import table as table
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.guesses import missing_attribute
 from ..frames import Columns
 from ._history_columns import STATUS
+from ._settling import Settling, settling
 
 __all__ = ["Latency", "Trace"]
 
@@ -38,6 +41,8 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
     quantile, median, mean or maximum, that lower bound is the result, also through numpy, and ``repr`` marks it with
     ``>=``. So an outage is not hidden. ``min``, ``sum``, ``std`` and ``var`` count only responses.
 
+    Statistics include the warm-up of a run; :attr:`steady` leaves it out. :meth:`interval` gives error bars.
+
     Attributes
     ----------
     values : ndarray of float64
@@ -54,14 +59,16 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
     """
 
     _now: float | None = None  # the time until which the unanswered requests have waited, in seconds; None if unknown
+    _changes: tuple[float, ...] | None = None  # the times of faults and similar events, in seconds; None if unknown
+    _settled: tuple[float, str] | None = None  # for a selection: the Settling of all operations
 
     def __init__(self, values: NDArray[np.float64], columns: Mapping[str, Any] | None = None) -> None:
         self.values = values
         self._columns = columns
 
-    def _as_of(self, now: float | None) -> Self:
-        """Set the time until which the unanswered requests have waited, and return the latencies."""
-        self._now = now
+    def _as_of(self, now: float | None, changes: tuple[float, ...] | None = None) -> Self:
+        """Set the present time of the run and the times of its faults, and return the latencies."""
+        self._now, self._changes = now, changes
         return self
 
     def _at_least(self, statistic: Callable[[NDArray[np.float64]], Any]) -> Any:
@@ -147,10 +154,93 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
         if not statuses:
             raise ParameterError("statuses", statuses, "at least one of 'ok', 'fail' and 'info'")
         codes = [STATUS.index(units.choice(it, "statuses", STATUS)) for it in statuses]
-        columns = self._operations()
-        chosen = np.isin(columns["status"], codes)
-        kept = {name: np.asarray(column)[chosen] for name, column in columns.items()}
-        return Latency(kept["latency"], kept)._as_of(self._now)
+        return self._select(np.isin(self._operations()["status"], codes), self._settling())
+
+    def _select(self, chosen: NDArray[np.bool_], settled: Settling) -> Latency:
+        kept = {name: np.asarray(column)[chosen] for name, column in self._operations().items()}
+        selection = Latency(kept["latency"], kept)._as_of(self._now)
+        selection._settled = (settled.start, settled.reason)
+        return selection
+
+    def _settling(self) -> Settling:
+        if self._settled is not None:
+            return Settling(*self._settled)
+        if self._columns is None:
+            return Settling()
+        # If the faults are unknown, one may precede the first request.
+        return settling(self._operations(), (-math.inf,) if self._changes is None else self._changes)
+
+    @property
+    def steady(self) -> Latency:
+        """The latencies after the warm-up, such as a first election or the filling of queues.
+
+        The warm-up is found by MSER (White 1997), among the requests that ended before the first fault or change of
+        rate. So faults stay in the result. Nothing is cut from fewer than 40 responses, or if the faults are unknown:
+        for a plain array, an imported history, or a cluster that was loaded without a trace.
+
+        If the run has no steady state, as under overload, the result is empty and its statistics are nan. A short run
+        that is overloaded by a few percent can pass as steady.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> raft = dl.Raft(5, seed=1)
+        >>> load = raft.workload(clients=4, rate=200, until="5s")
+        >>> raft.run(until="6s")
+        >>> round(load.latency.p99, 3), round(load.latency.steady.p99, 3)
+        (0.178, 0.005)
+        """
+        settled = self._settling()
+        return self._select(np.asarray(self._operations()["invoked"]) >= settled.start, settled)
+
+    def _differs_from(self, other: Latency) -> bool:
+        """Return whether the mean, p50 or p99 differ enough to print both."""
+        if len(other) in (0, len(self)):
+            return False
+        own, others = ([side.mean(), *side.quantile([0.5, 0.99])] for side in (self, other))
+        return not np.allclose(own, others, rtol=MIN_CHANGE, atol=0)
+
+    def interval(self, q: float | None = None, *, confidence: float = 0.95) -> tuple[float, float]:
+        """Return a confidence interval for the mean or a quantile, in seconds.
+
+        It is computed from batches of requests, since successive latencies are correlated. It assumes a steady state,
+        so call it on :attr:`steady`; for the effect of a fault, compare several seeds. It is too narrow if the run saw
+        few long queues: one server at a utilization of 0.9 needs about 2,000 requests for the mean, and 20,000 for p99.
+
+        Parameters
+        ----------
+        q : float, optional
+            A quantile from 0 to 1, such as 0.99. By default the interval is that of the mean.
+        confidence : float
+            The confidence level, between 0 and 1.
+
+        Returns
+        -------
+        low, high : float
+            Both are nan without a steady state, with fewer than 40 responses, or with fewer than five beyond the
+            quantile. ``high`` is inf if unanswered requests raise the statistic above the interval of the responses.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> pool = dl.LoadBalancer(1, work=dl.Exponential("10ms"), network=dl.Network(latency=0), seed=1)
+        >>> load = pool.workload(rate=50, until="60s")
+        >>> pool.run(until="61s")
+        >>> low, high = load.latency.steady.interval()
+        >>> low < 0.020 < high  # the mean of this M/M/1 queue
+        True
+        """
+        allowed = "a number above 0 and below 1, such as 0.95"
+        if (level := units.number(confidence, "confidence", allowed)) >= 1:
+            raise ParameterError("confidence", confidence, allowed)
+        if q is None:
+            estimate, (low, high) = self.mean(), mean_interval(self.values, level)
+        else:
+            q = units.real(q, "q", "a number from 0 to 1, such as 0.99, or None for the mean", most=1.0)
+            estimate, (low, high) = self.quantile(q), quantile_interval(self.values, q, level)
+        if self._settling().reason:
+            return math.nan, math.nan
+        return low, math.inf if estimate > high and not math.isclose(estimate, high) else high
 
     def quantile(self, q: Any) -> Any:
         """Return latency quantiles in seconds, such as p99 for ``q=0.99``; nan if there is nothing to count.
@@ -226,14 +316,22 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
         counted = np.asarray(self._operations()["status"])[~np.isnan(self.values)]
         others = f" ({np.count_nonzero(counted)} not ok)" if counted.any() else ""
         waiting = f", {self.unanswered} unanswered" if self.unanswered else ""
+        counts = f"{len(counted)} responses{others} to {len(self)} requests{waiting}"
+        steady = self.steady
+        start, reason = steady._settling()
+        remark = f"; no steady state: {reason}" if reason else ""
+        if self._differs_from(steady):
+            remark = f"; steady from {units.duration_text(start)}{steady._quantiles_text()}"
+        return f"<Latency of {counts}{self._quantiles_text()}{remark}>"
+
+    def _quantiles_text(self) -> str:
         found, of_responses = self.quantile([0.5, 0.99]), Latency(self.values).quantile([0.5, 0.99])
         shown = [
             f"{name} {'' if value == plain else '>= '}{units.duration_text(value)}"
             for name, value, plain in zip(("p50", "p99"), found, of_responses, strict=True)
             if not np.isnan(value)
         ]
-        counts = f"{len(counted)} responses{others} to {len(self)} requests{waiting}"
-        return f"<Latency of {counts}{': ' if shown else ''}{', '.join(shown)}>"
+        return f": {', '.join(shown)}" if shown else ""
 
 
 def _check_quantiles(q: Any) -> None:
@@ -258,6 +356,8 @@ _LOWER_BOUNDS = frozenset({np.mean, np.median, np.max, np.percentile, np.quantil
 _ADVICE = {
     "percentile": "use p50, p90, p95, p99 or p999, or quantile(0.99) for any fraction",
     "median": "use p50",
+    **dict.fromkeys(("ci", "confidence_interval"), "use interval() for the mean, or interval(0.99) for p99"),
+    **dict.fromkeys(("warmup", "warm_up", "steady_state"), "use steady"),
     **dict.fromkeys(("describe", "summary"), "use summary() of the load, or pandas.Series(latency).describe()"),
     **dict.fromkeys(("to_pandas", "to_series"), "use pandas.Series(latency)"),
     "to_numpy": "use values",

@@ -29,6 +29,10 @@ MAX_CALLS = 1_000
 MANUAL = -1
 """Sentinel in ``RecordedCall.events`` for a call that was made in manual mode."""
 
+_POOL_CHANGES = ("add_server", "drain", "fail_fast", "set_weight")
+_MEMBER_CHANGES = ("change_membership", "join", "leave", "promote", "transfer_leadership")
+_DISTURBANCES = ("arm", "damage", "disarm", "drop", "edit", "service", "set_state", "suspect")
+
 _P = ParamSpec("_P")
 _R = TypeVar("_R")
 _C = TypeVar("_C", bound="Journal")
@@ -283,6 +287,19 @@ class RunRecord(NamedTuple):
         faults = filled[0] if len(filled) == 1 else (fault for plan in plans for fault in plan)
         variations = {name: seed for plan in reversed(plans) for name, seed in plan.variations.items()}
         return Plan(faults, variations=variations)._with(schedule)
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether it has every call since the cluster was created."""
+        return self.made is not None and not self.left_out
+
+    @property
+    def change_times(self) -> tuple[float, ...]:
+        """The times in seconds of the faults and repairs, and of the calls that reconfigured the running cluster."""
+        names = {*_POOL_CHANGES, *_MEMBER_CHANGES, *_DISTURBANCES}
+        # Calls at time 0 are part of the setup, except those that plan a fault.
+        calls = [call for call in self.deeds if call.name in names and (call.now_ns or call.name == "arm")]
+        return (*(time for time, _ in self.plan), *(units.seconds(call.now_ns) for call in calls))
 
     def creation(self, source: Source, call: str) -> str:
         """Return the statement that creates the cluster by a call. Hosts may need the folders of their project."""

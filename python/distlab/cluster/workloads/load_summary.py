@@ -41,6 +41,9 @@ class LoadSummary(Savable, dict[str, float]):
         a deadline.
     mean, p50, p99 : float
         The latency in seconds, as :class:`Latency` defines it.
+    steady : LoadSummary
+        The same entries without the warm-up, as :attr:`Latency.steady` defines it; it is not an entry itself. Both are
+        printed if their latencies differ by over 5%. Without a steady state it has no requests, and nan for the rest.
 
     Examples
     --------
@@ -63,6 +66,14 @@ class LoadSummary(Savable, dict[str, float]):
     mean: float
     p50: float
     p99: float
+
+    _steady: LoadSummary | None = None
+    _steady_remark = ""
+
+    @property
+    def steady(self) -> LoadSummary:
+        """The summary of the requests after the warm-up."""
+        return self if self._steady is None else self._steady
 
     if not TYPE_CHECKING:
 
@@ -91,21 +102,55 @@ class LoadSummary(Savable, dict[str, float]):
         return [[name, text(name, value)] for name, value in self.items()]
 
     def _remarks(self) -> list[str]:
-        """Return a remark if late responses may hide an outage from the availability."""
+        """Return remarks on the steady state, and on late responses that may hide an outage from the availability."""
         remark = 'The availability counts late responses too; load.within("1s") takes a deadline.'
-        return [remark] if self["p99"] > LATE_SECONDS and self["ok"] else []
+        late = [remark] if self["p99"] > LATE_SECONDS and self["ok"] else []
+        return [self._steady_remark, *late] if self._steady_remark else late
+
+    def _table(self) -> list[list[str]]:
+        """Return the rows, with a heading and a column for the steady state if that differs."""
+        if not self._steady_remark or not self.steady["requests"]:
+            return self._rows()
+        steady = dict(self.steady._rows())
+        return [["", "all", "steady"], *([name, text, steady.get(name, "")] for name, text in self._rows())]
 
     def __repr__(self) -> str:
-        return "\n".join([*(f"{name:<13}{text:>10}" for name, text in self._rows()), *self._remarks()])
+        lines = [f"{name:<13}" + " ".join(f"{text:>10}" for text in texts) for name, *texts in self._table()]
+        return "\n".join([*lines, *self._remarks()])
 
     def _repr_html_(self) -> str:
-        rows, caption = self._rows(), ". ".join(["Summary of a workload", *self._remarks()])
-        return table([name for name, _ in rows], [[text for _, text in rows]], caption)
+        head, *rows = zip(*self._table(), strict=True)
+        remarks = " ".join(self._remarks())
+        return table(head, rows, f"Summary of a workload{'. ' if remarks else ''}{remarks}")
 
 
 def summarize(
-    outcomes: Mapping[str, Any], begin_ns: int, end_ns: int | None, until_ns: int, now_ns: int
+    outcomes: Mapping[str, Any],
+    begin_ns: int,
+    end_ns: int | None,
+    until_ns: int,
+    now_ns: int,
+    changes: tuple[float, ...] | None,
 ) -> LoadSummary:
+    """Summarize a time window and its steady part. ``changes`` has the times of faults in seconds, if known."""
+    summary, latency = _window(outcomes, begin_ns, end_ns, until_ns, now_ns)
+    start, reason = latency._as_of(units.seconds(now_ns), changes)._settling()
+    if reason:
+        summary._steady, _ = _window(outcomes, begin_ns, begin_ns, begin_ns, now_ns)
+        summary._steady_remark = f"No steady state: {reason}."
+    elif math.isfinite(start):
+        start_ns = round(start * units.SECOND)
+        # The backlog of the warm-up must not count towards the steady throughput.
+        later = {name: column[outcomes["called_ns"] >= start_ns] for name, column in outcomes.items()}
+        summary._steady, steady = _window(later, start_ns, end_ns, until_ns, now_ns)
+        if latency._differs_from(steady):
+            summary._steady_remark = f"The warm-up ends at {units.duration_text(start)}; .steady leaves it out."
+    return summary
+
+
+def _window(
+    outcomes: Mapping[str, Any], begin_ns: int, end_ns: int | None, until_ns: int, now_ns: int
+) -> tuple[LoadSummary, Latency]:
     """Summarize the operations that were requested from ``begin_ns`` on, and before ``end_ns`` if that is given.
 
     The throughput counts the responses from ``begin_ns`` to ``until_ns``, whenever they were requested.
@@ -115,9 +160,9 @@ def summarize(
     served = (status == 0) & (replied >= begin_ns) & (True if end_ns is None else replied < end_ns)
     called, replied, status = called[chosen], replied[chosen], status[chosen]
     seconds = np.where(replied >= 0, (replied - called) / units.SECOND, np.nan)
-    latency = Latency(seconds, {"invoked": called / units.SECOND})._as_of(units.seconds(now_ns))
+    latency = Latency(seconds, {"invoked": called / units.SECOND, "status": status})._as_of(units.seconds(now_ns))
     ok, failed, unknown = np.bincount(status[replied >= 0], minlength=3).tolist()
-    return LoadSummary(
+    summary = LoadSummary(
         requests=len(called),
         ok=ok,
         failed=failed,
@@ -129,3 +174,4 @@ def summarize(
         p50=latency.p50,
         p99=latency.p99,
     )
+    return summary, latency

@@ -406,7 +406,11 @@ def think_time(options: Mapping[str, Any]) -> Any:
     return "1ms" if is_closed_loop(options) and options["limit"] is None else 0.0
 
 
+_FAULT_CHANGE = 2
+"""The code of a fault in the column ``kind`` of a timeline. Higher codes mark gaps in the trace."""
+
 _LOAD_ADVICE = {
+    **dict.fromkeys(("steady", "steady_state", "warmup", "warm_up"), "use summary().steady or latency.steady"),
     "availability": 'use summary().availability, or within("300ms") for a deadline',
     **dict.fromkeys(("describe", "stats", "report", "results"), "use summary()"),
     **dict.fromkeys(("unanswered", "pending"), "use summary().unanswered"),
@@ -468,7 +472,26 @@ class Load:
         statistic. ``latency.only("ok")`` leaves all these out.
         """
         columns = self.columns
-        return Latency(columns["latency"], columns)._as_of(self._cluster.now)
+        return Latency(columns["latency"], columns)._as_of(self._cluster.now, self._change_times())
+
+    def _change_times(self) -> tuple[float, ...] | None:
+        """Return the times in seconds of faults, reconfigurations and the first change of rate; None if unknown."""
+        run = self._cluster._run_record()
+        times = list(run.change_times)
+        if not run.is_complete or self._cluster._is_in_fault_run:
+            timeline = self._cluster._world.timeline()
+            if timeline["dropped"] or not len(timeline["kind"]) or timeline["kind"].max() > _FAULT_CHANGE:
+                return None
+            times += (timeline["time_ns"][timeline["kind"] == _FAULT_CHANGE] / units.SECOND).tolist()
+        settings = self._cluster._world.workloads()[self.number]
+        if "fixed" in settings["arrivals"] and (settings["limit"] or 0) > 10_000:
+            return tuple(times)  # probably a long request trace, which would be slow to copy
+        data, schedule = self._cluster._arrivals_of(self.number)
+        if "rate" in schedule:
+            line = Polyline.of_data(schedule["rate"])
+            first = np.flatnonzero(np.diff(line.rates))[:1]
+            times += [units.seconds(data["from"] + int(line.times[index])) for index in first]
+        return tuple(times)
 
     @property
     def throughput(self) -> float:
@@ -506,9 +529,10 @@ class Load:
         if end is not None:
             if (end_ns := nanoseconds(end, "end")) <= begin:
                 raise ParameterError("end", end, f"a time after the start, {units.seconds(begin):g} s")
-            return summarize(own, begin, end_ns, min(end_ns, now), now)
+            return summarize(own, begin, end_ns, min(end_ns, now), now, self._change_times())
         ended = int(own["called_ns"][-1]) if len(own["called_ns"]) == data["limit"] else min(data["until"] or now, now)
-        return summarize(own, begin, None, max(ended, int(own["replied_ns"].max(initial=0))), now)
+        until = max(ended, int(own["replied_ns"].max(initial=0)))
+        return summarize(own, begin, None, until, now, self._change_times())
 
     @property
     def status(self) -> Any:

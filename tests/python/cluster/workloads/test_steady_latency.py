@@ -1,0 +1,103 @@
+"""The warm-up of a workload is told from its steady state, and its latencies have confidence intervals."""
+
+import math
+import pickle
+
+import numpy as np
+import pytest
+
+import distlab as dl
+from distlab._steady_state import replication_interval, warm_up
+
+
+def raft_load(start=0, **options):
+    raft = dl.Raft(5, seed=1, **options)
+    return raft, raft.workload(clients=4, rate=200, start=start, until="5s")
+
+
+def pool_load(rate, **options):
+    pool = dl.LoadBalancer(1, work=dl.Exponential("10ms"), network=dl.Network(latency=0), seed=3, **options)
+    return pool, pool.workload(rate=rate, until="30s")
+
+
+def test_the_first_election_is_warm_up():
+    raft, load = raft_load()
+    raft.run(until="6s")
+    summary, latency = load.summary(), load.latency
+    assert summary.p99 > 0.1 and summary.steady.p99 == pytest.approx(load.summary("1s").p99, rel=0.1)
+    assert summary.steady.p99 == latency.steady.p99 == latency.only("ok").steady.p99
+    assert repr(raft.history.latency) == repr(latency)
+    assert len(latency.steady.steady) == summary.steady.requests > 900
+    assert "warm-up" in repr(summary) and "steady<" in summary._repr_html_() and "steady from" in repr(latency)
+    assert "steady" not in f"{summary.steady} {latency.steady} {load.summary('1s')} {list(summary)}"
+    assert repr(pickle.loads(pickle.dumps((summary, latency)))) == repr((summary, latency))
+    assert dl.Load(pickle.loads(pickle.dumps(raft)), 0).summary().steady == summary.steady
+
+
+@pytest.mark.parametrize("trace", ["off", "summary"])
+@pytest.mark.parametrize(("start", "crash"), [(0, 0.5), (0, 2), (1, 0.99), (1, 1), (1, 1.05)])
+def test_a_fault_is_never_warm_up(start, crash, trace):
+    raft, load = raft_load(start, trace=trace)
+    raft.at(crash).crash("leader").run(until="6s")
+    for source in (load, load.history, dl.Load(pickle.loads(pickle.dumps(raft)), 0)):
+        steady = source.latency.steady
+        assert steady.p99 > 0.05 and len(steady) >= load.summary(crash).requests
+
+
+def test_a_burst_or_a_missing_server_is_no_warm_up():
+    (bursty, burst), (grown, load) = pool_load({0: 300, "1s": 20}), pool_load(150)
+    bursty.run(until="31s")
+    grown.at("2s").add_server().add_server().add_server().run(until="31s")
+    assert (len(burst.latency.steady), len(load.latency.steady)) == (len(burst), len(load))
+
+
+@pytest.mark.filterwarnings("ignore:.*(overload|utilization)")
+@pytest.mark.parametrize(("until", "options"), [(30, {}), (60, {}), (60, {"timeout": "1s"})])
+def test_an_overloaded_run_has_no_steady_state(until, options):
+    pool, load = pool_load(130, **options)
+    pool.run(until=until)
+    assert "No steady state" in repr(load.summary()) and "overloaded" in repr(load.latency)
+    assert np.isnan([load.summary().steady.p99, load.latency.steady.mean(), *load.latency.interval()]).all()
+
+
+def test_a_steady_run_has_intervals_and_no_remark():
+    pool, load = pool_load(50)
+    pool.run(until="31s")
+    assert "steady" not in f"{load.summary()} {load.latency}" and load.summary().steady == load.summary()
+    for q, truth in ((None, 0.02), (0.5, 0.02 * math.log(2))):
+        (low, high), narrow = load.latency.interval(q), load.latency.interval(q, confidence=0.5)
+        assert truth / 2 < low < truth < high < 2 * truth and low < narrow[0] < narrow[1] < high
+    assert np.isnan(load.latency.interval(0.999)).all()
+
+
+def test_an_outage_has_no_upper_bound():
+    raft, load = raft_load("1s")
+    raft.at("2s").crash("n0", "n1", "n2").run(until="5s")
+    assert load.latency.interval()[1] == math.inf
+
+
+@pytest.mark.parametrize("q", [None, 0.5])
+def test_intervals_allow_for_correlation(q):
+    runs = np.random.default_rng(1).normal(10, 1, (100, 100)).repeat(20, axis=1)
+    assert sum(low < 10 < high for low, high in (dl.Latency(run).interval(q) for run in runs)) >= 90
+
+
+@pytest.mark.parametrize(("name", "value"), [("q", 99), ("q", "p99"), ("confidence", 1), ("confidence", 0)])
+def test_bad_arguments_of_an_interval_are_named(name, value):
+    with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match=f"^{name}: "):
+        dl.Latency(np.ones(50)).interval(**{name: value})
+
+
+def test_a_warm_up_is_at_most_half_of_a_series():
+    found = [warm_up([9] * cold + [1] * (1_000 - cold)) for cold in (0, 1, 303, 700)]
+    assert found == [(0, True), (1, True), (303, True), (0, False)]
+
+
+def test_a_drift_below_the_noise_is_warm_up():
+    means = 1 - np.exp(-np.arange(50_000) / 2_000)
+    assert 2_000 < warm_up(np.random.default_rng(1).exponential(means)).count < 15_000
+
+
+def test_replications_use_students_t():
+    assert replication_interval([-1, 1]) == pytest.approx((-12.706, 12.706), rel=1e-4)
+    assert replication_interval([-3, 3] * 5, 0.99) == pytest.approx((-3.250, 3.250), rel=1e-4)
