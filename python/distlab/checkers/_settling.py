@@ -38,8 +38,9 @@ def settling(operations: Mapping[str, Any], changes: Sequence[float]) -> Settlin
     if len(final) >= MIN_SAMPLES:
         quarter = len(final) // 4
         is_rising = final[: found.count or quarter].mean() < final[-quarter:].mean()
-        if is_rising and not found.is_steady:
-            return Settling(math.inf, "latency keeps rising (overloaded, or the run is too short)")
+        # Queues fill ever more slowly, so a plateau proves little unless it is much longer than the rise.
+        if is_rising and (not found.is_steady or found.count > quarter):
+            return Settling(math.inf, "latency rises for much of the run (overloaded, or too short)")
         if is_rising and found.count and np.mean(status[is_final][-quarter:] == STATUS.index("info")) > 0.5:
             return Settling(math.inf, "latency rose until requests timed out (overloaded)")
         if not found.is_steady and not during:

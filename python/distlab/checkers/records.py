@@ -179,7 +179,7 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
         for a plain array, an imported history, or a cluster that was loaded without a trace.
 
         If the run has no steady state, as under overload, the result is empty and its statistics are nan. A short run
-        that is overloaded by a few percent can pass as steady.
+        near full utilization, or a few percent above it, can pass as steady.
 
         Examples
         --------

@@ -483,9 +483,9 @@ class Load:
             if timeline["dropped"] or not len(timeline["kind"]) or timeline["kind"].max() > _FAULT_CHANGE:
                 return None
             times += (timeline["time_ns"][timeline["kind"] == _FAULT_CHANGE] / units.SECOND).tolist()
-        settings = self._cluster._world.workloads()[self.number]
-        if "fixed" in settings["arrivals"] and (settings["limit"] or 0) > 10_000:
-            return tuple(times)  # probably a long request trace, which would be slow to copy
+        own = self._cluster._world.workloads()[self.number : self.number + 1]  # empty if the load runs outside it
+        if not own or ("fixed" in own[0]["arrivals"] and (own[0]["limit"] or 0) > 10_000):
+            return tuple(times)  # the latter is probably a long request trace, which would be slow to copy
         data, schedule = self._cluster._arrivals_of(self.number)
         if "rate" in schedule:
             line = Polyline.of_data(schedule["rate"])

@@ -60,6 +60,13 @@ def test_an_overloaded_run_has_no_steady_state(until, options):
     assert np.isnan([load.summary().steady.p99, load.latency.steady.mean(), *load.latency.interval()]).all()
 
 
+def test_a_large_pool_whose_queues_still_fill_is_not_steady():
+    pool = dl.LoadBalancer(100, policy="random", work=dl.Exponential("10ms"), network=dl.Network(latency=0), seed=0)
+    load = pool.workload(rate=9_000, until="2s")
+    pool.run(until="5s")
+    assert load.latency.mean() < 0.08 and "too short" in repr(load.latency)  # theory gives 0.1
+
+
 def test_a_steady_run_has_intervals_and_no_remark():
     pool, load = pool_load(50)
     pool.run(until="31s")
