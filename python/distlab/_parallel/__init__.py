@@ -1,4 +1,4 @@
-"""The one runner of seeds, for sweeps, swarms, ``distlab test`` and ``distlab run``.
+"""The one runner of seeds, for sweeps, swarms, comparisons of policies, ``distlab test`` and ``distlab run``.
 
 - ``_runner``: the loop over seeds, with their order, the time limit and Ctrl+C. ``_progress`` reports on it.
 - ``_batches``: ``Work``, which each kind of experiment subclasses, and its scheduling on an executor.

@@ -4,10 +4,15 @@ from __future__ import annotations
 
 import math
 import time
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Iterable
 from contextlib import ExitStack, closing
 from typing import Any, Self
 
+import numpy as np
+
+from .. import units
+from .._room import collected
+from ..errors import ParameterError, ParameterTypeError
 from ._batches import LOCAL, Batches, Done, Work
 from ._progress import progress_bar
 
@@ -19,6 +24,22 @@ UNLIMITED = 2**40
 
 FIRST_BATCH = 256
 """The size of the first batch on the calling thread. Such a batch is one call of native code."""
+
+
+def seed_list(seeds: Iterable[int] | int) -> list[int]:
+    """Validate the argument ``seeds``. A number ``n`` means the seeds from 0 to ``n - 1``."""
+    allowed = "distinct integers from 0 to 2**64 - 1, or the number of seeds"
+    if isinstance(seeds, int | np.integer) and not isinstance(seeds, bool):
+        return collected(range(units.count(int(seeds), "seeds")), "seeds")
+    if isinstance(seeds, str) or not isinstance(seeds, Iterable):
+        raise ParameterTypeError("seeds", seeds, allowed)
+    found = [
+        int(it) if isinstance(it, int | np.integer) and not isinstance(it, bool) else -1
+        for it in collected(seeds, "seeds")
+    ]
+    if not found or len(set(found)) != len(found) or not all(0 <= it < 2**64 for it in found):
+        raise ParameterError("seeds", seeds, allowed)
+    return found
 
 
 class Runner:

@@ -178,6 +178,7 @@ def test_a_comparison_measures_the_same_as_a_run_and_draws_formulas_and_failures
         "formula: M/M/2/2",
         "share of requests failed",
         "fewest",
+        "not steady",
         "utilization 1",
     ]
     x, percent = found.plot(quantity="failed").lines[1].get_data()

@@ -101,6 +101,7 @@ def _of_seeds(
     return scenario.without_a_leader(scenario.trials(seeds, deadline), _uniform(seeds) * scenario.beat_ns)
 
 
+_of_seeds.unit = "s"  # type: ignore[attr-defined]
 election_times.of_seeds = _of_seeds  # type: ignore[attr-defined]
 
 

@@ -18,7 +18,7 @@ from ... import _deferred, units
 from ..._expect import FLAG, INTEGER, LIST, MAPPING, NONE, PATH, expect
 from ..._parallel._batches import Done
 from ..._parallel._executors import checked
-from ..._parallel._runner import HERE, Runner
+from ..._parallel._runner import HERE, Runner, seed_list
 from ..._room import collected, fits
 from ...checkers.records import table
 from ...errors import ParameterError, ParameterTypeError
@@ -57,6 +57,7 @@ class Sweep(Columns):
     """
 
     _tables = ()
+    _unit: str | None = None  # of the results, if the experiment is built in
 
     def __init__(
         self, grid: Mapping[str, Sequence[Any]], points: Sequence[Mapping[str, Any]], rows: Sequence[Row]
@@ -81,6 +82,10 @@ class Sweep(Columns):
         while own in self or own == "error" or (own != name and own in others):
             own += "_"
         return own
+
+    def _with_unit_of(self, of_seeds: object) -> Sweep:
+        self._unit = getattr(of_seeds, "unit", None)
+        return self
 
     def copy(self) -> Sweep:
         """Return a shallow copy."""
@@ -123,7 +128,7 @@ class Sweep(Columns):
     def plot(
         self, x: str | None = None, y: str | None = None, by: str | None = None, ax: Any = None, **options: Any
     ) -> Any:
-        """Plot means over seeds: a line for each value of ``by``, or a heat map if ``x`` and ``y`` are both parameters.
+        """Plot means over seeds with confidence intervals, or a heat map if ``x`` and ``y`` are both parameters.
 
         If only one parameter varies, it is the default of ``x``. See :func:`distlab.plot.sweep`.
         """
@@ -200,7 +205,7 @@ def sweep(
     expect(FLAG, progress=progress)
     if not callable(experiment):
         raise ParameterTypeError("experiment", experiment, "a callable")
-    varied, chosen = _grid(grid or {}), _seeds(seeds)
+    varied, chosen = _grid(grid or {}), seed_list(seeds)
     combinations = math.prod(len(values) for values in varied.values())
     batch = getattr(experiment, "of_seeds", None)
     if batch is not None and executor is not None:
@@ -214,7 +219,7 @@ def sweep(
         with Runner(range(total), progress=progress) as runner:
             found = [done.result for done in runner.in_order(BuiltInColumns(native, points, chosen), HERE)]
         runner.raise_if_interrupted()
-        return Sweep._of_batches(varied, chosen, points, found)
+        return Sweep._of_batches(varied, chosen, points, found)._with_unit_of(batch)
     runs = [(point, seed) for point in range(len(points)) for seed in chosen]
     with Checkpoint(keep, experiment, points) as kept:
         rows = {run: Row(*run, kept.results[run], "") for run in runs if run in kept.results}
@@ -236,7 +241,7 @@ def sweep(
                 text = error_text(error)
                 record(Row(*run, None, text) for run in left)
         runner.raise_if_interrupted()
-    return Sweep(varied, points, [rows[run] for run in runs])
+    return Sweep(varied, points, [rows[run] for run in runs])._with_unit_of(batch)
 
 
 def _check_signature(experiment: Experiment, point: Mapping[str, Any]) -> None:
@@ -269,21 +274,6 @@ def _grid(grid: Mapping[str, Iterable[Any]]) -> dict[str, list[Any]]:
             raise ParameterError(f"grid[{name!r}]", values, "at least one value")
     if "seed" in found:
         raise ParameterError("grid", "seed", "parameters other than seed: pass seeds as seeds=")
-    return found
-
-
-def _seeds(seeds: Iterable[int] | int) -> list[int]:
-    allowed = "distinct integers from 0 to 2**64 - 1, or the number of seeds"
-    if isinstance(seeds, int | np.integer) and not isinstance(seeds, bool):
-        return collected(range(units.count(int(seeds), "seeds")), "seeds")
-    if isinstance(seeds, str) or not isinstance(seeds, Iterable):
-        raise ParameterTypeError("seeds", seeds, allowed)
-    found = [
-        int(it) if isinstance(it, int | np.integer) and not isinstance(it, bool) else -1
-        for it in collected(seeds, "seeds")
-    ]
-    if not found or len(set(found)) != len(found) or not all(0 <= it < 2**64 for it in found):
-        raise ParameterError("seeds", seeds, allowed)
     return found
 
 

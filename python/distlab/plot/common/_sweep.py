@@ -1,18 +1,21 @@
-"""Plot of a parameter sweep: means over seeds with their spread, or a heat map over two parameters."""
+"""Plot of a parameter sweep: means over seeds with their intervals, or a heat map over two parameters."""
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
 from numpy.typing import NDArray
 
 from ..._expect import NONE, TEXT, expect, instance_of
+from ..._steady_state import replication_interval
 from ...errors import ParameterError
 from . import _arguments as given
 from . import _style as style
 from ._empty import nothing_to_draw
 from ._heatmap import heatmap
+from ._intervals import BARS, draw_intervals
 from ._text import literal_text
 
 if TYPE_CHECKING:
@@ -22,6 +25,9 @@ if TYPE_CHECKING:
 
 SPREAD = (10, 90)
 """The percentiles of the runs that bound the shaded band."""
+
+_UNIT_SUFFIX = re.compile(r"(.+)(?<!per)_(ns|us|ms|s|seconds|bytes)")
+_LATENCY = re.compile(r"((mean|median|max|tail|read|write)[_ ])?(latency|p50|p9\d+)([_ ](latency|mean|p50|p9\d+))?")
 
 
 @literal_text
@@ -33,6 +39,7 @@ def sweep(
     ax: Axes | None = None,
     *,
     value: str | None = None,
+    unit: str | None = None,
     **options: Any,
 ) -> Axes:
     """Plot one result of a parameter sweep against one parameter, or against two as a heat map.
@@ -44,14 +51,17 @@ def sweep(
     x : str, optional
         The parameter on the horizontal axis. It can be left out if only one parameter varies, besides ``y`` and ``by``.
     y : str, optional
-        The result to plot: its mean over all seeds, with the middle 80 % of the runs shaded; by default the first
-        result. Or a second parameter, for a heat map of the mean.
+        The result to plot: its mean over all seeds with a 95 % confidence interval, and the middle 80 % of the runs
+        shaded; by default the first result. Or a second parameter, for a heat map of the mean.
     by : str, optional
-        Another parameter: draw one line for each of its values.
+        Another parameter: draw one series for each of its values. Points are joined only if ``x`` has numbers.
     ax : matplotlib.axes.Axes, optional
         The axes to draw on; by default those of a new figure.
     value : str, optional
         The result that a heat map shows; the first one by default.
+    unit : str, optional
+        The unit of the result, or ``""`` for none. By default that of a built-in experiment, or of a name such as
+        ``p99_ms``. For a name such as ``latency`` or ``p99`` with a median below 1, the plot says it assumes seconds.
     **options
         Options of the heat map: see :func:`distlab.plot.heatmap`.
 
@@ -76,38 +86,72 @@ def sweep(
     from ...experiments import Sweep  # only this plot needs the experiments
 
     expect(instance_of(Sweep), found=found)
-    expect(TEXT, NONE, x=x, y=y, by=by, value=value)
+    expect(TEXT, NONE, x=x, y=y, by=by, value=value, unit=unit)
     given.check_common(ax)
     x = _only_parameter(found, (y, by)) if x is None else _one_of(x, "x", found.grid)
     if y is not None and y in found.grid:
-        return _surface(found, x, y, _one_of(value or found.results[0], "value", found.results), ax, options)
+        return _surface(found, x, y, _one_of(value or found.results[0], "value", found.results), unit, ax, options)
     if options:
         raise ParameterError("options", sorted(options), "none, unless x and y are two parameters")
-    result = _numbers(found, _one_of(y or value or found.results[0], "y", [*found.results, *found.grid]))
-    positions, ticks = _positions(found.grid[x])
+    name = _one_of(y or value or found.results[0], "y", [*found.results, *found.grid])
+    return _means(found, x, name, None if by is None else _one_of(by, "by", found.grid), unit, ax)
+
+
+def _means(found: Sweep, x: str, y: str, by: str | None, unit: str | None, ax: Axes | None) -> Axes:
+    """Draw the mean, confidence interval and spread of a result at each value of a parameter."""
+    result, (positions, ticks) = _numbers(found, y), _positions(found.grid[x])
     ax = style.axes(ax)
-    at = _value_indices(found, x)
-    lines = [None] if by is None else list(range(len(found.grid[_one_of(by, "by", found.grid)])))
-    of = None if by is None else _value_indices(found, by)
-    for number, line in enumerate(lines):
-        mine = np.ones(len(at), bool) if line is None or of is None else of == line
-        groups = [result[mine & (at == place) & ~np.isnan(result)] for place in range(len(positions))]
-        mean = [np.mean(it) if len(it) else np.nan for it in groups]
-        low, high = ([np.percentile(it, q) if len(it) else np.nan for it in groups] for q in SPREAD)
-        colour = style.PALETTE[number % len(style.PALETTE)]
-        name = None if line is None or by is None else f"{by} {_format_value(found.grid[by][line])}"
-        ax.plot(positions, mean, marker="o", markersize=3.5, color=colour, label=name)
-        ax.fill_between(positions, low, high, color=colour, alpha=0.15, linewidth=0)
-    ax.set(xlabel=x, ylabel=y or value or found.results[0])
+    at, order = _value_indices(found, x), np.argsort(positions)
+    labels: list[str | None] = [None] if by is None else [f"{by} {_format_value(value)}" for value in found.grid[by]]
+    series = np.zeros_like(at) if by is None else _value_indices(found, by)
+    for number, label in enumerate(labels):
+        groups = [(series == number) & (at == place) & ~np.isnan(result) for place in order]
+        summaries = np.array([_summary(result[group], found["seed"][group]) for group in groups])
+        mean, low, high = summaries.T[:3]
+        colour, across = style.PALETTE[number % len(style.PALETTE)], np.array(positions)[order]
+        if ticks is None:
+            ax.fill_between(across, low, high, color=colour, alpha=0.15, linewidth=0)
+        else:
+            across += 0.4 * (number - (len(labels) - 1) / 2) / len(labels)  # side by side
+            ax.vlines(across, low, high, color=colour, alpha=0.15, linewidth=9)
+        ax.plot(across, mean, "o-" if ticks is None else "o", markersize=3.5, color=colour, label=label)
+        draw_intervals(ax, across, summaries[:, 3:], colour)
+    ax.set(xlabel=_label(x), ylabel=_result_label(found, y, unit))
     if ticks is not None:
         ax.set_xticks(positions, ticks)
+        ax.set_xlim(-0.5, len(ticks) - 0.5)
     if by is not None:
         style.legend(ax)
     if np.isnan(result).all():
-        nothing_to_draw(ax, f"Every value of {ax.get_ylabel()!r} is nan or missing. Plot another result of the sweep.")
-    runs = found.runs // max(len(positions) * len(lines), 1)
-    style.caption(ax, f"mean of {runs:,} runs each; shaded: from the {SPREAD[0]}th to the {SPREAD[1]}th percentile")
+        nothing_to_draw(ax, f"Every value of {y!r} is nan or missing. Plot another result of the sweep.")
+    runs = found.runs // max(len(positions) * len(labels), 1)
+    bars = BARS if len(np.unique(found["seed"])) > 1 else "one seed: no intervals"
+    style.caption(ax, f"mean of {runs:,} runs each", bars, f"shaded: p{SPREAD[0]} to p{SPREAD[1]}")
     return ax
+
+
+def _summary(values: NDArray[np.float64], seeds: NDArray[np.uint64]) -> list[float]:
+    """Return the mean, the two ends of the spread, and the two ends of the mean's confidence interval."""
+    if not len(values):
+        return [np.nan] * 5
+    seed_index = np.unique(seeds, return_inverse=True)[1]  # runs that share a seed are not independent
+    by_seed = np.bincount(seed_index, values) / np.bincount(seed_index)
+    return [float(values.mean()), *np.percentile(values, SPREAD), *replication_interval(by_seed)]
+
+
+def _label(name: str) -> str:
+    """Return the label of an axis: ``sync (ms)`` for ``sync_ms``."""
+    return f"{parts[1]} ({parts[2]})" if (parts := _UNIT_SUFFIX.fullmatch(name)) else name
+
+
+def _result_label(found: Sweep, name: str, unit: str | None) -> str:
+    """Return the name of a result with its unit. A plain number carries none, so a guess is marked as one."""
+    if (unit := found._unit if unit is None else unit) is not None:
+        return f"{name} ({unit})" if unit else name
+    values = _numbers(found, name)
+    if _LATENCY.fullmatch(name) and np.count_nonzero((values > 0) & (values < 1)) > np.count_nonzero(values >= 1):
+        return f"{name} (s), unit assumed"
+    return _label(name)
 
 
 def _only_parameter(found: Sweep, taken: tuple[str | None, ...]) -> str:
@@ -122,7 +166,9 @@ def _only_parameter(found: Sweep, taken: tuple[str | None, ...]) -> str:
     return varied[0]
 
 
-def _surface(found: Sweep, x: str, y: str, value: str, ax: Axes | None, options: dict[str, Any]) -> Axes:
+def _surface(
+    found: Sweep, x: str, y: str, value: str, unit: str | None, ax: Axes | None, options: dict[str, Any]
+) -> Axes:
     if x == y:
         raise ParameterError("y", y, "a parameter other than x")
     result, across, up = _numbers(found, value), _value_indices(found, x), _value_indices(found, y)
@@ -130,7 +176,7 @@ def _surface(found: Sweep, x: str, y: str, value: str, ax: Axes | None, options:
     for row, column in np.ndindex(*surface.shape):
         runs = result[(across == column) & (up == row) & ~np.isnan(result)]
         surface[row, column] = runs.mean() if len(runs) else np.nan
-    named = {"xlabel": x, "ylabel": y, "label": value} | options
+    named = {"xlabel": _label(x), "ylabel": _label(y), "label": _result_label(found, value, unit)} | options
     columns, rows = ([_format_value(it) for it in found.grid[name]] for name in (x, y))
     return heatmap(columns, rows, surface, ax, **named)  # type: ignore[arg-type]
 

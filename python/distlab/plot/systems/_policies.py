@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from contextlib import suppress
 from dataclasses import replace
-from itertools import cycle
+from itertools import cycle, pairwise
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
 from ... import units
-from ...checkers.records import Latency
 from ...errors import ParameterError, ParameterTypeError
 from ...queueing.prediction import Prediction
 from ..common import _arguments as given
 from ..common import _style as style
 from ..common._empty import nothing_to_draw
+from ..common._intervals import BARS, draw_intervals
 from ..common._records import Floats
 from ..common._text import literal_text
 from ._queueing import UTILIZATION
@@ -23,7 +23,7 @@ from ._queueing import UTILIZATION
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
-    from ...systems.load_balancer import TraceComparison
+    from ...systems.load_balancer import PolicyComparison, TraceComparison
 
 MAX_BINS, REQUESTS_PER_BIN = 60, 300
 
@@ -38,7 +38,8 @@ def policies(found: Any, ax: Axes | None = None, *, quantity: str = "mean") -> A
     """Plot the latency of balancing policies against the utilization, or for a trace against time.
 
     Points are measured, and dashed lines are formulas. A point at which requests failed has a ring and their share
-    beside it, because its latency is that of the successful requests only.
+    beside it, because its latency is that of the successful requests only. Bars are 95 % confidence intervals. A point
+    that was not steady is crossed out, and has no bar.
 
     Parameters
     ----------
@@ -57,7 +58,7 @@ def policies(found: Any, ax: Axes | None = None, *, quantity: str = "mean") -> A
     Examples
     --------
     >>> import distlab as dl
-    >>> found = dl.compare_policies(["random", "least-connections"], [0.3, 0.6], requests=300)
+    >>> found = dl.compare_policies(["random", "least-connections"], [0.3, 0.6], requests=3_000)
     >>> [it.get_text() for it in dl.plot.policies(found).get_legend().get_texts()]
     ['random', 'formula: M/M/1', 'least-connections']
     """
@@ -78,23 +79,52 @@ def policies(found: Any, ax: Axes | None = None, *, quantity: str = "mean") -> A
         ax.plot(loads, values, marker=marker, markersize=4.5, linestyle=line, linewidth=1, color=colour, label=name)
         if curve:
             ax.plot(*curve, "--", linewidth=1.2, color=colour, label=f"formula: {found.predictions[name].model}")
+        _mark_uncertainty(ax, found, name, quantity, colour)
         if quantity != "failed":
             _mark_failures(ax, loads, values, found.failed[name][order], colour)
     ax.set(xlabel=UTILIZATION, ylabel=_LABELS[quantity])
     if quantity != "failed" and any((it > 0).any() for it in measured.values()):
-        style.log_durations(ax.yaxis)
+        _latency_axis(ax)
     elif quantity != "failed":
         nothing_to_draw(ax, "No request succeeded, so there is no latency to draw.")
     if loads[-1] >= 1:
         ax.axvline(1, color=style.GREY, linewidth=0.8, linestyle=":", label="utilization 1")
     ax.grid(color="0.92")
     style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
-    style.caption(ax, f"{found.requests:,} requests for each point", style.seed_text(found.seed))
+    style.caption(
+        ax, f"{found.requests:,} requests for each point", _seeds_text(found), BARS if found.intervals else None
+    )
     return ax
+
+
+def _latency_axis(ax: Axes) -> None:
+    """Make the vertical axis logarithmic. An interval that reaches almost to zero must not squeeze the points."""
+    style.log_durations(ax.yaxis)
+    drawn = np.concatenate([np.asarray(line.get_ydata(), np.float64) for line in ax.lines])
+    if (drawn > 0).any() and ax.get_ylim()[0] < (lowest := drawn[drawn > 0].min() / 4):
+        ax.set_ylim(bottom=lowest)
+
+
+def _seeds_text(found: PolicyComparison | TraceComparison) -> str | None:
+    return f"{len(found.seeds):,} seeds" if len(found.seeds) > 1 else style.seed_text(found.seed)
+
+
+def _mark_uncertainty(ax: Axes, found: PolicyComparison, name: str, quantity: str, colour: str) -> None:
+    """Draw the intervals of a policy's steady points, and cross out the others."""
+    if not found.intervals:  # an older pickle
+        return
+    steady, scale = found.is_steady[name], 100 if quantity == "failed" else 1
+    draw_intervals(ax, found.utilization[steady], scale * found.intervals[quantity][name][steady], colour)
+    if not steady.all():
+        label = None if any(marks.get_gid() == "unsteady" for marks in ax.collections) else "not steady"
+        loads, values = found.utilization[~steady], scale * getattr(found, quantity)[name][~steady]
+        ax.scatter(loads, values, 70, style.BLACK, marker="x", linewidths=0.8, zorder=3, gid="unsteady", label=label)
 
 
 def _over_time(found: TraceComparison, ax: Axes | None, quantity: str) -> Axes:
     """Draw a quantity of each policy by the time of the requests, in front of their rate."""
+    from ...systems.load_balancer._estimates import QUANTITIES
+
     ax = given.axes(ax, (8.4, 4.0))
     count = int(np.clip(len(found.times) // REQUESTS_PER_BIN, 1, MAX_BINS))
     edges = np.linspace(0, found.times[-1] or 1, count + 1)
@@ -106,28 +136,21 @@ def _over_time(found: TraceComparison, ax: Axes | None, quantity: str) -> Axes:
         count = min(count, max(len(found.times) // REQUESTS_PER_P99_BIN, MIN_P99_BINS))
         edges = np.linspace(0, edges[-1], count + 1)
     cuts, middle = np.searchsorted(found.times, edges[1:-1]), (edges[1:] + edges[:-1]) / 2
-    failed = found.failed
+    failed, row, scale = found.failed, QUANTITIES.index(quantity), 100 if quantity == "failed" else 1
     for name, colour, marker in zip(found.latency, cycle(style.PALETTE), cycle("osD^v"), strict=False):
-        values = [_statistic(part, quantity) for part in np.split(found.latency[name], cuts)]
+        estimates = [found._estimate(name, slice(*ends)) for ends in pairwise([0, *cuts, None])]
+        values = [scale * means[row] for means, _ in estimates]
+        draw_intervals(ax, middle, [scale * bounds[row] for _, bounds in estimates], colour)
         label = f"{name} ({failed[name]:.1%} failed)" if failed[name] else name
         ax.plot(middle, values, marker=marker, markersize=3, linewidth=1, color=colour, label=label)
     ax.set(xlabel="time of the request (s)", ylabel=_LABELS[quantity], xlim=(0, edges[-1]))
     if quantity != "failed" and any((values > 0).any() for values in found.latency.values()):
-        style.log_durations(ax.yaxis)
+        _latency_axis(ax)
     elif quantity != "failed":
         nothing_to_draw(ax, "No request succeeded, so there is no latency to draw.")
     style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
-    style.caption(ax, f"{len(found.times):,} recorded requests", style.seed_text(found.seed))
+    style.caption(ax, f"{len(found.times):,} recorded requests", _seeds_text(found), BARS if found.seeds[1:] else None)
     return ax
-
-
-def _statistic(latency: Floats, quantity: str) -> float:
-    succeeded = latency[~np.isnan(latency)]
-    if quantity == "failed":
-        return 100 * (1 - len(succeeded) / len(latency)) if len(latency) else np.nan
-    if not len(succeeded):
-        return np.nan
-    return float(succeeded.mean() if quantity == "mean" else Latency(succeeded).quantile(int(quantity[1:]) / 100))
 
 
 def _formula(found: Prediction | None, loads: Floats, quantity: str) -> tuple[Floats, Floats] | None:

@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
 from numpy.typing import NDArray
 
 from ... import _deferred, units
+from ..._parallel._runner import seed_list
 from ..._saved import Savable
-from ...checkers.records import Latency, table
+from ...checkers.records import table
 from ...cluster.network import Network
 from ...cluster.workloads.workload import Keys
 from ...distributions import moments
@@ -21,6 +22,8 @@ from ...errors import ParameterError, ParameterTypeError
 from ...frames import Columns
 from ...queueing.prediction import Prediction
 from ...traffic.trace import TraceSource, trace_of
+from ._estimates import QUANTITIES, combined, is_steady, latencies, of_run
+from ._runs import Point, Variant, run_all
 from .cluster import LoadBalancer
 from .policy import title_of
 from .replays import replay
@@ -31,9 +34,6 @@ if TYPE_CHECKING:
 __all__ = ["PolicyComparison", "compare_policies"]
 
 Floats = NDArray[np.float64]
-
-WARM_UP = 0.1
-"""The fraction of the requests at the start of a run that is not measured, because the queues begin empty."""
 
 POLICIES = ("random", "round-robin", "two-choices", "least-connections", "queue")
 UTILIZATION = (0.1, 0.3, 0.5, 0.7, 0.8, 0.9)
@@ -49,15 +49,23 @@ class PolicyComparison(Savable):
     utilization : numpy.ndarray
         The offered loads, as fractions of what the servers can do.
     mean, p50, p99 : dict of str to numpy.ndarray
-        The latency of the successful requests, in seconds; nan if there were none.
+        The latency of the successful requests, in seconds; nan if there were none. With ``seeds``, the runs' average.
     failed : dict of str to numpy.ndarray
         The fraction of requests that did not succeed.
     predictions : dict of str to Prediction
         The results of queueing theory, for the policies that have a formula.
     requests, seed : int
-        The number of requests and the seed of each run.
+        The number of requests of each run, and the first seed.
+    seeds : tuple of int
+        The seeds that were given as ``seeds``, if any.
+    intervals : dict of str to dict of str to numpy.ndarray
+        The 95 % confidence intervals: ``intervals["p99"]["random"]`` has a row (low, high) per utilization; nan with
+        too few requests. They are from the spread between seeds, or within the only run, and hold only where steady.
+    is_steady : dict of str to numpy.ndarray
+        False where the runs were too short for a steady state, or the pool is overloaded and has none.
     columns : dict
-        One row for each run, for a data frame. ``predicted`` is the mean latency by formula, or nan.
+        One row for each policy and load, for a data frame. ``predicted`` is the mean latency by formula, or nan. With
+        ``seeds``, it also has ``is_steady`` and the intervals: ``mean_low``, ``mean_high`` and so on.
 
     Examples
     --------
@@ -75,17 +83,25 @@ class PolicyComparison(Savable):
     predictions: dict[str, Prediction]
     requests: int
     seed: int
+    seeds: tuple[int, ...] = ()
+    intervals: dict[str, dict[str, Floats]] = field(default_factory=dict)  # empty in older pickles, as is the next
+    is_steady: dict[str, NDArray[np.bool_]] = field(default_factory=dict)
 
     @property
     def columns(self) -> Columns:
         unknown = np.full(len(self.utilization), np.nan)
         predicted = [self.predictions[it].latency if it in self.predictions else unknown for it in self.mean]
-        return Columns(
+        columns = Columns(
             policy=[name for name in self.mean for _ in self.utilization],
             utilization=np.tile(self.utilization, len(self.mean)),
-            **{it: np.concatenate(list(getattr(self, it).values())) for it in ("mean", "p50", "p99", "failed")},
+            **{it: np.concatenate(list(getattr(self, it).values())) for it in QUANTITIES},
             predicted=np.concatenate(predicted),
         )
+        if self.seeds:
+            for quantity, bounds in self.intervals.items():
+                columns[f"{quantity}_low"], columns[f"{quantity}_high"] = np.concatenate(list(bounds.values())).T.copy()
+            columns["is_steady"] = np.concatenate(list(self.is_steady.values()))
+        return columns
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
         """Plot latency against utilization, with the predictions: :func:`distlab.plot.policies`.
@@ -100,14 +116,38 @@ class PolicyComparison(Savable):
 
     def __repr__(self) -> str:
         loads = f"utilization {self.utilization.min():g} to {self.utilization.max():g}"
-        return f"<PolicyComparison of {', '.join(self.mean)}; {loads}; {self.requests:,} requests each>"
+        seeds = f", {len(self.seeds):,} seeds" if len(self.seeds) > 1 else ""
+        parts = [", ".join(self.mean), loads, f"{self.requests:,} requests each{seeds}", *self._remarks()]
+        return f"<PolicyComparison of {'; '.join(parts)}>"
+
+    def _remarks(self) -> list[str]:
+        """Return remarks that name the points that were not steady."""
+        remarks = []
+        for remark, among in (
+            ("not steady, raise requests= for", self.utilization < 1),
+            ("no steady state (overload, or too few requests):", self.utilization >= 1),
+        ):
+            points = [
+                f"{name} at {' and '.join(f'{load:g}' for load in loads)}"
+                for name, steady in self.is_steady.items()
+                if len(loads := self.utilization[among & ~steady])
+            ]
+            if points:
+                remarks.append(f"{remark} {', '.join(points)}")
+        return remarks
+
+    def _cell(self, name: str, point: int) -> str:
+        text, failed = f"{1e3 * self.mean[name][point]:,.1f} ms", self.failed[name][point]
+        if self.is_steady and not self.is_steady[name][point]:
+            text += " (not steady)"
+        elif self.intervals and np.isfinite(bounds := 1e3 * self.intervals["mean"][name][point]).all():
+            text += f" [{bounds[0]:,.1f} to {bounds[1]:,.1f}]"
+        return text + (f" ({failed:.1%} failed)" if failed else "")
 
     def _repr_html_(self) -> str:
-        def cell(latency: float, failed: float) -> str:
-            return f"{1e3 * latency:,.1f} ms" + (f" ({failed:.1%} failed)" if failed else "")
-
-        rows = [[name, *map(cell, means, self.failed[name])] for name, means in self.mean.items()]
-        return table(["policy", *(f"{it:g}" for it in self.utilization)], rows, "mean latency by utilization")
+        rows = [[name, *(self._cell(name, point) for point in range(len(self.utilization)))] for name in self.mean]
+        title = "mean latency by utilization" + (" [95 % confidence interval]" if self.intervals else "")
+        return table(["policy", *(f"{it:g}" for it in self.utilization)], rows, "; ".join([title, *self._remarks()]))
 
 
 def compare_policies(
@@ -117,6 +157,7 @@ def compare_policies(
     requests: int = REQUESTS,
     keys: Keys | int | None = None,
     seed: int = 0,
+    seeds: Iterable[int] | int | None = None,
     trace: TraceSource | None = None,
     cost: Any = None,
     priority: Any = None,
@@ -125,7 +166,8 @@ def compare_policies(
     """Run a :class:`LoadBalancer` for each policy, with Poisson arrivals at each load or with one trace.
 
     Without a trace, the first tenth of each run is not measured. Near a utilization of 1, queues change slowly and a
-    run needs many more requests. From 1 on, the latency of an unbounded queue only reflects the length of the run.
+    run needs many more requests: the result names the points that were not steady. Runs use all cores, unless a policy
+    or an invariant is a Python function.
 
     Parameters
     ----------
@@ -139,7 +181,10 @@ def compare_policies(
     keys : Keys or int, optional
         The keys of the requests, as for :class:`Workload`.
     seed : int
-        The seed of every run.
+        The seed of every run. All policies get the same arrivals and keys, and the servers draw the service times.
+    seeds : int or iterable of int, optional
+        In place of ``seed``: the seeds of repeated runs, or their number. A request then also has the same service time
+        under every policy, except with ``retry``, ``fanout``, ``hit_work``, or unequal work that is not exponential.
     trace : RequestTrace, path or table, optional
         Recorded requests that every policy gets, in place of ``utilization`` and ``requests``.
     cost, priority : optional
@@ -169,23 +214,50 @@ def compare_policies(
         raise ParameterError("policy", options["policy"], "no value: list it in policies")
     is_level = isinstance(trace, str) and trace in ("off", "summary", "full")  # the option of every cluster
     common = {"network": Network(latency=0), "trace": trace if is_level else "off", "seed": seed, **options}
-    pools = {name: LoadBalancer(**{**common, **own}) for name, own in _variants(policies).items()}
+    chosen, own_options = () if seeds is None else tuple(seed_list(seeds)), _variants(policies)
+    if chosen and (seed or any("seed" in own for own in own_options.values())):
+        raise ParameterError("seeds", seeds, "None if a seed is given")
+    variants = {name: Variant(common | own, LoadBalancer(**common | own)) for name, own in own_options.items()}
     if not is_level and (recorded := trace_of(trace)) is not None:
         for name, value, default in (("utilization", tuple(loads), UTILIZATION), ("requests", requests, REQUESTS)):
             if value != default:
                 raise ParameterError(name, np.array(value).tolist(), "no value, since the trace has the requests")
-        return replay(pools, recorded, {"keys": keys, "cost": cost, "priority": priority})
+        return replay(variants, recorded, {"keys": keys, "cost": cost, "priority": priority}, chosen)
     for name, given in (("cost", cost), ("priority", priority)):
         if given is not None:
             raise ParameterError(name, given, "None without a trace; work= sets the service time")
-    rates = {name: loads * _throughput(pool) for name, pool in pools.items()}
-    measured, predictions = {}, {}
-    for name, pool in pools.items():
-        measured[name] = np.array([_measure(pool.fork(), rate, requests, keys) for rate in rates[name].tolist()]).T
+    return _at_loads(variants, loads, requests, keys, chosen[0] if chosen else seed, chosen)
+
+
+def _at_loads(
+    variants: dict[str, Variant],
+    loads: Floats,
+    requests: int,
+    keys: Keys | int | None,
+    seed: int,
+    seeds: tuple[int, ...],
+) -> PolicyComparison:
+    """Run each variant at each load."""
+    rates = {name: loads * _throughput(variant.pool) for name, variant in variants.items()}
+    points = [
+        Point(variant, {"rate": rate, "limit": requests, "keys": keys}, requests / rate)
+        for name, variant in variants.items()
+        for rate in rates[name].tolist()
+    ]
+    runs = iter(run_all(points, seeds, requests, lambda _pool, load: of_run(latencies(load))))
+    found = PolicyComparison(loads, {}, {}, {}, {}, {}, requests, seed, seeds, {name: {} for name in QUANTITIES})
+    for name, (_, pool) in variants.items():
+        estimates = [combined(next(runs)) for _ in loads]
+        for row, quantity in enumerate(QUANTITIES):
+            getattr(found, quantity)[name] = np.array([estimate.values[row] for estimate in estimates])
+            found.intervals[quantity][name] = np.array([estimate.intervals[row] for estimate in estimates])
+        # Without a cache or failures, nothing bounds the queues at full load.
+        predicted = np.where((loads >= 1) & (found.failed[name] == 0) & (not pool.settings.cache), np.inf, np.nan)
         with suppress(ParameterError):  # no formula applies
-            predictions[name] = pool.prediction(rates[name])
-    mean, p50, p99, failed = ({name: it[row] for name, it in measured.items()} for row in range(4))
-    return PolicyComparison(loads, mean, p50, p99, failed, predictions, requests, seed)
+            found.predictions[name] = pool.prediction(rates[name])
+            predicted = found.predictions[name].latency
+        found.is_steady[name] = np.array(list(map(is_steady, estimates, predicted, requests / rates[name])))
+    return found
 
 
 def _variants(policies: Any) -> dict[str, dict[str, Any]]:
@@ -213,15 +285,3 @@ def _throughput(pool: LoadBalancer) -> float:
     if not 0 < min(means) <= max(means) < math.inf:
         raise ParameterError("work", min(means) and max(means), "a finite mean above 0, which defines the utilization")
     return sum(settings._workers_of(name) / mean for name, mean in by_server.items()) / settings.fanout
-
-
-def _measure(pool: LoadBalancer, rate: float, requests: int, keys: Keys | int | None) -> list[float]:
-    """Return the mean, p50 and p99 of the latency of successful requests, and the fraction of the others."""
-    load = pool.workload(rate=rate, limit=requests, keys=keys)
-    pool.run()
-    first, columns = int(WARM_UP * requests), load.columns
-    succeeded = columns["status"][first:] == 0
-    if not succeeded.any():
-        return [math.nan, math.nan, math.nan, 1.0]
-    latency = Latency(columns["latency"][first:][succeeded])
-    return [float(latency.mean()), *latency.quantile([0.5, 0.99]), 1 - float(succeeded.mean())]

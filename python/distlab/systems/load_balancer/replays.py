@@ -4,18 +4,21 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
 from numpy.typing import NDArray
 
 from ... import _deferred, units
+from ..._room import fits
 from ..._saved import Savable
-from ...checkers.records import Latency, table
+from ...checkers.records import table
 from ...frames import Columns
 from ...traffic.trace import RequestTrace
-from .cluster import LoadBalancer
+from ._estimates import QUANTITIES, latencies, over_seeds, statistics
+from ._runs import Point, Variant, run_all
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -29,20 +32,26 @@ Floats = NDArray[np.float64]
 class TraceComparison(Savable):
     """The result of :func:`compare_policies` with a trace. Each dict has an entry for each policy.
 
+    Every request counts, since recorded traffic need not have a steady state.
+
     Attributes
     ----------
     times : numpy.ndarray
         The arrival time of each request, in seconds.
     latency : dict of str to numpy.ndarray
-        The latency of each request in seconds; nan if it did not succeed.
+        The latency of each request in seconds, under the first seed; nan if it did not succeed.
     mean, p50, p99 : dict of str to float
-        The statistics of these latencies; nan if no request succeeded.
+        The statistics of the latencies, averaged over the seeds; nan if no request succeeded.
     failed : dict of str to float
         The fraction of requests that did not succeed.
     tries : dict of str to float
         The mean number of tries that reached a server for each request.
     seed : int
-        The seed of each run.
+        The first seed.
+    seeds : tuple of int
+        The seeds that were given as ``seeds``, if any.
+    intervals : dict of str to dict of str to numpy.ndarray
+        The 95 % confidence intervals over the seeds: ``intervals["p99"]["random"]`` is (low, high); nan with one seed.
     columns : dict
         One row for each policy, for a data frame.
 
@@ -60,30 +69,42 @@ class TraceComparison(Savable):
     latency: dict[str, Floats]
     tries: dict[str, float]
     seed: int
+    seeds: tuple[int, ...] = ()
+    _later_runs: dict[str, list[Floats]] = field(default_factory=dict)  # the latencies under the other seeds
 
-    def _statistic(self, quantile: float | None) -> dict[str, float]:
-        def of(values: Floats) -> float:
-            if not len(values):
-                return math.nan
-            return float(values.mean() if quantile is None else Latency(values).quantile(quantile))
+    def _estimate(self, name: str, requests: slice = slice(None)) -> tuple[Floats, Floats]:
+        """Return a policy's value and interval for each of ``QUANTITIES``, over a part of the requests."""
+        return over_seeds([statistics(run[requests]) for run in (self.latency[name], *self._later_runs.get(name, ()))])
 
-        return {name: of(values[~np.isnan(values)]) for name, values in self.latency.items()}
+    @cached_property
+    def _estimates(self) -> dict[str, tuple[Floats, Floats]]:
+        return {name: self._estimate(name) for name in self.latency}
+
+    def _statistic(self, quantity: str) -> dict[str, float]:
+        return {name: float(values[QUANTITIES.index(quantity)]) for name, (values, _) in self._estimates.items()}
+
+    @property
+    def intervals(self) -> dict[str, dict[str, Floats]]:
+        return {
+            quantity: {name: bounds[row].copy() for name, (_, bounds) in self._estimates.items()}
+            for row, quantity in enumerate(QUANTITIES)
+        }
 
     @property
     def mean(self) -> dict[str, float]:
-        return self._statistic(None)
+        return self._statistic("mean")
 
     @property
     def p50(self) -> dict[str, float]:
-        return self._statistic(0.5)
+        return self._statistic("p50")
 
     @property
     def p99(self) -> dict[str, float]:
-        return self._statistic(0.99)
+        return self._statistic("p99")
 
     @property
     def failed(self) -> dict[str, float]:
-        return {name: float(np.isnan(values).mean()) for name, values in self.latency.items()}
+        return self._statistic("failed")
 
     @property
     def columns(self) -> Columns:
@@ -105,33 +126,44 @@ class TraceComparison(Savable):
         def duration(seconds: float) -> str:
             return "-" if math.isnan(seconds) else f"{1e3 * seconds:.3g} ms" if seconds < 0.9995 else _seconds(seconds)
 
+        def cell(name: str, quantity: str) -> str:
+            low, high = self.intervals[quantity][name]
+            interval = "" if math.isnan(low) else f" [{duration(low)} to {duration(high)}]"
+            return duration(self._statistic(quantity)[name]) + interval
+
         return [
-            [name, *map(duration, latencies), f"{failed:.1%}", f"{tries:.2f}"]
-            for name, *latencies, failed, tries in zip(*self.columns.values(), strict=True)
+            [name, *(cell(name, quantity) for quantity in QUANTITIES[:3]), f"{failed:.1%}", f"{self.tries[name]:.2f}"]
+            for name, failed in self.failed.items()
         ]
+
+    def _interval_note(self) -> str:
+        return f"\n[95 % confidence interval over {len(self.seeds):,} seeds]" if len(self.seeds) > 1 else ""
 
     def __repr__(self) -> str:
         rows = [list(self.columns), *self._rows()]
         first, *widths = (max(map(len, column)) for column in zip(*rows, strict=True))
         cells = ([name.ljust(first), *map(str.rjust, others, widths)] for name, *others in rows)
         note = "\nThe latencies are of successful requests only; failed includes timeouts."
-        return "\n".join(map("  ".join, cells)) + (note if any(self.failed.values()) else "")
+        return "\n".join(map("  ".join, cells)) + self._interval_note() + (note if any(self.failed.values()) else "")
 
     def _repr_html_(self) -> str:
         caption = f"latency of the successful ones of {len(self.times):,} requests"
-        return table(list(self.columns), self._rows(), caption)
+        return table(list(self.columns), self._rows(), caption + self._interval_note())
 
 
-def replay(pools: Mapping[str, LoadBalancer], trace: RequestTrace, options: Mapping[str, Any]) -> TraceComparison:
-    """Replay a trace on each pool, with these options of its workload."""
-    latency, tries = {}, {}
-    for name, pool in pools.items():
-        load = pool.workload(trace=trace, **options)
-        pool.run()
-        columns = load.columns
-        latency[name] = np.where(columns["status"] == 0, np.asarray(columns["latency"]), np.nan)
-        tries[name] = len(pool.assigned()) / len(trace)
-    return TraceComparison(trace.times, latency, tries, units.seed(pool.seed))
+def replay(
+    variants: Mapping[str, Variant], trace: RequestTrace, options: Mapping[str, Any], seeds: tuple[int, ...]
+) -> TraceComparison:
+    """Replay a trace on each variant, with these options of its workload."""
+    fits(8 * len(trace) * len(variants) * len(seeds), "seeds", len(seeds))
+    points = [Point(variant, {"trace": trace, **options}, float(trace.times[-1])) for variant in variants.values()]
+    measured = run_all(points, seeds, len(trace), lambda pool, load: (latencies(load), len(pool.assigned())))
+    latency, later, tries = {}, {}, {}
+    for name, runs in zip(variants, measured, strict=True):
+        series, counts = zip(*runs, strict=True)
+        latency[name], later[name], tries[name] = series[0], list(series[1:]), float(np.mean(counts)) / len(trace)
+    seed = seeds[0] if seeds else units.seed(points[-1].variant.pool.seed)
+    return TraceComparison(trace.times, latency, tries, seed, seeds, later)
 
 
 def _seconds(seconds: float) -> str:

@@ -1,0 +1,115 @@
+"""The runs of a comparison of policies: their pools, their common requests, and their execution on all cores."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import Executor, ThreadPoolExecutor
+from threading import Event
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from ..._parallel._batches import Work
+from ..._parallel._runner import HERE, Runner
+from ..._process import cores
+from ..._room import fits
+from ...cluster.workloads.workload import Load
+from ...distributions import Distribution, Exponential
+from .cluster import FIRST_CLIENT, LoadBalancer
+from .nodes import mean_of
+
+MAX_REQUESTS_AT_ONCE = 4_000_000
+"""Limits the number of concurrent runs, since each keeps its requests in memory."""
+
+REQUESTS_PER_SLICE = 20_000
+"""A thread gets no Ctrl+C, so it checks for cancellation after about this many requests."""
+
+Measure = Callable[[LoadBalancer, Load], Any]
+
+
+class Variant(NamedTuple):
+    """The options of one policy's pool, and such a pool, which is never run."""
+
+    options: dict[str, Any]
+    pool: LoadBalancer
+
+    def has_users_code(self) -> bool:
+        """Return whether a run may call the user's functions, whose side effects must keep their thread and order."""
+        return self.pool._function is not None or not isinstance(self.options.get("check_invariants", False), bool)
+
+
+class Point(NamedTuple):
+    """A variant, the options of its workload, and the approximate time of the last arrival in seconds."""
+
+    variant: Variant
+    workload: dict[str, Any]
+    seconds: float
+
+
+def run_all(points: Sequence[Point], seeds: Sequence[int], requests: int, measure: Measure) -> list[list[Any]]:
+    """Return the measurements of each point, one for each seed. Without seeds, a pool runs once with its own."""
+    each = len(seeds) or 1
+    total = each * len(points)
+    fits(8 * min(requests, REQUESTS_PER_SLICE) * total, "seeds", each)
+    work = _Runs(points, seeds, requests, measure)
+    work.jobs = min(cores(), total, MAX_REQUESTS_AT_ONCE // requests)
+    is_serial = work.jobs < 2 or any(point.variant.has_users_code() for point in points)
+    with Runner(range(total)) as runner:
+        found = [done.result for done in runner.in_order(work, HERE if is_serial else None)]
+    runner.raise_if_interrupted()
+    return [found[first : first + each] for first in range(0, total, each)]
+
+
+class _Runs(Work):
+    """Runs on threads, since the simulator releases the GIL. The caller starts the workloads, and so gets warnings."""
+
+    is_batched = is_queued = False
+
+    def __init__(self, points: Sequence[Point], seeds: Sequence[int], requests: int, measure: Measure) -> None:
+        self._points, self._seeds, self._cancelled = points, seeds, Event()
+        super().__init__((measure, requests // REQUESTS_PER_SLICE, self._cancelled))
+
+    def workers(self) -> Executor:
+        return ThreadPoolExecutor(self.jobs)
+
+    def part(self, runs: range) -> tuple[LoadBalancer, Load, float]:
+        point, replication = divmod(runs.start, len(self._seeds) or 1)
+        variant, workload, seconds = self._points[point]
+        if self._seeds:
+            options: dict[str, Any] = {**variant.options, "seed": self._seeds[replication]}
+            pool = LoadBalancer(**options)
+            workload = workload | {"clients": [FIRST_CLIENT], "cost": _cost(pool, workload)}
+        else:
+            pool = variant.pool.fork()
+        return pool, pool.workload(**workload), seconds
+
+    @staticmethod
+    def execute(shared: Any, part: Any, _is_overdue: object) -> tuple[int, Any]:
+        (measure, slices, cancelled), (pool, load, seconds) = shared, part
+        for until in np.linspace(0, seconds, slices, endpoint=False)[1:].tolist():
+            pool.run(until)
+            if cancelled.is_set():
+                return 1, None
+        return 1, measure(pool.run(), load)
+
+    def cancel(self, _running: object) -> None:
+        self._cancelled.set()
+
+
+def _cost(pool: LoadBalancer, workload: Mapping[str, Any]) -> Any:
+    """Return the ``cost`` of a workload: the one that the user gave, or else the pool's work where that is possible."""
+    if (trace := workload.get("trace")) is None:
+        return _work_as_cost(pool)
+    is_free = workload["cost"] is None and workload["keys"] is None and trace.costs is None
+    return _work_as_cost(pool) if is_free else workload["cost"]
+
+
+def _work_as_cost(pool: LoadBalancer) -> Distribution | None:
+    """Return the work for the client to draw, so that no policy affects it; None if that would change the model."""
+    settings = pool.settings
+    if settings.fanout > 1 or settings.retry is not None:  # the copies of a request have independent service times
+        return None
+    works = list(settings.work.values())
+    normal = min(works, key=mean_of) if settings.default_work is None else settings.default_work
+    is_scaled = all(isinstance(work, Exponential) for work in (normal, *works))
+    return normal if is_scaled or all(work == normal for work in works) else None

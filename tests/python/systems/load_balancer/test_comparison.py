@@ -1,0 +1,109 @@
+"""Comparisons of policies: steady state, intervals, common requests, and parallel runs."""
+
+import pickle
+import threading
+
+import numpy as np
+import pytest
+
+import distlab as dl
+from distlab.systems.load_balancer import _runs
+
+
+def drawn(ax, gid):
+    return [marks for marks in ax.collections if marks.get_gid() == gid]
+
+
+@pytest.mark.parametrize("options", [{}, {"timeout": "100s"}], ids=["formula", "no formula"])
+def test_queues_that_are_still_filling_are_reported(options):
+    found = dl.compare_policies(["random"], [0.9, 0.3], servers=100, requests=10_000, seed=7, **options)
+    assert found.is_steady["random"].tolist() == [False, True]
+    assert "not steady, raise requests= for random at 0.9>" in repr(found)
+    assert found._repr_html_().count("(not steady)") == 1
+    ax = found.plot()
+    assert drawn(ax, "unsteady")[0].get_offsets().tolist() == [[0.9, found.mean["random"][0]]]
+    (bar,) = drawn(ax, "intervals")[0].get_segments()
+    assert bar.tolist() == [[0.3, end] for end in found.intervals["mean"]["random"][1]]
+
+
+def test_a_warm_up_of_few_latencies_is_too_short():
+    found = dl.compare_policies(["least-connections"], [0.9, 0.1], servers=300, requests=3_000)
+    assert found.is_steady["least-connections"].tolist() == [False, True]
+
+
+def test_overload_has_a_steady_state_only_with_bounded_queues():
+    found = dl.compare_policies({"open": "least-connections", "bounded": {"capacity": 3}}, [1.1], requests=3_000)
+    assert repr(found).endswith("no steady state (overload, or too few requests): open at 1.1>")
+
+
+def test_seeds_give_the_mean_and_the_t_interval_of_their_runs():
+    def compare(seeds):
+        return dl.compare_policies(["random"], [0.4], requests=2_000, servers=2, seeds=seeds)
+
+    found, runs = pickle.loads(pickle.dumps(compare(4))), [compare([seed]).p99["random"][0] for seed in range(4)]
+    assert found.p99["random"][0] == pytest.approx(np.mean(runs))
+    width = found.columns["p99_high"] - found.columns["p99_low"]
+    assert width == pytest.approx(3.182 * np.std(runs, ddof=1), rel=0.2)
+    assert "4 seeds" in repr(found) and "steady" not in repr(found)
+
+
+@pytest.mark.parametrize("balancers", [1, 3])
+def test_each_policy_gets_the_same_service_times(balancers):
+    options = {"workers": 50, "seeds": 2, "work": ("1ms", "9ms"), "balancers": balancers}  # no request waits
+    found = dl.compare_policies(["random", "two-choices"], [0.01], requests=200, **options)
+    assert found.mean["random"] == pytest.approx(found.mean["two-choices"])
+    replayed = dl.compare_policies(["random", "two-choices"], trace=np.arange(50.0), **options)
+    assert replayed.latency["random"] == pytest.approx(replayed.latency["two-choices"])
+    low, high = replayed.intervals["mean"]["random"]
+    assert low < replayed.mean["random"] < high and "over 2 seeds" in repr(replayed)
+    assert len(drawn(replayed.plot(), "intervals")) == 2
+
+
+def test_each_policy_gets_the_same_arrivals():
+    found = dl.compare_policies(["random", "queue"], [0.8], requests=300, servers=1, seeds=2)
+    assert found.mean["random"] == pytest.approx(found.mean["queue"])
+
+
+@pytest.mark.parametrize(
+    ("options", "mean"),
+    [({"fanout": 2}, 0.015), ({"work": {"s0": dl.Exponential("30ms"), "*": dl.Exponential("10ms")}}, 0.02)],
+)
+def test_seeds_keep_the_distribution_of_the_work(options, mean):
+    found = dl.compare_policies(["random"], [0.001], servers=2, requests=2_000, seeds=2, **options)
+    assert found.mean["random"][0] == pytest.approx(mean, rel=0.08)
+
+
+def test_results_depend_on_neither_cores_nor_slices(monkeypatch):
+    def compare(cores, requests_per_slice):
+        monkeypatch.setattr(_runs, "cores", lambda: cores)
+        monkeypatch.setattr(_runs, "REQUESTS_PER_SLICE", requests_per_slice)
+        return (
+            dl.compare_policies(utilization=[0.7], requests=300, seeds=2, health_check="50ms").columns["mean"].tolist()
+        )
+
+    assert compare(1, 1_000) == compare(4, 50)
+
+
+def test_a_policy_function_keeps_its_side_effects_and_its_thread():
+    threads = []
+
+    def first(request, servers):
+        threads.append(threading.get_ident())
+        return next(iter(servers))
+
+    dl.compare_policies([first, "random"], [0.05], requests=20, seeds=3)
+    assert threads == [threading.get_ident()] * 60
+
+
+def test_a_result_without_intervals_as_in_an_older_pickle_is_shown():
+    parts = dl.compare_policies(["random"], [0.5], requests=10)._parts()
+    old = dl.PolicyComparison._made_of(
+        {name: parts[name] for name in parts.keys() - {"seeds", "intervals", "is_steady"}}
+    )
+    assert "confidence" not in repr(old) + old._repr_html_() and not old.plot().collections
+
+
+@pytest.mark.parametrize("options", [{"seeds": 0}, {"seeds": [1, 1]}, {"seeds": "3"}, {"seeds": 2, "seed": 1}], ids=str)
+def test_bad_seeds_are_refused(options):
+    with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match="^seeds"):
+        dl.compare_policies(**options)
