@@ -8,6 +8,7 @@ from .exercises import Exercise, exercise, exercises
 from .geometry import GEOMETRIES, Geometry
 from .mmu import Mmu, Nested, Swap
 from .page_table import PageTable
+from .recorder import Recorder
 from .replayed import OUTCOMES, Counters, Replay, Timetable
 from .tlb import TLBS, WALK_CACHES, Tlb, TlbHierarchy, WalkCache
 from .traces import (
@@ -41,6 +42,7 @@ __all__ = [
     "PageTable",
     "PageTableEntry",
     "PagedMemory",
+    "Recorder",
     "Replay",
     "RequestTrace",
     "Swap",

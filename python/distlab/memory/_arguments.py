@@ -53,6 +53,12 @@ def show_size(count: int) -> str:
     return f"{count:,} B"
 
 
+def show_number(value: float, digits: int = 6) -> str:
+    """Format a number with this many significant digits, or with more where a large one would need an exponent."""
+    shown = f"{value:,.{digits}g}"
+    return f"{value:,.0f}" if "e+" in shown else shown
+
+
 def time(value: Any, parameter: str) -> float:
     """Convert a time to nanoseconds."""
     if not isinstance(value, str | timedelta | np.timedelta64):

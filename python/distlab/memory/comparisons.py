@@ -6,7 +6,7 @@ import html
 import inspect
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, ClassVar, Self
 
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
@@ -14,12 +14,15 @@ from numpy.typing import ArrayLike, NDArray
 from .. import _core, _deferred
 from .._room import range_fits
 from .._saved import Savable
+from .._steady_state import MIN_CHANGE
 from .._tables import table
 from ..errors import ParameterError, ParameterTypeError
 from . import _arguments as arguments
+from ._batches import steady_state
+from ._pages_or_addresses import warn_of_pages
 from .geometry import Geometry
 from .mmu import Mmu, configuration, fault_error
-from .replayed import Counters
+from .replayed import Counters, summarize_batch
 from .tlb import TLB_POLICIES, Tlb, TlbHierarchy
 
 if TYPE_CHECKING:
@@ -44,6 +47,26 @@ class _Comparison(Savable):
     table_bytes: NDArray[np.uint64]
     accesses: int
 
+    # Set by _of. Not a field, so that the constructor and dataclasses.fields omit it.
+    _steady_ns: ClassVar[NDArray[np.float64] | None] = None
+
+    @classmethod
+    def _of(cls, steady_ns: NDArray[np.float64], **fields: Any) -> Self:
+        comparison = cls(**fields)
+        object.__setattr__(comparison, "_steady_ns", steady_ns)
+        return comparison
+
+    @property
+    def steady_emat_ns(self) -> NDArray[np.float64]:
+        """The mean access times without the page faults of first touches, in nanoseconds.
+
+        NaN for a machine that evicted pages. :attr:`Replay.steady_emat_ns` covers those, and the warm-up of TLBs.
+        """
+        return np.full(self.emat_ns.shape, np.nan) if self._steady_ns is None else self._steady_ns
+
+    def _first_touches_matter(self) -> bool:
+        return bool((self.steady_emat_ns < (1 - MIN_CHANGE) * self.emat_ns).any())
+
     def _varied(self) -> dict[str, NDArray[np.int64]]:
         """Return the two varied parameters by name, each as an array with the shape of the results."""
         raise NotImplementedError
@@ -60,8 +83,12 @@ class _Comparison(Savable):
 
     def _repr_html_(self) -> str:
         columns = self.columns()
+        if self._first_touches_matter():
+            columns["steady_emat_ns"] = self.steady_emat_ns.ravel()
         rows = zip(*(column.tolist() for column in columns.values()), strict=True)
-        cells = ([f"{cell:,.6g}" if isinstance(cell, float) else f"{cell:,}" for cell in row] for row in rows)
+        cells = (
+            [arguments.show_number(cell) if isinstance(cell, float) else f"{cell:,}" for cell in row] for row in rows
+        )
         return f"<p>{html.escape(repr(self)[1:-1])}</p>" + table(columns, cells)
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
@@ -197,7 +224,7 @@ def compare_tlbs(
             tlb = Tlb(count, associativity, tlb_policy)
             machines.append((layout, {"tlb": TlbHierarchy(data=tlb, instruction=tlb if split else None)}))
     measured = _measure(addresses, kinds, processes, machines, (len(sizes), len(shapes)), options, ("tlb",))
-    return TlbComparison(**measured, entries=np.array(sizes, np.int64), ways=tuple(shapes))
+    return TlbComparison._of(**measured, entries=np.array(sizes, np.int64), ways=tuple(shapes))
 
 
 def compare_geometries(
@@ -267,7 +294,7 @@ def compare_geometries(
                     raise ParameterError("memory", memory, f"a multiple of the page size, 2^{width} bytes")
             machines.append((_even_geometry(depth, width, whole), {"frames": frames}))
     measured = _measure(addresses, kinds, processes, machines, (len(depths), len(widths)), options, ("frames",))
-    return GeometryComparison(**measured, levels=np.array(depths, np.int64), page_bits=np.array(widths, np.int64))
+    return GeometryComparison._of(**measured, levels=np.array(depths, np.int64), page_bits=np.array(widths, np.int64))
 
 
 def _even_geometry(levels: int, page_bits: int, address_bits: int) -> Geometry:
@@ -332,6 +359,7 @@ def _measure(
     configs = [
         configuration(layout, **(defaults | options | overrides), processes=count) for layout, overrides in machines
     ]
+    warn_of_pages(addresses, column, min(layout.page_bits for layout, _ in machines))
     found = _core.mmu_compare(configs, column, codes, owners)
     for it in found:
         if it["replayed"]["stopped"] is not None:
@@ -342,7 +370,9 @@ def _measure(
     counted = [Counters(**it["replayed"]["counters"]) for it in found]
     spent = np.array([it["replayed"]["time_ns"] for it in found], np.float64)
     accesses = len(column)
+    batches = [summarize_batch(run["replayed"], config["times"]) for run, config in zip(found, configs, strict=True)]
     columns = {
+        "steady_ns": np.array([steady_state((batch,))[1] for batch in batches]),
         "tlb_miss_ratio": np.array([1 - it.tlb_hit_rate for it in counted], np.float64),
         "emat_ns": spent / accesses if accesses else np.full(len(found), np.nan),
         "table_bytes": np.array([it["usage"]["table_bytes"] for it in found], np.uint64),

@@ -16,6 +16,8 @@ from ..errors import MemoryFault, PageFault, ParameterError, ParameterTypeError,
 from . import _arguments as arguments
 from . import _policies
 from ._arguments import Time
+from ._batches import replay_in_batches
+from ._pages_or_addresses import warn_of_pages
 from .geometry import Geometry
 from .replayed import OUTCOMES, Counters, Replay, Timetable, emat_terms
 from .tlb import Tlb, TlbHierarchy, WalkCache
@@ -278,7 +280,8 @@ class Mmu:
         Parameters
         ----------
         addresses : array_like of int, or a trace
-            Virtual addresses. A trace (with ``addresses`` and ``kinds``) also gives the kinds.
+            Virtual addresses. A trace (with ``addresses`` and ``kinds``) also gives the kinds. Plain numbers that look
+            like page numbers give a warning.
         kinds : array_like, optional
             The kind of each access: 0 or ``"read"``, 1 or ``"write"``, 2 or ``"fetch"``; or booleans that are True for
             writes. None: all are reads.
@@ -332,13 +335,15 @@ class Mmu:
         lenient = arguments.choice(on_fault, "on_fault", ("raise", "count")) == "count"
         flags = (arguments.flag(it, name) for it, name in ((outcomes, "outcomes"), (latencies, "latencies")))
         supervisor = arguments.flag(supervisor, "supervisor")
-        data, codes, times = self._core.replay(column, kinds, owners, supervisor, lenient, *flags)
+        warn_of_pages(addresses, column, self.geometry.page_bits)
+        data, codes, times = replay_in_batches(self._core, (column, kinds, owners), supervisor, lenient, *flags)
         if data["stopped"] is not None:
             at, reason = data["stopped"]
             process = self.current_process if owners is None else int(owners[at])
             kind = arguments.KINDS[0 if kinds is None else int(np.asarray(kinds)[at])]
             raise fault_error(reason, int(column[at]), process, kind, None, at)
-        return Replay(Counters(**data["counters"]), data["time_ns"], codes, times)._with_times(self._config["times"])
+        replay = Replay(Counters(**data["counters"]), data["time_ns"], codes, times)
+        return replay._with_times(self._config["times"], data["batches"])
 
     def schedule(
         self,
@@ -400,6 +405,7 @@ class Mmu:
             if isinstance(job, tuple) and len(job) == 2 and not isinstance(job[0], int):
                 addresses, kinds = job
             column = arguments.addresses(addresses, name)
+            warn_of_pages(job, column, self.geometry.page_bits, name)
             columns.append((number, column, arguments.kinds(kinds, len(column), f"{name}.kinds")))
         length = float("inf") if quantum is None else arguments.time(quantum, "quantum")
         most = arguments.whole(turns, "turns", "an integer, 0 or more", most=2**31)

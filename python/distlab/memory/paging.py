@@ -23,14 +23,16 @@ from .._tables import table
 from ..errors import ParameterError, ParameterTypeError
 from . import _arguments as arguments
 from . import _policies
+from ._pages_or_addresses import warn_of_addresses, warn_of_pages
 from ._policies import POLICIES
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
+    from ..traffic.trace import RequestTrace as RecordedRequests
     from .traces import MemoryTrace, RequestTrace
 
-    _Refs: TypeAlias = ArrayLike | MemoryTrace | RequestTrace
+    _Refs: TypeAlias = ArrayLike | MemoryTrace | RequestTrace | RecordedRequests | Sequence[str]
 
 __all__ = [
     "OUTCOMES",
@@ -292,7 +294,9 @@ def simulate(
     ----------
     refs : array_like of int, or a trace
         Page numbers of up to 64 bits; or addresses, with ``page_bits``. A :class:`distlab.memory.MemoryTrace` also
-        gives the kinds; in a :class:`distlab.memory.RequestTrace`, each object is a page.
+        gives the kinds; in a :class:`distlab.memory.RequestTrace`, each object is a page. So is each key of a
+        :class:`distlab.RequestTrace` or of a list of strings: keys are numbered from 0 as they first appear, and all
+        requests but reads and scans write. Numbers that do not seem to fit ``page_bits`` give a warning.
     frames : int, or sequence of int
         The number of frames. Several numbers are simulated in parallel.
     policy : str
@@ -347,7 +351,7 @@ def simulate(
     ParameterError
         If there are no frames, a policy or option is unknown, a page is negative, or ``kinds`` has another length.
     ParameterTypeError
-        If references are not integers.
+        If references are neither integers nor keys.
 
     Notes
     -----
@@ -605,12 +609,46 @@ def _references(refs: Any, page_bits: Any) -> tuple[_Pages, int]:
     bits = arguments.whole(page_bits, "page_bits", "a number of bits from 0 to 63", most=63)
     if hasattr(refs, "addresses") and not bits:
         raise ParameterError("page_bits", page_bits, "from 1 to 63 bits, such as 12, because a trace holds addresses")
+    if (keys := _numbered_keys(refs)) is not None:
+        if bits:
+            raise ParameterError("page_bits", page_bits, "0, because keys are not addresses")
+        return keys, 0
     column = getattr(refs, "addresses", getattr(refs, "objects", refs))
-    return arguments.integers(column, "refs", np.uint64, "a sequence of integers from 0 to 2^64 - 1"), bits
+    pages = arguments.integers(column, "refs", np.uint64, "a sequence of integers from 0 to 2^64 - 1")
+    if bits:
+        warn_of_pages(refs, pages, bits, "refs")
+    elif column is refs:
+        warn_of_addresses(pages)
+    return pages, bits
+
+
+def _is_request_log(refs: Any) -> bool:
+    """Return whether this is a :class:`distlab.RequestTrace`, without importing the simulator."""
+    return hasattr(refs, "costs") and hasattr(refs, "keys")
+
+
+def _numbered_keys(refs: Any) -> _Pages | None:
+    """Return the numbers of text keys, in the order in which they first appear; None for other references."""
+    keys = refs
+    if _is_request_log(refs):
+        keys = refs.keys
+        if keys is None:
+            raise ParameterError("refs", refs, "a request trace with keys")
+    elif (
+        (not isinstance(keys, list | tuple) and len(getattr(keys, "shape", ())) != 1)
+        or not len(keys)
+        or not all(isinstance(key, str) for key in keys)
+    ):
+        return None
+    numbers: dict[str, int] = {}
+    return np.fromiter((numbers.setdefault(key, len(numbers)) for key in keys), np.uint64, len(keys))
 
 
 def _writes(refs: Any, kinds: ArrayLike | None, references: int) -> NDArray[np.bool_] | None:
-    kinds = getattr(refs, "kinds", None) if kinds is None else kinds
+    if kinds is None and _is_request_log(refs):
+        kinds = None if refs.kinds is None else [kind not in ("read", "scan") for kind in refs.kinds]
+    elif kinds is None:
+        kinds = getattr(refs, "kinds", None)
     codes = arguments.kinds(kinds, references, of="references")
     return None if codes is None else np.equal(codes, arguments.KINDS.index("write"))
 

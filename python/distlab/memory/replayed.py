@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from dataclasses import dataclass, fields
 from typing import TYPE_CHECKING, Any, ClassVar
 
@@ -10,8 +11,11 @@ from numpy.typing import NDArray
 
 from .. import _deferred
 from .._saved import Savable
+from .._steady_state import MIN_CHANGE
 from .._tables import table
 from ..errors import ParameterError
+from ._arguments import show_number
+from ._batches import Batch, steady_state
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -170,8 +174,10 @@ class Replay(Savable):
 
     # The machine's times, set by _with_times. Not a field, so that the constructor and dataclasses.fields omit them.
     _times: ClassVar[dict[str, Any] | None] = None
+    _batches: ClassVar[tuple[Batch, ...]] = ()
 
-    def _with_times(self, times: dict[str, Any]) -> Replay:
+    def _with_times(self, times: dict[str, Any], batches: list[dict[str, Any]]) -> Replay:
+        object.__setattr__(self, "_batches", tuple(summarize_batch(batch, times) for batch in batches))
         object.__setattr__(self, "_times", times)
         return self
 
@@ -192,9 +198,7 @@ class Replay(Savable):
             "tlb": lookups * times["tlb"] + (count.second_tlb_hits + count.second_tlb_misses) * times["second_tlb"],
             "walk": count.walk_references * times["memory"]
             + (count.walk_cache_hits + count.walk_cache_misses) * times["walk_cache"],
-            "fault": count.minor_faults * times["minor_fault"]
-            + _total_time(times["fault"], count.major_faults, count.fault_ns)
-            + _total_time(times["write_back"], count.dirty_write_backs, count.write_back_ns),
+            "fault": _fault_time(count.as_dict(), times),
             "switch": count.context_switches * times["context_switch"],
         }
         return {name: total / count.accesses for name, total in totals.items()}
@@ -228,8 +232,38 @@ class Replay(Savable):
 
     @property
     def emat_ns(self) -> float:
-        """The measured mean access time in nanoseconds; NaN if there were no accesses."""
+        """The mean time of all accesses in nanoseconds, with first touches and warm-up; NaN if there were none."""
         return self.total_ns / self.accesses if self.accesses else float("nan")
+
+    @property
+    def steady_emat_ns(self) -> float:
+        """The mean access time in the steady state, in nanoseconds; NaN if the replay did not reach one.
+
+        If no page was evicted, each page fault was a first touch, and its time is left out. Otherwise the accesses
+        until memory was full are left out, and all later faults count. The remaining warm-up, such as that of the TLB,
+        is found by MSER on the means of batches, if there are 4,000 accesses or more. Replays that were saved without
+        their batches give NaN.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> replay = dl.memory.Mmu().replay(dl.memory.generators.matrix(512, 512, order="column"))
+        >>> replay.emat_ns, replay.steady_emat_ns
+        (16126.0, 501.0)
+        """
+        return steady_state(self._batches)[1]
+
+    def _remark(self) -> str:
+        """Describe the steady state; empty if the mean of all accesses stands for it."""
+        skipped, steady_ns = steady_state(self._batches)
+        if not self._batches or not self.accesses or math.isclose(steady_ns, self.emat_ns, rel_tol=MIN_CHANGE):
+            return ""
+        has_first_touches = not self.evictions and self._breakdown()["fault"] > 0
+        if math.isnan(steady_ns):
+            rest = show_number(self.emat_ns - self._breakdown()["fault"])
+            return "no steady state reached" + (f", {rest} ns without first touches" if has_first_touches else "")
+        omitted = ["first touches"] * has_first_touches + [f"a warm-up of {skipped:,} accesses"] * (skipped > 0)
+        return f"steady {show_number(steady_ns)} ns without {' and '.join(omitted)}"
 
     @property
     def accesses(self) -> int:
@@ -294,9 +328,10 @@ class Replay(Savable):
         return columns
 
     def __repr__(self) -> str:
+        remark = self._remark()
         return (
             f"<Replay of {self.accesses:,} accesses: TLB hit rate {self.tlb_hit_rate:.4f}, "
-            f"{self.page_faults:,} page faults, EMAT {self.emat_ns:,.6g} ns>"
+            f"{self.page_faults:,} page faults, EMAT {show_number(self.emat_ns)} ns{'; ' if remark else ''}{remark}>"
         )
 
     def _repr_html_(self) -> str:
@@ -362,12 +397,14 @@ class Timetable(Savable):
     def _repr_html_(self) -> str:
         head = ("process", "cpu (ns)", "blocked (ns)", "finished (ns)", "transfers")
         names = ("cpu_ns", "blocked_ns", "finished_ns", "transfers")
-        rows = [(process, *(f"{stats[name]:,.10g}" for name in names)) for process, stats in self.processes.items()]
+        rows = [
+            (process, *(show_number(stats[name], 10) for name in names)) for process, stats in self.processes.items()
+        ]
         return f"<p>{self.__repr__()[1:-1]}</p>" + table(head, rows, row_names=True)
 
     def __repr__(self) -> str:
         return (
-            f"<Timetable of {len(self.processes)} processes: {self.total_ns:,.6g} ns, "
+            f"<Timetable of {len(self.processes)} processes: {show_number(self.total_ns)} ns, "
             f"processor {self.utilisation:.1%} busy, {self.switches} switches>"
         )
 
@@ -404,6 +441,22 @@ def emat_terms(counters: Counters, times: dict[str, Any]) -> dict[str, float]:
         "h2": count.second_tlb_hits / misses if misses else 0.0,
         "t2": times["second_tlb"] if second else 0.0,
     }
+
+
+def summarize_batch(data: dict[str, Any], times: dict[str, Any]) -> Batch:
+    """Reduce the result of a native replay to the numbers from which the steady state is found."""
+    count = data["counters"]
+    faults = count["minor_faults"] + count["major_faults"]
+    return count["accesses"], data["time_ns"], _fault_time(count, times), faults, count["evictions"]
+
+
+def _fault_time(count: dict[str, int], times: dict[str, Any]) -> float:
+    """Return the total time of page faults and write-backs in nanoseconds."""
+    return (
+        float(count["minor_faults"] * times["minor_fault"])
+        + _total_time(times["fault"], count["major_faults"], count["fault_ns"])
+        + _total_time(times["write_back"], count["dirty_write_backs"], count["write_back_ns"])
+    )
 
 
 def _total_time(service: dict[str, Any], count: int, random_ns: int) -> float:

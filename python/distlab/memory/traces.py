@@ -16,7 +16,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Literal, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Any, ClassVar, Literal, Protocol, TypeAlias
 
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
@@ -25,7 +25,9 @@ from .. import _core, _deferred
 from .._saved import Savable, replacing
 from .._tables import table
 from ..errors import ParameterError, ParameterTypeError, TraceError
+from ..errors.vacuous import warn_at_caller
 from . import _arguments as arguments
+from ._csv_assumptions import can_reread, inspect_csv
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -104,6 +106,9 @@ class MemoryTrace(Savable):
     sizes: NDArray[np.uint32]
     skipped: int
 
+    # Set by _assuming. Not a field, so that dataclasses.fields omits it.
+    _assumed: ClassVar[dict[str, str]] = {}
+
     def __init__(
         self, addresses: ArrayLike, kinds: ArrayLike | None = None, sizes: ArrayLike | None = None, skipped: int = 0
     ) -> None:
@@ -116,6 +121,22 @@ class MemoryTrace(Savable):
         columns = {"addresses": starts, "kinds": codes, "sizes": _uint32_column(sizes, count, "sizes", 1)}
         for name, value in (*columns.items(), ("skipped", skipped)):
             object.__setattr__(self, name, value)
+
+    def _assuming(self, assumed: dict[str, str]) -> MemoryTrace:
+        if assumed:
+            object.__setattr__(self, "_assumed", assumed)
+        return self
+
+    @property
+    def assumptions(self) -> dict[str, str]:
+        """The format and the columns that the reader assumed and ignored, by topic; empty if no file was read."""
+        return dict(self._assumed)
+
+    def _guesses(self) -> str:
+        """Return the assumptions as text, unless the format leaves nothing to guess."""
+        if self._assumed.get("format") == "Lackey":
+            return ""
+        return "; ".join(f"{topic}: {text}" for topic, text in self._assumed.items())
 
     @classmethod
     def from_arrays(
@@ -164,7 +185,7 @@ class MemoryTrace(Savable):
         """
         bits = arguments.whole(page_bits, "page_bits", "an integer from 0 to 63", most=63)
         columns = _core.trace_split(self.addresses, self.kinds, self.sizes, bits)
-        return self if len(columns[0]) == len(self) else MemoryTrace(*columns, self.skipped)
+        return self if len(columns[0]) == len(self) else MemoryTrace(*columns, self.skipped)._assuming(self._assumed)
 
     def pages(self, page_bits: int = 12) -> NDArray[np.uint64]:
         """Return the numbers of the pages that are accessed, in order.
@@ -239,7 +260,7 @@ class MemoryTrace(Savable):
 
     def __getitem__(self, rows: slice | ArrayLike) -> MemoryTrace:
         at = _rows(rows)
-        return MemoryTrace(self.addresses[at], self.kinds[at], self.sizes[at], self.skipped)
+        return MemoryTrace(self.addresses[at], self.kinds[at], self.sizes[at], self.skipped)._assuming(self._assumed)
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, MemoryTrace):
@@ -267,7 +288,8 @@ class MemoryTrace(Savable):
     def __repr__(self) -> str:
         counts = ", ".join(_counted(*it) for it in self._counts())
         skipped = f", {_counted(self.skipped, 'line')} skipped" if self.skipped else ""
-        return f"MemoryTrace({_counted(len(self), 'reference')}: {counts}{skipped})"
+        guesses = f"; {self._guesses()}" if self._guesses() else ""
+        return f"MemoryTrace({_counted(len(self), 'reference')}: {counts}{skipped}{guesses})"
 
     def _repr_html_(self) -> str:
         rows = []
@@ -275,7 +297,7 @@ class MemoryTrace(Savable):
             part = self if code is None else self[self.kinds == code]
             cells = (len(part), int(part.sizes.sum(dtype=np.uint64)), len(np.unique(part.pages())))
             rows.append((name, *(f"{cell:,}" for cell in cells)))
-        return table(("", "references", "bytes", "distinct 4 KiB pages"), rows, row_names=True)
+        return table(("", "references", "bytes", "distinct 4 KiB pages"), rows, self._guesses(), row_names=True)
 
 
 @dataclass(frozen=True, init=False, eq=False, repr=False)
@@ -434,8 +456,7 @@ def read_lackey(
     >>> trace.kinds.tolist(), trace.sizes.tolist()
     ([2, 2, 1, 0, 1], [2, 1, 8, 4, 4])
     """
-    reader = _lackey(path, page_bits, modify, fetches, malformed)
-    return _all(reader, limit)
+    return _all(*_lackey(path, page_bits, modify, fetches, malformed), limit)
 
 
 def iter_lackey(
@@ -474,7 +495,7 @@ def iter_lackey(
     [2, 2, 1]
     """
     size = arguments.whole(chunk, "chunk", "a positive integer", least=1, most=_ALL)
-    return _chunks(_lackey(path, page_bits, modify, fetches, malformed), size)
+    return _chunks(*_lackey(path, page_bits, modify, fetches, malformed), size)
 
 
 def read_csv(
@@ -491,6 +512,9 @@ def read_csv(
 ) -> MemoryTrace:
     r"""Read a trace from a CSV file with a row for each access. The file may be plain, gzip or zstd.
 
+    The trace prints its :attr:`~MemoryTrace.assumptions`. A guess that is doubtful, judging by the first 200 rows and
+    30 columns, gives a warning that names the option to pass.
+
     Parameters
     ----------
     path : str, os.PathLike or file object
@@ -501,7 +525,7 @@ def read_csv(
     kind, size : str or int, optional
         The columns of kinds and sizes, given in the same way. Without ``kind`` all accesses are reads, without ``size``
         they touch one byte. Kinds may be written r, w, f, read, write, fetch, load, store, l, s, i (in upper or lower
-        case), or 0, 1, 2.
+        case), or 0, 1, 2. False: ignore such a column without a warning.
     header : bool, optional
         Whether there is a row of column names; by default there is if the first row has text where a value should
         be. A title above it and empty rows are skipped.
@@ -533,7 +557,7 @@ def read_csv(
     >>> trace.pages().tolist(), trace.writes.tolist()
     ([1, 2], [False, True])
     """
-    return _all(_csv(path, address, kind, size, header, delimiter, base, page_bits), limit)
+    return _all(*_csv(path, address, kind, size, header, delimiter, base, page_bits), limit)
 
 
 def iter_csv(
@@ -550,7 +574,7 @@ def iter_csv(
 ) -> Iterator[MemoryTrace]:
     """Read a trace like :func:`read_csv`, but in chunks of ``chunk`` accesses."""
     size_limit = arguments.whole(chunk, "chunk", "a positive integer", least=1, most=_ALL)
-    return _chunks(_csv(path, address, kind, size, header, delimiter, base, page_bits), size_limit)
+    return _chunks(*_csv(path, address, kind, size, header, delimiter, base, page_bits), size_limit)
 
 
 def read_oracle_general(path: TracePath, *, limit: int | None = None) -> RequestTrace:
@@ -602,10 +626,18 @@ def _requests(columns: tuple[Any, Any, Any, Any]) -> RequestTrace:
     return RequestTrace(objects, sizes, times, following)
 
 
-def _lackey(path: TracePath, page_bits: int | None, modify: str, fetches: bool, malformed: str) -> _core.TraceReader:
+def _lackey(
+    path: TracePath, page_bits: int | None, modify: str, fetches: bool, malformed: str
+) -> tuple[_core.TraceReader, dict[str, str]]:
     arguments.choice(modify, "modify", ("both", "write"))
     arguments.choice(malformed, "malformed", ("error", "skip"))
-    return _core.TraceReader.lackey(path, _bits(page_bits), modify, malformed, arguments.flag(fetches, "fetches"))
+    reader = _core.TraceReader.lackey(path, _bits(page_bits), modify, malformed, arguments.flag(fetches, "fetches"))
+    assumed = {
+        "format": "Lackey",
+        "address": "bytes, hexadecimal" + ("" if page_bits is None else f", split at pages of 2^{page_bits} bytes"),
+        "kind": "M is a read and a write" if modify == "both" else "M is a write",
+    }
+    return reader, assumed if fetches else assumed | {"ignored": "instruction fetches"}
 
 
 def _csv(
@@ -617,7 +649,9 @@ def _csv(
     delimiter: str | None,
     base: int | None,
     page_bits: int | None,
-) -> _core.TraceReader:
+) -> tuple[_core.TraceReader, dict[str, str]]:
+    declined = {name for name, column in (("kind", kind), ("size", size)) if column is False}
+    kind, size = (None if column is False else column for column in (kind, size))
     for name, column in (("address", address), ("kind", kind), ("size", size)):
         allowed = "the name of a column, or its number counted from 0"
         if isinstance(column, str):
@@ -634,7 +668,13 @@ def _csv(
         raise ParameterError("path", path, "a CSV file; this is a Lackey trace, so use read_lackey")
     head = None if header is None else arguments.flag(header, "header")
     base_name, delimiter_byte = "" if base is None else str(base), None if delimiter is None else ord(delimiter)
-    return _core.TraceReader.csv(path, address, kind, size, head, delimiter_byte, base_name, _bits(page_bits))
+    options: dict[str, Any] = {"address": address, "kind": kind, "size": size, "header": head}
+    options |= {"delimiter": delimiter_byte, "base": base_name, "page_bits": _bits(page_bits)}
+    assumed, doubts = inspect_csv(path, options, declined)
+    reader = _core.TraceReader.csv(path, *options.values())
+    for doubt in doubts:
+        warn_at_caller(doubt, RuntimeWarning)
+    return reader, assumed
 
 
 def _is_lackey(path: Any) -> bool:
@@ -642,10 +682,9 @@ def _is_lackey(path: Any) -> bool:
 
     Read as CSV, such a trace would give its sizes as addresses. Streams that cannot seek are not inspected.
     """
-    is_path = isinstance(path, str | os.PathLike)
-    if not (os.path.isfile(path) if is_path else hasattr(path, "seekable") and path.seekable()):
+    if not can_reread(path):
         return False
-    begin = None if is_path else path.tell()
+    begin = None if isinstance(path, str | os.PathLike) else path.tell()
     try:
         return _core.TraceReader.lackey(path, None, "both", "error", True).next(1) is not None
     except TraceError:
@@ -664,16 +703,16 @@ def _limit(limit: int | None) -> int:
     return _ALL if limit is None else arguments.whole(limit, "limit", "an integer, or None", most=_ALL)
 
 
-def _all(reader: _core.TraceReader, limit: int | None) -> MemoryTrace:
+def _all(reader: _core.TraceReader, assumed: dict[str, str], limit: int | None) -> MemoryTrace:
     columns = reader.next(_limit(limit))
     if columns is None:
-        return MemoryTrace(np.zeros(0, np.uint64), skipped=reader.skipped)
-    return MemoryTrace(*columns, reader.skipped)
+        return MemoryTrace(np.zeros(0, np.uint64), skipped=reader.skipped)._assuming(assumed)
+    return MemoryTrace(*columns, reader.skipped)._assuming(assumed)
 
 
-def _chunks(reader: _core.TraceReader, chunk: int) -> Iterator[MemoryTrace]:
+def _chunks(reader: _core.TraceReader, assumed: dict[str, str], chunk: int) -> Iterator[MemoryTrace]:
     while (columns := reader.next(chunk)) is not None:
-        yield MemoryTrace(*columns, reader.skipped)
+        yield MemoryTrace(*columns, reader.skipped)._assuming(assumed)
 
 
 def _packing(path: Any, compression: str | None, level: int | None) -> tuple[str, int]:

@@ -293,7 +293,7 @@ def reader(read, text, right):
 
 def paging_calls(curve):
     right = {
-        "refs": EMPTY,
+        "refs": EMPTY | {"list of text"},
         "writes": OPTIONAL,
         "kinds": OPTIONAL,
         "page_bits": WHOLE,

@@ -6,6 +6,9 @@ import pytest
 
 import distlab as dl
 
+# test_assumptions.py tests the warnings of doubtful guesses.
+pytestmark = pytest.mark.filterwarnings("ignore:column .* but looks like:RuntimeWarning")
+
 
 def read(text, **options):
     source = io.BytesIO(text) if isinstance(text, bytes) else io.StringIO(text)

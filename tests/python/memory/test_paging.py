@@ -449,7 +449,7 @@ REFUSED = [
     ({"refs": [1.0, 2.0]}, dl.ParameterTypeError, "refs[0]", 1.0),
     ({"refs": np.array([1.0, np.nan])}, dl.ParameterTypeError, "refs", None),
     ({"refs": [True, False]}, dl.ParameterTypeError, "refs", None),
-    ({"refs": ["a"]}, dl.ParameterTypeError, "refs", None),
+    ({"refs": ["a", 1]}, dl.ParameterTypeError, "refs", None),
     ({"refs": 7}, dl.ParameterTypeError, "refs", 7),
     ({"refs": [[1], [2]]}, dl.ParameterTypeError, "refs", None),
     ({"refs": [[1], [2, 3]]}, dl.ParameterTypeError, "refs", None),

@@ -393,7 +393,11 @@ def _rows(data: Any, unit: str) -> tuple[dict[str, dict[str, float]], list[str]]
     if isinstance(data, Mapping):
         if not 0 < len(data) <= 50:
             raise ParameterError("data", data, "from 1 to 50 results")
-        return {str(name): _row(it, f"data[{name!r}]", unit) for name, it in data.items()}, []
+        remarks = {name: result._remark() for name, result in data.items() if isinstance(result, Replay)}
+        notes = [f"{name}: {remark}" for name, remark in remarks.items() if remark]
+        if len(notes) > 3:
+            notes = ["with first touches and warm-up: see steady_emat_ns"]
+        return {str(name): _row(it, f"data[{name!r}]", unit) for name, it in data.items()}, notes
     row = _row(data, "data", unit)
     if not isinstance(data, Replay):
         return {"formula": row}, []
@@ -402,6 +406,8 @@ def _rows(data: Any, unit: str) -> tuple[dict[str, dict[str, float]], list[str]]
         f"TLB hit rate {data.tlb_hit_rate:.2%}",
         f"{data.page_faults:,} page faults",
     ]
+    if remark := data._remark():
+        notes.append(remark)
     try:
         return {"simulated MMU": row, "formula": _parts_of("example", data._terms())}, notes
     except ParameterError:

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 _AXIS_LABELS = {
     "tlb_miss_ratio": "TLB miss ratio",
     "emat_ns": "effective access time (ns)",
+    "steady_emat_ns": "access time without first touches (ns)",
     "page_faults": "page faults",
     "walks": "walks",
     "walk_references": "page table references",
@@ -85,7 +86,12 @@ def mmu_comparison(found: Any, ax: Axes | None = None, *, value: str | None = No
     ax.set(xlabel=xlabel, ylabel=_AXIS_LABELS[value])
     ax.set_ylim(bottom=0)
     style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
-    if not np.isfinite(lines).any():
+    ax.yaxis.set_major_formatter("{x:,.10g}")
+    if value == "emat_ns" and title is None and found._first_touches_matter():
+        title = 'with first touches; value="steady_emat_ns" omits them'
+    if found.accesses and not np.isfinite(lines).any():
+        nothing_to_draw(ax, "The steady state is unknown: use Mmu.replay for machines that evict pages.")
+    elif not np.isfinite(lines).any():
         nothing_to_draw(ax, "The trace has no accesses: compare with at least one.")
     if title:
         ax.set_title(title, fontsize="medium")

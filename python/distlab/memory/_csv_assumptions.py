@@ -1,0 +1,140 @@
+"""Finds what the native CSV reader assumes of a file, and which of its guesses are doubtful.
+
+The reader does not report its layout. It is run on the first rows with explicit options instead, so that there is no
+second parser that could disagree with it.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from typing import Any
+
+import numpy as np
+
+from .. import _core
+from ..errors import ParameterError
+from ._pages_or_addresses import looks_like_pages
+
+_ROWS = 200
+_ADDRESS = re.compile(r"addr|adres|^(va|ea|ptr|pointer)$", re.IGNORECASE)
+_PAGE = re.compile(r"page|vpn|pfn|block|lba", re.IGNORECASE)
+_KIND = re.compile(r"kind|write|store|dirty|^(mem|access)?.?(op|operation|type|mode|r.?w)$", re.IGNORECASE)
+_SIZE = re.compile(r"size|bytes|width|^len", re.IGNORECASE)
+
+
+def can_reread(path: Any) -> bool:
+    """Return whether the source can be read more than once, unlike a pipe."""
+    if isinstance(path, str | os.PathLike):
+        return os.path.isfile(path)
+    return hasattr(path, "seekable") and bool(path.seekable())
+
+
+class _Head:
+    """The first rows of a file. ``options`` are the arguments of the native reader, in its order."""
+
+    def __init__(self, path: Any, options: dict[str, Any]) -> None:
+        self.path, self.options = path, dict(options)
+        self.rows = self.read()
+
+    def _read(self, changes: dict[str, Any]) -> Any:
+        begin = None if isinstance(self.path, str | os.PathLike) else self.path.tell()
+        options: dict[str, Any] = {**self.options, **changes, "page_bits": None}
+        try:
+            return _core.TraceReader.csv(self.path, *options.values()).next(_ROWS)
+        finally:
+            if begin is not None:
+                self.path.seek(begin)
+
+    def read(self, **changes: Any) -> Any:
+        """Return the addresses, kinds and sizes with changed options; None if these do not fit the file."""
+        try:
+            return self._read(changes)
+        except ParameterError:
+            return None
+
+    def is_same(self, **changes: Any) -> bool:
+        """Return whether the changed options give the same addresses."""
+        rows = self.read(**changes)
+        return rows is not None and np.array_equal(rows[0], self.rows[0])
+
+    def first_row(self) -> list[str]:
+        """Return up to 30 fields of the first row, which the reader lists when a column is missing."""
+        try:
+            self._read({"address": "\0", "header": True})
+        except ParameterError as error:
+            return re.findall(r"'(.*?)'(?=, '|$| \()", str(error.allowed))
+        return []
+
+
+def inspect_csv(path: Any, options: dict[str, Any], declined: set[str]) -> tuple[dict[str, str], list[str]]:
+    """Return the assumptions by topic, and a warning for each doubtful one, except on the ``declined`` options."""
+    if not can_reread(path):
+        doubt = "a stream that cannot seek is not inspected, and all accesses count as reads; pass kind= or kind=False"
+        is_settled = options["kind"] is not None or "kind" in declined
+        return {"format": "CSV", "ignored": "unknown, as the stream cannot seek"}, [] if is_settled else [doubt]
+    head = _Head(path, options)
+    if head.rows is None:
+        return {"format": "CSV"}, []
+    fields = head.first_row()
+    has_header = options["header"]
+    if has_header is None:
+        has_header = not all(field[:1].isdigit() for field in fields) and head.is_same(header=True)
+    names = fields if has_header else [""] * len(fields)
+    labels = [ascii(name or number) for number, name in enumerate(names)]
+    used = {option: _number(options[option], names) for option in ("address", "kind", "size")}
+    if options["address"] is None:
+        likely = sorted(range(len(names)), key=lambda at: (not _ADDRESS.search(names[at]), not _PAGE.search(names[at])))
+        used["address"] = next((number for number in likely if head.is_same(address=number)), None)
+    ignored = [number for number in range(len(names)) if number not in used.values()]
+    is_decimal = options["base"] != "16" and head.is_same(base="10")
+    assumed = {"format": f"CSV {'with' if has_header else 'without'} a header"}
+    for option, default in (("address", "detected"), ("kind", "all reads"), ("size", "1 byte")):
+        number, given = used[option], options[option]
+        assumed[option] = default if given is None else f"column {given!a}"
+        if number is not None:
+            assumed[option] = f"column {labels[number]}"
+    assumed["address"] += f" (bytes, {'decimal' if is_decimal else 'hexadecimal'})"
+    if ignored:
+        assumed["ignored"] = ", ".join(f"column {labels[number]}" for number in ignored)
+    doubts = []
+    address = used["address"]
+    is_guess = address is not None and options["address"] is None and not _ADDRESS.search(names[address])
+    if is_guess and address is not None and (_PAGE.search(names[address]) or looks_like_pages(head.rows[0])):
+        doubts.append(
+            f"column {labels[address]} is read as addresses in bytes, but looks like page numbers; pass "
+            f"address={labels[address]} to confirm the column, and replay `trace.addresses << 12` if they are pages"
+        )
+    for number in ignored:
+        role = _likely_role(head, number, names[number])
+        if role == "address" and is_guess:
+            doubts.append(f"column {labels[number]} is ignored, but may hold the addresses; choose one with address=")
+        elif role in ("kind", "size") and options[role] is None and role not in declined:
+            doubts.append(
+                f"column {labels[number]} is ignored ({role}: {assumed[role]}), but looks like the {role} of each "
+                f"access; pass {role}={labels[number]} to read it, or {role}=False to ignore it"
+            )
+    return assumed, doubts
+
+
+def _number(column: str | int | None, names: list[str]) -> int | None:
+    """Return the number of a column, if it is among ``names``. An exact name goes before one in another case."""
+    if not isinstance(column, str):
+        return column if column is not None and column < len(names) else None
+    if column in names:
+        return names.index(column)
+    return next((number for number, name in enumerate(names) if name.lower() == column.strip().lower()), None)
+
+
+def _likely_role(head: _Head, number: int, name: str) -> str | None:
+    """Return the option for which an ignored column seems to be meant, if ignoring it can change a result."""
+    if _KIND.search(name):
+        return "kind"
+    kinds, integers = head.read(kind=number), head.read(size=number)
+    if kinds is not None and (integers is None or (not name and {0, 1} <= set(kinds[1].tolist()))):
+        return "kind"
+    if _SIZE.search(name) and integers is not None:
+        crosses_pages = (integers[0] % 4096 + integers[2] > 4096).any()
+        return "size" if crosses_pages or head.options["page_bits"] is not None else None
+    addresses = None if name else head.read(address=number)
+    return "address" if addresses is not None and addresses[0].max() > 4096 else None

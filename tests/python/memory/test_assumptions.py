@@ -1,0 +1,66 @@
+"""Readers and replays say what they assume of their input. Any warning that a test does not expect fails it."""
+
+import gzip
+import io
+
+import pytest
+
+import distlab as dl
+from distlab.memory import Mmu, generators, paging
+
+
+def test_a_trace_says_which_columns_were_read_and_ignored(tmp_path):
+    path = tmp_path / "trace.csv.gz"
+    path.write_bytes(gzip.compress(b"A title\ncpu;vaddr;Op\n0;0x1000;R\n1;0x2000;W\n"))
+    trace = dl.memory.read_csv(path, kind="op")
+    assert trace[:1].assumptions == {
+        "format": "CSV with a header",
+        "address": "column 'vaddr' (bytes, hexadecimal)",
+        "kind": "column 'Op'",
+        "size": "1 byte",
+        "ignored": "column 'cpu'",
+    }
+    assert "ignored: column 'cpu'" in repr(trace)
+
+
+@pytest.mark.parametrize(
+    ("text", "advice", "options"),
+    [
+        ("address,kind\n0x1000,R\n0x2000,W\n", "kind='kind'", {"kind": "kind"}),
+        ("address,what\n0x1000,load\n0x2000,store\n", "kind='what'", {"kind": False}),
+        ("address,is_write,cpu\n0x1000,0,0\n0x2000,1,1\n", "kind='is_write'", {"kind": 1}),
+        ("R,0x1000\nW,0x2000\n", "kind=0", {"kind": 0}),
+        ("address,bytes\n0x1000,8192\n", "size='bytes'", {"size": "bytes"}),
+        ("time,page\n1,1\n2,2\n", "address='page'", {"address": "page"}),
+        ("1,40960\n2,81920\n", "address=", {"address": 1}),
+    ],
+)
+def test_a_doubtful_guess_names_the_option_that_settles_it(text, advice, options):
+    for read in (dl.memory.read_csv, dl.memory.iter_csv):
+        with pytest.warns(RuntimeWarning, match=advice):
+            read(io.StringIO(text))
+        read(io.StringIO(text), **options)
+
+
+def test_pages_and_addresses_are_told_apart():
+    real = dl.memory.sample_trace()[:300_000]
+    for pages in (generators.zipf(20_000, pages=1000), generators.sequential(8000), real.pages()):
+        with pytest.warns(RuntimeWarning, match="<< 12"):
+            Mmu().replay(pages)
+        with pytest.warns(RuntimeWarning, match="like page numbers"):
+            paging.simulate(pages, 8, page_bits=12)
+        Mmu().replay(dl.memory.MemoryTrace(pages))
+        paging.simulate(pages, 8)
+    for addresses in (generators.matrix(64, 64), generators.pointer_chase(500, nodes=100), real.addresses):
+        with pytest.warns(RuntimeWarning, match="page_bits=12"):
+            paging.simulate(addresses, 8)
+        paging.simulate(dl.memory.RequestTrace(addresses), 8)
+        Mmu().replay(addresses)
+
+
+def test_the_keys_of_a_request_trace_are_pages():
+    trace = dl.RequestTrace([0.1, 0.25, 0.37, 0.41], keys=list("zaaz"), kinds=["PUT", "GET", "GET", "GET"])
+    assert paging.simulate(trace, 1) == paging.simulate([0, 1, 1, 0], 1, kinds=[1, 0, 0, 0])
+    assert paging.simulate(trace.keys, 1) == paging.simulate([0, 1, 1, 0], 1)
+    with pytest.raises(dl.ParameterError, match="with keys"):
+        paging.simulate(dl.RequestTrace([0.1]), 1)

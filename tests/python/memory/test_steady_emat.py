@@ -1,0 +1,47 @@
+"""The first touches and the warm-up of a replay are told from its steady state."""
+
+import math
+import pickle
+
+import numpy as np
+import pytest
+
+import distlab as dl
+from distlab.memory import Mmu, Tlb, generators
+
+
+@pytest.mark.parametrize(("order", "expected"), [("row", 101 + 400 / 512), ("column", 501)])
+def test_first_touches_do_not_hide_the_order_of_a_loop(order, expected):
+    addresses = generators.matrix(512, 512, order=order)
+    replay = pickle.loads(pickle.dumps(Mmu().replay(addresses)))
+    assert replay.steady_emat_ns == pytest.approx(expected, rel=1e-3)
+    assert replay.emat_ns == expected + 8e6 / 512 and "without first touches" in repr(replay)
+    assert dl.memory.compare_tlbs(addresses, [64]).steady_emat_ns.item() == expected
+
+
+def test_faults_of_a_small_memory_are_part_of_the_steady_state():
+    replay = Mmu(frames=1800).replay(generators.uniform(20_000, pages=2000, seed=1) << 12)
+    assert replay.steady_emat_ns == pytest.approx(0.1 * 8e6, rel=0.06)
+    assert "warm-up" in repr(replay) and "e+" not in repr(replay)
+
+
+def test_a_cold_tlb_is_warm_up_and_a_warm_machine_gets_no_remark():
+    mmu, addresses = Mmu(tlb=Tlb(2048, 4), S=0), generators.sequential(20_000, pages=2000) << 12
+    cold, warm = mmu.replay(addresses), mmu.replay(addresses)
+    assert (cold.emat_ns, cold.steady_emat_ns, warm.emat_ns) == (141, 101, 101)
+    assert "steady" not in repr(warm)
+
+
+def test_memory_that_fills_at_the_end_has_no_steady_state():
+    replay = Mmu(frames=9500).replay(generators.sequential(10_000) << 12)
+    assert math.isnan(replay.steady_emat_ns) and "no steady state" in repr(replay)
+
+
+def test_errors_count_rows_from_the_start_of_the_trace():
+    addresses = np.zeros(5000, np.uint64)
+    addresses[4321] = 1 << 60
+    with pytest.raises(dl.ParameterError, match=r"addresses\[4321\]"):
+        Mmu("32-bit").replay(addresses)
+    with pytest.raises(dl.ProtectionFault) as raised:
+        Mmu().replay(addresses)
+    assert raised.value.position == 4321
