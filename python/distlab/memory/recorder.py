@@ -176,8 +176,11 @@ class _RecordedArray(NDArrayOperatorsMixin):
             return _RecordedArray(self._recorder, self._values.T, self._addresses.T)
         raise AttributeError(f"{name} {_UNKNOWN}" if hasattr(np.ndarray, name) else f"an array has no {name!r}")
 
-    def __reduce__(self) -> Any:
-        return self._read().__reduce__()  # Copies and pickles are plain arrays.
+    def __copy__(self) -> NDArray[Any]:
+        return self._read().copy()
+
+    def __deepcopy__(self, memo: dict[int, Any]) -> NDArray[Any]:
+        return self._read().copy()
 
     def __len__(self) -> int:
         return len(self._values)
