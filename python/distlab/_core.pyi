@@ -1861,6 +1861,9 @@ class TraceReader:
     ) -> TraceReader:
         """Open a trace in CSV format."""
 
+    def detected_columns(self) -> tuple[list[str], int] | None:
+        """Return the names of a CSV file's columns and the index of its addresses, once a row has been read."""
+
     def next(self, limit: int) -> _References | None:
         """Return the next accesses, at most ``limit``; None at the end."""
 

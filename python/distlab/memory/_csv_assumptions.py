@@ -1,7 +1,6 @@
 """Finds what the native CSV reader assumes of a file, and which of its guesses are doubtful.
 
-The reader does not report its layout. It is run on the first rows with explicit options instead, so that there is no
-second parser that could disagree with it.
+The reader is run on the first rows with other options, so that there is no second parser that could disagree with it.
 """
 
 from __future__ import annotations
@@ -16,7 +15,7 @@ from .. import _core
 from ..errors import ParameterError
 from ._pages_or_addresses import looks_like_pages
 
-_ROWS = 200
+_ROWS, _COLUMNS = 200, 30
 _ADDRESS = re.compile(r"addr|adres|^(va|ea|ptr|pointer)$", re.IGNORECASE)
 _PAGE = re.compile(r"page|vpn|pfn|block|lba", re.IGNORECASE)
 _KIND = re.compile(r"kind|write|store|dirty|^(mem|access)?.?(op|operation|type|mode|r.?w)$", re.IGNORECASE)
@@ -35,13 +34,17 @@ class _Head:
 
     def __init__(self, path: Any, options: dict[str, Any]) -> None:
         self.path, self.options = path, dict(options)
+        self.columns: tuple[list[str], int] | None = None
         self.rows = self.read()
 
     def _read(self, changes: dict[str, Any]) -> Any:
         begin = None if isinstance(self.path, str | os.PathLike) else self.path.tell()
         options: dict[str, Any] = {**self.options, **changes, "page_bits": None}
         try:
-            return _core.TraceReader.csv(self.path, *options.values()).next(_ROWS)
+            reader = _core.TraceReader.csv(self.path, *options.values())
+            rows = reader.next(_ROWS)
+            self.columns = self.columns or reader.detected_columns()
+            return rows
         finally:
             if begin is not None:
                 self.path.seek(begin)
@@ -58,14 +61,6 @@ class _Head:
         rows = self.read(**changes)
         return rows is not None and np.array_equal(rows[0], self.rows[0])
 
-    def first_row(self) -> list[str]:
-        """Return up to 30 fields of the first row, which the reader lists when a column is missing."""
-        try:
-            self._read({"address": "\0", "header": True})
-        except ParameterError as error:
-            return re.findall(r"'(.*?)'(?=, '|$| \()", str(error.allowed))
-        return []
-
 
 def inspect_csv(path: Any, options: dict[str, Any], declined: set[str]) -> tuple[dict[str, str], list[str]]:
     """Return the assumptions by topic, and a warning for each doubtful one, except on the ``declined`` options."""
@@ -74,18 +69,13 @@ def inspect_csv(path: Any, options: dict[str, Any], declined: set[str]) -> tuple
         is_settled = options["kind"] is not None or "kind" in declined
         return {"format": "CSV", "ignored": "unknown, as the stream cannot seek"}, [] if is_settled else [doubt]
     head = _Head(path, options)
-    if head.rows is None:
+    if head.rows is None or head.columns is None:
         return {"format": "CSV"}, []
-    fields = head.first_row()
-    has_header = options["header"]
-    if has_header is None:
-        has_header = not all(field[:1].isdigit() for field in fields) and head.is_same(header=True)
-    names = fields if has_header else [""] * len(fields)
+    names, has_header = head.columns[0][:_COLUMNS], any(head.columns[0])
     labels = [ascii(name or number) for number, name in enumerate(names)]
     used = {option: _number(options[option], names) for option in ("address", "kind", "size")}
     if options["address"] is None:
-        likely = sorted(range(len(names)), key=lambda at: (not _ADDRESS.search(names[at]), not _PAGE.search(names[at])))
-        used["address"] = next((number for number in likely if head.is_same(address=number)), None)
+        used["address"] = _number(head.columns[1], names)
     ignored = [number for number in range(len(names)) if number not in used.values()]
     is_decimal = options["base"] != "16" and head.is_same(base="10")
     assumed = {"format": f"CSV {'with' if has_header else 'without'} a header"}

@@ -127,9 +127,13 @@ class MemoryTrace(Savable):
             object.__setattr__(self, "_assumed", assumed)
         return self
 
+    def _parts(self) -> dict[str, Any]:
+        """Return the data alone, since the keys in a sweep's checkpoint are computed from it."""
+        return {name: part for name, part in super()._parts().items() if name != "_assumed"}
+
     @property
     def assumptions(self) -> dict[str, str]:
-        """The format and the columns that the reader assumed and ignored, by topic; empty if no file was read."""
+        """The format and the columns that the reader assumed and ignored, by topic; empty for arrays and copies."""
         return dict(self._assumed)
 
     def _guesses(self) -> str:

@@ -58,6 +58,7 @@ pub struct Csv {
     table: Table,
     /// The inferred layout. `None` until the first non-empty row has been read.
     layout: Option<Layout>,
+    names: Vec<String>,
     line: u64,
     fields: Fields,
 }
@@ -149,7 +150,14 @@ impl Csv {
                 "one ASCII character other than a quote or a line break",
             ));
         }
-        Ok(Self { table, layout: None, line: 0, fields: Fields::default() })
+        Ok(Self { table, layout: None, names: Vec::new(), line: 0, fields: Fields::default() })
+    }
+
+    /// Returns the names of the columns, which are empty without a header, and the index of the column of
+    /// addresses. Returns `None` until the first row has been read.
+    #[doc(hidden)]
+    pub fn detected_columns(&self) -> Option<(&[String], usize)> {
+        self.layout.map(|layout| (&self.names[..], layout.columns.address))
     }
 
     fn error(&self, found: &[u8], allowed: &'static str) -> TraceError {
@@ -206,7 +214,9 @@ impl Csv {
     /// Infers the layout, and skips the title and header lines. Returns the number of bytes skipped.
     #[cold]
     fn begin(&mut self, block: &[u8]) -> Result<usize, TraceError> {
-        self.layout = csv_head::find(&self.table, block, self.line)?;
+        if let Some((layout, names)) = csv_head::find(&self.table, block, self.line)? {
+            (self.layout, self.names) = (Some(layout), names);
+        }
         let lines = self.layout.map_or(usize::MAX, |it| it.skipped_lines);
         let mut at = 0;
         for _ in 0..lines {

@@ -62,8 +62,12 @@ type Row<'a> = (usize, &'a [u8]);
 type Cells = Vec<Vec<u8>>;
 
 /// Infers the layout from `block`, which follows `lines` earlier lines. Returns `None` if the block has only
-/// empty rows.
-pub(super) fn find(table: &Table, block: &[u8], lines: u64) -> Result<Option<Layout>, TraceError> {
+/// empty rows. The second result has the name of each column, which is empty without a header.
+pub(super) fn find(
+    table: &Table,
+    block: &[u8],
+    lines: u64,
+) -> Result<Option<(Layout, Vec<String>)>, TraceError> {
     let rows = sample(block);
     let Some(&(number, row)) = rows.first() else { return Ok(None) };
     let delimiter = table.delimiter.map_or_else(|| delimiter(&rows), Ok)?;
@@ -78,7 +82,11 @@ pub(super) fn find(table: &Table, block: &[u8], lines: u64) -> Result<Option<Lay
     let hexadecimal = table.base == Base::Told && marks.into_iter().any(|it| looks_hexadecimal(it));
     let base = if hexadecimal { Base::Sixteen } else { table.base };
     let skipped_lines = first.checked_sub(1).map_or(0, |it| rows[it].0 + 1);
-    Ok(Some(Layout { delimiter, columns, base, skipped_lines }))
+    let names = match header {
+        Some(row) => cells[row].iter().map(|name| String::from_utf8_lossy(name).into_owned()).collect(),
+        None => vec![String::new(); head.width],
+    };
+    Ok(Some((Layout { delimiter, columns, base, skipped_lines }, names)))
 }
 
 /// Returns the first non-empty rows.

@@ -6,6 +6,7 @@ import io
 import pytest
 
 import distlab as dl
+from distlab.experiments.sweeps._keys import keys_of
 from distlab.memory import Mmu, generators, paging
 
 
@@ -64,3 +65,9 @@ def test_the_keys_of_a_request_trace_are_pages():
     assert paging.simulate(trace.keys, 1) == paging.simulate([0, 1, 1, 0], 1)
     with pytest.raises(dl.ParameterError, match="with keys"):
         paging.simulate(dl.RequestTrace([0.1]), 1)
+
+
+def test_assumptions_do_not_change_the_key_of_a_trace_in_a_checkpoint():
+    read = dl.memory.read_csv(io.StringIO("address\n0x1000\n0x2000\n"))
+    plain = dl.memory.MemoryTrace(read.addresses, read.kinds, read.sizes)
+    assert read.assumptions and keys_of([{"trace": read}]) == keys_of([{"trace": plain}])

@@ -129,6 +129,13 @@ impl TraceReader {
         Ok(if ended && out.is_empty() { None } else { Some(columns(py, out)) })
     }
 
+    /// Returns the names of a CSV file's columns and the index of its addresses, once a row has been read.
+    fn detected_columns(&self, py: Python<'_>) -> PyResult<Option<(Vec<String>, usize)>> {
+        let reading = self.0.try_lock().ok_or_else(|| busy(py))?;
+        let Source::Csv(reader) = &reading.source else { return Ok(None) };
+        Ok(reader.format().detected_columns().map(|(names, address)| (names.to_vec(), address)))
+    }
+
     /// The number of malformed lines skipped so far.
     #[getter]
     fn skipped(&self, py: Python<'_>) -> PyResult<u64> {
