@@ -109,7 +109,7 @@ def _finite(values: ArrayLike) -> Floats:
 
 
 def _batch_means(series: Floats, batches: int) -> Floats:
-    edges = np.arange(batches + 1) * len(series) // batches
+    edges = np.arange(batches + 1, dtype=np.int64) * len(series) // batches
     return np.asarray(np.add.reduceat(series, edges[:-1]) / np.diff(edges))
 
 

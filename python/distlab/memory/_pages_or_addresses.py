@@ -20,7 +20,7 @@ def _sample(column: NDArray[np.uint64]) -> list[int]:
     if len(column) < _MIN_REFERENCES:
         return []
     if len(column) > _SAMPLE:  # Equal steps would resonate with the strides of a loop.
-        column = column[(np.arange(_SAMPLE) * _GOLDEN_RATIO % 1 * len(column)).astype(np.int64)]
+        column = column[(np.arange(_SAMPLE, dtype=np.int64) * _GOLDEN_RATIO % 1 * len(column)).astype(np.int64)]
     return sorted(set(column.tolist()))
 
 

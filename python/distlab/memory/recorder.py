@@ -5,13 +5,13 @@ from __future__ import annotations
 from array import array
 from collections.abc import Iterator
 from functools import partial
-from typing import Any
+from typing import Any, NoReturn
 
 import numpy as np
 from numpy.lib.mixins import NDArrayOperatorsMixin
 from numpy.typing import NDArray
 
-from ..errors import ParameterError, ParameterTypeError
+from ..errors import ParameterError, ParameterTypeError, SerializationError
 from .traces import MemoryTrace
 
 __all__ = ["Recorder"]
@@ -82,6 +82,10 @@ class Recorder:
 
     def __repr__(self) -> str:
         return f"<Recorder of {len(self._addresses):,} accesses>"
+
+    def __reduce__(self) -> NoReturn:
+        problem = "the views of its arrays would no longer share their memory: pickle recorder.trace() instead"
+        raise SerializationError("recorder", repr(self), "a trace", problem)
 
     def _record_one(self, address: Any, kind: int, size: int) -> None:
         self._addresses.append(address)

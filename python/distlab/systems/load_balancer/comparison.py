@@ -26,7 +26,7 @@ from ._estimates import QUANTITIES, combined, is_steady, latencies, of_run
 from ._runs import Point, Variant, run_all
 from .cluster import LoadBalancer
 from .policy import title_of
-from .replays import replay
+from .replays import replay_variants
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -222,7 +222,7 @@ def compare_policies(
         for name, value, default in (("utilization", tuple(loads), UTILIZATION), ("requests", requests, REQUESTS)):
             if value != default:
                 raise ParameterError(name, np.array(value).tolist(), "no value, since the trace has the requests")
-        return replay(variants, recorded, {"keys": keys, "cost": cost, "priority": priority}, chosen)
+        return replay_variants(variants, recorded, {"keys": keys, "cost": cost, "priority": priority}, chosen)
     for name, given in (("cost", cost), ("priority", priority)):
         if given is not None:
             raise ParameterError(name, given, "None without a trace; work= sets the service time")

@@ -19,6 +19,7 @@ from ...frames import Columns
 from ...traffic.trace import RequestTrace
 from ._estimates import QUANTITIES, latencies, over_seeds, statistics
 from ._runs import Point, Variant, run_all
+from .cluster import LoadBalancer
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -151,7 +152,17 @@ class TraceComparison(Savable):
         return table(list(self.columns), self._rows(), caption + self._interval_note())
 
 
-def replay(
+def replay(pools: Mapping[str, LoadBalancer], trace: RequestTrace, options: Mapping[str, Any]) -> TraceComparison:
+    """Replay a trace on each of these pools itself, with these options of its workload."""
+    latency, tries = {}, {}
+    for name, pool in pools.items():
+        load = pool.workload(trace=trace, **options)
+        pool.run()
+        latency[name], tries[name] = latencies(load), len(pool.assigned()) / len(trace)
+    return TraceComparison(trace.times, latency, tries, units.seed(pool.seed))
+
+
+def replay_variants(
     variants: Mapping[str, Variant], trace: RequestTrace, options: Mapping[str, Any], seeds: tuple[int, ...]
 ) -> TraceComparison:
     """Replay a trace on each variant, with these options of its workload."""

@@ -8,6 +8,7 @@ import pytest
 
 import distlab as dl
 from distlab.systems.load_balancer import _runs
+from distlab.systems.load_balancer.replays import replay
 
 
 def drawn(ax, gid):
@@ -107,3 +108,9 @@ def test_a_result_without_intervals_as_in_an_older_pickle_is_shown():
 def test_bad_seeds_are_refused(options):
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match="^seeds"):
         dl.compare_policies(**options)
+
+
+def test_a_replay_on_a_given_pool_runs_it_and_agrees_with_a_comparison():
+    trace, pool = dl.RequestTrace([0.1, 0.101, 0.3]), dl.LoadBalancer(2, policy="random", seed=3)
+    compared = dl.compare_policies(["random"], trace=trace, servers=2, seed=3)
+    assert replay({"random": pool}, trace, {}).mean == compared.mean and pool.now > 0.3
