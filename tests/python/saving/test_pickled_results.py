@@ -11,9 +11,10 @@ import matplotlib.pyplot as plt
 import pytest
 
 import distlab as dl
+from distlab.memory.recorder import _RecordedArray
 from support import public_calls
 
-NOT_RESULTS = (dl.memory.Mmu, dl.memory.PageTable, dl.Hosts, dl.Processes)
+NOT_RESULTS = (dl.memory.Mmu, dl.memory.PageTable, dl.memory.Recorder, _RecordedArray, dl.Hosts, dl.Processes)
 """Classes that cannot be pickled, and raise an error that says so."""
 
 CLASSES = [
