@@ -176,7 +176,7 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
 
         The warm-up is found by MSER (White 1997), among the requests that ended before the first fault or change of
         rate. So faults stay in the result. Nothing is cut from fewer than 40 responses, or if the faults are unknown:
-        for a plain array, an imported history, or a cluster that was loaded without a trace.
+        for a plain array, an imported history, the history of a loaded cluster, or a workload loaded without a trace.
 
         If the run has no steady state, as under overload, the result is empty and its statistics are nan. A short run
         near full utilization, or a few percent above it, can pass as steady.
