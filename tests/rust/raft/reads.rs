@@ -1,6 +1,6 @@
 //! Reads that bypass the log: lease reads, follower reads and session reads.
 use distlab::components::store::Answer;
-use distlab::protocols::raft::{Mutant, ReadMode};
+use distlab::protocols::raft::{Chunk, Msg, Mutant, ReadMode};
 use distlab::sim::Value;
 
 use super::fault_runs::FaultRun;
@@ -23,6 +23,33 @@ fn leased(seed: u64) -> Cluster {
     Cluster::with(3, sim::Config { seed, ..sim::Config::default() }, |_, config| {
         (config.leader_liveness, config.lease_drift_ppm) = (true, Some(10_000));
     })
+}
+
+/// A follower rejects a request from the leader's earlier term with the current term. Rounds restart in each
+/// term, so the round of that request must not confirm the reads or the lease of this one.
+#[test]
+fn a_late_request_of_an_earlier_term_confirms_no_read() {
+    let (term, round, entries) = (0, 1000, Vec::new().into());
+    let chunk = Chunk { last_included_term: 0, offset: 0, data: [0u8].as_slice().into(), done: false };
+    for late in [
+        Msg::AppendEntries { term, prev_log_index: 0, prev_log_term: 0, entries, leader_commit: 0, round },
+        Msg::InstallSnapshot { term, last_included_index: 1, chunk: chunk.into(), round },
+    ] {
+        let mut it = leased(1);
+        let old = it.elect();
+        it.propose(old, 1);
+        it.run(SECOND);
+        it.world.post(old, NodeId((old.0 + 1) % 3), late).unwrap();
+        it.run(SECOND);
+        it.apply(Fault::Isolate { node: old });
+        it.run(SECOND);
+        let new = it.leader().filter(|id| *id != old).unwrap();
+        it.propose(new, 2);
+        it.run(SECOND);
+        let ops = [ReadMode::Lease, ReadMode::ReadIndex].map(|mode| read(&mut it, old, mode));
+        it.run(SECOND);
+        assert_eq!(ops.map(|op| seen(&it, op)), [None, None]);
+    }
 }
 
 /// A partitioned leader serves lease reads until its lease expires, and no other leader is

@@ -164,7 +164,7 @@ impl Server {
         if term != cx.disk().term {
             return; // a reply from an earlier term
         }
-        let Some((at, confirmed)) = self.record_reply(from, round) else { return };
+        let Some((at, confirmed)) = self.record_reply(from, round, offset > 0) else { return };
         let Role::Leader(leader) = &mut self.role else { return };
         let now = leader.round;
         let peer = &mut leader.peers[at];

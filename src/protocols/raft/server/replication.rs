@@ -115,7 +115,8 @@ impl Server {
         if term != current || index > last {
             return; // a reply from an earlier term, whose entries may be gone, or a forged one
         }
-        let Some((at, confirmed)) = self.record_reply(from, round) else { return };
+        let is_current = success || hint_index > 0;
+        let Some((at, confirmed)) = self.record_reply(from, round, is_current) else { return };
         let Role::Leader(leader) = &mut self.role else { return };
         let peer = &mut leader.peers[at];
         if success {
@@ -131,13 +132,24 @@ impl Server {
     /// Records that a peer has replied to `round`. Returns the peer's position, and whether `round` is later
     /// than all that it had replied to. Returns `None` if this server is not the leader or `from` is not a
     /// peer.
-    pub(super) fn record_reply(&mut self, from: NodeId, round: u32) -> Option<(usize, bool)> {
+    ///
+    /// The round counts only if `is_current`: the reply shows that its request was of this term. A request of
+    /// this server's earlier term is rejected with the current term too, and with a hint or offset of 0. Rounds
+    /// restart in each term, so its round would confirm reads and leases that have not begun yet.
+    pub(super) fn record_reply(
+        &mut self,
+        from: NodeId,
+        round: u32,
+        is_current: bool,
+    ) -> Option<(usize, bool)> {
         let checks_quorum = self.config.check_quorum;
         let leader = self.leader_mut()?;
         let at = leader.peers.iter().position(|peer| peer.id == from)?;
         let peer = &mut leader.peers[at];
-        let confirmed = round > peer.round;
-        peer.round = peer.round.max(round);
+        let confirmed = is_current && round > peer.round;
+        if confirmed {
+            peer.round = round;
+        }
         if checks_quorum && let Err(at) = leader.heard_of.binary_search(&from) {
             leader.heard_of.insert(at, from);
         }
