@@ -109,3 +109,26 @@ def test_range_is_incomplete_only_if_it_could_visit_a_new_entry(key, statement, 
     found = program(f"m := map[{key}]int{{1: 1, 2: 1}}; for range 2 {{ {loop} }}; m[99] = 1; println()").explore()
     assert found.complete == complete
     assert all("new entries" in reason for reason in found.omitted)
+
+
+def test_range_of_a_sync_map_may_visit_a_key_that_is_stored_meanwhile():
+    body = "var m sync.Map; m.Store(1, 0); m.Store(2, 0); m.Range(func(k, _ any) bool { fmt.Print(k); STORE; return true })"
+    assert outputs(body.replace("STORE", "m.Store(k, 1)")) == {"12", "21"}
+    growing = body.replace("STORE", "m.Store(3, 0)")
+    assert outputs(growing) == {"12", "21", "123", "213", "132", "231"}
+    assert program(growing).run().output in ("12", "21")
+
+
+def test_range_of_a_sync_map_is_no_snapshot():
+    body = """var m sync.Map
+        go func() { m.Store(1, 0); m.Store(2, 0) }()
+        m.Range(func(k, _ any) bool { fmt.Print(k); return true })"""
+    assert outputs(body) == {"", "1", "2", "12", "21"}
+    assert program(body).explore().outcomes["2", "exit"].replay().output == "2"
+
+
+def test_range_of_a_sync_map_that_always_grows_ends_an_incomplete_search():
+    body = "var m sync.Map; m.Store(1, 0); m.Range(func(k, _ any) bool { m.Store(k.(int)+1, 0); return true })"
+    found = program(body).explore()
+    assert not found.complete
+    assert ["too many new keys" in reason for reason in found.omitted] == [True]

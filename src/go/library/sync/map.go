@@ -157,22 +157,75 @@ func (m *Map) Clear() {
 	endStep()
 }
 
-// Range visits the keys that were present when it began, and skips those that have been deleted since.
+// Range visits the keys that were present when it began, and skips those that have been deleted since. Go may also
+// visit keys that are stored meanwhile. A run does not, and a search tries both.
 func (m *Map) Range(f func(key, value any) bool) {
 	m.begin(nil)
 	// A map, because the order of the visits is as open as in a range statement.
-	snapshot := map[int]*entry{}
+	snapshot, known := map[int]*entry{}, map[*entry]bool{}
 	for i, e := range m.present {
-		snapshot[i] = e
+		snapshot[i], known[e] = e, true
 	}
 	endStep()
+	limit := len(known) + maxNewKeys
 	for _, e := range snapshot {
-		beginStep()
-		key := e.key
-		value, ok := e.read()
-		endStep()
-		if ok && !f(key, value) {
+		if !m.visitNew(f, known, limit) || !e.visit(f) {
 			return
 		}
 	}
+	m.visitNew(f, known, limit)
 }
+
+// visit calls f unless the key is deleted, and reports whether the range continues.
+func (e *entry) visit(f func(key, value any) bool) bool {
+	beginStep()
+	key := e.key
+	value, ok := e.read()
+	endStep()
+	return !ok || f(key, value)
+}
+
+// maxNewKeys bounds the search of a range in which each visit stores another key.
+const maxNewKeys = 4
+
+// visitNew visits any of the entries that are not known yet, and reports whether the range continues.
+func (m *Map) visitNew(f func(key, value any) bool, known map[*entry]bool, limit int) bool {
+	for isExploring() {
+		e := m.chooseNew(known)
+		if e == nil {
+			break
+		}
+		if len(known) == limit {
+			omitNewKeys()
+			break
+		}
+		if known[e] = true; !e.visit(f) {
+			return false
+		}
+	}
+	return true
+}
+
+// chooseNew makes a nondeterministic choice among nil and the present entries that are not known.
+func (m *Map) chooseNew(known map[*entry]bool) *entry {
+	choices := map[int]*entry{0: nil}
+	beginStep()
+	if len(m.entries) > len(known) {
+		for _, e := range m.present {
+			if !known[e] {
+				choices[len(choices)] = e
+			}
+		}
+	}
+	endStep()
+	for _, e := range choices {
+		return e
+	}
+	return nil
+}
+
+// isExploring reports whether the program is under model checking.
+func isExploring() bool
+
+// omitNewKeys makes the search incomplete, because a range has reached maxNewKeys.
+func omitNewKeys()

@@ -11,6 +11,9 @@ use crate::runtime::machine::{Context, ExecResult, Machine, Registers};
 use crate::runtime::races::AccessKind;
 use crate::runtime::word::{NIL, Word};
 
+const MANY_NEW_KEYS: &str = "the sync.Map got too many new keys during Range to try visiting all of them; \
+    store them after the call";
+
 /// A native function of the package `sync`. Its Go declaration documents it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Op {
@@ -24,6 +27,8 @@ pub enum Op {
     Unpark,
     FootprintLoad,
     FootprintStore,
+    IsExploring,
+    OmitNewKeys,
 }
 
 /// An indivisible section of library code that the running goroutine is in. It is never interrupted, so it
@@ -36,7 +41,7 @@ pub(in crate::runtime) struct Section {
 }
 
 impl Machine {
-    pub(super) fn execute_sync(&mut self, cx: Context, regs: &Registers, op: Op) -> ExecResult<Flow> {
+    pub(super) fn execute_sync(&mut self, cx: Context, regs: &mut Registers, op: Op) -> ExecResult<Flow> {
         let goroutine = &mut self.goroutines[cx.me as usize];
         match op {
             Op::BeginStep | Op::BeginLocal => {
@@ -61,6 +66,8 @@ impl Machine {
             }
             Op::CondPark => return Ok(self.park(cx.me, regs[0], regs[1])),
             Op::Unpark => self.unpark(regs[0]),
+            Op::IsExploring => regs[0] = self.explores().into(),
+            Op::OmitNewKeys => self.omit(MANY_NEW_KEYS),
         }
         Ok(Flow::Next)
     }
