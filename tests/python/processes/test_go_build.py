@@ -149,3 +149,20 @@ func main() {
 def test_work_between_requests_to_another_process_takes_virtual_time(go, tmp_path):
     result = dl.run_command([go, "run", "."], 3, cwd=module(tmp_path, {"a.go": REQUESTS}), max_pause=0, shrink=False)
     assert result, str(result)
+
+
+ENCODING = """package main
+import ("encoding/gob"; "io"; "time")
+func main() {
+    log, encoder := make([]any, 1000), gob.NewEncoder(io.Discard)
+    for index := range log { log[index] = index }
+    start := time.Now()
+    for range 100 { encoder.Encode(log) }
+    if worked := time.Since(start); worked < 20*time.Millisecond || worked > time.Second { panic(worked.String()) }
+}
+"""
+
+
+def test_lookups_in_the_caches_of_gob_take_virtual_time(go, tmp_path):
+    result = dl.run_command([go, "run", "."], 3, cwd=module(tmp_path, {"a.go": ENCODING}), max_pause=0, shrink=False)
+    assert result, str(result)

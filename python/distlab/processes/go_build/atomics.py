@@ -56,7 +56,8 @@ def _skip_caches(sources: dict[str, str], read: Callable[[str], str]) -> None:
     for file in ("sync/map.go", "sync/hashtriemap.go", *_METHODS):
         source = re.sub(r"(?m)^func \(m \*Map\) [A-Z].* \{$", r"\g<0> distlabYield();", sources[file])
         loads = re.findall(r"(?m)^(func \(\w \*\S+\) )(Load\(.*?) distlabYield\(\);(.*\}$|\n(?:.*\n)*?\})", source)
-        sources[file] = source + "".join(f"\n{start}Raw{signature}{body}\n" for start, signature, body in loads)
+        cost = "" if file in _METHODS else " distlabCharge();"
+        sources[file] = source + "".join(f"\n{start}Raw{signature}{cost}{body}\n" for start, signature, body in loads)
 
 
 def compiler_flags(given: list[str]) -> list[str]:

@@ -61,6 +61,7 @@ def _yield_patches() -> Iterator[_Patch]:
     yield _at_end("runtime/proc.go", "newproc")
     for file in ("sync/mutex.go", "sync/atomic/type.go"):
         yield _Patch(file, r"\Z", f"\nfunc {_YIELD}\n")
+    yield _Patch("sync/mutex.go", r"\Z", "\nfunc distlabCharge()\n")
 
 
 def _switch_patches(minor_version: int) -> Iterator[_Patch]:

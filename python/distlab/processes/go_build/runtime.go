@@ -15,6 +15,7 @@ const (
 	// Work costs virtual time, so that timers fire in a busy program. The cost does not depend on the yield rate.
 	// It is near the real cost, since a test that sends requests for five seconds does more work if work is cheaper.
 	distlabPointCostNS      = 100
+	distlabLookupCostNS     = 100
 	distlabParkCostNS       = 4000
 	distlabAllocationCostNS = 100
 	distlabByteCostNS       = 3
@@ -90,6 +91,11 @@ func distlabSwapProcs(n int) int {
 
 //go:linkname sync_distlabYield sync.distlabYield
 func sync_distlabYield() { distlabYield() }
+
+// sync_distlabCharge adds the cost of a lookup that is no yield point. Encoding with gob would be almost free otherwise.
+//
+//go:linkname sync_distlabCharge sync.distlabCharge
+func sync_distlabCharge() { distlab.debtNS += distlabLookupCostNS }
 
 //go:linkname atomic_distlabYield sync/atomic.distlabYield
 func atomic_distlabYield() { distlabYield() }
