@@ -50,6 +50,8 @@ _TRANSPARENT = (
 _LAZY_ANNOTATIONS = ("__annotate_func__", "__annotations_cache__")
 """The attributes in which Python 3.14 keeps the annotations of a class. They change when the class is inspected."""
 
+_LAZY_IMPORT = getattr(types, "LazyImportType", None)
+
 _IMMUTABLE_TYPE = 1 << 8
 """The type flag of Python's native classes (``Py_TPFLAGS_IMMUTABLETYPE``)."""
 
@@ -217,6 +219,7 @@ def _references(reached: Reached) -> Iterable[Reference]:
         named = () if _library(value) else uses.variables | uses.imports
         return [found for found in walker.references(value) if found[0] != "global" or found[1] in named]
     if issubclass(type(value), ModuleType):
+        _resolve_lazy_imports(value, reached.names or ())
         is_named = source is not None and reached.via == "global"
         if _library(value) or (source and is_named and reached.name not in _uses(source.value.__code__).escaping):
             return walker.references(value, reached.names or ())
@@ -225,6 +228,13 @@ def _references(reached: Reached) -> Iterable[Reference]:
     if _is_logger(value):
         return [("attribute", "level", value.getEffectiveLevel()), ("attribute", "disabled", value.disabled)]
     return [("native", "", value())] if type(value) is weakref.ref else walker.references(value)
+
+
+def _resolve_lazy_imports(module: ModuleType, names: Iterable[str]) -> None:
+    """Replace the placeholders of Python 3.15's ``lazy import`` in a trusted module, since their state is hidden."""
+    for name in names:
+        if type(vars(module).get(name)) is _LAZY_IMPORT and _is_trusted(_library(module)):
+            getattr(module, name)
 
 
 def _followed(reached: Reached) -> Iterable[Reference]:
