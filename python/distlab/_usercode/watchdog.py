@@ -89,8 +89,10 @@ def start() -> None:
 
 def _poll() -> None:
     calls: dict[int, _Call] | None = {}
+    held = threading.Lock()
+    held.acquire()
     while calls is not None:
-        time.sleep(POLL_SECONDS)
+        held.acquire(timeout=POLL_SECONDS)  # tests often replace time.sleep with a mock that returns at once
         calls = _check_calls(calls)
 
 

@@ -32,3 +32,20 @@ def test_reading_a_stack_survives_collections_that_let_its_thread_run(tmp_path):
         assert watchdog.frames_of(threading.get_ident()) and not gc.isenabled()
     """
     assert run_script(tmp_path, script) == ""
+
+
+def test_a_mock_of_sleep_does_not_shorten_the_time_limit(tmp_path):
+    script = """
+        from time import sleep
+        from unittest import mock
+        import distlab as dl
+
+        class Slow(dl.Node):
+            def on_start(self, ctx):
+                sleep(0.2)
+
+        with mock.patch("time.sleep") as mocked:
+            dl.Cluster({"a": Slow()}).run()
+        print(mocked.call_count)
+    """
+    assert run_script(tmp_path, script).splitlines()[-1] == "0"
