@@ -464,7 +464,7 @@ class Goroutines:
           numbers, a few values are tried, and the search is incomplete.
         - **Map order.** A ``range`` over a map tries every order of up to 6 keys. For larger maps the search may be
           incomplete. Entries that are added during the loop are never visited, although Go may visit them, so they
-          make the search incomplete. ``sync.Map.Range`` tries visiting up to 4 such entries, and more make the search
+          make the search incomplete. ``sync.Map.Range`` tries visiting up to 6 such entries, and more make the search
           incomplete.
 
         Examples

@@ -127,6 +127,13 @@ def test_range_of_a_sync_map_is_no_snapshot():
     assert program(body).explore().outcomes["2", "exit"].replay().output == "2"
 
 
+def test_range_of_a_sync_map_is_complete_with_six_concurrent_stores():
+    body = """var m sync.Map; visits := 0
+        go func() { for key := range 6 { m.Store(key, 0) } }()
+        m.Range(func(_, _ any) bool { visits++; return true }); fmt.Print(visits)"""
+    assert outputs(body) == set("0123456")
+
+
 def test_range_of_a_sync_map_that_always_grows_ends_an_incomplete_search():
     body = "var m sync.Map; m.Store(1, 0); m.Range(func(k, _ any) bool { m.Store(k.(int)+1, 0); return true })"
     found = program(body).explore()

@@ -185,8 +185,9 @@ func (e *entry) visit(f func(key, value any) bool) bool {
 	return !ok || f(key, value)
 }
 
-// maxNewKeys bounds the search of a range in which each visit stores another key.
-const maxNewKeys = 4
+// maxNewKeys bounds the search of a range in which each visit stores another key. It equals
+// MAX_KEYS_IN_ORDER, so that concurrent stores reach it no sooner than that limit.
+const maxNewKeys = 6
 
 // visitNew visits any of the entries that are not known yet, and reports whether the range continues.
 func (m *Map) visitNew(f func(key, value any) bool, known map[*entry]bool, limit int) bool {
