@@ -110,6 +110,17 @@ def test_breaking_changes_are_reported(released):
 
 
 @pytest.mark.thorough
+@pytest.mark.parametrize("value", ["os.environ", "dict(os.environ)", 'os.environ["PYTHONPATH"]'])
+def test_a_default_that_shows_the_environment_is_not_stored(released, value):
+    stored = (released / "v1" / "offered.json.xz").read_bytes()
+    edit(released, "clusters", "SECOND = 1.0", "import os")
+    edit(released, "clusters", "count=1", f"count={value}")
+    code, said = run(released, "--write", "tiny")
+    assert code == 1 and "tiny.clusters.Cluster.step(count): the default depends on this machine" in said
+    assert str(released) not in said and (released / "v1" / "offered.json.xz").read_bytes() == stored
+
+
+@pytest.mark.thorough
 def test_names_may_move_if_the_old_path_still_works(released):
     module = released / "tiny" / "clusters.py"
     module.rename(module.with_name("_moved.py"))

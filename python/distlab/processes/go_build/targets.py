@@ -87,12 +87,13 @@ class _Toolchain:
 
 
 def build(
-    command: Sequence[str], cwd: Path, out: Path, *, yields: bool = True, environment: Mapping[str, str] = os.environ
+    command: Sequence[str], cwd: Path, out: Path, *, yields: bool = True, environment: Mapping[str, str] | None = None
 ) -> list[Target] | None:
     """Build the programs of a command in the folder ``out``. Return ``None`` unless it is ``go test`` or ``go run``.
 
     There is one target for each package with tests. With ``yields=False``, Go's runtime stays unchanged. It also
-    does on an untested version of Go, with a ``NoEffectWarning``. A failed build raises ``ParameterError``.
+    does on an untested version of Go, with a ``NoEffectWarning``. A failed build raises ``ParameterError``. The
+    default ``environment`` is that of this process.
     """
     if len(command) < 2 or Path(command[0]).name.partition("1.")[0] != "go":  # also wrappers such as go1.22.5
         return None
@@ -101,7 +102,7 @@ def build(
         return None
     is_test = command[index] == "test"
     arguments = (parse_test if is_test else parse_run)([*command[1:index], *command[index + 1 :]])
-    go = _Toolchain(command, cwd, arguments.take("C"), environment)
+    go = _Toolchain(command, cwd, arguments.take("C"), os.environ if environment is None else environment)
     out = out.absolute()
     out.mkdir(parents=True, exist_ok=True)
     defaults = _complete_flags(go, arguments, out, yields=yields)
