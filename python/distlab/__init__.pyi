@@ -87,6 +87,7 @@ from .distributions import Shifted as Shifted
 from .distributions import Uniform as Uniform
 from .distributions import Weibull as Weibull
 from .errors import AllocationError as AllocationError
+from .errors import AssumptionWarning as AssumptionWarning
 from .errors import BudgetExceeded as BudgetExceeded
 from .errors import CallFailed as CallFailed
 from .errors import ClockError as ClockError

@@ -17,6 +17,7 @@ from .arguments import (
     TreeMismatch,
     UnknownNode,
 )
+from .assumption import AssumptionWarning
 from .base import DistlabError
 from .exploring import PropertyViolation, SpecError, StepImpossible, UnexplorableError
 from .no_effect import NoEffectWarning
@@ -51,6 +52,7 @@ from .vacuous import VacuousWarning
 
 __all__ = [
     "AllocationError",
+    "AssumptionWarning",
     "BudgetExceeded",
     "CallFailed",
     "ClockError",

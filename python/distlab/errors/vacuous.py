@@ -36,7 +36,7 @@ class VacuousWarning(DistlabError, RuntimeWarning):
 
 @contextmanager
 def quietly() -> Iterator[None]:
-    """Suppress ``VacuousWarning`` and ``NoEffectWarning`` in the block. Results still set their attribute ``vacuous``.
+    """Suppress the warnings of distlab's own classes in the block. Results still set their attribute ``vacuous``.
 
     This is for callers that report vacuity themselves, for predicates, which also see the empty history of early
     states, and for calls that the user did not make or has made before.

@@ -1,0 +1,30 @@
+"""The warning for a result that depends on something that the user did not state."""
+
+from __future__ import annotations
+
+from .base import DistlabError
+from .vacuous import QUIET, warn_at_caller
+
+__all__ = ["AssumptionWarning", "warn_assumption"]
+
+
+class AssumptionWarning(DistlabError, RuntimeWarning):
+    """A result depends on an assumption that may not be yours. The message names it, and the option that states it.
+
+    The result is still returned. To make such calls fail, turn the warning into an error:
+    ``warnings.simplefilter("error", dl.AssumptionWarning)``.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> issubclass(dl.AssumptionWarning, RuntimeWarning)
+    True
+    """
+
+    __module__ = "distlab"
+
+
+def warn_assumption(message: str) -> None:
+    """Issue an :class:`AssumptionWarning`, attributed to the first caller outside this package."""
+    if not QUIET.get():
+        warn_at_caller(message, AssumptionWarning)
