@@ -9,6 +9,7 @@ from typing import Any, Self
 from .. import _core, units
 from .._saved import Savable
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
+from ._trace_gaps import Gap
 
 __all__ = ["BroadcastReport", "BroadcastVerdict", "check_broadcast"]
 
@@ -198,7 +199,8 @@ def check_broadcast(
         return report
     logs: dict[str, list[tuple[str, Any]]] = {name: [] for name in source.nodes}
     delivered: dict[tuple[str, Any], list[float]] = {}
-    for row in source._recorded("deliveries").rows("note"):
+    trace = source._recorded("deliveries", refuse=~Gap.CLEARED)
+    for row in trace._rows_of("note"):
         kind, _, text = str(row["label"]).partition(" ")
         if kind in EVENTS:
             message = (text, row["id"]) if text and row["id"] else text or row["id"]
@@ -206,7 +208,10 @@ def check_broadcast(
             if kind == "deliver":
                 delivered.setdefault((row["node"], message), []).append(row["time"])
     down = [it for it in logs if not source.up(it)] if faulty is None else faulty
-    return check_logs(logs, require, down)._of(source, lambda: delivered)
+    report = check_logs(logs, require, down)
+    if report.ok is False:  # the missing broadcast or delivery may have been cleared
+        trace._checked("deliveries", refuse=Gap.CLEARED)
+    return report._of(source, lambda: delivered)
 
 
 def _violated_at(

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, fields
 from typing import TYPE_CHECKING, Any, Self, TypeAlias, cast, overload
@@ -14,6 +13,7 @@ from .. import _core, _deferred, units
 from .._saved import Savable
 from ..clocks import Relation, Vector
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
+from ..errors.assumption import warn_assumption
 from ..errors.vacuous import warn_vacuous
 from .diagram import Diagram, PerProcess
 from .records import Trace
@@ -103,8 +103,6 @@ def causality(
             raise ParameterError(parameter, value, "None, unless trace is text")
     if not isinstance(trace, Trace):
         raise ParameterTypeError("trace", trace, "a Trace: cluster.trace; or text such as 'P1: a b; P2: c d; a -> d'")
-    if trace.gap is not None:
-        warnings.warn(f"events of different nodes appear concurrent: {trace.gap}", stacklevel=3)
     return Causality(trace, memory_bytes)
 
 
@@ -174,6 +172,18 @@ class Causality(Savable):
     """
 
     def __init__(self, trace: Trace, memory_bytes: int = BUDGET_BYTES) -> None:
+        if trace.level is None and trace.gap:  # a trace of unknown origin
+            warn_assumption(f"events of different nodes appear concurrent: {trace.gap}")
+        self._build(trace._checked("the messages that order events", "full"), memory_bytes)
+
+    @classmethod
+    def _unchecked(cls, trace: Trace, memory_bytes: int = BUDGET_BYTES) -> Self:
+        """Return the order for a caller that reports the gaps of the trace itself."""
+        order = object.__new__(cls)
+        order._build(trace, memory_bytes)
+        return order
+
+    def _build(self, trace: Trace, memory_bytes: int) -> None:
         columns = trace.columns
         self.trace = trace
         self.nodes: list[str] = list(columns["names"])
@@ -192,7 +202,7 @@ class Causality(Savable):
 
     @classmethod
     def _made_of(cls, parts: Mapping[str, Any]) -> Self:
-        return cls(**parts)
+        return cls._unchecked(**parts)
 
     def __len__(self) -> int:
         return len(self.node)

@@ -75,7 +75,7 @@ def shiviz(trace: Trace, path: str | Path | None = None) -> str | None:
     """
     from .causality import Causality
 
-    order = Causality(trace)
+    order = Causality._unchecked(trace._checked("the exported events", "full"))
     hosts = _hosts(order.nodes)
     rows = np.flatnonzero(order.position)
     columns, lines = trace.columns, [SHIVIZ_PARSER, ""]
@@ -98,7 +98,7 @@ def perfetto(trace: Trace, path: str | Path | None = None) -> str | None:
     Parameters
     ----------
     trace : Trace
-        Recorded at level ``"full"``; at ``"summary"`` it has no messages.
+        Recorded at level ``"full"``; at ``"summary"`` it has no messages, which causes a warning.
     path : path, optional
         The file to write. By default nothing is written, and the text is returned.
 
@@ -116,6 +116,7 @@ def perfetto(trace: Trace, path: str | Path | None = None) -> str | None:
     >>> sum(it["ph"] == "s" for it in events) == sum(it["ph"] == "f" for it in events) > 0
     True
     """
+    trace._checked("the exported events", "full")
     events = [*_tracks(trace), *_rows(trace), *_spans(trace)]
     return written(json.dumps({"traceEvents": events, "displayTimeUnit": "ns"}), path)
 
@@ -150,7 +151,7 @@ def _arrows(trace: Trace) -> Mapping[int, list[dict[str, Any]]]:
     """Return the arrow starts and ends at each row. The send of a duplicated message has several."""
     from .causality import Causality
 
-    sends, ends = Causality(trace).send, defaultdict(list)
+    sends, ends = Causality._unchecked(trace).send, defaultdict(list)
     for number, row in enumerate(np.flatnonzero(sends >= 0).tolist()):
         ends[int(sends[row])].append({"ph": "s", "id": number})
         ends[row].append({"ph": "f", "bp": "e", "id": number})

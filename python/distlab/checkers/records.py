@@ -20,10 +20,13 @@ from .._saved import Savable, written
 from .._steady_state import MIN_CHANGE, confidence_level, mean_interval, quantile_interval
 from .._tables import table as table
 from ..errors import ParameterError, ParameterTypeError
+from ..errors.assumption import AssumptionWarning
 from ..errors.guesses import missing_attribute
+from ..errors.vacuous import warn_at_caller
 from ..frames import Columns
 from ._history_columns import STATUS
 from ._settling import AMBIGUOUS, Settling, settling
+from ._trace_gaps import SUMMARY_KINDS, Gap, gaps
 
 __all__ = ["Latency", "Trace"]
 
@@ -392,6 +395,9 @@ class Trace(Savable):
     resume, fault, remark, notice``. A row's ``peer`` is the other end of a message, and its ``label`` the kind of a
     message or the name of a note.
 
+    :meth:`rows`, iteration and the exports issue an :class:`AssumptionWarning` if rows that they need are missing:
+    because the level is or was too low, or because old rows were dropped. ``columns`` is the plain data.
+
     Attributes
     ----------
     columns : dict
@@ -410,6 +416,9 @@ class Trace(Savable):
     _timeline: dict[str, Any] | None = None  # the parameters of faults and the roles of nodes, which plots read
     # The contents of messages, as bytes after loading. Earlier versions saved none; None if the cluster records none.
     _payloads: Payloads | bytes | None = b""
+    _lapses: Mapping[str, float] = {}  # the last time at each earlier level, and of each kind of clearing, in seconds
+    _message_kinds: Sequence[str] = ()  # those that the run has counted, which a summary has no labels for
+    _was_just_set = False  # whether nothing has happened at the present level, so that it has left out no row
 
     def __init__(self, columns: Mapping[str, Any], dropped: int = 0, level: str | None = None) -> None:
         self.columns: dict[str, Any] = Columns(columns)
@@ -445,12 +454,58 @@ class Trace(Savable):
         }
         return cls(columns, raw["dropped"], raw["level"])
 
+    def _checked(
+        self,
+        what: str,
+        level: str = "summary",
+        *,
+        refuse: Gap = Gap.NONE,
+        accept: Gap = Gap.CLEARED,
+        since: float = -1.0,
+    ) -> Self:
+        """Return the trace to a reader. Raise an error or warn if it lacks rows that the reader needs.
+
+        Parameters
+        ----------
+        what : str
+            The plural noun for the reader's result, such as ``"entries"``.
+        level : {"summary", "full"}
+            The level that records the rows.
+        refuse, accept : Gap
+            The gaps that raise a ``ParameterError``, and those that do no harm. All others cause a warning.
+        since : float
+            The time in seconds after which the rows are needed; by default all are.
+        """
+        found = list(gaps(self, level, since, needs_level=Gap.LEVEL in refuse))
+        if text := next((text for gap, text in found if gap in refuse), None):
+            allowed = f'trace="{level}" for the whole run, and a trace_rows limit that keeps all rows'
+            raise ParameterError("trace", self.level, allowed, f"{what} are read from the trace, which {text}")
+        if text := next((text for gap, text in found if gap not in accept), None):
+            # This ignores quietly(), or an invariant could hold on a partial trace in silence.
+            warn_at_caller(f"{what} may be incomplete: they are read from the trace, which {text}", AssumptionWarning)
+        return self
+
+    def _checked_for(self, kind: str | None, label: str | None = None) -> Self:
+        """Check the trace for the rows of a kind. For None, check it for the rows that its level promises."""
+        if kind is not None:
+            return self._checked(f"the {kind!r} rows", "summary" if kind in SUMMARY_KINDS else "full")
+        needs_all = self.level == "full" or label in self._message_kinds
+        return self._checked("the rows", "full" if needs_all else "summary")
+
+    def _lacks(self, level: str = "summary", among: Gap = ~Gap.CLEARED) -> str | None:
+        """Return a sentence on the first gap in the rows of a level, or None. Views show it instead of a warning."""
+        return next((f"The trace {text}." for gap, text in gaps(self, level) if gap in among), None)
+
     @property
     def gap(self) -> str | None:
-        """A message that explains why the trace has no messages and how to record them; None if it has them."""
+        """A message that says why messages were not recorded, and how to record them; None if they were.
+
+        It does not cover the rows that :attr:`dropped` counts.
+        """
         kinds = list(self.columns["kinds"])
         if self.level == "full" or "send" not in kinds or (self.columns["kind"] == kinds.index("send")).any():
-            return None
+            problem = self._lacks("full", Gap.LEVEL | Gap.INTERRUPTED)
+            return problem and f"Some messages were not recorded. {problem}"
         recorded = "" if self.level is None else f": the trace is at level {self.level!r}"
         return f"Messages were not recorded{recorded}. {AGAIN}"
 
@@ -464,7 +519,7 @@ class Trace(Savable):
         """Export the rows as an Arrow table, with names in place of codes: :func:`distlab.arrow.stream`."""
         from ..arrow import Coded, stream
 
-        column = self.columns
+        column = self._checked_for(None).columns
         names_by_code = {
             "kind": column["kinds"],
             "node": column["names"],
@@ -492,7 +547,8 @@ class Trace(Savable):
         >>> [(row["time"], row["node"]) for row in raft.trace.rows(kind="crash")]
         [(1.0, 'n0')]
         """
-        return self._as_dicts(self._matching(kind, label))
+        indices = self._matching(kind, label)
+        return self._checked_for(kind, label)._as_dicts(indices)
 
     def _matching(self, kind: str | None, label: str | None) -> NDArray[np.int64]:
         """Return the indices of the rows with this kind and label."""
@@ -506,9 +562,9 @@ class Trace(Savable):
             chosen &= np.isin(column["label"], codes)
         return np.flatnonzero(chosen)
 
-    def _rows_of(self, *kinds: str) -> list[dict[str, Any]]:
-        """Return the rows of several kinds, in trace order."""
-        return self._as_dicts(np.sort(np.concatenate([self._matching(kind, None) for kind in kinds])))
+    def _rows_of(self, *kinds: str, label: str | None = None) -> list[dict[str, Any]]:
+        """Return the rows of several kinds, in trace order. The caller has checked the trace."""
+        return self._as_dicts(np.sort(np.concatenate([self._matching(kind, label) for kind in kinds])))
 
     def _as_dicts(self, indices: Any) -> list[dict[str, Any]]:
         """Return the rows at the given indices as dictionaries."""

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self, cast
 
 from .. import _deferred, units
 from .._core import World
+from ..checkers._trace_gaps import CLEARED, LEVELS, SUMMARY_KINDS, Gap
 from ..checkers.history import History
 from ..checkers.records import Trace
 from ..errors import ParameterError, ParameterTypeError
@@ -28,6 +29,9 @@ if TYPE_CHECKING:
 
 __all__ = ["Observed"]
 
+_TRACED_COUNTERS = ("sent", "delivered", "timers", "calls", "replies", "writes", "syncs")
+"""The metrics that count events which only a full trace records."""
+
 
 class Observed(Journal):
     """Reads a cluster without changing its run, and sets its trace level."""
@@ -40,6 +44,9 @@ class Observed(Journal):
     _counts_from_trace: ClassVar[bool] = False  # whether clearing a full trace also resets message_counts()
     _roles_taken: ClassVar[tuple[str, ...]] = ()  # the roles that nodes announce in notes; the first is the initial one
     _role_names: ClassVar[Mapping[str, str]] = MappingProxyType({})  # roles that plots name otherwise than status()
+    _kept: ClassVar[tuple[str, ...]] = ("_trace_lapses", "_trace_mark")
+    _trace_lapses: Mapping[str, float] = {}  # as Trace._lapses; forks share it, so it is replaced and never changed
+    _trace_mark: tuple[int, int] | None = None  # the result of _progress() at the last set_trace
 
     @property
     def seed(self) -> int:
@@ -316,12 +323,12 @@ class Observed(Journal):
 
     def _sent_by_kind(self) -> Mapping[str, int]:
         """Count all messages: from the counters or the trace, if one of them is complete."""
-        if self._counts_from_trace and (trace := self.trace).level == "full" and not trace.dropped:
-            return self._traced_kinds()
+        if self._counts_from_trace and not (trace := self.trace)._lacks("full"):
+            return self._traced_kinds(trace)
         metrics = self._world.metrics()
         if sum(metrics["kinds"].values()) == metrics["sent"]:
             return dict(metrics["kinds"])
-        if sum((traced := self._traced_kinds()).values()) == metrics["sent"]:
+        if sum((traced := self._traced_kinds(self.trace)).values()) == metrics["sent"]:
             return traced
         problem = (
             "messages were not counted by kind: create the cluster with network=Network(count_kinds=True), or repeat "
@@ -329,9 +336,10 @@ class Observed(Journal):
         )
         raise ParameterError("network.count_kinds", False, "True", problem)
 
-    def _traced_kinds(self) -> Mapping[str, int]:
-        """Count the messages in the trace."""
-        return Counter(row["label"] for row in self.trace.rows("send"))
+    @staticmethod
+    def _traced_kinds(trace: Trace) -> Mapping[str, int]:
+        """Count the messages in a trace."""
+        return Counter(row["label"] for row in trace._rows_of("send"))
 
     @property
     def trace(self) -> Trace:
@@ -339,7 +347,26 @@ class Observed(Journal):
         trace = Trace._of(self._world.trace())
         trace._timeline = self._timeline()
         trace._payloads = self._world.payloads()
+        if trace.level == "summary":
+            trace._message_kinds = sorted(self._world.metrics()["kinds"])
+        if self._trace_mark is not None:
+            trace._lapses, trace._was_just_set = self._trace_lapses, not self._has_left_out_rows()
         return trace
+
+    @property
+    def _trace_level(self) -> TraceLevel:
+        """The present level of the trace."""
+        return cast(TraceLevel, self._world.trace(sys.maxsize)["level"])
+
+    def _progress(self) -> tuple[int, int]:
+        """Return the number of events that only a full trace records, and the fingerprint, which faults change too."""
+        metrics = self._world.metrics()
+        return sum(metrics[name] for name in _TRACED_COUNTERS), self._world.fingerprint
+
+    def _has_left_out_rows(self) -> bool:
+        """Return whether the trace has left out an event since it got its present level."""
+        level, before, now = self._trace_level, self._trace_mark or (0, 0), self._progress()
+        return now != tuple(before) if level == "off" else level == "summary" and now[0] != before[0]
 
     def _timeline(self) -> dict[str, Any]:
         """Return the simulator's timeline, and the facts about the cluster that a plot of it needs."""
@@ -352,15 +379,16 @@ class Observed(Journal):
             timeline["nodes"] = self.nodes
         return timeline
 
-    def _recorded(self, what: str, level: TraceLevel = "summary", *, whole: bool = True) -> Trace:
-        """Return the trace, or raise an error if its level is too low or, with ``whole``, if rows were dropped."""
-        trace = self.trace
-        recorded, lost = trace.level in (level, "full"), whole and trace.dropped
-        if recorded and not lost:
-            return trace
-        lacks = f"has lost its {trace.dropped:,} oldest rows" if recorded else f"is {trace.level!r}"
-        allowed = f'trace="{level}", and a trace_rows limit that keeps all rows'
-        raise ParameterError("trace", trace.level, allowed, f"{what} are read from the trace, which {lacks}")
+    def _recorded(
+        self,
+        what: str,
+        level: TraceLevel = "summary",
+        *,
+        refuse: Gap = Gap.NONE,
+        accept: Gap = Gap.CLEARED,
+    ) -> Trace:
+        """Return the trace to a reader, after :meth:`Trace._checked` has compared it with the reader's needs."""
+        return self.trace._checked(what, level, refuse=refuse, accept=accept)
 
     @property
     def history(self) -> History:
@@ -416,12 +444,32 @@ class Observed(Journal):
         return self._world.cuts()
 
     def set_trace(self, level: TraceLevel, *, clear: bool = False) -> Self:
-        """Change the trace level from now on. ``clear`` deletes the events recorded so far."""
-        chosen = cast(TraceLevel, units.choice(level, "level", ("off", "summary", "full")))
-        has_gap = units.flag(clear, "clear") or self._world.trace(sys.maxsize)["level"] == "off"
+        """Change the trace level from now on.
+
+        Parameters
+        ----------
+        level : {"off", "summary", "full"}
+            The new level.
+        clear : bool
+            Whether to delete the events recorded so far, so that results which are read from the trace begin now.
+            Otherwise they issue an :class:`AssumptionWarning` if an earlier level has left out events that they need.
+        """
+        chosen, before = cast(TraceLevel, units.choice(level, "level", LEVELS)), self._trace_level
+        now = units.seconds(self._world.now)
+        if units.flag(clear, "clear"):
+            lapses = dict.fromkeys(CLEARED.values() if self._has_had_notes() else [CLEARED["full"]], now)
+        else:
+            lapses = {**self._trace_lapses, **({before: now} if self._has_left_out_rows() else {})}
         self._world.set_trace(chosen)
         if clear:
             self._world.clear_trace()
-        if has_gap:
+        if clear or before == "off":
             self._world.restate_timeline()
+        self._trace_lapses, self._trace_mark = lapses, self._progress()
         return self
+
+    def _has_had_notes(self) -> bool:
+        """Return whether the run may have had a note or a fault."""
+        trace = self.trace
+        kinds = (kind for kind in SUMMARY_KINDS if kind != "start")
+        return bool(trace._lacks(among=Gap.ANY)) or any(len(trace._matching(kind, None)) for kind in kinds)

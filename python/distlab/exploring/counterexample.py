@@ -253,9 +253,10 @@ class Counterexample:
         assert self._recording is not None
         raw, ends, payloads = self._recording
         arrays = {name: np.asarray(raw[name], dtype) for name, dtype in _COLUMN_TYPES.items()}
-        trace = Trace(_by_steps(Trace._of({**raw, **arrays}).columns, ends), level="full")
+        dropped = raw["dropped"]
+        trace = Trace(_by_steps(Trace._of({**raw, **arrays}).columns, [end - dropped for end in ends]), dropped, "full")
         trace._payloads = payloads
-        return trace
+        return trace._checked("the drawn steps")
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the steps: as a space-time diagram of a cluster, or as the changes between states of a specification.

@@ -559,6 +559,7 @@ class Hosts(Cluster):
         """
         level = units.choice(trace, "trace", ("off", "summary", "full"))
         found = self._repeated(self._logged.log().at_trace_level(level), self._logged, is_exact=True)
+        found._trace_lapses, found._trace_mark = {}, None
         if self._made is not None:
             found._made = self._made[0], {**self._made[1], "trace": level}
         return found

@@ -207,7 +207,7 @@ def _live_class(system: type[Cluster]) -> type[LiveCluster]:
 
 def _world_settings(original: Cluster) -> dict[str, Any]:
     """Return the settings of the owner's world, which adds no simulated delay to the real ones."""
-    given, level = original._world_settings, original._world.trace(sys.maxsize)["level"]
+    given, level = original._world_settings, original._trace_level
     network = Network(latency=0, fifo=True, count_kinds=True, count_bytes=given["network"]["count_bytes"])
     return as_data(original.seed, network, trace=level, limits=given.get("limits"))
 

@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import Any, ClassVar, Literal, Unpack
 
 from .. import _deferred, units
+from ..checkers._trace_gaps import Gap
 from ..checkers.broadcast import BroadcastReport, Deliveries, check_logs, known_nodes
 from ..cluster import Op
 from ..cluster.faults.scenarios import Limit, MutantScenario
@@ -279,12 +280,14 @@ class Broadcast(ReadableCluster):
         required = self.guarantees if require is None else require
         excused = known_nodes(down, "faulty", self._members) - liars
         report = check_logs(logs, required, excused, {it for it in payloads if it[0] in liars}, payloads.get)
+        if report.ok is False and byzantine is None and self._may_have_lost_liars():
+            self._recorded("without byzantine=[...], the Byzantine nodes of a loaded run", refuse=Gap.ANY)
         return report._of(self, lambda: self._deliveries(logs))
 
     def _deliveries(self, logs: Mapping[str, list[tuple[str, Any]]]) -> Deliveries:
         """Return the times of the deliveries in ``logs``. One that no trace has is dated now."""
-        world = self._world
-        if self.trace.level == "off":
+        world, trace = self._world, self._recorded("deliveries", accept=Gap.ANY)
+        if trace._lacks(among=~Gap.DROPPED):  # the recorded states have the same gaps
             with watching(), suppress(DistlabError):  # the repetition is not one of the clusters of a test
                 world = self.again(trace="summary")._world
         times, counts = dict[tuple[str, int], float](), dict[str, int]()
@@ -292,7 +295,7 @@ class Broadcast(ReadableCluster):
         for time_ns, node, _, (count, _), _ in world.past_states(0, world.now, 0, sys.maxsize):
             times |= {(node, before + 1): units.seconds(time_ns) for before in range(counts.get(node, 0), count)}
             counts[node] = count
-        times |= {(row["node"], row["id"]): row["time"] for row in self.trace.rows("remark", "delivers")}
+        times |= {(row["node"], row["id"]): row["time"] for row in trace._rows_of("remark", label="delivers")}
         deliveries: dict[tuple[str, Any], list[float]] = {}
         for node, log in logs.items():
             for position, message in enumerate((message for kind, message in log if kind == "deliver"), 1):
@@ -304,6 +307,13 @@ class Broadcast(ReadableCluster):
         faults = [*self._world.timeline()["faults"], *(it for at, it in self._run_record().plan if at <= self.now)]
         lies = [it["lie"] for it in faults if isinstance(it, Mapping) and "lie" in it]
         return {it["node"] for it in lies if it["how"] != "truth"}
+
+    def _may_have_lost_liars(self) -> bool:
+        """Return whether a node may have lied that neither the recorded calls nor the trace's timeline show."""
+        if self._run_record().is_complete or not self.metrics["lied"]:
+            return False
+        lacks = self._recorded("faults", accept=Gap.ANY)._lacks(among=~Gap.DROPPED)
+        return bool(lacks or self._world.timeline()["dropped"])
 
     def _check_results(self) -> None:
         if (report := self.check()).ok is False:

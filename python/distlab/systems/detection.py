@@ -9,6 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import _deferred
+from ..checkers._trace_gaps import Gap
 from ..cluster import Cluster
 from ..frames import Columns
 from ..units import number_text
@@ -143,7 +144,7 @@ class DetectingCluster(Cluster):
         >>> beats.at("10.25s").crash("n0").run(until="60s").quality()
         <Quality: detection after 1.32 s, 0 mistakes, right 99.6 % of the time, 3.4 messages/s per node>
         """
-        trace = self._recorded("suspicions")
+        trace = self._recorded("suspicions", refuse=Gap.LEVEL | Gap.DROPPED, accept=Gap.NONE)
         replay = _Replay(list(map(str, trace.columns["names"])), self.nodes, self._is_told)
         labels = (self._suspects, "trusts", "leaves", "rejoins")
         for time, kind, label, node, number in _relevant_events(trace.columns, labels):

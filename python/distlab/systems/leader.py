@@ -64,11 +64,11 @@ class LeaderCluster(StoreCluster):
 
     def timeline(self) -> dict[str, Any]:
         """Return all changes of roles as columns ``time`` (seconds), ``node``, ``role`` and ``term``, and ``names``."""
-        changes: dict[str, Any] = _deferred.plot.role_changes(self.trace.columns)
+        changes: dict[str, Any] = _deferred.plot.role_changes(self._recorded("the changes of roles").columns)
         return changes
 
     def plot_timeline(self, ax: Any = None, **options: Any) -> Any:
         """Plot the role of every server over time: :func:`distlab.plot.timeline`."""
-        faults = _deferred.plot.fault_intervals(self.trace.columns, self.now)
-        usual = {"faults": faults, "until": self.now, "seed": self.seed}
-        return _deferred.plot.timeline(self.timeline(), ax, **{**usual, **options})
+        columns = self._recorded("the changes of roles").columns
+        usual = {"faults": _deferred.plot.fault_intervals(columns, self.now), "until": self.now, "seed": self.seed}
+        return _deferred.plot.timeline(_deferred.plot.role_changes(columns), ax, **{**usual, **options})

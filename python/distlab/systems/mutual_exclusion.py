@@ -10,6 +10,7 @@ import numpy as np
 from .. import _deferred, units
 from .._aliases import aliases
 from .._core import nanoseconds
+from ..checkers._trace_gaps import Gap
 from ..clocks import Lamport
 from ..cluster import Cluster, Op
 from ..cluster.faults.plan import Plan
@@ -212,7 +213,7 @@ class MutualExclusion(Cluster):
         """
         inside: dict[str, list[Any]] = {}
         found: list[list[Any]] = []
-        for row in self._recorded("entries", whole=False)._rows_of("note", "crash"):
+        for row in self._recorded("entries", refuse=Gap.LEVEL)._rows_of("note", "crash"):
             node = str(row["node"])
             if row["label"] == "enters":
                 inside[node] = [node, int(row["id"]), row["time"], np.nan]

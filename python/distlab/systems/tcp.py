@@ -14,6 +14,7 @@ from .. import _deferred, units
 from .._aliases import aliases
 from .._core import nanoseconds
 from .._saved import Savable, savable
+from ..checkers._trace_gaps import Gap
 from ..checkers.records import Trace
 from ..clocks.round_trips import given_estimate
 from ..cluster import Cluster, Op
@@ -453,7 +454,7 @@ class Tcp(Cluster):
     @property
     def segments(self) -> Segments:
         """The segments sent so far, ordered by time and then by sender."""
-        return captured(self._recorded("segments", "full"))
+        return captured(self._recorded("segments", "full", refuse=Gap.LEVEL | Gap.DROPPED))
 
     def congestion_window(self, host: str = "a", *, per: Literal["change", "round"] = "change") -> CongestionWindow:
         """Return the congestion window and the slow start threshold of a host so far, as columns that can be plotted.
@@ -487,7 +488,8 @@ class Tcp(Cluster):
         config = self._settings or self._host_config()
         if config is None or config["congestion"] == "none":
             raise ParameterError("congestion", "none", "'tahoe', 'reno' or 'newreno', to have a congestion window")
-        return window_columns(self._recorded("congestion windows", "full"), host, config, by_round=by_round)
+        trace = self._recorded("congestion windows", "full", refuse=Gap.LEVEL | Gap.DROPPED)
+        return window_columns(trace, host, config, by_round=by_round)
 
     @property
     def steps(self) -> dict[str, list[Op]]:
@@ -508,7 +510,7 @@ class Tcp(Cluster):
     @property
     def states(self) -> dict[str, list[str]]:
         """The connection states that each host has entered, in order, by their names in RFC 9293."""
-        rows = self._recorded("connection states").rows("note")
+        rows = self._recorded("connection states", refuse=Gap.LEVEL | Gap.DROPPED)._rows_of("note")
         return {name: [row["label"] for row in rows if row["node"] == name and row["label"].isupper()] for name in "ab"}
 
     @property

@@ -9,6 +9,7 @@ import numpy as np
 
 from .. import units
 from .._core import nanoseconds
+from ..checkers._trace_gaps import Gap
 from ..errors import ParameterError, ParameterTypeError
 
 if TYPE_CHECKING:
@@ -69,11 +70,8 @@ def watched(cluster: Cluster, until: units.Duration, show: str | Callable[[Clust
     if end < now:
         raise ParameterError("until", until, f"a time not before now, {units.seconds(now):g} s")
     read = show if callable(show) else _getter(units.choice(show, "show", ("status", "state")))
-    found, known, seen = (
-        Lasting(),
-        {name: _format_state(read(cluster, name)) for name in cluster.nodes},
-        len(cluster.trace),
-    )
+    found, known = Lasting(), {name: _format_state(read(cluster, name)) for name in cluster.nodes}
+    seen = len(cluster._recorded("the rows of states", accept=Gap.ANY))
 
     def record_changes() -> bool:
         nonlocal seen
@@ -82,7 +80,7 @@ def watched(cluster: Cluster, until: units.Duration, show: str | Callable[[Clust
             if (words := _format_state(read(cluster, name))) != known.get(name):
                 changed[name] = known[name] = words
         if changed:
-            columns = cluster.trace.columns
+            columns = cluster._recorded("the rows of states", accept=Gap.ANY).columns
             for name, words in changed.items():
                 found.update(dict.fromkeys(_rows_of_last_input(columns, name, seen), words))
             seen = len(columns["node"])
@@ -91,6 +89,7 @@ def watched(cluster: Cluster, until: units.Duration, show: str | Callable[[Clust
     cluster.run_until(record_changes, units.seconds(end - now))
     record_changes()
     cluster.run(until)
+    cluster._recorded("the rows of states", "full", accept=Gap.CLEARED | Gap.INTERRUPTED)
     return found
 
 

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from .. import units
 from ..errors import InvariantViolation, ParameterError, ParameterTypeError
+from ..plot.diagrams._causality import KINDS as ROW_KINDS
 from ._recording import Message, Recording, Tables, is_in_network
 
 if TYPE_CHECKING:
@@ -48,7 +49,7 @@ class ManualRecording(Recording):
         self._caption = ""
         self._edits: list[int] = []
         super().__init__(cluster, tables, {}, start * BEAT)
-        self._codes = dict(zip(KINDS, range(len(self._world.trace()["kinds"]), 256), strict=False))
+        self._codes = dict(zip(KINDS, range(len(ROW_KINDS), 256), strict=False))
 
     @property
     def now_ns(self) -> int:

@@ -11,10 +11,12 @@ import numpy as np
 
 from .. import units
 from .._core import nanoseconds
+from ..checkers._trace_gaps import Gap
 from ..cluster import Cluster
 from ..cluster.replay.repeating import repetition
 from ..errors import ParameterError, ParameterTypeError
 from ..plot.common._kind_colours import colours_of
+from ..plot.diagrams._causality import KINDS as ROW_KINDS
 from ._actions import MESSAGE_VERBS, asked_action, offered_verbs
 from ._manual import BEAT, KINDS, Action, ManualRecording, Script, steps_of
 from ._picture import Picture, height_of
@@ -494,7 +496,7 @@ class Player(Picture):
             "pool": pool.encode_control(original) if pool.is_pool(original) else None,
             "title": self._title,
             "byHand": self._manual,
-            "kinds": [*self._branches[0].recording.cluster._world.trace()["kinds"], *KINDS],
+            "kinds": [*ROW_KINDS, *KINDS],
             "messageVerbs": list(MESSAGE_VERBS),
             "verbs": offered_verbs(self._branches[0].recording.cluster),
             "colours": self._colours(),
@@ -607,11 +609,12 @@ class Player(Picture):
 
 def _sent_ns(cluster: Cluster) -> dict[int, int]:
     """Return the send times of the messages in flight, by id, for those that are in the cluster's trace."""
-    columns = cluster._world.trace()
+    columns = cluster._recorded("send times", accept=Gap.ANY).columns  # other messages start with the recording
     waiting = [row["id"] for row in cluster._world.pending(False) if row["src"] is not None]
     codes = [columns["kinds"].index(it) for it in ("send", "duplicate")]
     chosen = np.isin(columns["kind"], codes) & np.isin(columns["id"], np.asarray(waiting, np.uint64))
-    return dict(zip(columns["id"][chosen].tolist(), columns["time_ns"][chosen].tolist(), strict=True))
+    times_ns = (round(time * units.SECOND) for time in columns["time"][chosen].tolist())
+    return dict(zip(columns["id"][chosen].tolist(), times_ns, strict=True))
 
 
 __all__ = ["Player", "player"]

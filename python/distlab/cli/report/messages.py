@@ -37,7 +37,7 @@ def excerpt(trace: Trace, focus: float) -> Trace:
         label = label if len(label) <= MAX_LABEL_LENGTH else f"{label[:MAX_LABEL_LENGTH]}…"
         codes[index] = labels.setdefault(printable(label), len(labels))
     found = Trace(part | {"label": codes[inverse], "labels": list(labels)}, trace.dropped + span.start, trace.level)
-    found._timeline = trace._timeline
+    found._timeline, found._lapses = trace._timeline, trace._lapses
     return found
 
 

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ... import units
+from ...checkers._trace_gaps import Gap
 from ...plot import fault_intervals
 from ...widgets._pages import page
 from ...widgets._pages.charts import latency_chart
@@ -73,7 +74,8 @@ def write_test_report(
         The result of shrinking the failure.
     """
     outcome: Outcome = "valid" if results["valid"] is True else "invalid" if results["valid"] is False else "unknown"
-    operations, trace = _operations(cluster), cluster.trace
+    operations = _operations(cluster)
+    trace = cluster._recorded("messages", accept=Gap.ANY)  # message_diagram says which rows are missing
     blamed = sorted(dict.fromkeys(results.get("blamed", ())), key=lambda it: operations.status[it])  # ok ones first
     evidence = operations.entries(blamed[:MAX_BLAMED])
     # A stale read goes wrong when it is answered, but a lost element long before the final read that lacks it.

@@ -19,6 +19,7 @@ import pytest
 from ... import _deferred
 from ..._saved import write_whole, written
 from ..._usercode.watchdog import was_stopped
+from ...checkers._trace_gaps import Gap
 from ...cluster.faults.watching import watching
 from ...cluster.real_time import RealTime
 from ...cluster.replay.repeating import repetition
@@ -53,7 +54,7 @@ def save_artifacts(config: Any, test: str, watcher: Watcher, lines: list[str]) -
     files |= {f"plan{number or ''}.json": plan.save for number, plan in enumerate(watcher.plans)}
     for number, cluster in enumerate(watcher.clusters):
         prefix = "" if len(watcher.clusters) == 1 else f"{number}-"
-        files[prefix + "trace.jsonl"] = partial(_trace, cluster)
+        files[prefix + "trace.jsonl"] = partial(_trace, cluster, problems)
         files[prefix + "history.jsonl"] = partial(_history, cluster)
         files[prefix + "replay.py"] = partial(_replay, cluster, error=watcher.error, command=lines[0])
         if not isinstance(cluster, RealTime):  # a player needs forks
@@ -108,8 +109,11 @@ def _summary(error: BaseException) -> str:
     return f"{type(error).__name__}: {error}".split("\n")[0]
 
 
-def _trace(cluster: Cluster, path: Path) -> None:
-    cluster.trace.to_jsonl(path)
+def _trace(cluster: Cluster, problems: list[str], path: Path) -> None:
+    trace = cluster._recorded("the rows", accept=Gap.ANY)
+    trace.to_jsonl(path)
+    if problem := trace._lacks():
+        problems.append(f"{path.name} is incomplete. {problem}")
 
 
 def _history(cluster: Cluster, path: Path) -> None:

@@ -10,7 +10,7 @@ from ... import units
 from ..._core import World
 from ...cluster.faults.event_schedule import EventSchedule, Step
 
-__all__ = ["Row", "evicted_rows", "recorded_schedule", "rows_of"]
+__all__ = ["Row", "evicted_rows", "recorded_schedule", "row_count", "rows_of"]
 
 
 class Row(NamedTuple):
@@ -32,6 +32,11 @@ def rows_of(world: World, start: int = 0) -> Iterator[Row]:
     columns = (trace[name].tolist() for name in Row._fields)  # type: ignore[literal-required]
     for time_ns, kind, node, peer, label, number, cause in zip(*columns, strict=True):
         yield Row(time_ns, kinds[kind], nodes[node], nodes[peer], labels[label], number, cause)
+
+
+def row_count(world: World) -> int:
+    """Return the number of rows that the trace has recorded, including evicted ones."""
+    return evicted_rows(world) + len(world.trace()["kind"])
 
 
 def evicted_rows(world: World) -> int:

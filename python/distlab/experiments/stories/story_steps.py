@@ -13,7 +13,7 @@ from ...checkers.story import Story, StoryStep
 from ...cluster.faults.plan import Plan, _describe, _ns
 from .differences import TEXT, differences
 from .fault_texts import fault_text
-from .recording import Row, evicted_rows, rows_of
+from .recording import Row, evicted_rows, row_count, rows_of
 
 __all__ = ["TEXT", "Observer", "Step", "fault_step", "fault_steps", "numbered"]
 
@@ -93,7 +93,7 @@ class Observer:
 
     def _begin(self) -> None:
         self._states = {name: self._state(name) or {} for name in self._world.names}
-        self._rows = evicted_rows(self._world) + len(self._world.trace()["kind"])
+        self._rows = row_count(self._world)
         self._world.take_inputs()
 
     def _observe(self, rows: list[Row]) -> None:

@@ -16,6 +16,7 @@ from ... import units
 from ...cluster.faults.event_schedule import EventSchedule
 from ...cluster.faults.plan import Plan, _ns
 from ...errors.vacuous import quietly
+from ..stories.recording import rows_of
 from .random_plans import tolerated
 from .run import RECOVERY_CHECKS, Outcome, Run, raise_if_failed
 from .shrinking import GAP, MAX_SCHEDULE, Shrinker, _retimed
@@ -152,8 +153,7 @@ class EndShrinker(Shrinker):
         return outcome
 
     def _event_times(self, outcome: Outcome) -> list[int]:
-        times = outcome.cluster._world.trace()["time_ns"]
-        return sorted({*times[times >= self._begin_ns].tolist()})
+        return sorted({row.time_ns for row in rows_of(outcome.cluster._world) if row.time_ns >= self._begin_ns})
 
     def _is_transient(self) -> bool:
         """Return whether a run without faults fails the caller's check on its way to a pass, as when replicas lag."""

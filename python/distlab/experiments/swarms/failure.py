@@ -221,7 +221,7 @@ class Failure(Savable):
         with repetition(lambda: self.run.make(self.seed), keep=True) as cluster:
             if trace is not None:
                 with units.called("trace", "level"):
-                    cluster.set_trace(trace, clear=True)  # type: ignore[arg-type]
+                    cluster.set_trace(trace, clear=trace == "off")  # type: ignore[arg-type]
             return self.run(self.seed, cluster, self.plan).cluster
 
     @property

@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple, cast
 
 from ..._usercode.tracebacks import node_notes
+from ...checkers._trace_gaps import Gap
 from ...checkers.story import Story, with_none
 from ...cluster.faults.plan import Plan, _ns
 from ...cluster.replay.repeating import repetition
@@ -111,6 +112,8 @@ def story_of(failure: Failure, max_steps: int, remark: str, *, is_default: bool)
     stuck = thread_of(steps, unserved)
     needed = needed_steps(steps, culprit, stuck)
     remark += f" The messages within {', '.join(hidden)} are not shown." if hidden else ""
+    if problem := cluster._recorded("steps", accept=Gap.ANY)._lacks(among=Gap.DROPPED):
+        remark += f" Steps may be missing. {problem}"
     note = " ".join(_notes(failure, has_culprit=has_culprit, has_idle_steps=len(steps) > 2 * len(needed)))
     if not detailed and verdict is not None:
         max_steps, note = max(max_steps, CALL_STEPS) if is_default else max_steps, "Nor are the other requests."

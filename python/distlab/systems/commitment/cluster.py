@@ -12,6 +12,7 @@ from ... import _deferred, units
 from ..._aliases import aliases
 from ..._core import nanoseconds
 from ..._expect import INTEGER, LIST, expect
+from ...checkers._trace_gaps import Gap
 from ...cluster import Cluster, Op
 from ...cluster.faults.scenarios import MutantScenario
 from ...cluster.faults.tolerance import ALL, CRASHES, Amid, Tolerance
@@ -425,7 +426,8 @@ class AtomicCommit(Cluster):
         >>> doubts["node"].tolist(), (doubts["end"] - doubts["start"]).round(6).tolist()
         (['db0', 'db1', 'db2'], [0.01, 0.01, 0.01])
         """
-        found = doubts(self._recorded("doubts", whole=False)._rows_of("note", "crash"), self._in_doubt_on_disk())
+        rows = self._recorded("doubts", refuse=Gap.LEVEL)._rows_of("note", "crash")
+        found = doubts(rows, self._in_doubt_on_disk())
         columns = list(zip(*found, strict=True)) if found else [()] * 5
         kinds = (np.str_, np.uint64, np.float64, np.float64, np.str_)
         names = ("node", "txn", "start", "end", "outcome")
@@ -529,10 +531,10 @@ class AtomicCommit(Cluster):
         self.client("c0").transaction({name: [("put", "x", 1)] for name in self._participants})
         self.run_until(lambda: all(map(self.transactions, self._participants)), timeout=DAY)
         # Read the trace now, because a long wait can evict these rows from it.
-        trace = self._recorded("doubts", whole=False)
-        starts = {row["node"]: row["time"] for row in trace.rows("note", "in doubt")}
+        trace = self._recorded("doubts", refuse=Gap.LEVEL)
+        starts = {row["node"]: row["time"] for row in trace._rows_of("note", label="in doubt")}
         if not starts:
-            return (0.0, "aborted") if trace.rows("note", "voted no") else None
+            return (0.0, "aborted") if trace._rows_of("note", label="voted no") else None
         self.run_for(0.2 * delay).crash("tc")
         back_ns = self._world.now + down_ns
         self.at(units.seconds(back_ns)).recover("tc")
@@ -542,7 +544,10 @@ class AtomicCommit(Cluster):
             if left <= 0:
                 return np.nan, ""
             self.run_for(min(step := 2 * step, left))
-        ends = [row for row in self.trace.rows("note") if row["label"] in DECIDED and row["node"] in starts]
+        trace = self._recorded("doubts", accept=Gap.DROPPED)
+        ends = [row for row in trace._rows_of("note") if row["label"] in DECIDED and row["node"] in starts]
+        if len(ends) < len(starts):
+            trace._checked("doubts", refuse=Gap.NONE if ends else Gap.DROPPED)
         return max((row["time"] - starts[row["node"]], row["label"]) for row in ends)
 
     def plot(self, ax: Any = None, **options: Any) -> Any:

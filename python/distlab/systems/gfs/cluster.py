@@ -11,6 +11,7 @@ import numpy as np
 from ... import _deferred, units
 from ..._aliases import aliases
 from ..._core import Content, nanoseconds
+from ...checkers._trace_gaps import Gap
 from ...checkers.history import History
 from ...cluster import Cluster
 from ...cluster.faults.fault_effects import NO_CHECKSUMS, NO_TORN_WRITES, MachinePart, Uses
@@ -538,7 +539,8 @@ class Gfs(Cluster):
         >>> gfs.run_until(gfs.client("ann").read("/in", 0, 4)), gfs.stale_reads()
         (True, [])
         """
-        return stale_reads(self, self._recorded("versions").rows("note"))
+        # A missing note would hide a stale read.
+        return stale_reads(self, self._recorded("versions", refuse=~Gap.CLEARED, accept=Gap.NONE)._rows_of("note"))
 
     # -- setup and fault injection --------------------------------------------------------------------
 

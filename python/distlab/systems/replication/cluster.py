@@ -10,6 +10,7 @@ import numpy as np
 
 from ... import units
 from ..._aliases import aliases
+from ...checkers._trace_gaps import Gap
 from ...checkers.history import History
 from ...cluster import Cluster, Op
 from ...cluster.faults.fault_effects import Uses
@@ -421,7 +422,8 @@ class ReplicatedCluster(StoreCluster):
         {'node': ['n0'], 'crash': [0.0015], 'told': [0.0115], 'served': [0.0165]}
         """
         notice_ns = self._client_config["detector"].get("told", {}).get("after", 0)
-        return outages(self._recorded("crashes"), self._servers, self.clients, notice_ns)
+        trace = self._recorded("crashes", refuse=Gap.LEVEL | Gap.DROPPED)
+        return outages(trace, self._servers, self.clients, notice_ns)
 
 
 def _lease(lease: Duration | None, detector: Mapping[str, Any], needed: bool) -> int | None:

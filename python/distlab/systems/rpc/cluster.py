@@ -11,6 +11,7 @@ from typing import Any, ClassVar, Literal, Self, Unpack
 from ... import _deferred, units
 from ..._aliases import aliases
 from ..._core import decode, encode_state, machine_class, nanoseconds, state_machine
+from ...checkers._trace_gaps import Gap
 from ...cluster import Cluster, Op
 from ...cluster.faults.fault_effects import Uses
 from ...cluster.faults.plan import Plan
@@ -123,7 +124,7 @@ class RpcCall(Op):
         call = self._row["call"]["rpc"]["call"]
         cluster, method = self._cluster, call["method"]
         return traced(
-            cluster._recorded("layers", "full", whole=False),
+            cluster._recorded("layers", "full", refuse=Gap.LEVEL, accept=Gap.ANY),
             self.number,
             (self.invoked, self.completed),
             cluster._costs,
@@ -503,7 +504,7 @@ class Rpc(Cluster):
     @property
     def segments(self) -> Segments:
         """The TCP segments of all connections."""
-        return captured(self._recorded("segments", "full"))
+        return captured(self._recorded("segments", "full", refuse=Gap.LEVEL | Gap.DROPPED))
 
     def explore(self, depth: int | None = None, **options: Any) -> Exploration:
         """Model check the pending calls as :meth:`distlab.Cluster.explore` does, with frozen clocks.

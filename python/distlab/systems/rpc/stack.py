@@ -9,8 +9,8 @@ import numpy as np
 
 from ... import _deferred, units
 from ..._saved import Savable, savable
+from ...checkers._trace_gaps import Gap
 from ...checkers.records import Trace, table
-from ...errors import ParameterError
 
 __all__ = ["LAYERS", "CallStack", "Layer", "traced"]
 
@@ -132,9 +132,10 @@ class _CallRows:
         remarks = np.flatnonzero(column["kind"] == self._kinds.index("remark"))
         causes = column["cause"][invoked]
         named = [row for row in remarks if column["cause"][row] in causes and self._label(row) == "call"]
-        if not named and trace.dropped:
-            allowed = "trace limits that keep all rows, because a call's stack is read from the trace"
-            raise ParameterError("trace", trace.level, allowed)
+        if len(invoked):  # the rows before the call do not matter
+            trace._checked("layers", "full", accept=Gap.DROPPED, since=column["time"][invoked[0]])
+        else:
+            trace._checked("layers", "full", refuse=Gap.DROPPED, accept=Gap.NONE)
         name = column["id"][named[0]] if named else None  # None: the client has not started the call yet
         names: list[Any] = [name] if named else []
         if named and "call renumbered" in (labels := list(column["labels"])):  # a retry after an error of the method
