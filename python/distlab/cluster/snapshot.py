@@ -215,7 +215,7 @@ class Snapshot:
             waited because a node was busy or paused.
         """
         if order is None:
-            order = Causality(self.cluster.trace)
+            order = Causality._unchecked(self.cluster.trace)
         elif not isinstance(order, Causality):
             raise ParameterTypeError("order", order, "a Causality: dl.causality(cluster.trace)")
         columns = order.trace.columns
@@ -259,8 +259,7 @@ class Snapshot:
             raise ParameterError("snapshot", self, "a complete snapshot: call snapshot.wait() first")
         copy = self.cluster.fork()
         copy._world = self._world.restore(self.initiator, self.number)
-        copy._world.clear_trace()
-        copy._world.restate_timeline()
+        copy.set_trace(copy._trace_level, clear=True)
         copy._scheduled = []
         copy._asked_before = len(copy._world.outcomes()["node"])
         return copy
@@ -293,7 +292,7 @@ class Snapshot:
         >>> raft.snapshot("n0", algorithm="lai_yang").wait().plot().has_data()
         True
         """
-        order = Causality(self.cluster.trace)
+        order = Causality._unchecked(self.cluster.trace)
         cut = self.cut(order)
         if options.get("axis", "time") == "time":
             last = np.array([cut.get(name, -2) for name in order.nodes])[order.node]

@@ -64,7 +64,7 @@ def ordered_trace(source: Any) -> records.Trace:
 
 def order_of(source: Any) -> Causality:
     """Return the happens-before order of a trace, given in any form that the plots accept."""
-    return Causality(ordered_trace(source))
+    return Causality._unchecked(ordered_trace(source))
 
 
 def cuts_of(order: Causality, cut: Any, parameter: str = "cut") -> list[DrawnCut]:

@@ -15,6 +15,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Any, NoReturn, Self, cast
 
 from ... import units
+from ...checkers._trace_gaps import Gap
 from ...checkers.history import History
 from ...cluster import Cluster, Op
 from ...cluster.faults.injection import Call
@@ -95,6 +96,7 @@ class Part(_Base):
     _after_run, _annotating_violations = map(_of_system, ("_after_run", "_annotating_violations"))
     _run_with_callbacks, _run_scheduled_code = map(_of_system, ("_run_with_callbacks", "_run_scheduled_code"))
     _may_have_had, _writes_replays = map(_of_system, ("_may_have_had", "_writes_replays"))
+    _trace_lapses, _trace_mark, _progress = map(_of_system, ("_trace_lapses", "_trace_mark", "_progress"))
     save, live, snapshot, explore = map(_refused, ("save()", "live()", "snapshot()", "explore()"))
     _require_explorable, _require_fault_runs = _refused("model checking"), _refused("a swarm")
 
@@ -237,8 +239,13 @@ class Part(_Base):
     _require_playable = _refused("the player")
 
     def _sent_by_kind(self) -> Mapping[str, int]:
-        self._recorded("the message counts of a part", "full")
-        return self._traced_kinds()
+        return self._traced_kinds(
+            self._recorded("the message counts of a part", "full", refuse=Gap.LEVEL | Gap.DROPPED)
+        )
+
+    def set_trace(self, level: TraceLevel, *, clear: bool = False) -> Self:
+        self._system.set_trace(level, clear=clear)
+        return self
 
 
 class _Placeholder:

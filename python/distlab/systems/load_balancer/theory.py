@@ -181,12 +181,12 @@ def steady_load(pool: LoadBalancer) -> SteadyLoad:
 
 def undisturbed_until(pool: LoadBalancer) -> float:
     """Return the time of the first fault, in seconds; 0 if it is unknown, or if the settings have changed."""
-    world, record, trace = pool._world, pool._run_record(), pool.trace
+    world, record = pool._world, pool._run_record()
     history = world.history()
     if any(history["kinds"][it] != "request" for it in np.unique(history["kind"])):
         return 0.0
     timeline = world.timeline()
-    is_traced = trace.level != "off" and not timeline["dropped"]
+    is_traced = pool._trace_level != "off" and not timeline["dropped"]
     if not is_traced and (record.made is None or record.left_out):
         return 0.0
     changes = ("service", "script_messages", "fates", "lie")  # older journals have "fates"
