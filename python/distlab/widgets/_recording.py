@@ -13,6 +13,8 @@ from typing import TYPE_CHECKING, Any, cast
 
 import numpy as np
 
+from ..checkers._trace_gaps import CLEARED
+from ..checkers.records import Trace
 from ..cluster.nodes.portrait import LogSummary, NodeSummary
 from ..errors import InvariantViolation
 from ..plot.common._records import NO_NODE
@@ -32,7 +34,10 @@ CHECKPOINT = 256
 """The number of events between checkpoints, which are forks. Other moments are restored by running one forward."""
 
 FOREVER = 2**62
-"""A time later than every event, in nanoseconds."""
+"""A time later than every event, in nanoseconds.
+
+A frozen clock's timers, and the events that a schedule controls, are due after it: their time is not known.
+"""
 
 TEXT_LIMIT = 300
 """The maximum length of a message's text. A longer one is truncated, and ends with the number of omitted characters."""
@@ -97,6 +102,7 @@ class Runner:
         self._world = cluster._world
         self._world.set_trace("full")
         self._world.clear_trace()
+        cluster._trace_lapses = {}
         self._handled, self._planned = self._world.events, len(cluster._scheduled)
 
     def run(self, until_ns: int | None, most: int) -> bool:
@@ -140,6 +146,8 @@ class Runner:
         if unseen and not force and (handled, planned) == (self._handled, self._planned):
             return False
         self._handled, self._planned = handled, planned
+        if columns["dropped"]:
+            Trace._of(columns)._checked("the events of the player")
         self._world.clear_trace()
         self.position += 1
         self.on_change(columns, unseen)
@@ -217,7 +225,7 @@ class Recording(Runner):
     @property
     def next_ns(self) -> int | None:
         """The time of the next pending event, or None if there is none."""
-        waiting = [row["at_ns"] for row in self._world.pending(False)[:1]]
+        waiting = [row["at_ns"] for row in self._world.pending(False)[:1] if row["at_ns"] < FOREVER]
         return min(waiting + [at_ns for at_ns, *_ in self.cluster._scheduled[:1]], default=None)
 
     def begin(self, done: bool) -> None:
@@ -250,6 +258,7 @@ class Recording(Runner):
         if later and time_ns > cluster._world.now and not runner.stopped:
             cluster._run_with_callbacks(time_ns, lambda until: bool(cluster._world.run_until(until)) and False)
         runner._world.clear_trace()
+        cluster._trace_lapses = dict.fromkeys(CLEARED.values(), cluster.now)
         return cluster, self._sent_before(position)
 
     def _sent_before(self, position: int) -> dict[int, int]:
@@ -357,7 +366,7 @@ class Recording(Runner):
         for node in sorted(self._armed.keys() | due.keys() if nodes is None else nodes):
             before, timers = self._armed.get(node, {}), due.get(node, {})
             new = ((label, at) for label, at in timers.items() if before.get(label) != at)
-            self._timers += [(self.position, node, label, max(at - now, 0) + 1) for label, at in new]
+            self._timers += [(self.position, node, label, min(max(at - now, 0) + 1, FOREVER)) for label, at in new]
             self._timers += [(self.position, node, label, 0) for label in sorted(before.keys() - timers.keys())]
             self._armed[node] = timers
 
@@ -484,7 +493,7 @@ class Recording(Runner):
 
     def _message_row(self, it: Message) -> list[int]:
         """Return a message's columns: its age at ``begin``, ``fate + 1`` (0: in flight), its latency, and so on."""
-        ago, took = self.time_ns(it.begin) - it.sent_ns, max(it.due_ns - it.sent_ns, 0)
+        ago, took = self.time_ns(it.begin) - it.sent_ns, min(max(it.due_ns - it.sent_ns, 0), FOREVER)
         return [ago, it.begin, it.fate + 1, it.state, it.source, it.target, it.label, it.text, took, it.meaning]
 
     def counts(self) -> tuple[int, int]:

@@ -7,6 +7,8 @@
 
 /** A message that is dropped when it is sent travels this fraction of the distance to the receiver. */
 const LOST_AT = 0.5;
+/** The duration in nanoseconds that stands for an unknown one: a schedule controls the event, or a clock is frozen. */
+const FOREVER = 2 ** 62;
 const DELIVERED = 0,
   LOST = 1,
   PENDING = 2;
@@ -149,7 +151,8 @@ export class Recording {
     for (let i = 0; i < n; i++) {
       this.sent[i] = this.timeOf(it.message_begin[i]) - it.message_ago[i] / 1e9;
       const fate = it.message_fate[i] - 1,
-        later = this.data.byHand ? Infinity : this.sent[i] + it.message_took[i] / 1e9;
+        isUnknown = this.data.byHand || it.message_took[i] >= FOREVER,
+        later = isUnknown ? Infinity : this.sent[i] + it.message_took[i] / 1e9;
       this.arrived[i] = fate >= 0 ? this.timeOf(fate) : later;
       if (it.message_state[i] === LOST) this.lossAt[fate] = i;
       if (it.message_state[i] !== DELIVERED) continue;
@@ -184,9 +187,10 @@ export class Recording {
       const row = rowAt(this.timers.get(key), at);
       if (row < 0 || timer_left[row] === 0) continue;
       const set = this.data.byHand ? 0 : this.timeOf(timer_position[row]); // no time passes in manual mode
-      found.push({ label: this.data.labels[timer_label[row]], set, due: set + (timer_left[row] - 1) / 1e9 });
+      const left = timer_left[row] < FOREVER ? (timer_left[row] - 1) / 1e9 : Infinity;
+      found.push({ label: this.data.labels[timer_label[row]], set, due: set + left });
     }
-    return found.sort((a, b) => a.due - b.due);
+    return found.sort((a, b) => (a.due === b.due ? 0 : a.due - b.due));
   }
 
   /** Returns a node's log as its first and last index and an accessor for entries, or null if it has no log. */

@@ -518,7 +518,7 @@ class Ring {
       timers = recording.timersAt(node, at),
       timer = timers.find((it) => it.label === state.timer) ?? (state.timer ? null : timers[0]);
     if (!timer || !(timer.due > timer.set)) return;
-    const left = this.data.byHand ? 1 : clamp((timer.due - time) / (timer.due - timer.set), 0, 1);
+    const left = timer.due === Infinity || this.data.byHand ? 1 : clamp((timer.due - time) / (timer.due - timer.set), 0, 1);
     Object.assign(g, { lineWidth: 3, lineCap: "butt", strokeStyle: look.grid });
     g.beginPath();
     g.arc(x, y, r + 6, 0, TAU);
@@ -783,6 +783,7 @@ class Ring {
       took = duration(recording.arrived[message] - recording.sent[message]);
     if (!data.byHand) pairs.push(["sent", moment(recording.sent[message])]);
     if (it.message_state[message] === LOST) pairs.push(["outcome", "lost"]);
+    else if (!data.byHand && recording.arrived[message] === Infinity) pairs.push(["outcome", "pending"]);
     else if (!data.byHand && recording.arrived[message] > recording.sent[message])
       pairs.push(["arrives", `${moment(recording.arrived[message])} (${took})`]);
     for (const line of (data.texts[it.message_text[message]] || "").split("\n").filter(Boolean)) {
@@ -806,6 +807,7 @@ class Ring {
       pairs.push(["match index", state.reached.map(([it, index]) => `${recording.names[it]} ${index}`).join(", ")]);
     for (const it of recording.timersAt(node, at).slice(0, 4))
       if (this.data.byHand) pairs.push([it.label, "pending"]);
+      else if (it.due === Infinity) pairs.push([`${it.label} timer`, "pending"]);
       else pairs.push([`${it.label} timer`, `in ${duration(Math.max(it.due - time, 0))}`]);
     return pairs;
   }

@@ -364,7 +364,7 @@ def test_a_message_shows_its_payload(tmp_path):
     script = """
 const it = d.recordings[0].columns;
 return [...it.message_text].map((text, i) => [d.labels[it.message_label[i]], d.texts[text]]);"""
-    texts = dict(in_node(tmp_path, script, payload=show.payload))
+    texts = dict(in_node(tmp_path, script, payload=show.payload, time=cluster.now))
     assert "term: 1\n" in texts["request_vote"]
     assert "entries: " in texts["append_entries"]
 
@@ -659,3 +659,19 @@ def test_terms_have_the_same_colours_in_the_player_and_in_plots():
 
 def test_limits_are_what_the_documentation_says():
     assert f"{_player.EVENT_LIMIT:,}" in dl.player.__doc__
+
+
+def shrunk_failure():
+    found = dl.swarm(lambda seed: dl.Raft(3, seed=seed, mutant="vote_twice"), until="1s", max_failures=1)
+    return found.failures[0].shrink().cluster(trace="full")
+
+
+@needs_node
+@pytest.mark.thorough
+@pytest.mark.parametrize("make", [shrunk_failure, lambda: dl.Raft(3, seed=1).run_for(0.1).freeze("n0", "n1", "n2")])
+def test_a_timer_without_a_due_time_is_shown_as_pending(tmp_path, make):
+    show = dl.player(cluster := make())
+    script = """const { recording, at } = d.courses[0].locate(d.courses[0].at(v.time));
+    return recording.names.flatMap((_, node) => recording.timersAt(node, at)).map((it) => String(it.due));"""
+    assert set(in_node(tmp_path, script, payload=show.payload, time=cluster.now)) == {"Infinity"}
+    assert show.to_html() and any("pending" in text.get_text() for text in cluster.plot_ring().texts)
