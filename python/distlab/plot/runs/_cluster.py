@@ -184,6 +184,8 @@ def _timer_text(cluster: Cluster, name: str, summary: NodeSummary) -> str | None
     if not chosen:
         return None
     first = min(chosen, key=lambda row: row["at_ns"])
+    if first["at_ns"] >= 2**62:  # a schedule controls it, or the clock is frozen
+        return f"{first['label']} pending"
     return f"{first['label']} in {style.duration(max(units.seconds(first['at_ns']) - cluster.now, 0.0))}"
 
 
