@@ -51,6 +51,7 @@ from .own_nodes import OwnNodes
 from .pickling import Picklable
 from .placement import Placed, sites_by_name
 from .replay.journal import journaled
+from .replay.repeating import TRACE_LEVEL
 from .running import LATER, PROGRAMS, Repeatable, opened
 from .snapshot import ALGORITHMS, Snapshot, SnapshotAlgorithm, check_channels, check_size
 from .timing import Timed
@@ -163,7 +164,7 @@ class Cluster(
             raise ParameterTypeError("nodes", nodes, "a mapping of names to nodes")
         if not nodes:
             raise ParameterError("nodes", nodes, "at least one node")
-        settings = as_data(seed, network, disk, service, trace, manual, limits)
+        settings = as_data(seed, network, disk, service, TRACE_LEVEL.get() or trace, manual, limits)
         if self._protocol:  # a built-in system has few kinds of messages, so counting them is cheap
             settings["network"]["count_kinds"] = True
         if network is not None and isinstance(network.places, Mapping):

@@ -46,7 +46,7 @@ class Observed(Journal):
     _role_names: ClassVar[Mapping[str, str]] = MappingProxyType({})  # roles that plots name otherwise than status()
     _kept: ClassVar[tuple[str, ...]] = ("_trace_lapses", "_trace_mark")
     _trace_lapses: Mapping[str, float] = {}  # as Trace._lapses; forks share it, so it is replaced and never changed
-    _trace_mark: tuple[int, int] | None = None  # the result of _progress() at the last set_trace
+    _trace_mark: tuple[int, int] | None = None  # the result of _trace_progress() at the last set_trace
 
     @property
     def seed(self) -> int:
@@ -358,14 +358,14 @@ class Observed(Journal):
         """The present level of the trace."""
         return cast(TraceLevel, self._world.trace(sys.maxsize)["level"])
 
-    def _progress(self) -> tuple[int, int]:
+    def _trace_progress(self) -> tuple[int, int]:
         """Return the number of events that only a full trace records, and the fingerprint, which faults change too."""
         metrics = self._world.metrics()
         return sum(metrics[name] for name in _TRACED_COUNTERS), self._world.fingerprint
 
     def _has_left_out_rows(self) -> bool:
         """Return whether the trace has left out an event since it got its present level."""
-        level, before, now = self._trace_level, self._trace_mark or (0, 0), self._progress()
+        level, before, now = self._trace_level, self._trace_mark or (0, 0), self._trace_progress()
         return now != tuple(before) if level == "off" else level == "summary" and now[0] != before[0]
 
     def _timeline(self) -> dict[str, Any]:
@@ -465,7 +465,7 @@ class Observed(Journal):
             self._world.clear_trace()
         if clear or before == "off":
             self._world.restate_timeline()
-        self._trace_lapses, self._trace_mark = lapses, self._progress()
+        self._trace_lapses, self._trace_mark = lapses, self._trace_progress()
         return self
 
     def _has_had_notes(self) -> bool:

@@ -46,8 +46,8 @@ class Repeatable(Journal):
         --------
         >>> import distlab as dl
         >>> raft = dl.Raft(3, seed=7).run_for("1s")
-        >>> len(raft.trace.rows("send")), len(raft.again().trace.rows("send"))
-        (0, 72)
+        >>> raft.trace.level, len(raft.again().trace.rows("send"))
+        ('summary', 72)
         """
         diary, allowed = self._run_record(), "a deterministic cluster that was created in this process"
         if diary.made is None or diary.left_out:

@@ -103,6 +103,7 @@ def replay(
         with units.called("invariants", "check_invariants"):
             fork.watch(invariants)
     always = fork._with_memories(always)
+    fork.set_trace("full")  # a replay does so anyway, but the cluster must know which earlier rows it lacks
     fork._world.begin_replay(list(_calls(cluster, calls)))
     fork._steps = [_row_count(fork)]
     for index, step in enumerate(steps):

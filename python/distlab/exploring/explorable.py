@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import AbstractContextManager
-from typing import Any, Protocol, Self, TypeGuard
+from typing import Any, Literal, Protocol, Self, TypeGuard
 
 from .._core import World
 
@@ -27,6 +27,7 @@ class Explorable(Protocol):
     def _with_memories(self, predicates: Mapping[str, Callable[..., object]]) -> dict[str, Callable[..., object]]: ...
     def _check_now(self) -> None: ...
     def fork(self) -> Self: ...
+    def set_trace(self, level: Literal["full"]) -> Self: ...
     def watch(self, invariants: bool | Iterable[str]) -> Self: ...
 
 

@@ -102,8 +102,8 @@ def test_a_run_that_never_began_has_a_report(tmp_path):
 def test_an_excerpt_keeps_a_crash_that_is_still_in_force(cluster):
     part = messages.excerpt(cluster.trace, 8)
     assert len(part) == messages.MAX_ROWS + 1
-    assert part.rows("crash") == cluster.trace.rows("crash")
-    assert part.rows("reply")[-100:] == cluster.trace.rows("reply")[-100:]
+    assert part._rows_of("crash") == cluster.trace.rows("crash")
+    assert part._rows_of("reply")[-100:] == cluster.trace.rows("reply")[-100:]
 
 
 def test_message_types_are_bounded_in_number_and_length(cluster):

@@ -112,7 +112,7 @@ def test_a_run_can_be_repeated_with_another_trace_level():
     assert (again.now, again.fingerprint) == (raft.now, raft.fingerprint)
     assert again.trace.rows("send")
     assert again.run_for("1s").fingerprint == raft.run_for("1s").fingerprint
-    assert raft.again(trace="off").trace.rows() == []
+    assert len(raft.again(trace="off").trace) == 0
     with pytest.raises(dl.ParameterError, match="it was loaded from a file"):
         dl.load(dl.Raft(3).save()).again()
     fork = raft.fork(seed=9).run_for("1s")

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from contextvars import ContextVar
 from typing import TYPE_CHECKING
 
 from ...errors.vacuous import quietly
@@ -14,7 +15,10 @@ from ...errors.vacuous import quietly
 if TYPE_CHECKING:
     from ..base import Cluster
 
-__all__ = ["repetition"]
+__all__ = ["TRACE_LEVEL", "repetition"]
+
+TRACE_LEVEL = ContextVar["TraceLevel | None"]("trace_level", default=None)
+"""The level that replaces the option ``trace`` of new clusters, whose nodes send messages while they are created."""
 
 
 @contextmanager

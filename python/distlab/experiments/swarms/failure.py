@@ -16,10 +16,12 @@ from ..._parallel._progress import progress_bar
 from ..._saved import Savable
 from ..._usercode.tracebacks import clipped, frames_of, node_notes
 from ..._usercode.watchdog import was_stopped
+from ...checkers._trace_gaps import LEVELS
 from ...checkers.story import Story
 from ...cluster import Cluster
 from ...cluster.faults.plan import Plan, _ns, brief
-from ...cluster.replay.repeating import repetition
+from ...cluster.options import TraceLevel
+from ...cluster.replay.repeating import TRACE_LEVEL, repetition
 from ...errors import ConsistencyViolation, InvariantViolation
 from ...errors.runs import property_title
 from ...units import Duration
@@ -218,10 +220,18 @@ class Failure(Savable):
 
     def cluster(self, trace: str | None = None) -> Cluster:
         """Repeat the run until the failure is found, and return the cluster. ``trace="full"`` records every message."""
-        with repetition(lambda: self.run.make(self.seed), keep=True) as cluster:
-            if trace is not None:
-                with units.called("trace", "level"):
-                    cluster.set_trace(trace, clear=trace == "off")  # type: ignore[arg-type]
+        level = None if trace is None else cast(TraceLevel, units.choice(trace, "trace", LEVELS))
+
+        def create() -> Cluster:
+            token = TRACE_LEVEL.set(level)
+            try:
+                return self.run.make(self.seed)
+            finally:
+                TRACE_LEVEL.reset(token)
+
+        with repetition(create, keep=True) as cluster:
+            if level is not None and level != cluster._trace_level:  # it is a copy of an older cluster
+                cluster.set_trace(level)
             return self.run(self.seed, cluster, self.plan).cluster
 
     @property

@@ -96,7 +96,8 @@ class Part(_Base):
     _after_run, _annotating_violations = map(_of_system, ("_after_run", "_annotating_violations"))
     _run_with_callbacks, _run_scheduled_code = map(_of_system, ("_run_with_callbacks", "_run_scheduled_code"))
     _may_have_had, _writes_replays = map(_of_system, ("_may_have_had", "_writes_replays"))
-    _trace_lapses, _trace_mark, _progress = map(_of_system, ("_trace_lapses", "_trace_mark", "_progress"))
+    _trace_lapses, _trace_mark = map(_of_system, ("_trace_lapses", "_trace_mark"))
+    _trace_progress = _of_system("_trace_progress")
     save, live, snapshot, explore = map(_refused, ("save()", "live()", "snapshot()", "explore()"))
     _require_explorable, _require_fault_runs = _refused("model checking"), _refused("a swarm")
 

@@ -205,7 +205,8 @@ def test_recording_roles_neither_costs_nodes_without_one_nor_stops_a_run():
 
 def test_messages_do_not_evict_faults():
     raft = dl.Raft(3, seed=1, trace="full", limits={"trace_rows": 100}).at(1).crash("n0").at(2).recover("n0").run(5)
-    assert raft.trace.rows("crash") == []
+    with pytest.warns(dl.AssumptionWarning, match="trace_rows"):
+        assert raft.trace.rows("crash") == []
     assert faults(raft) == [(1, 2, "n0 crashed")]
 
 

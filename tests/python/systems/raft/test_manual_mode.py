@@ -164,7 +164,8 @@ def test_commits_are_in_full_traces():
     assert "remark" in columns["kinds"]
     quiet = dl.Raft(3, seed=1)
     quiet.run_for("2s")
-    assert not list(quiet.trace.rows("remark"))
+    with pytest.warns(dl.AssumptionWarning, match='trace="full"'):
+        assert not quiet.trace.rows("remark")
 
 
 def test_invariant_names_select_the_checks_of_an_exploration():
