@@ -356,7 +356,7 @@ class Observed(Journal):
     @property
     def _trace_level(self) -> TraceLevel:
         """The present level of the trace."""
-        return cast(TraceLevel, self._world.trace(sys.maxsize)["level"])
+        return self._world.trace(sys.maxsize)["level"]
 
     def _trace_progress(self) -> tuple[int, int]:
         """Return the number of events that only a full trace records, and the fingerprint, which faults change too."""

@@ -85,6 +85,9 @@ VIEWS = {
 MAY_REFUSE = {"again", "edn", "save"}
 """The views that a cluster's origin or values may rule out. Every other one must give a result."""
 
+PLOT_MAY_REFUSE = ("Tcp", "MapReduce")
+"""The systems whose plot needs segments, or a job."""
+
 OF_FAILURE = {
     "repr": repr,
     "html": lambda failure: failure._repr_html_(),
@@ -104,7 +107,7 @@ def violations(name, origin, folder):
         answers["failure's page"] = ask(cluster.to_html, folder / "failure.html")
         cluster = cluster.cluster()
     answers |= {key: ask(view, cluster) for key, view in VIEWS.items()}
-    required = set(answers) - MAY_REFUSE
+    required = set(answers) - MAY_REFUSE - ({"plot"} if name in PLOT_MAY_REFUSE else set())
     answers |= {key: ask(read, cluster) for key, read in readers(name, cluster, has_load=origin in WITH_LOAD).items()}
     return [
         f"{key}: {it.value}"

@@ -68,7 +68,11 @@ ALONE = {name: getattr(dl, name, None) for name in (*STORES, *OTHERS, *WITHOUT_W
     "Register": register,
     "LoadBalancer": pool,
     "Dsm": partial(dl.Dsm, protocol="ivy", variables={f"k{key}": ("P", key) for key in range(5)}),
-    "Tcp": partial(dl.Tcp, [("connect",), ("send", 300_000), ("close",)], [("listen",), ("eof",), ("close",)]),
+    "Tcp": partial(
+        dl.Tcp,
+        [("connect",), *[("send", 10_000), ("wait", "0.7s")] * 4, ("close",)],
+        [("listen",), ("eof",), ("close",)],
+    ),
 }
 
 MASKING = {

@@ -14,10 +14,11 @@ from ...errors.vacuous import quietly
 
 if TYPE_CHECKING:
     from ..base import Cluster
+    from ..options import TraceLevel
 
 __all__ = ["TRACE_LEVEL", "repetition"]
 
-TRACE_LEVEL = ContextVar["TraceLevel | None"]("trace_level", default=None)
+TRACE_LEVEL: ContextVar[TraceLevel | None] = ContextVar("trace_level", default=None)
 """The level that replaces the option ``trace`` of new clusters, whose nodes send messages while they are created."""
 
 
