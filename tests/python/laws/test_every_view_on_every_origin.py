@@ -125,6 +125,7 @@ CELLS = [
 ]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("name", "origin"), CELLS)
 def test_every_view_gives_a_result_or_a_typed_error(name, origin, tmp_path):
     assert violations(name, origin, tmp_path) == []

@@ -21,7 +21,7 @@ from support.catalogue import (
 from support.readers import ask, plain
 from support.tiers import slow
 
-pytestmark = IGNORE_WARNINGS
+pytestmark = [IGNORE_WARNINGS, pytest.mark.thorough]
 
 NETWORK = dl.Network(fifo=True, bandwidth="10MB/s")
 
@@ -92,11 +92,15 @@ def acting_faults(name):
     return [fault for fault, it in zip(faults, answers, strict=True) if it.kind == "value" and it.value != base.value]
 
 
+# These three send nothing between the faults and the end of the run.
+STILL_ACTIVE = [name for name in SYSTEMS if name not in ("Generals", "Cristian", "Berkeley")]
+
+
 def only_slow_but(names, variants, *always):
     return [(pytest.param if (name, it) in always else slow)(name, it) for name in names for it in variants]
 
 
-@pytest.mark.parametrize(("name", "setting"), only_slow_but(SYSTEMS, SETTINGS, ("Chain", "loaded")))
+@pytest.mark.parametrize(("name", "setting"), only_slow_but(STILL_ACTIVE, SETTINGS, ("Chain", "loaded")))
 def test_a_fault_acts_in_every_setting(name, setting):
     if name.endswith("Dsm") and setting == "after a restart":
         pytest.skip("a shared memory survives no crash")

@@ -21,7 +21,7 @@ from support.catalogue import (
 from support.readers import ask
 from support.tiers import slow
 
-pytestmark = IGNORE_WARNINGS
+pytestmark = [IGNORE_WARNINGS, pytest.mark.thorough]
 
 LOCAL = ("Crdt", "Bank", "Broadcast", "TrueTime", "Dsm", "Register", "MutualExclusion", "Synod")
 """The systems without client nodes, whose requests need not cross the network."""

@@ -9,7 +9,7 @@ import distlab as dl
 from support.catalogue import IGNORE_WARNINGS, STOP, SYSTEMS, WITH_WORKLOAD, cells, load_of, servers, start, stormy
 from support.readers import statistics
 
-pytestmark = IGNORE_WARNINGS
+pytestmark = [IGNORE_WARNINGS, pytest.mark.thorough]
 
 MAX_DELAY = 0.0015
 """The longest delay of a message on the default network, in seconds."""
