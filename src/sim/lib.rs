@@ -97,7 +97,7 @@ pub use world::{
 pub use {
     payloads::Payloads,
     states::{StateRecorder, States, TracedState},
-    world::{Activity, TimerKind, WorldPart},
+    world::{Activity, TimerKind, WorldPart, size_of_message},
 };
 
 // Former names, kept for compatibility.

@@ -76,3 +76,18 @@ pub enum Msg<P: Protocol> {
     /// To the initiator: a message from the given process that was in flight to the sender in this snapshot.
     Late(Box<(Id, NodeId, P::Msg)>),
 }
+
+impl<P: Protocol> Msg<P> {
+    /// Returns the application's message without its tags, or `None` for a control message.
+    pub fn application(&self) -> Option<&P::Msg> {
+        if let Self::App(msg) | Self::Red((msg, ..)) = self { Some(msg) } else { None }
+    }
+
+    /// Returns another message of the application, with the tags of this one.
+    pub(super) fn carrying(&self, msg: P::Msg) -> Self {
+        match self {
+            Self::Red((_, forgotten, red)) => Self::Red((msg, *forgotten, red.clone())),
+            _ => Self::App(msg),
+        }
+    }
+}

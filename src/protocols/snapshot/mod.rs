@@ -2,7 +2,8 @@
 //!
 //! [`Snapshot`] wraps an application protocol. It forwards every input to the application, observes its
 //! effects, and records snapshots between inputs. The application is unaware of it. Application messages
-//! travel unchanged, except that Lai-Yang tags them as red.
+//! travel unchanged, except that Lai-Yang tags them as red, and that a restarted process tags its own. A tag stands
+//! for a bit in a header: it adds nothing to the size of a message, and Byzantine faults do not change it.
 //!
 //! **Chandy-Lamport** needs FIFO channels:
 //!
@@ -42,7 +43,7 @@ use std::sync::Arc;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
     Crash, Cx, Effect, Json, KvRequest, NodeId, OpId, Operation, Order, Outcome, Protocol, Reading, Request,
-    RoleChanges, Span, StateRecorder, Status, TimeEstimate, lie,
+    RoleChanges, Span, StateRecorder, Status, TimeEstimate, lie, size_of_message,
 };
 pub use global::{Flaw, Global};
 pub use message::{Algorithm, Id, Msg, Recorded};
@@ -115,6 +116,11 @@ impl<P: Protocol> Snapshot<P> {
     /// Sets the processes that take part in snapshots initiated here from now on.
     pub fn set_peers(&mut self, peers: Arc<[NodeId]>) {
         self.peers = peers;
+    }
+
+    /// Returns the processes that take part in snapshots initiated here.
+    pub fn peers(&self) -> &[NodeId] {
+        &self.peers
     }
 
     /// Restores the message counts, and takes part in the snapshots numbered `since` and higher.
@@ -318,7 +324,7 @@ impl<P: Protocol> Protocol for Snapshot<P> {
         cx.lift_through(|disk| disk, unrecorded, |cx| self.inner.on_kill(cx));
     }
     fn on_message_after_kill(&self, cx: &mut Cx<'_, Self>, from: NodeId, msg: &Msg<P>) {
-        if let Msg::App(msg) | Msg::Red((msg, ..)) = msg {
+        if let Some(msg) = msg.application() {
             cx.lift_through(|disk| disk, unrecorded, |cx| self.inner.on_message_after_kill(cx, from, msg));
         }
     }
@@ -329,10 +335,10 @@ impl<P: Protocol> Protocol for Snapshot<P> {
         self.inner.is_background_timer(timer)
     }
     fn is_background_message(msg: &Msg<P>) -> bool {
-        matches!(msg, Msg::App(msg) | Msg::Red((msg, ..)) if P::is_background_message(msg))
+        msg.application().is_some_and(P::is_background_message)
     }
     fn parent_kind(msg: &Msg<P>) -> Option<&'static str> {
-        if let Msg::App(msg) | Msg::Red((msg, ..)) = msg { P::parent_kind(msg) } else { None }
+        msg.application().and_then(P::parent_kind)
     }
     fn edited(&mut self, disk: &P::Disk) {
         self.inner.edited(disk);
@@ -371,7 +377,7 @@ impl<P: Protocol> Protocol for Snapshot<P> {
         self.accepts_call(call)
     }
     fn accepts_message(&self, msg: &Msg<P>) -> bool {
-        if let Msg::App(msg) | Msg::Red((msg, ..)) = msg { self.inner.accepts_message(msg) } else { true }
+        msg.application().is_none_or(|msg| self.inner.accepts_message(msg))
     }
     fn accepts_call(&self, call: &P::Call) -> bool {
         self.inner.accepts_call(call)
@@ -404,23 +410,22 @@ impl<P: Protocol> Protocol for Snapshot<P> {
         P::describe(call, reply)
     }
     fn changed(msg: &Msg<P>, path: &str, value: &Json) -> Result<Msg<P>, String> {
-        let Msg::App(msg) = msg else { return lie::changed(msg, path, value) };
-        P::changed(msg, path, value).map(Msg::App)
+        let Some(inner) = msg.application() else { return lie::changed(msg, path, value) };
+        P::changed(inner, path, value).map(|lie| msg.carrying(lie))
     }
     fn slight_lies(msg: &Msg<P>) -> Vec<Msg<P>> {
-        let Msg::App(msg) = msg else { return lie::slight(msg) };
-        P::slight_lies(msg).into_iter().map(Msg::App).collect()
+        let Some(inner) = msg.application() else { return lie::slight(msg) };
+        P::slight_lies(inner).into_iter().map(|lie| msg.carrying(lie)).collect()
     }
     fn slight_lie(msg: &Msg<P>, below: &mut dyn FnMut(u64) -> u64) -> Option<Msg<P>> {
-        let Msg::App(msg) = msg else { return lie::one_slight(msg, below) };
-        P::slight_lie(msg, below).map(Msg::App)
+        let Some(inner) = msg.application() else { return lie::one_slight(msg, below) };
+        P::slight_lie(inner, below).map(|lie| msg.carrying(lie))
     }
     fn own_lie(number: u64, to: NodeId, msg: &Msg<P>) -> Option<Msg<P>> {
-        let Msg::App(msg) = msg else { return None };
-        P::own_lie(number, to, msg).map(Msg::App)
+        P::own_lie(number, to, msg.application()?).map(|lie| msg.carrying(lie))
     }
     fn weight(msg: &Msg<P>) -> Option<u64> {
-        if let Msg::App(msg) = msg { P::weight(msg) } else { None }
+        msg.application().map(size_of_message::<P>)
     }
     fn outcome(reply: &P::Reply) -> Outcome {
         P::outcome(reply)

@@ -102,10 +102,7 @@ fn builtin_message(msg: &Msg) -> Option<&<AnyNode as Protocol>::Msg> {
         Msg::Builtin(msg) => Some(msg),
         Msg::WithBody(both) => Some(&both.0),
         Msg::Python(_) | Msg::Packet(_) | Msg::External(_) | Msg::Envelope(_) => None,
-        Msg::Snapshot(msg) => match &**msg {
-            snapshot::Msg::App(msg) | snapshot::Msg::Red((msg, ..)) => builtin_message(msg),
-            _ => None,
-        },
+        Msg::Snapshot(msg) => msg.application().and_then(builtin_message),
     }
 }
 
@@ -230,7 +227,17 @@ impl Actor {
     #[inline(never)]
     fn on_other_message(&mut self, cx: &mut Cx<'_, Self>, from: NodeId, msg: Msg) {
         match (self, msg) {
-            (Self::Snapshot(node), msg) => cx.lift(&SNAPSHOT, |cx| node.on_message(cx, from, msg.into())),
+            (Self::Snapshot(node), msg) => {
+                let msg = match msg.into() {
+                    // A node that was added after the last snapshot has no recorder. Its messages are white, but
+                    // were in flight in no snapshot.
+                    snapshot::Msg::App(msg) if from.index() >= node.peers().len() => {
+                        snapshot::Msg::Red((msg, u64::MAX, Arc::from([])))
+                    }
+                    msg => msg,
+                };
+                cx.lift(&SNAPSHOT, |cx| node.on_message(cx, from, msg));
+            }
             (Self::Host(host), msg) => host.on_message(cx, msg),
             (_, Msg::Packet(_) | Msg::External(_) | Msg::Envelope(_) | Msg::WithBody(_))
             | (Self::External, _) => cx.note("foreign message", 0),
@@ -309,10 +316,7 @@ impl Protocol for Actor {
             (Self::Builtin(_), Msg::Python(_) | Msg::Packet(_) | Msg::External(_))
             | (Self::Python(_), Msg::Builtin(_))
             | (_, Msg::Envelope(_) | Msg::WithBody(_)) => false,
-            (_, Msg::Snapshot(msg)) => match &**msg {
-                snapshot::Msg::App(msg) | snapshot::Msg::Red((msg, ..)) => self.accepts_message(msg),
-                _ => true,
-            },
+            (_, Msg::Snapshot(msg)) => msg.application().is_none_or(|msg| self.accepts_message(msg)),
             _ => true,
         }
     }
@@ -545,14 +549,16 @@ impl Protocol for Actor {
                 Ok(Msg::WithBody(Box::new((AnyNode::changed(&both.0, path, value)?, both.1.clone()))))
             }
             Msg::Python(msg) => lying::changed(msg, path, value).map(Msg::Python),
-            _ => lie::changed(msg, path, value),
+            Msg::Snapshot(msg) => Snapshot::<Self>::changed(msg, path, value).map(Msg::from),
+            Msg::Packet(_) | Msg::External(_) | Msg::Envelope(_) => lie::changed(msg, path, value),
         }
     }
     fn slight_lies(msg: &Msg) -> Vec<Msg> {
         match msg {
             Msg::Builtin(msg) => AnyNode::slight_lies(msg).into_iter().map(Msg::Builtin).collect(),
             Msg::Python(msg) => lying::slight(msg).into_iter().map(Msg::Python).collect(),
-            _ => lie::slight(msg),
+            Msg::Snapshot(msg) => Snapshot::<Self>::slight_lies(msg).into_iter().map(Msg::from).collect(),
+            Msg::Packet(_) | Msg::External(_) | Msg::Envelope(_) | Msg::WithBody(_) => lie::slight(msg),
         }
     }
     fn slight_lie(msg: &Msg, below: &mut dyn FnMut(u64) -> u64) -> Option<Msg> {
@@ -562,17 +568,24 @@ impl Protocol for Actor {
                 let mut all = Self::slight_lies(msg);
                 (!all.is_empty()).then(|| all.swap_remove(below(all.len() as u64) as usize))
             }
-            _ => lie::one_slight(msg, below),
+            Msg::Snapshot(msg) => Snapshot::<Self>::slight_lie(msg, below).map(Msg::from),
+            Msg::Packet(_) | Msg::External(_) | Msg::Envelope(_) | Msg::WithBody(_) => {
+                lie::one_slight(msg, below)
+            }
         }
     }
     fn own_lie(number: u64, to: NodeId, msg: &Msg) -> Option<Msg> {
-        lying::apply_function(number, to, msg)
+        match msg {
+            Msg::Snapshot(msg) => Snapshot::<Self>::own_lie(number, to, msg).map(Msg::from),
+            _ => lying::apply_function(number, to, msg),
+        }
     }
     fn weight(msg: &Msg) -> Option<u64> {
         match msg {
             Msg::Builtin(msg) => AnyNode::weight(msg),
             Msg::Python(msg) => PyNode::weight(msg),
-            Msg::Snapshot(_) | Msg::Envelope(_) | Msg::WithBody(_) => None,
+            Msg::Snapshot(msg) => Snapshot::<Self>::weight(msg),
+            Msg::Envelope(_) | Msg::WithBody(_) => None,
             Msg::Packet(packet) => Some(packet.size()),
             Msg::External(line) => Some(line.text.len() as u64),
         }

@@ -39,8 +39,7 @@ pub fn slight(msg: &Plain) -> Vec<Plain> {
 
 /// Applies the user's falsifying function with index `number` to a message addressed to `to`, and returns the
 /// message to deliver. If the Python function returns `None`, that is its argument, including changes made in
-/// place. Returns `None` if there is no such function, if it raises an exception, or for a message of the
-/// snapshot protocol.
+/// place. Returns `None` if there is no such function, or if it raises an exception.
 pub fn apply_function(number: u64, to: NodeId, msg: &Msg) -> Option<Msg> {
     if fault::is_pending() {
         return None;

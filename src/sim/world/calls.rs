@@ -243,6 +243,9 @@ impl<P: Protocol> Core<P> {
         let Some(Op { call, answer: Some((_, reply)), .. }) = part.history.answer(op, now, reply) else {
             return;
         };
+        if let Some(metrics) = &mut part.metrics {
+            metrics.replies += 1;
+        }
         match *part.origins.get(op.0 as usize).expect("each operation has an origin") {
             Origin::Outside(outer) => {
                 let reply = reply.clone();

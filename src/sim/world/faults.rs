@@ -193,8 +193,9 @@ impl<P: Protocol> World<P> {
         Ok(())
     }
 
-    /// Adds a fault to the trace, and hands it to the caller if there are external nodes.
+    /// Adds a fault to the log and the trace, and hands it to the caller if there are external nodes.
     fn record_fault(&mut self, node: NodeId, fault: &Fault) {
+        self.log_fault(fault);
         self.core.trace.record_change(Change::of_fault(self.core.now, fault.clone()));
         self.core.summarize(row_kind(fault), node, 0, fault.name());
         if let Some(handoffs) = &mut self.handoffs {

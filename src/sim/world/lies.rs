@@ -98,13 +98,13 @@ impl<P: Protocol> Core<P> {
             }
             if let Some(other) = other.filter(|it| *it != msg) {
                 self.record(RowKind::Remark, from, to, 0, || "lie");
-                self.metrics.lied += 1;
+                self.count(from, |metrics| metrics.lied += 1);
                 msg = other;
             }
         }
         if sender != from {
             self.record(RowKind::Remark, from, to, 0, || "false name");
-            self.metrics.lied += 1;
+            self.count(from, |metrics| metrics.lied += 1);
         }
         (sender, msg)
     }

@@ -159,7 +159,7 @@ impl<P: Protocol> World<P> {
                 timers.disarm(&timer);
             }
             Event::Arrive { from, to, .. } | Event::Transit { from, to, .. } => {
-                self.core.metrics.lost += 1;
+                self.core.count(from, |metrics| metrics.lost += 1);
                 self.core.record(RowKind::Drop, to, from, id, || "lost");
             }
             Event::Served { node, incarnation, in_processor: true, .. }
@@ -178,11 +178,13 @@ impl<P: Protocol> World<P> {
     /// Returns [`Error::NotPending`] if `id` is not a message in flight.
     pub fn replace(&mut self, id: u64, replacement: P::Msg) -> Result<(), Error> {
         let message = self.core.queue.get_mut(id);
-        let Some(Event::Arrive { msg, .. } | Event::Transit { msg, .. }) = message else {
+        let Some(&mut (Event::Arrive { from, ref mut msg, .. } | Event::Transit { from, ref mut msg, .. })) =
+            message
+        else {
             return Err(Error::NotPending { id });
         };
         *msg = replacement;
-        self.core.metrics.lied += 1;
+        self.core.count(from, |metrics| metrics.lied += 1);
         Ok(())
     }
 
@@ -198,11 +200,11 @@ impl<P: Protocol> World<P> {
         if let Event::Transit { transit, .. } = &mut copy {
             *transit = self.core.transits.add(self.core.transits.get(*transit));
         }
-        self.core.metrics.duplicated += 1;
         let (Event::Arrive { from, to, ref msg, .. } | Event::Transit { from, to, ref msg, .. }) = copy
         else {
             unreachable!("the event is a message")
         };
+        self.core.count(from, |metrics| metrics.duplicated += 1);
         let kind = if self.core.trace.full() { label(msg) } else { "" };
         self.core.record_payload(self.core.queue.next_number(), msg);
         let copy = self.core.queue.push(at, copy);

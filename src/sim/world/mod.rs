@@ -9,6 +9,7 @@ mod calls;
 mod details;
 mod expired;
 mod external;
+mod fault_log;
 mod faults;
 mod invariants;
 mod killed;
@@ -42,6 +43,7 @@ pub use invariants::{Invariants, with_node_names};
 pub use manual::{Pending, PendingKind};
 use notices::Watchers;
 pub use parts::WorldPart;
+pub use port::size_of_message;
 pub use restore::Restored;
 pub use service::Service;
 pub use snapshot::{ArmedTimer, NodeSnapshot, WorldSnapshot};
@@ -62,7 +64,7 @@ use super::queue::{MAX_PENDING, Queue};
 use super::trace::{NO_NODE, Row, RowKind, Trace, TraceLevel};
 use super::transfer::{Transfer, Transits};
 use super::workload::Generator;
-use crate::{Payloads, SortedMap, SortedSet, States};
+use crate::{Chunked, Payloads, SortedMap, SortedSet, States};
 
 /// The configuration of a [`World`].
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -247,6 +249,9 @@ struct Core<P: Protocol> {
     states: States,
     #[serde(default = "Option::default")]
     joined: Option<Box<parts::Joined<P>>>,
+    /// The faults and repairs so far. It is `None` if an earlier version saved the world without a record of them.
+    #[serde(default)]
+    fault_log: Option<Chunked<(Time, Fault)>>,
 }
 
 /// A deterministic discrete-event simulation of nodes that run protocol `P`.
@@ -315,6 +320,7 @@ impl<P: Protocol> World<P> {
             payloads: Payloads::default(),
             states: States::default(),
             joined: None,
+            fault_log: Some(Chunked::new()),
         };
         let mut world = Self {
             seed,

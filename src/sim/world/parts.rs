@@ -12,8 +12,8 @@ use super::calls::OpenCall;
 use super::{Core, Service, World};
 use crate::joining::{Origin, PartId};
 use crate::{
-    Chunked, DiskModel, Distribution, Error, Fault, History, NodeId, Op, OpId, Protocol, SortedMap, Time,
-    Value,
+    Chunked, DiskModel, Distribution, Error, Fault, History, Metrics, NodeId, Op, OpId, Protocol, SortedMap,
+    Time, Value,
 };
 
 /// A group of nodes with its own history, invariants, disks and service times.
@@ -37,6 +37,15 @@ pub struct WorldPart<P: Protocol> {
     pub(super) turn: usize,
     /// The time after which the outcome of a call to the part is unknown, in nanoseconds.
     pub(super) timeout: Option<Time>,
+    #[serde(default)]
+    pub(super) metrics: Option<Metrics>,
+}
+
+impl<P: Protocol> WorldPart<P> {
+    /// Returns the counters of the part's nodes and guests, or `None` if version 0.5.0 has saved the world.
+    pub fn metrics(&self) -> Option<&Metrics> {
+        self.metrics.as_ref()
+    }
 }
 
 /// The place of a node among the parts.
@@ -98,6 +107,9 @@ impl<P: Protocol> Joined<P> {
         let node = self.members[op.node.index()].local;
         let part = self.part_of_mut(op.node);
         part.origins.push(origin);
+        if let Some(metrics) = &mut part.metrics {
+            metrics.calls += 1;
+        }
         part.history.invoke(Op { node, ..op })
     }
 }
@@ -112,6 +124,17 @@ impl<P: Protocol> Core<P> {
     #[inline(always)]
     pub(super) fn joined_mut(&mut self) -> Option<&mut Joined<P>> {
         if const { P::CARRIERS.is_some() } { self.joined.as_deref_mut() } else { None }
+    }
+
+    /// Updates the counters of the world, and those of the part of `node` if there is one.
+    #[inline(always)]
+    pub(super) fn count(&mut self, node: NodeId, update: impl Fn(&mut Metrics)) {
+        update(&mut self.metrics);
+        if let Some(joined) = self.joined_mut()
+            && let Some(metrics) = &mut joined.part_of_mut(node).metrics
+        {
+            update(metrics);
+        }
     }
 
     /// Adds an operation of the world's history to that of its part.
@@ -136,7 +159,19 @@ impl<P: Protocol> World<P> {
         assert!(P::CARRIERS.is_some() && self.nodes.is_empty(), "the world can be joined");
         let part = |name| {
             let (nodes, history, origins, disk, services, entries) = Default::default();
-            WorldPart { name, nodes, history, origins, disk, services, entries, turn: 0, timeout: None }
+            let metrics = Some(Metrics::default());
+            WorldPart {
+                name,
+                nodes,
+                history,
+                origins,
+                disk,
+                services,
+                entries,
+                turn: 0,
+                timeout: None,
+                metrics,
+            }
         };
         let (members, local_ops, open, handling) = Default::default();
         let parts = names.into_iter().map(part).collect();

@@ -47,7 +47,7 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
                 self.core.watchers.set((self.id, self.machine.incarnation), node, after)
             }
             Effect::Wrote(inverse) => {
-                self.core.metrics.writes += 1;
+                self.core.count(self.id, |metrics| metrics.writes += 1);
                 self.core.record(RowKind::Write, self.id, NO_NODE, 0, || label(&inverse));
                 if self.core.collecting {
                     self.core.collected.push(inverse.clone());
@@ -205,7 +205,7 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
 
 /// Returns the size of a message in bytes, from [`Protocol::weight`] or by serializing it.
 #[inline(never)]
-pub(super) fn size_of_message<P: Protocol>(msg: &P::Msg) -> u64 {
+pub fn size_of_message<P: Protocol>(msg: &P::Msg) -> u64 {
     P::weight(msg).unwrap_or_else(|| serialized_size::<P>(msg))
 }
 
@@ -296,12 +296,12 @@ impl<P: Protocol> Port<'_, P> {
 
     pub(super) fn note(&mut self, what: Label, number: u64) {
         self.core.summarize(RowKind::Note, self.id, number, &what);
-        match self.core.metrics.notes.get_mut(&what) {
+        self.core.count(self.id, |metrics| match metrics.notes.get_mut(&what) {
             Some(count) => *count += 1,
             None => {
-                self.core.metrics.notes.insert(what, 1);
+                metrics.notes.insert(what.clone(), 1);
             }
-        }
+        });
     }
 
     /// Releases the messages and replies whose writes are durable, and starts a sync if one is needed. Called
@@ -352,12 +352,12 @@ impl<P: Protocol> Core<P> {
         }
         let kind = self.count_sent(from, &msg);
         if to.0 >= count {
-            self.metrics.unheard += 1;
+            self.count(from, |metrics| metrics.unheard += 1);
             self.record_payload(self.queue.next_number(), &msg);
             return self.trace_dropped(from, to, kind, "no such node");
         }
         if !machine.omissions.is_empty() && machine.omits(&msg, self.links.host(to), true) {
-            self.metrics.omitted += 1;
+            self.count(from, |metrics| metrics.omitted += 1);
             self.record_payload(self.queue.next_number(), &msg);
             return self.trace_dropped(from, to, kind, "omitted");
         }
@@ -371,11 +371,11 @@ impl<P: Protocol> Core<P> {
     /// Counts a sent message. Returns its kind if the trace or the metrics need it.
     #[inline(always)] // a part of `transmit`, which a build for size would otherwise call
     pub(super) fn count_sent(&mut self, from: NodeId, msg: &P::Msg) -> &'static str {
-        self.metrics.sent += 1;
+        self.count(from, |metrics| metrics.sent += 1);
         self.node_load.usage(from, self.now).sent += 1;
         let kind = if self.trace.full() || self.links.network.count_kinds { label(msg) } else { "" };
         if self.links.network.count_kinds {
-            self.metrics.kinds.count(kind);
+            self.count(from, |metrics| metrics.kinds.count(kind));
         }
         kind
     }
@@ -405,7 +405,7 @@ impl<P: Protocol> Core<P> {
                 self.record(RowKind::Send, from, to, id, || kind);
             }
             Fate::Twice(first, second) => {
-                self.metrics.duplicated += 1;
+                self.count(from, |metrics| metrics.duplicated += 1);
                 let arrive = |msg, it: Transfer| Event::Arrive { from, to, msg, lasted: it.duration() };
                 let id = self.queue.push(first.last, arrive(msg.clone(), first));
                 self.record(RowKind::Send, from, to, id, || kind);
@@ -414,15 +414,15 @@ impl<P: Protocol> Core<P> {
                 self.record(RowKind::Duplicate, from, to, copy, || kind);
             }
             Fate::Cut => {
-                self.metrics.cut += 1;
+                self.count(from, |metrics| metrics.cut += 1);
                 self.trace_dropped(from, to, kind, "cut");
             }
             Fate::Lost => {
-                self.metrics.lost += 1;
+                self.count(from, |metrics| metrics.lost += 1);
                 self.trace_dropped(from, to, kind, "lost");
             }
             Fate::Corrupt => {
-                self.metrics.corrupt += 1;
+                self.count(from, |metrics| metrics.corrupt += 1);
                 self.trace_dropped(from, to, kind, "corrupt");
             }
         }
@@ -441,7 +441,7 @@ impl<P: Protocol> Core<P> {
     /// Returns the size of a message in bytes, and adds it to the metrics and to the load of its sender.
     fn measure(&mut self, from: NodeId, msg: &P::Msg) -> u64 {
         let size = size_of_message::<P>(msg);
-        self.metrics.bytes += size;
+        self.count(from, |metrics| metrics.bytes += size);
         self.node_load.usage(from, self.now).bytes_sent += size;
         size
     }

@@ -175,16 +175,16 @@ impl<P: Protocol> World<P> {
         let receiver = &self.nodes[to.index()];
         let is_down = !receiver.takes_inputs();
         let lost = if self.core.links.blocked(from, to) {
-            self.core.metrics.cut += 1;
+            self.core.count(to, |metrics| metrics.cut += 1);
             Some("cut")
         } else if !receiver.machine.omissions.is_empty()
             && !self.nodes[from.index()].machine.always_reachable
             && self.nodes[to.index()].machine.omits(&msg, self.core.links.host(from), false)
         {
-            self.core.metrics.omitted += 1;
+            self.core.count(to, |metrics| metrics.omitted += 1);
             Some("omitted")
         } else if is_down {
-            self.core.metrics.unheard += 1;
+            self.core.count(to, |metrics| metrics.unheard += 1);
             Some("down")
         } else {
             None
@@ -196,7 +196,7 @@ impl<P: Protocol> World<P> {
             }
             return Ok(());
         }
-        self.core.metrics.delivered += 1;
+        self.core.count(to, |metrics| metrics.delivered += 1);
         let usage = self.core.node_load.usage(to, self.core.now);
         usage.received += 1;
         if self.core.links.network.needs_sizes() {
@@ -224,7 +224,7 @@ impl<P: Protocol> World<P> {
         if !self.nodes[id.index()].machine.disk.is_syncing(boot) {
             return Ok(());
         }
-        self.core.metrics.syncs += 1;
+        self.core.count(id, |metrics| metrics.syncs += 1);
         self.core.record(RowKind::Sync, id, NO_NODE, 0, || "sync");
         let count = self.nodes.len() as u32;
         let machine = &mut self.nodes[id.index()].machine;
@@ -299,7 +299,7 @@ impl<P: Protocol> World<P> {
     pub(super) fn deliver_call(&mut self, node: NodeId, op: OpId, call: P::Call) -> Result<(), Error> {
         self.core.record(RowKind::Call, node, NO_NODE, op.0, || label(&call));
         if !self.nodes[node.index()].takes_inputs() {
-            self.core.metrics.unheard += 1;
+            self.core.count(node, |metrics| metrics.unheard += 1);
             return Ok(());
         }
         self.serve(node, Input::Call(op, call), 0)
@@ -327,7 +327,7 @@ impl<P: Protocol> World<P> {
             self.core.queue_delayed(id, node.machine.incarnation, input);
             return Ok(());
         }
-        self.core.metrics.events += 1;
+        self.core.count(id, |metrics| metrics.events += 1);
         self.last_node = Some(id);
         self.core.count_input(id, &input);
         let mut both = HasherPair(self.fingerprint, node.fingerprint);
@@ -354,7 +354,7 @@ impl<P: Protocol> World<P> {
             call_handler(state, cx, input);
         }
         let effects = port.effects + writes.get();
-        port.core.metrics.writes += writes.get();
+        port.core.count(id, |metrics| metrics.writes += writes.get());
         port.settle();
         match state.role_changes() {
             RoleChanges::AtStart if !starts => {}
@@ -421,7 +421,7 @@ impl<P: Protocol> Core<P> {
                 if let Some(activity) = &mut self.activity {
                     activity.count_fired(node, timer);
                 }
-                self.metrics.timers += 1;
+                self.count(node, |metrics| metrics.timers += 1);
                 self.record(RowKind::Timer, node, NO_NODE, self.cause, || label(timer));
             }
             _ => {}

@@ -33,7 +33,7 @@ impl<P: Protocol> Core<P> {
         let (number, kind) = (self.queue.number(), label(&msg));
         self.record(RowKind::Send, from, to, number, || kind);
         if self.links.blocked(from, to) {
-            self.metrics.cut += 1;
+            self.count(from, |metrics| metrics.cut += 1);
             self.record(RowKind::Drop, to, from, number, || "cut");
         } else if let Some(scheduled) = &mut self.scheduled {
             scheduled.log.push((from, to), kind, self.now, number);
@@ -190,7 +190,7 @@ impl<P: Protocol> World<P> {
         let is_duplicate = std::mem::replace(&mut message.is_delivered, true);
         let number = if is_duplicate { self.core.queue.number() } else { original };
         if is_duplicate {
-            self.core.metrics.duplicated += 1;
+            self.core.count(from, |metrics| metrics.duplicated += 1);
             self.core.cause = original;
             self.core.record_payload(number, &msg);
             self.core.record(RowKind::Duplicate, from, to, number, || label(&msg));
@@ -206,7 +206,7 @@ impl<P: Protocol> World<P> {
         for (message, msg) in log.all.iter().zip(contents).filter(|(message, _)| !message.is_delivered) {
             let (from, to, number) = (message.from, message.to, message.number());
             if control.lossy {
-                core.metrics.lost += 1;
+                core.count(from, |metrics| metrics.lost += 1);
                 core.record(RowKind::Drop, to, from, number, || "lost");
             } else {
                 core.queue.push_numbered(core.now, number, Event::Arrive { from, to, msg, lasted: 0 });

@@ -6,6 +6,7 @@
 use super::{Core, Event, World};
 use crate::label::label;
 use crate::links::Fate;
+use crate::metrics::Metrics;
 use crate::node::Machine;
 use crate::protocol::{NodeId, Protocol};
 use crate::trace::RowKind;
@@ -46,24 +47,29 @@ impl<P: Protocol> Core<P> {
             Some(_) => Stage::Reaches,
             None => Stage::Whole,
         };
-        let lost = match self.links.send(transit.passing, from, to, size) {
-            Fate::Arrives(passing) => {
-                return self.schedule_hop(number, sender, msg, Transit { passing, stage, ..transit });
-            }
-            Fate::Twice(passing, again) => {
-                self.metrics.duplicated += 1;
-                let copy = self.queue.number();
-                self.record_payload(copy, &msg);
-                self.record(RowKind::Duplicate, sender, to, copy, || label(&msg));
-                self.schedule_hop(number, sender, msg.clone(), Transit { passing, stage, ..transit });
-                return self.schedule_hop(copy, sender, msg, Transit { passing: again, stage, ..transit });
-            }
-            Fate::Cut => (&mut self.metrics.cut, "cut"),
-            Fate::Lost => (&mut self.metrics.lost, "lost"),
-            Fate::Corrupt => (&mut self.metrics.corrupt, "corrupt"),
-        };
-        *lost.0 += 1;
-        let why = lost.1;
+        let (counter, why): (fn(&mut Metrics) -> &mut u64, _) =
+            match self.links.send(transit.passing, from, to, size) {
+                Fate::Arrives(passing) => {
+                    return self.schedule_hop(number, sender, msg, Transit { passing, stage, ..transit });
+                }
+                Fate::Twice(passing, again) => {
+                    self.count(from, |metrics| metrics.duplicated += 1);
+                    let copy = self.queue.number();
+                    self.record_payload(copy, &msg);
+                    self.record(RowKind::Duplicate, sender, to, copy, || label(&msg));
+                    self.schedule_hop(number, sender, msg.clone(), Transit { passing, stage, ..transit });
+                    return self.schedule_hop(
+                        copy,
+                        sender,
+                        msg,
+                        Transit { passing: again, stage, ..transit },
+                    );
+                }
+                Fate::Cut => (|metrics| &mut metrics.cut, "cut"),
+                Fate::Lost => (|metrics| &mut metrics.lost, "lost"),
+                Fate::Corrupt => (|metrics| &mut metrics.corrupt, "corrupt"),
+            };
+        self.count(from, |metrics| *counter(metrics) += 1);
         self.record(RowKind::Drop, to, sender, number, || why);
     }
 
@@ -99,7 +105,7 @@ impl<P: Protocol> World<P> {
     ) -> Result<bool, crate::Error> {
         let mut it = self.core.transits.take(transit);
         if it.torn {
-            self.core.metrics.lost += 1;
+            self.core.count(it.from, |metrics| metrics.lost += 1);
             self.core.record(RowKind::Drop, to, sender, number, || "cut short");
             return Ok(true);
         }

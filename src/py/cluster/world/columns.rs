@@ -72,6 +72,12 @@ pub fn timeline<'py>(py: Python<'py>, inner: &Inner) -> PyResult<Bound<'py, PyDi
     Ok(columns)
 }
 
+/// Returns the time in nanoseconds and the data of each fault so far, if they are known.
+pub fn fault_log<'py>(py: Python<'py>, inner: &Inner) -> PyResult<Option<Vec<(u64, Bound<'py, PyAny>)>>> {
+    let Some(log) = inner.world.fault_log() else { return Ok(None) };
+    log.iter().map(|(time, fault)| Ok(Some((*time, to_python(py, Some(&inner.env.names), fault)?)))).collect()
+}
+
 /// Returns columns with the hardware reading, the estimated time and the error bound (-1 for none) of each
 /// node's clock, and whether the node is up.
 pub fn clocks<'py>(py: Python<'py>, inner: &Inner) -> PyResult<Bound<'py, PyDict>> {

@@ -711,9 +711,14 @@ impl PyWorld {
         inner.world.fingerprint_of(&nodes).map_err(|error| from_engine(py, &error, &inner.env.names))
     }
 
-    fn metrics<'py>(&self, py: Python<'py>) -> PyResult<Object<'py>> {
+    #[pyo3(signature = (part = None))]
+    fn metrics<'py>(&self, py: Python<'py>, part: Option<usize>) -> PyResult<Object<'py>> {
         self.0.fetch_activity(py)?;
-        to_python(py, None, self.0.open()?.world.metrics())
+        self.0.open()?.metrics(py, part)
+    }
+
+    fn fault_log<'py>(&self, py: Python<'py>) -> PyResult<Option<Vec<(Time, Object<'py>)>>> {
+        columns::fault_log(py, &*self.0.open()?)
     }
 
     fn record_activity(&self) -> PyResult<()> {
@@ -940,6 +945,7 @@ impl PyWorld {
         world.record_node_load();
         world.postpone_paused_starts();
         world.begin_states();
+        world.restore_fault_log();
         let env = parts::env_of(py, &world)?;
         let calls_out = world.nodes().iter().any(|node| node.state().unwrap_or(node.spawned()).calls_out());
         Ok((Self(Engine::new(world, env, calls_out, owner)), notes))

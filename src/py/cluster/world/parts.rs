@@ -1,6 +1,6 @@
 //! The parts of a joined world: their names, their histories, and the wiring of their calls.
 use distlab_data::Deserialize;
-use distlab_py_convert::bridge::Names;
+use distlab_py_convert::bridge::{Names, to_python};
 use distlab_sim::joining::Origin;
 use distlab_sim::{DiskModel, Distribution, Error, History, NodeId, Time, World};
 use numpy::PyArray1;
@@ -58,6 +58,13 @@ impl Inner {
         let Some(part) = part else { return Ok((&self.env.names, self.world.history())) };
         let names = &self.env.parts.get(part).ok_or_else(|| PyIndexError::new_err("no such part"))?.names;
         Ok((names, &self.world.parts()[part].history))
+    }
+
+    /// Returns the counters of a part, or of the world. Those of a part are `None` if they were not saved.
+    pub fn metrics<'py>(&self, py: Python<'py>, part: Option<usize>) -> PyResult<Bound<'py, PyAny>> {
+        self.scope(part)?;
+        let metrics = part.map_or(Some(self.world.metrics()), |part| self.world.parts()[part].metrics());
+        metrics.map_or(Ok(py.None().into_bound(py)), |metrics| to_python(py, None, metrics))
     }
 
     /// Adds a node whose name the part has already.

@@ -48,6 +48,9 @@ fn wrap_in_recorders(world: &mut World<Actor>, number: u64) {
         .iter()
         .map(|node| node.timers().map(|(timer, due)| (timer.clone(), left(due))).collect())
         .collect();
+    // A node that was added after a snapshot is no part of it, so its messages must not count as in flight there.
+    let is_first = !world.nodes().iter().any(|node| matches!(node.spawned(), Actor::Snapshot(_)));
+    let forgotten = if is_first { 0 } else { number };
     world.convert(|id, node, is_current| {
         let node = match node {
             Actor::Snapshot(recorder) if is_current => *recorder,
@@ -55,7 +58,7 @@ fn wrap_in_recorders(world: &mut World<Actor>, number: u64) {
             node if !is_current => Snapshot::new(node.into_core(), peers.clone()).with_lost_state(number + 1),
             node => {
                 let timers = std::mem::take(&mut timers[id.index()]);
-                Snapshot::new(node, peers.clone()).with_lost_state(0).with_timers(timers)
+                Snapshot::new(node, peers.clone()).with_lost_state(forgotten).with_timers(timers)
             }
         };
         let mut recorder = Box::new(node);
@@ -93,7 +96,7 @@ impl Counts {
         }
         for (from, to, msg) in world.in_flight() {
             let is_application = match msg {
-                Msg::Snapshot(msg) => matches!(**msg, SnapshotMsg::App(_) | SnapshotMsg::Red(_)),
+                Msg::Snapshot(msg) => msg.application().is_some(),
                 _ => true,
             };
             if is_application {
