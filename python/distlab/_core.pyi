@@ -576,8 +576,14 @@ class World:
     def fingerprint_of(self, nodes: Sequence[_Node]) -> int:
         """Return a hash of all inputs of these nodes so far."""
 
-    def metrics(self) -> dict[str, Any]:
-        """Return the event counters by name."""
+    def metrics(self, part: int | None = None) -> dict[str, Any]:
+        """Return the event counters by name. Those of a part are None if version 0.5.0 has saved the world."""
+
+    def fault_log(self) -> list[tuple[int, Any]] | None:
+        """Return the time in nanoseconds and the data of each fault and repair so far, at every trace level.
+
+        A fault that was aimed at a role has the node that it hit. None if an older save without a trace lacks them.
+        """
 
     def set_trace(self, level: Literal["off", "summary", "full"]) -> None:
         """Set the level of detail of the trace from now on."""

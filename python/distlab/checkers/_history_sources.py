@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import Hashable, Iterable, Mapping, Sequence
+from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
 from typing import Any
 
 import numpy as np
@@ -14,6 +14,8 @@ from ..errors import HistoryError, ParameterTypeError
 from . import _history_columns as tables
 from . import _history_text as texts
 from ._history_columns import COLUMNS, OPTIONAL
+
+_READS = ("read", "r", "scan", "count", "holder", "peek", "snapshot")
 
 
 def of_cluster(
@@ -53,6 +55,21 @@ def of_cluster(
         "completed_index": raw["replied_index"][keep],
     }
     return tables.drop_redundant_order(columns), raw["reads"][keep] if raw["reads"].any() else None
+
+
+def accessed_keys(
+    raw: Mapping[str, Any], rows: Iterable[int], administration: Collection[str], *, only_writes: bool
+) -> set[str]:
+    """Return the keys that some operations of a cluster may use or change, as text, since not all are hashable."""
+    keys: set[str] = set()
+    for row in rows:
+        kind, argument = raw["kinds"][raw["kind"][row]], raw["argument"][row]
+        if kind == "txn" and isinstance(argument, list):
+            accesses = (access for access in argument if isinstance(access, list | tuple) and len(access) == 3)
+            keys.update(repr(key) for verb, key, _ in accesses if not (only_writes and verb in _READS))
+        elif kind not in administration and not (only_writes and (kind in _READS or raw["reads"][row])):
+            keys.add(repr(raw["key"][row]))
+    return keys
 
 
 def _lane_numbers(nodes: NDArray[Any], lanes: NDArray[Any]) -> list[int]:

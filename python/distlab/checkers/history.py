@@ -23,6 +23,7 @@ from . import _history_sources as sources
 from . import _history_text as texts
 from . import _schedule_history as schedules
 from ._history_columns import COLUMNS, EXACT, ORDER, STATUS
+from ._run_facts import RunFacts
 from ._schedule_text import looks_like_a_schedule
 from .records import Latency, table
 
@@ -31,9 +32,6 @@ if TYPE_CHECKING:
     from .verdict import Classification, Verdict
 
 __all__ = ["History", "Operation"]
-
-_OF_SYSTEMS = ("unknown_start", "is_sharded", "schedule")
-"""The saved attributes that only the history of a joined system, or of a typed schedule, has."""
 
 Nil = Literal["nothing", "unknown"]
 
@@ -133,12 +131,6 @@ class History(Savable):
 
     _schedule: str | None = None  # the text of the schedule that this history was read from
     _run_record: Any = None  # the RunRecord (call journal) of the cluster that recorded this history, if known
-    _changes: Any = None  # the Changes of that run, such as its faults
-    _missing_data: str | None = (
-        None  # describes operations that are missing, if any; the history cannot be checked then
-    )
-    _unknown_start: str | None = None  # the reason why the initial state is not known, if it is not
-    _is_sharded = False  # whether the keys are in several stores, each of which counts its own fencing tokens
     _past: NDArray[np.bool_] | None = None  # marks the rows that read a past snapshot
     _stamps: NDArray[np.int64] | None = None  # the timestamp of each row, if any were recorded
 
@@ -163,9 +155,8 @@ class History(Savable):
         self._native: _core.History | None = None
         self._questions = questions  # marks the rows that are read-only queries to a state machine
         self._past, self._stamps = tables.flags(past), tables.timestamps(given.pop("stamp", None))
-        self._initial = initial
+        self._facts = RunFacts(initial, spec)
         self._source = object()
-        self.spec = spec
 
     @classmethod
     def _wrap(
@@ -173,26 +164,38 @@ class History(Savable):
     ) -> History:
         """Wrap a history of the native module."""
         history = cls.__new__(cls)
-        history._columns, history._native, history._initial = None, native, native.initial
-        history.spec, history._source = spec, object()
+        history._columns, history._native = None, native
+        history._facts, history._source = RunFacts(native.initial, spec), object()
         history._questions = native.questions if questions is None else questions
         history._past = native.past
         return history
 
     def _keep_initial_mapping(self, initial: Any) -> History:
         """Keep ``initial`` unconverted if it is a mapping, because its meaning depends on the specification."""
-        if isinstance(initial, Mapping):
-            self._initial = initial
+        return self._with_facts(initial=initial) if isinstance(initial, Mapping) else self
+
+    def _with_facts(self, **facts: Any) -> Self:
+        """Set some fields of the history's :class:`RunFacts`, and return the history."""
+        self._facts = self._facts._replace(**facts)
         return self
+
+    @property
+    def spec(self) -> str | type | None:
+        """The specification that :meth:`check` uses by default, if it is known."""
+        return self._facts.spec
+
+    @spec.setter
+    def spec(self, value: str | type | None) -> None:
+        self._with_facts(spec=value)
 
     @property
     def initial(self) -> Any:
         """The value of registers before the first write."""
-        return self._initial
+        return self._facts.initial
 
     @initial.setter
     def initial(self, value: Any) -> None:
-        self._initial = value
+        self._with_facts(initial=value, unknown_start=self._facts.unknown_start if value is None else None)
         if self._native is not None:
             self._native = self._native.with_initial(value)
         if self._columns is not None:
@@ -556,8 +559,8 @@ class History(Savable):
             if self._has_integer_times():
                 passed = (column["completed_ns"] - column["invoked_ns"]).astype(np.float64)
                 column["latency"] = np.where(np.isnan(column["completed"]), np.nan, passed)
-        if self._initial is not None and "initial" not in column:
-            column["initial"] = [self._initial] * len(column["invoked"])
+        if self.initial is not None and "initial" not in column:
+            column["initial"] = [self.initial] * len(column["invoked"])
         if self._questions is not None and "question" not in column:
             column["question"] = self._questions
         if self._past is not None and "past" not in column:
@@ -594,14 +597,14 @@ class History(Savable):
                     tables.accesses(requested, executed)
                     for _, requested, executed in zip(columns["kind"], argument, result, strict=False)
                 ]
-            self._native = _core.History.from_columns(columns, self._initial, exact)
+            self._native = _core.History.from_columns(columns, self.initial, exact)
         return self._native
 
     def _for_spec(self, spec: Any) -> History:
         """Return the history as ``spec`` needs it. For a state machine class, get and read are distinct kinds."""
         if isinstance(spec, type) == isinstance(self.spec, type):
             return self
-        return History(self.columns, self._initial, spec if isinstance(spec, type) else None, self._questions)
+        return History(self.columns, self.initial, spec if isinstance(spec, type) else None, self._questions)
 
     def __len__(self) -> int:
         return len(self._native) if self._native is not None else len(self.columns["invoked"])
@@ -639,15 +642,14 @@ class History(Savable):
     def _parts(self) -> dict[str, Any]:
         named = (*COLUMNS, *ORDER, *EXACT, "past", "stamp", "word")
         columns = {name: self.columns[name] for name in named if name in self.columns}
-        spec = _importable(self.spec)
-        origin = {name: value for name in _OF_SYSTEMS if (value := getattr(self, f"_{name}"))}
-        return {"columns": columns, "initial": self._initial, "spec": spec, "questions": self._questions, **origin}
+        facts = self._facts._replace(spec=_importable(self.spec))._asdict()
+        return {"columns": columns, "questions": self._questions, "schedule": self._schedule, **facts}
 
     @classmethod
     def _made_of(cls, parts: Mapping[str, Any]) -> Self:
-        history = cls(**{name: part for name, part in parts.items() if name not in _OF_SYSTEMS})
-        vars(history).update({f"_{name}": parts[name] for name in _OF_SYSTEMS if name in parts})
-        return history
+        history = cls(parts["columns"], questions=parts.get("questions"))
+        history._schedule = parts.get("schedule")
+        return history._with_facts(**{name: parts[name] for name in RunFacts._fields if name in parts})
 
     def _without_past_reads(self) -> History:
         """Return the history without its reads of past snapshots, which are exempt from real-time order."""
@@ -656,13 +658,16 @@ class History(Savable):
     def _without_reads(self, mask: NDArray[np.bool_] | list[bool]) -> History:
         """Return the history in which some reads count as failed, so that all operations keep their rows and names."""
         status = np.where(mask, STATUS.index("fail"), self.columns["status"]).astype(np.uint8)
-        return History(self._parts()["columns"] | {"status": status}, self._initial, self.spec, self._questions)
+        history = History(self._parts()["columns"] | {"status": status}, questions=self._questions)
+        history._facts = self._facts
+        return history
 
     @property
     def latency(self) -> Latency:
         """The latencies of the operations."""
-        latency, run = Latency(self.columns["latency"], self.columns), self._run_record
-        return latency if run is None else latency._as_of(run.time, self._changes.times())
+        latency = Latency(self.columns["latency"], self.columns)._as_of(self._facts.now, self._facts.changes)
+        latency._settled = self._facts.settled
+        return latency
 
     def counts(self) -> dict[str, int]:
         """Return the number of operations with each status: ``"ok"``, ``"fail"`` and ``"info"``."""
@@ -684,6 +689,8 @@ class History(Savable):
     def select(self, rows: Iterable[int]) -> History:
         """Return some of the operations as a new history.
 
+        It keeps the initial value, the specification, the waits of unanswered requests, and the warm-up of the run.
+
         Parameters
         ----------
         rows : iterable of int, or of bool
@@ -696,19 +703,20 @@ class History(Savable):
         >>> len(h.select([2, 0])), len(h.select([op.kind == "write" for op in h]))
         (2, 2)
         """
-        return self._part(tables.selected_rows(rows, len(self)))
+        chosen = tables.selected_rows(rows, len(self))
+        if self._facts.now is not None:  # a few operations cannot show where the warm-up ends
+            self._with_facts(settled=tuple(self.latency._settling()))
+        return self._part(chosen)
 
     def _part(self, rows: list[int], native: _core.History | None = None) -> History:
         """Return the sub-history of ``rows``. ``native`` is its native form, if that already exists."""
         questions = None if self._questions is None else self._questions[rows]
         core = native or self.native.select(rows)
         part = History._wrap(core, self.spec, questions)
-        part._initial = self._initial
+        part._facts = self._facts
         if self._columns is not None and not core.is_transactional:  # shrinking may have dropped accesses
             own = {name: it for name, it in self._columns.items() if name in (*COLUMNS, *ORDER, *EXACT, "word")}
             part._columns = {name: tables.take_rows(column, rows) for name, column in own.items()}
-        part._missing_data, part._unknown_start = self._missing_data, self._unknown_start
-        part._is_sharded = self._is_sharded
         part._past = None if self._past is None else tables.flags(self._past[rows])
         part._stamps = None if self._stamps is None else self._stamps[rows]
         return part

@@ -443,8 +443,8 @@ def check(
     expect(INTEGER, TEXT, memory=memory)
     expect(FLAG, shrink=shrink)
     limit, states, bytes_ = _budget(time_limit, states, memory)
-    if history._missing_data:
-        raise ParameterError("history", history, "a history of all operations", f"it lacks {history._missing_data}")
+    if missing := history._facts.missing_data:
+        raise ParameterError("history", history, "a history of all operations", f"it lacks {missing}")
     model = _core.History.model_name(model)
     schedule = history._schedule if spec is None and history.spec is None else None
     if schedule and versions is None:
@@ -481,8 +481,8 @@ def check(
     if raw is None or raw["ok"] is False:
         raw = read.native.check(model, native_spec, versions, limit, states, bytes_, shrink)
     verdict = _verdict(history, read, raw, time.perf_counter() - began)
-    if verdict.ok is False and history._unknown_start and initial is None and history.initial is None:
-        why = f"the initial state is unknown, because {history._unknown_start}. Without them: {verdict.reason}"
+    if verdict.ok is False and history._facts.unknown_start and given["initial"] is None:
+        why = f"the initial state is unknown, because {history._facts.unknown_start}. Without them: {verdict.reason}"
         verdict = Verdict(None, verdict.model, verdict.algorithm, verdict.states, verdict.seconds, history, why)
         vars(verdict)["_needs_initial_state"] = True
     if schedule and verdict.ok is not None:
@@ -504,12 +504,12 @@ def _history(given: Any, spec: Any) -> History:
 
 def _sharded_locks(history: History) -> list[History]:
     """Return the history of each key, if there are locks whose fencing tokens cannot be compared with each other."""
-    if not history._is_sharded or "acquire" not in history.columns["kind"]:
+    if not history._facts.is_sharded or "acquire" not in history.columns["kind"]:
         return []
     rows: dict[str, list[int]] = {}
     for row, key in enumerate(history.columns["key"]):
         rows.setdefault(repr(key), []).append(row)
-    return list(map(history.select, rows.values()))
+    return list(map(history._part, rows.values()))
 
 
 def _of_all_locks(history: History, verdicts: list[Verdict]) -> Verdict:

@@ -66,6 +66,9 @@ __all__ = ["Checkpoint", "Cluster", "load"]
 
 _ZONES = "lists of names of nodes"
 
+_START = 0
+"""The kind of entry in the simulator's timeline that says that a node has started."""
+
 NODE_BYTES = 12_000
 """Upper bound on the address space per node, in bytes: about 7 kB, plus spare capacity in the list of nodes."""
 
@@ -142,7 +145,8 @@ class Cluster(
     _loaded: int = 0  # number of workloads started
     _value_offset: int = 0  # added to the values that workloads write, so that those of earlier live runs do not recur
     _default_trace: ClassVar[TraceLevel] = "summary"  # a subclass that overrides it passes it to this constructor
-    _kept: ClassVar[tuple[str, ...]] = ("_asked_before", "_loaded")  # attributes to save, besides those of base classes
+    # The attributes to save, besides those of base classes.
+    _kept: ClassVar[tuple[str, ...]] = ("_asked_before", "_loaded", "_reconfigurations")
     _asked_before: int = 0  # number of operations before the snapshot that this cluster was restored from
 
     @rejects_unknown_options
@@ -614,6 +618,10 @@ class Cluster(
             cluster._plan(at, Call(verb, arguments))
         if "_loaded" not in notes:
             cluster._loaded = 1 + int(max(world.outcomes()["load"], default=-1))
+        if "_reconfigurations" not in notes:  # older saves show only the nodes that were added
+            timeline = world.timeline()
+            starts = timeline["time_ns"][timeline["kind"] == _START].tolist()
+            cluster._reconfigurations = [(time_ns, "") for time_ns in starts if time_ns]
         vars(cluster).update({name: notes[name] for name in (*cls._saved_attributes(), "tolerance") if name in notes})
         return cluster
 

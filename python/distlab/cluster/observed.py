@@ -9,8 +9,11 @@ from contextlib import suppress
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, ClassVar, Self, cast
 
+import numpy as np
+
 from .. import _deferred, units
 from .._core import World
+from ..checkers._history_sources import accessed_keys
 from ..checkers.history import History
 from ..checkers.records import Trace
 from ..errors import ParameterError, ParameterTypeError
@@ -20,7 +23,7 @@ from .nodes.node_load import NodeLoad
 from .nodes.portrait import LogSummary, NodeSummary, Verb, plain_portrait
 from .options import TraceLevel
 from .replay.journal import Journal
-from .workloads._changes import changes_of
+from .workloads._changes import change_times
 from .workloads.breakdown import Explain
 
 if TYPE_CHECKING:
@@ -34,6 +37,7 @@ class Observed(Journal):
 
     _world: World
     _asked_before: int
+    _administration: ClassVar[tuple[str, ...]]
     tolerance: Tolerance
     # The message kinds that message_counts() shows, or None for all. A tuple also sets their order.
     _request_kinds: ClassVar[Collection[str] | None] = None
@@ -365,7 +369,7 @@ class Observed(Journal):
     @property
     def history(self) -> History:
         """The history: all operations so far."""
-        return self._with_replay(History._of(self._raw_history(self._asked_before), spec=self._spec))
+        return self._with_run(History._of(self._raw_history(self._asked_before), spec=self._spec))
 
     def _records(self) -> Mapping[str, Any]:
         """Return the raw history. A system overrides this if an operation's entry depends on other operations."""
@@ -376,14 +380,36 @@ class Observed(Journal):
         raw: Mapping[str, Any] = self._world.history(start)
         return raw
 
-    def _with_replay(self, history: History, code: str = "cluster.history") -> History:
-        """Attach the run's record to a history, so that a failed check can print code that reproduces it.
+    def _load_history(self, load: int) -> History:
+        """Return the operations of one workload. A system overrides this if its own history has more facts."""
+        raw = self._records()
+        return self._alone(History._of(raw, raw["load"] == load, self._spec), raw, load)
 
-        ``code`` is the Python expression that gives this history in that code.
-        """
-        history._run_record = self._run_record()._replace(history="" if self._is_recording else code)
-        history._changes = history._changes or changes_of(cast("Cluster", self))
+    def _alone(self, history: History, raw: Mapping[str, Any], load: int) -> History:
+        """Mark the history of a workload if it may have seen the writes of other clients, which it cannot explain."""
+        own, others = np.flatnonzero(raw["load"] == load), np.flatnonzero(raw["load"] != load)
+        if written := accessed_keys(raw, others.tolist(), self._administration, only_writes=True):
+            used = accessed_keys(raw, own.tolist(), self._administration, only_writes=False)
+            if "scan" in history.columns["kind"] or not written.isdisjoint(used):
+                history._with_facts(unknown_start="only cluster.history has the writes of other workloads and clients")
         return history
+
+    def _with_run(self, history: History, load: int | None = None) -> History:
+        """Give the history of the cluster, or of a workload, the facts of the run and the record that repeats it."""
+        code = self._replay_name if load is None else f"dl.Load({self._replay_name}, {load})"
+        history._run_record = self._run_record()._replace(history="" if self._is_recording else f"{code}.history")
+        if self._asked_before and load is None:
+            history._with_facts(unknown_start="the history lacks the operations before the restored snapshot")
+        return history._with_facts(now=history._run_record.time, changes=self._change_times(load))
+
+    @property
+    def _replay_name(self) -> str:
+        """The Python expression for this cluster in the code that repeats a run."""
+        return "cluster"
+
+    def _change_times(self, load: int | None = None) -> tuple[float, ...] | None:
+        """Return the times in seconds of the changes that affect a workload, or all requests; None if unknown."""
+        return change_times(cast("Cluster", self), load)
 
     def _fault_count(self) -> int:
         """Return the number of faults that were injected or planned, without their repairs. A schedule is one."""

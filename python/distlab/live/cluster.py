@@ -126,12 +126,13 @@ class LiveCluster(Refusals):
     def _raw_history(self, start: int = 0) -> Mapping[str, Any]:
         return self._earlier_runs.dated(super()._raw_history(start), start)
 
-    def _with_replay(self, history: History, code: str = "cluster.history") -> History:
+    def _with_run(self, history: History, load: int | None = None) -> History:
         if not self._earlier_runs.is_complete:
-            history._unknown_start = f"{self._folder.history_file} lacks operations of the folder's earlier runs"
-        elif self._earlier_runs.called_ns and code != "cluster.history":
-            history._unknown_start = "only cluster.history has the operations of the folder's earlier runs"
-        return super()._with_replay(history, code)
+            lacking = f"{self._folder.history_file} lacks operations of the folder's earlier runs"
+            history._with_facts(unknown_start=lacking)
+        elif self._earlier_runs.called_ns and load is not None:
+            history._with_facts(unknown_start="only cluster.history has the operations of the folder's earlier runs")
+        return super()._with_run(history, load)
 
     def _run_record(self) -> RunRecord:
         return super()._run_record()._replace(kind=self._simulated_class, is_live=True)

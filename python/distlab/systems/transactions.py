@@ -362,7 +362,7 @@ class Transactions(Cluster):
     def history(self) -> History:
         """The history of all transactions."""
         raw = self._records()
-        return self._with_replay(History._of(raw, np.arange(len(raw["kind"])) >= self._asked_before, self._spec))
+        return self._with_run(History._of(raw, np.arange(len(raw["kind"])) >= self._asked_before, self._spec))
 
     def _records(self) -> Mapping[str, Any]:
         """Return the raw history, without the unknown writes that no committed transaction can have read yet.

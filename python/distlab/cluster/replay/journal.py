@@ -32,9 +32,12 @@ MANUAL = -1
 _ATTRIBUTES = ("manual", "tolerance")
 """The recorded calls that are assignments."""
 
-_POOL_CHANGES = ("add_server", "drain", "fail_fast", "set_weight")
-_MEMBER_CHANGES = ("change_membership", "join", "leave", "promote", "transfer_leadership")
-_DISTURBANCES = ("arm", "damage", "disarm", "drop", "edit", "service", "set_state", "suspect")
+_RECONFIGURATIONS = frozenset(
+    {"add_server", "drain", "fail_fast", "set_weight"}
+    | {"change_membership", "join", "leave", "promote", "transfer_leadership"}
+    | {"arm", "damage", "disarm", "drop", "edit", "service", "set_state", "suspect"}
+)
+"""The calls that disturb a running cluster as a fault does, so that their effect must not be taken for a warm-up."""
 
 _P = ParamSpec("_P")
 _R = TypeVar("_R")
@@ -146,6 +149,7 @@ class Journal:
 
     _made: tuple[tuple[Any, ...], dict[str, Any]] | None = None  # constructor arguments; None if loaded
     _recorded_calls: list[RecordedCall]
+    _reconfigurations: list[tuple[int, str]]  # the time in nanoseconds and the part of each; saved, unlike the calls
     _left_out: int = 0
     _is_recording: bool = False
     _is_inside: bool = False  # whether scheduled code is running inside another recorded call
@@ -154,6 +158,7 @@ class Journal:
     def __new__(cls, *arguments: Any, **options: Any) -> Self:
         self = super().__new__(cls)
         self._made, self._recorded_calls = normalized(cls, arguments, options), []
+        self._reconfigurations = []
         watching.made(self)
         return self
 
@@ -193,6 +198,9 @@ class Journal:
             raise
         finally:
             self._is_recording = False
+        # Calls at time 0 are part of the setup, except those that plan a fault.
+        if name in _RECONFIGURATIONS and (before[2] or name == "arm"):
+            self._reconfigurations.append((before[2], part))
         if count < MAX_CALLS:
             ended_ns = 0 if again is None else world.now
             call = self._recorded_calls[count]
@@ -241,6 +249,7 @@ class Journal:
     def _detach_journal(self) -> None:
         """Give a fork its own copy of the journal."""
         self._recorded_calls, self._is_recording, self._is_inside = list(self._recorded_calls), False, False
+        self._reconfigurations = list(self._reconfigurations)
 
     def _run_record(self) -> RunRecord:
         """Return an immutable record of the run so far."""
@@ -301,14 +310,6 @@ class RunRecord(NamedTuple):
     def is_complete(self) -> bool:
         """Whether it has every call since the cluster was created."""
         return self.made is not None and not self.left_out
-
-    @property
-    def change_times(self) -> tuple[float, ...]:
-        """The times in seconds of the faults and repairs, and of the calls that reconfigured the running cluster."""
-        names = {*_POOL_CHANGES, *_MEMBER_CHANGES, *_DISTURBANCES}
-        # Calls at time 0 are part of the setup, except those that plan a fault.
-        calls = [call for call in self.deeds if call.name in names and (call.now_ns or call.name == "arm")]
-        return (*(time for time, _ in self.plan), *(units.seconds(call.now_ns) for call in calls))
 
     def creation(self, source: Source, call: str) -> str:
         """Return the statement that creates the cluster by a call. Hosts may need the folders of their project."""

@@ -3,55 +3,49 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, NamedTuple
+from collections.abc import Collection, Mapping
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
 from ... import units
 from ...traffic.polyline import Polyline
+from ..faults.plan import named
 
 if TYPE_CHECKING:
     from ..base import Cluster
-    from ..replay.journal import RunRecord
-
-_START, _FAULT = 0, 2
-"""Kinds of entries in the simulator's timeline. Those above ``_FAULT`` mark a gap."""
 
 _LONG_TRACE = 10_000
 """A workload with fixed arrivals and a higher limit is taken for a request trace, which would be slow to copy."""
 
 
-class Changes(NamedTuple):
-    """The recorded calls of a run, and the times of the changes that its world shows; None if some are missing."""
+def change_times(
+    cluster: Cluster, load: int | None = None, parts: Collection[str] | None = None
+) -> tuple[float, ...] | None:
+    """Return the times in seconds of faults, reconfigurations and changes of load; None if unknown.
 
-    run: RunRecord
-    observed_ns: list[float] | None
+    They are those that affect one workload, or all requests. In a system, ``parts`` has the parts that matter.
+    """
 
-    def times(self) -> tuple[float, ...] | None:
-        """Return the times in seconds of faults, reconfigurations and changes of load; None if unknown."""
-        if self.observed_ns is None:
-            return None
-        return (*self.run.change_times, *(time / units.SECOND for time in self.observed_ns))
+    def matters(name: str) -> bool:
+        return parts is None or not name or name.partition(".")[0] in parts
 
-
-def changes_of(cluster: Cluster, load: int | None = None) -> Changes:
-    """Return the changes that affect the requests of one workload, or all requests."""
-    run, workloads = cluster._run_record(), cluster._world.workloads()
-    own = workloads if load is None else workloads[load : load + 1]  # empty if the load runs outside the world
-    begin, end = min((data["from"] for data in own), default=0), max(map(_end_ns, own), default=math.inf)
-    edges = [edge for data in workloads for edge in (data["from"], _end_ns(data))]
+    if (faults := cluster._world.fault_log()) is None:
+        return None
     times: list[float] = []
-    for number, data in enumerate(workloads):
+    for time_ns, fault in faults:
+        # A fault that names no node hits all of them, but a repair of all links matters only after a fault.
+        if parts is None or (bool(times) if fault == "heal" else any(map(matters, named(fault) or [""]))):
+            times.append(time_ns)
+    times += [time_ns for time_ns, part in cluster._reconfigurations if matters(part)]
+    workloads = {number: data for number, data in enumerate(cluster._world.workloads()) if matters(data["clients"][0])}
+    own = [data for number, data in workloads.items() if load in (None, number)]  # none if it runs outside the world
+    begin, end = min((data["from"] for data in own), default=0), max(map(_end_ns, own), default=math.inf)
+    for number, data in workloads.items():
+        times += [edge for edge in (data["from"], _end_ns(data)) if begin < edge < end]
         if _end_ns(data) > begin:
             times += _first_change_ns(cluster, number, data)
-    if not run.is_complete or cluster._is_in_fault_run:
-        timeline = cluster._world.timeline()
-        if timeline["dropped"] or not len(timeline["kind"]) or timeline["kind"].max() > _FAULT:
-            return Changes(run, None)
-        times += timeline["time_ns"][timeline["kind"] == _FAULT].tolist()
-        edges += timeline["time_ns"][timeline["kind"] == _START].tolist()
-    return Changes(run, times + [edge for edge in edges if begin < edge < end])
+    return tuple(sorted({time / units.SECOND for time in times}))
 
 
 def _end_ns(data: Mapping[str, Any]) -> float:
@@ -70,7 +64,8 @@ def _first_change_ns(cluster: Cluster, number: int, data: Mapping[str, Any]) -> 
     schedule = {} if is_long_trace else cluster._world.workload_schedule(number) or {}
     if is_long_trace or "trace" in schedule:
         # Arrivals do not show a burst of costs, which the requests of a load balancer may have.
-        return [data["from"]] if getattr(cluster, "_costs", ()) else []
+        receiver = cluster._named_parts().get(data["clients"][0].partition(".")[0], cluster)
+        return [data["from"]] if getattr(receiver, "_costs", ()) else []
     if "rate" not in schedule:
         return []
     line = Polyline.of_data(schedule["rate"])

@@ -24,7 +24,6 @@ from ...traffic.polyline import Floats, Polyline, binned
 from ...traffic.rates import MAX_RATE, ChangingRate, changing, frozen_rate
 from ...traffic.trace import KINDS, RequestTrace, TraceSource, trace_of
 from ...units import Duration, Rate
-from ._changes import changes_of
 from .load_summary import LoadSummary, summarize
 
 if TYPE_CHECKING:
@@ -453,11 +452,8 @@ class Load:
 
     @property
     def history(self) -> History:
-        """The history of its operations."""
-        raw = self._cluster._records()
-        history = History._of(raw, raw["load"] == self.number, self._cluster._spec)
-        history._changes = changes_of(self._cluster, self.number)
-        return self._cluster._with_replay(history, f"dl.Load(cluster, {self.number}).history")
+        """The history of its operations. If other clients write the same keys, check the cluster's history instead."""
+        return self._cluster._with_run(self._cluster._load_history(self.number), self.number)
 
     @property
     def columns(self) -> dict[str, Any]:
@@ -482,7 +478,7 @@ class Load:
         return Latency(columns["latency"], columns)._as_of(self._cluster.now, self._change_times())
 
     def _change_times(self) -> tuple[float, ...] | None:
-        return changes_of(self._cluster, self.number).times()
+        return self._cluster._change_times(self.number)
 
     @property
     def throughput(self) -> float:

@@ -461,9 +461,15 @@ class Dsm(Cluster):
         weak = self._config["protocol"] in WEAK
         done = self._program_records()
         variables = {at: name for name, at in self._places.items()}
-        history = self._with_replay(build_history(raw, weak, self._initial, done, variables, self._locks))
-        history._missing_data = self._missing_operations(done)
-        return history
+        history = self._with_run(build_history(raw, weak, self._initial, done, variables, self._locks))
+        return history._with_facts(missing_data=self._missing_operations(done))
+
+    def _load_history(self, load: int) -> History:
+        history, values = super()._load_history(load), {*self._initial.values()}
+        if self._runs or len(values) > 1:
+            lacking = "the writes of programs" if self._runs else "the initial values of the variables"
+            return history._with_facts(unknown_start=f"only cluster.history has {lacking}")
+        return history._with_facts(initial=next(iter(values), 0))
 
     def _program_records(self) -> dict[int, Any]:
         """Return the recorded accesses of programs, by the number of each machine that is up."""

@@ -567,7 +567,7 @@ class Dynamo(ClientCluster):
         history = copy.history
         # Earlier reads may precede convergence, so leave them out.
         is_early = [op.kind == "read" and op.invoked < since for op in history]
-        return self._with_replay(history._without_reads(is_early))
+        return self._with_run(history._without_reads(is_early))
 
     @property
     def history(self) -> History:
@@ -578,7 +578,7 @@ class Dynamo(ClientCluster):
         write that is lost to an earlier one, as when a clock is ahead, does not count as replaced.
         """
         raw = self._records()
-        return self._with_replay(History._of(raw, self._client_operations(raw), self._spec))
+        return self._with_run(History._of(raw, self._client_operations(raw), self._spec))
 
     def _records(self) -> Mapping[str, Any]:
         """Return the raw history, in which each write lists all values that it replaced directly."""

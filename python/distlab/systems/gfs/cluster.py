@@ -517,7 +517,7 @@ class Gfs(Cluster):
         about = np.array([kind in self._administration for kind in raw["kinds"]], dtype=bool)
         chosen = ~about[raw["kind"]]
         chosen[: self._asked_before] = False
-        return self._with_replay(History._of(raw, chosen, self._spec))
+        return self._with_run(History._of(raw, chosen, self._spec))
 
     def plot_layout(self, ax: Any = None, **options: Any) -> Any:
         """Plot the placement of chunks on chunkservers: :func:`distlab.plot.chunk_layout`."""

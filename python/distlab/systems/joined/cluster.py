@@ -29,6 +29,7 @@ from ...cluster.options import ClusterOptions
 from ...cluster.placement import OTHERS
 from ...cluster.replay.journal import journaled
 from ...cluster.workload_options import Clients
+from ...cluster.workloads._changes import change_times
 from ...cluster.workloads.breakdown import Explain
 from ...cluster.workloads.operation import Op
 from ...cluster.workloads.workload import Load, Workload
@@ -43,6 +44,7 @@ from . import latency, names, views
 from .description import Description, callees_of, callers_of, describe_all
 from .fault_load import start_loads
 from .fault_model import DerivedTolerance, fault_groups
+from .graph import connected
 from .initial_state import with_initial_state
 from .invariants import predicates_of
 from .part import Part, attributes_of, part_of
@@ -475,7 +477,9 @@ class System(Cluster):
         """The requests of outside clients to the first part, and to the parts that share its data by ``backend=``."""
         shared = set(self._reached(self.parts[0]))
         sharing = [name for name in self._parts if not shared.isdisjoint(self._reached(name))]
-        if self._is_store(self._front) and not any(self[name]._world.metrics()["calls"] for name in sharing[1:]):
+        if self._is_store(self._front) and not any(
+            self._world.op_count(self[name]._part_index) for name in sharing[1:]
+        ):
             history: History = self._front.history
             return history
         raw = self._raw_history()
@@ -489,7 +493,22 @@ class System(Cluster):
                 warn_no_effect(f"history leaves out the requests sent to {name!r} directly, which have another form")
         history = History._of(raw, chosen, self._spec)
         entries = sorted(set(of_node[np.unique(raw["node"][chosen])].tolist()))
-        return self._with_replay(with_initial_state(self, history, self.parts[0], entries))
+        return self._with_run(with_initial_state(self, history, self.parts[0], entries))
+
+    def _load_history(self, load: int) -> History:
+        part = self._receiver(load)
+        if self._is_store(part):
+            return part._load_history(part._world.load_numbers().index(load))
+        history = super()._load_history(load)._with_facts(spec=self._spec_behind(part._part_name))
+        return with_initial_state(self, history, part._part_name, [part._part_name])
+
+    def _change_times(self, load: int | None = None) -> tuple[float, ...] | None:
+        part = self._front if load is None else self._receiver(load)
+        return change_times(self, load, connected(self._callees, part._part_name))
+
+    def _receiver(self, load: int) -> Part:
+        """Return the part to which a workload sends its requests."""
+        return cast("Part", self[self._world.workloads()[load]["clients"][0].partition(".")[0]])
 
     # -- faults ---------------------------------------------------------------------------------------
 

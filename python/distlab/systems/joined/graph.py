@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import TYPE_CHECKING
 
 import numpy as np
@@ -33,6 +33,16 @@ def calls_of(system: System) -> Calls:
     known = {caller for caller, _ in counts}
     possible = [(name, callee) for name in system.parts if name not in known for callee in system._callees[name]]
     return {**dict.fromkeys(call for call in possible if call[1] != system.parts[0]), **counts}
+
+
+def connected(callees: Mapping[str, Collection[str]], part: str) -> list[str]:
+    """Return a part, and the parts that can affect it, because calls in either direction connect them."""
+    found = [part]
+    for name in found:
+        found += [
+            other for other in callees if other not in found and (other in callees[name] or name in callees[other])
+        ]
+    return found
 
 
 def tiers_of(parts: Iterable[str], calls: Iterable[tuple[str, str]]) -> dict[str, int]:

@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
+
+from ...checkers._history_sources import accessed_keys
 
 if TYPE_CHECKING:
     from ...checkers.history import History
     from .cluster import System
 
 _OUTSIDE = ""
-_READS = ("read", "r", "scan", "count", "holder", "peek")
 
 
 def with_initial_state(system: System, history: History, front: str, entries: Collection[str] = ()) -> History:
@@ -26,19 +27,19 @@ def with_initial_state(system: System, history: History, front: str, entries: Co
     reached = list(entries or [front])
     for caller in reached:
         reached += [name for name in system._callees[caller] if caller in sources[name] and name not in reached]
-    history._is_sharded = sum(system._is_store(system[name]) for name in reached) > 1
+    history._with_facts(is_sharded=sum(system._is_store(system[name]) for name in reached) > 1)
     for name in reached if entries else reached[1:]:
         if foreign := sources[name].difference(reached, [_OUTSIDE] if name in entries else []):
             rows = np.flatnonzero(np.isin(part_of, list(foreign))[callers[name]]).tolist()
-            written = set(_written_keys(system[name]._raw_history(), rows, system[name]._administration))
+            written = accessed_keys(system[name]._raw_history(), rows, system[name]._administration, only_writes=True)
             if written and not written.isdisjoint(map(repr, history.columns["key"])):
-                history._unknown_start = f"the history lacks the writes that were sent to {name!r} directly"
-                return history
+                reason = f"the history lacks the writes that were sent to {name!r} directly"
+                return history._with_facts(unknown_start=reason)
     if memories := [name for name in reached if system[name]._protocol == "shared_memory"]:
         if len(values := initial_values(system, front)) == 1 and None not in values:
-            history.initial = values.pop()
+            history._with_facts(initial=values.pop())
         else:
-            history._unknown_start = f"the history lacks the initial values of {memories[0]!r}"
+            history._with_facts(unknown_start=f"the history lacks the initial values of {memories[0]!r}")
     return history
 
 
@@ -46,14 +47,3 @@ def initial_values(system: System, front: str) -> set[Any]:
     """Return the distinct values with which the stores behind a part begin. The checker can assume only one."""
     ends = (system[name] for name in system._reached(front) if not system._backends(name))
     return {value for end in ends for value in (end._initial.values() if end._protocol == "shared_memory" else [None])}
-
-
-def _written_keys(raw: Mapping[str, Any], rows: list[int], administration: Collection[str]) -> Iterator[str]:
-    """Yield the keys that these operations may change, as text, since a key need not be hashable."""
-    for row in rows:
-        kind, argument = raw["kinds"][raw["kind"][row]], raw["argument"][row]
-        if kind == "txn" and isinstance(argument, list):
-            accesses = (access for access in argument if isinstance(access, list) and len(access) == 3)
-            yield from (repr(key) for verb, key, _ in accesses if verb not in _READS)
-        elif kind not in _READS and kind not in administration and not raw["reads"][row]:
-            yield repr(raw["key"][row])

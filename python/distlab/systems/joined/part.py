@@ -15,7 +15,6 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Any, NoReturn, Self, cast
 
 from ... import units
-from ...checkers.history import History
 from ...cluster import Cluster, Op
 from ...cluster.faults.injection import Call
 from ...cluster.faults.plan import Plan, named, renamed
@@ -24,10 +23,11 @@ from ...cluster.faults.tolerance import Tolerance
 from ...cluster.invariants import Invariants
 from ...cluster.options import TraceLevel
 from ...cluster.replay.journal import journaled
-from ...cluster.workloads._changes import changes_of
+from ...cluster.workloads._changes import change_times
 from ...errors import ParameterError
 from ..load_balancer import LoadBalancer
 from .fault_load import hop_seconds
+from .graph import connected
 from .pool import JoinedPool
 from .world import PartWorld
 
@@ -143,9 +143,13 @@ class Part(_Base):
             return self._system.run_until(condition, timeout)
         return super().run_until(condition, timeout)
 
-    def _with_replay(self, history: History, code: str = "cluster.history") -> History:
-        history._changes = history._changes or changes_of(self._system)
-        return self._system._with_replay(history, code.replace("cluster", f"cluster[{self._part_name!r}]", 1))
+    @property
+    def _replay_name(self) -> str:
+        return f"cluster[{self._part_name!r}]"
+
+    def _change_times(self, load: int | None = None) -> tuple[float, ...] | None:
+        number = None if load is None else self._world.load_numbers()[load]
+        return change_times(self._system, number, connected(self._system._callees, self._part_name))
 
     def _plan(self, time_ns: int, action: Callable[[Any], object]) -> None:
         if isinstance(action, Call):  # as data, it can be saved
@@ -236,10 +240,6 @@ class Part(_Base):
 
     _require_playable = _refused("the player")
 
-    def _sent_by_kind(self) -> Mapping[str, int]:
-        self._recorded("the message counts of a part", "full")
-        return self._traced_kinds()
-
 
 class _Placeholder:
     """A node of a world that only draws fault plans."""
@@ -258,7 +258,7 @@ def _class_of(kind: type[Cluster]) -> type[Part]:
 def attributes_of(kind: type[Cluster], index: int, name: str) -> dict[str, Any]:
     """Return the attributes of a part before its constructor has run."""
     own = {"_part_class": kind, "_part_index": index, "_part_name": name}
-    return own | {"_recorded_calls": [], "_steps": [], "_lineage": object()}
+    return own | {"_recorded_calls": [], "_reconfigurations": [], "_steps": [], "_lineage": object()}
 
 
 def part_of(system: System, attributes: dict[str, Any]) -> Part:

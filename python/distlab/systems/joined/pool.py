@@ -128,4 +128,7 @@ class JoinedPool(_Base):
         raw = self._raw_history()
         is_data = np.array([kind not in self._administration for kind in raw["kinds"]], np.bool_)
         history = History._of(raw, is_data[raw["kind"]], self._spec)
-        return self._with_replay(with_initial_state(self._system, history, self._part_name))
+        return self._with_run(with_initial_state(self._system, history, self._part_name))
+
+    def _load_history(self, load: int) -> History:
+        return with_initial_state(self._system, super()._load_history(load), self._part_name)

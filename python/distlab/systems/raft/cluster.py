@@ -459,7 +459,7 @@ class Raft(LeaderCluster):
         sessions = [number for number, name in enumerate(raw["nodes"]) if MARK in name and name not in self._servers]
         for row in np.flatnonzero(np.isin(raw["node"], sessions)).tolist():
             chosen[row] = not retried(self._world.op(row)["call"])
-        return self._with_replay(History._of(raw, chosen, self._spec))
+        return self._with_run(History._of(raw, chosen, self._spec))
 
     def _consistency_model(self) -> str | None:
         return CONSISTENCY.get(self._client_config["read_mode"]) if self._server_config.get("sessions") else None

@@ -387,7 +387,7 @@ class ReplicatedCluster(StoreCluster):
         administrative = np.array([kind in ADMINISTRATION for kind in raw["kinds"]], dtype=bool)
         chosen = ~administrative[raw["kind"]]
         chosen[: self._asked_before] = False
-        return self._with_replay(History._of(raw, chosen, self._spec))
+        return self._with_run(History._of(raw, chosen, self._spec))
 
     def _consistency_model(self) -> str | None:
         """Return the guaranteed consistency model. ``reads="trust"`` is linearizable only with a perfect detector."""

@@ -8,6 +8,7 @@ from types import MappingProxyType
 from typing import Any, ClassVar, NamedTuple, Unpack
 
 import numpy as np
+from numpy.typing import NDArray
 
 from ... import units
 from ..._aliases import aliases
@@ -617,12 +618,21 @@ class Spanner(Cluster):
         Each snapshot read has its own process (``ann.past1``). The whole history is serializable.
         ``strict-serializable`` also requires real-time order, and is therefore checked without the snapshot reads.
         """
-        raw: dict[str, Any] = {**self._world.history()}
+        raw = self._raw_history()
+        return self._with_run(self._transactions(raw, np.arange(len(raw["kind"])) >= self._asked_before))
+
+    def _load_history(self, load: int) -> History:
+        raw = self._raw_history()
+        return self._alone(self._transactions(raw, raw["load"] == load), raw, load)
+
+    def _transactions(self, records: Mapping[str, Any], among: NDArray[np.bool_]) -> History:
+        """Return the history of some operations, with their timestamps and with a process for each snapshot read."""
+        raw = dict(records)
         kinds, names = list(raw["kinds"]), list(raw["nodes"])
         of_kind = np.array([kind in ("txn", "snapshot") for kind in kinds], dtype=bool)
         is_past = np.array([kind == "snapshot" for kind in kinds], dtype=bool)
         chosen = of_kind[raw["kind"]] if len(raw["kind"]) else np.zeros(0, dtype=bool)
-        chosen[: self._asked_before] = False
+        chosen &= among
         past = np.flatnonzero(chosen & is_past[raw["kind"]]) if len(raw["kind"]) else np.zeros(0, dtype=int)
         nodes, counts = raw["node"].copy(), dict.fromkeys(names, 0)
         for row in past.tolist():
@@ -634,7 +644,7 @@ class Spanner(Cluster):
         history = History._of(raw, chosen)
         history._past = is_past[raw["kind"]][chosen] if len(past) else None
         history._stamps = raw["stamp"][chosen]
-        return self._with_replay(history)
+        return history
 
     def _consistency_model(self) -> str | None:
         return self.tolerance.consistent if self._config["commit_wait"] else "serializable"
