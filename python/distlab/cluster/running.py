@@ -64,6 +64,7 @@ class Repeatable(Journal):
                 "the same calls gave a different run: some code uses random numbers or time from outside the simulator"
             )
             raise ParameterError("cluster", self, allowed, problem)
+        found._warned = cast("Cluster", self)._warned
         return cast("Self", found)
 
 

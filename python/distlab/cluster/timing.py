@@ -49,6 +49,11 @@ class Timed(Journal):
     def _require_runnable(self) -> None:
         """Raise an error if the cluster is only a description."""
 
+    def _begin_own_run(self) -> None:
+        """Tell the systems that have copied this cluster that it runs by itself, before its clock shows that."""
+        if (original := vars(self).get("_original")) is not None:
+            original.settle()
+
     def step(self) -> bool:
         """Process the next event. Returns False if there is none."""
         self._require_runnable()
@@ -122,6 +127,7 @@ class Timed(Journal):
             return self._run_with_callbacks(deadline, lambda until: self._world.run_op(op.number, until))
         if not callable(condition):
             raise ParameterTypeError("condition", condition, "an operation, or a callable")
+        self._begin_own_run()
         holds = without_arguments(condition, cast("Cluster", self))
         if holds():
             return True

@@ -14,6 +14,8 @@ from .base import DistlabError
 __all__ = ["VacuousWarning", "quietly", "warn_vacuous"]
 
 QUIET = ContextVar("quiet", default=False)
+_ISSUED: ContextVar[set[str] | None] = ContextVar("issued", default=None)
+_OWN_FRAMES = ("distlab", "contextlib")  # a context manager that decorates a function adds a frame
 
 
 class VacuousWarning(DistlabError, RuntimeWarning):
@@ -48,6 +50,16 @@ def quietly() -> Iterator[None]:
         QUIET.reset(token)
 
 
+@contextmanager
+def without_repeats() -> Iterator[None]:
+    """Issue each warning at most once in a block, or a decorated function, that creates many similar clusters."""
+    token = _ISSUED.set(set())
+    try:
+        yield
+    finally:
+        _ISSUED.reset(token)
+
+
 def warn_vacuous(reason: str) -> None:
     """Issue a :class:`VacuousWarning`, attributed to the first caller outside this package."""
     if not QUIET.get():
@@ -56,8 +68,12 @@ def warn_vacuous(reason: str) -> None:
 
 def warn_at_caller(message: str, category: type[Warning]) -> None:
     """Issue a warning that is attributed to the first caller outside this package."""
+    if (issued := _ISSUED.get()) is not None:
+        if message in issued:
+            return
+        issued.add(message)
     level = 1
     frame: FrameType | None = sys._getframe()
-    while frame is not None and str(frame.f_globals.get("__name__")).partition(".")[0] == "distlab":
+    while frame is not None and str(frame.f_globals.get("__name__")).partition(".")[0] in _OWN_FRAMES:
         level, frame = level + 1, frame.f_back
     warnings.warn(message, category, stacklevel=level)

@@ -10,6 +10,7 @@ import numpy as np
 
 from ... import units
 from ..._core import World
+from ...errors.assumption import warn_assumption
 from ...errors.no_effect import warn_no_effect
 from ...errors.vacuous import QUIET
 from ..nodes._context_use import context_use
@@ -45,6 +46,11 @@ _OTHER_SEEDS = 20
 """The number of seeds with which a hazard must yield no fault, so that its absence is not taken for chance."""
 
 _SET_SYNC = 'Create the cluster with disk=dl.Disk(sync="1ms")'
+_EXTRA_OF_A_POOL = (
+    "slow(extra=...) does not lengthen a pool's work: a server spends that time on each message, one at a time, "
+    "however many workers it has. Stretch the work with slow(factor=...), add latency with degrade_link(delay=...), "
+    "or state a time per message with service(...)"
+)
 _NO_ROLE = ": no node is "
 """A part of the trace's label for a fault whose role no node had."""
 
@@ -69,14 +75,21 @@ class FaultEffects:
     _world: World
     _protocol: ClassVar[str]
     _machine_parts: ClassVar[tuple[MachinePart, ...]]  # a system declares those that it uses, beside its _protocol
-    _kept: ClassVar[tuple[str, ...]] = ("_disk_options", "_fault_kinds", "_role_times", "_served_nodes")
+    _kept: ClassVar[tuple[str, ...]] = ("_disk_options", "_fault_kinds", "_role_times", "_served_nodes", "_warned")
     # The next three are None in a cluster that an older version has saved.
     _served_nodes: frozenset[str] | None = None  # the nodes that have been given a service time, or ALL_NODES
     _disk_options: tuple[str, ...] | None = None  # the options of the disk that differ from their defaults
     _fault_kinds: frozenset[str] | None = None  # the kinds of the faults that were injected or scheduled
     _role_times: frozenset[int] = frozenset()  # the times in ns of the faults on roles that may still miss
+    _warned: frozenset[str] = frozenset()  # the subjects of the warnings that a cluster and its copies issue only once
     _has_files: ClassVar[bool] = False  # whether the nodes use files, whose operations can fail
     _is_in_fault_run = False  # whether a search injects faults too, after which any role may be vacant
+
+    def _warn_once(self, subject: str, warn: Callable[[str], None], message: str) -> None:
+        """Issue a warning, unless this cluster has issued one about the subject."""
+        if subject not in self._warned and not QUIET.get():
+            self._warned |= {subject}
+            warn(message)
 
     def _note_settings(self, settings: Mapping[str, Any]) -> None:
         """Record which of the cluster's options give the faults something to act on."""
@@ -170,6 +183,7 @@ class FaultEffects:
     def _check_plan(self, faults: Sequence[tuple[float, Fault]]) -> None:
         """Warn about the faults that cannot act, once for each reason. Their roles are checked when they are due."""
         roles = set()
+        self._check_extra_times(faults)
         for (problem, advice), nodes in self._idle_faults(faults, everywhere=False).items():
             warn_no_effect(f"{problem} on {_some(nodes)}: {advice}")
         for at, fault in () if QUIET.get() else faults:
@@ -182,6 +196,7 @@ class FaultEffects:
         self, hazards: Sequence[Hazard], plan: Plan, draw: Callable[[Sequence[Hazard], int], Plan], *, has_zones: bool
     ) -> None:
         """Warn about hazards of which no fault can act. The text is the same for all seeds, so it is shown once."""
+        self._check_extra_times(plan)
         for problem, advice in self._idle_faults(plan, everywhere=True):
             warn_no_effect(f"nemesis: {problem} on its nodes: {advice}")
         if has_zones and not any(it.scope in ("zone", "each_zone") for it in hazards):
@@ -194,6 +209,16 @@ class FaultEffects:
                 f"nemesis: no fault is scheduled for {', '.join(repr(it.strike) for it in hazards)}. Set a later "
                 "until=, a shorter Hazard(every=...), or most_down=, which is a minority of the nodes by default"
             )
+
+    def _has_workers(self, node: str) -> bool:
+        """Return whether a node serves requests with workers, apart from the processor that handles its messages."""
+        return False
+
+    def _check_extra_times(self, faults: Iterable[tuple[float, Fault]]) -> None:
+        """Warn about a slowdown that is easily taken for longer work, but makes a server's processor the bottleneck."""
+        slowdowns = (fields for kind, fields in (_parts(fault) for _, fault in faults) if kind == "slow")
+        if any(fields.get("extra") and self._has_workers(fields["node"]) for fields in slowdowns):
+            self._warn_once("extra", warn_assumption, _EXTRA_OF_A_POOL)
 
     def _idle_faults(
         self, faults: Sequence[tuple[float, Fault]], *, everywhere: bool

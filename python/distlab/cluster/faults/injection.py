@@ -373,6 +373,9 @@ class FaultVerbs(RenamedMethods):
 
         The service time is 0 unless the cluster has ``service=``, so ``factor`` alone needs that option. The fault
         and its repair also change the speed of the inputs that are queued or in service.
+
+        On a server of a :class:`LoadBalancer`, ``factor`` also stretches the ``work``. ``extra`` is spent on one
+        message at a time, whatever the ``workers``, and issues an :class:`AssumptionWarning`.
         """
         return self._on_each((node, *others), "slow", _slowdown(factor, extra), duration)
 

@@ -151,6 +151,7 @@ def outcome(system, node, fault, situation):
     cluster._start_fault_workload(0.0, 2.0)
     with warnings.catch_warnings(record=True, action="always") as caught:
         fault(cluster, node)
+    caught = [it for it in caught if it.category is not dl.AssumptionWarning]  # such a fault acts
     assert {it.category for it in caught} <= {dl.NoEffectWarning}
     cluster.run(until=situation(cluster, node))
     return cluster.fingerprint, cluster.crash(node)._world.state(node)[1], bool(caught)
