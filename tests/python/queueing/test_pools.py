@@ -39,7 +39,12 @@ def labels(ax):
         ({"network": dl.Network(latency=("1ms", "9ms"))}, 200, "M/M/1 + network"),
         ({"work": UNEVEN, "discipline": "lifo", "balancers": 2}, 200, "M/G/1-LIFO"),
         ({"work": UNEVEN, "discipline": "processor-sharing", "workers": 2, "capacity": 4}, 700, "M/M/2/4"),
-        ({"work": UNEVEN, "workers": 3, "capacity": 2}, 700, "M/M/2/2"),
+        pytest.param(
+            {"work": UNEVEN, "workers": 3, "capacity": 2},
+            700,
+            "M/M/2/2",
+            marks=pytest.mark.filterwarnings("ignore:workers= above capacity="),
+        ),
         ({"work": {"s0": "5ms", "*": dl.Exponential("20ms")}, "weights": [5, 1, 1, 0]}, 150, "M/D/1 and M/M/1"),
         ({"work": {"s0": dl.Exponential("40ms"), "*": dl.Exponential("5ms")}, "capacity": 3}, 300, "M/M/1/3"),
         ({"policy": "round-robin", "network": dl.Network()}, 200, "E4/M/1 + network"),

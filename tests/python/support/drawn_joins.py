@@ -3,6 +3,7 @@
 import random
 
 import distlab as dl
+from distlab.errors.vacuous import quietly
 from support import drawn_systems
 
 ANY_FAULT = dl.Raft.tolerance.hazards
@@ -95,6 +96,7 @@ POOL_OPTIONS = [
 ]
 
 
+@quietly()  # some drawn options leave others without effect
 def drawn_pool(rng, backend, *, may_fan_out):
     options = {
         "servers": rng.randint(1, 3),

@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 import distlab as dl
+from distlab.errors.vacuous import quietly
 from distlab.systems.broadcast import ORDERS, RELIABILITIES
 from distlab.systems.load_balancer.settings import POLICIES
 from support.drawn_options import Draw
@@ -566,6 +567,7 @@ def shortest(request, servers):
     return min(servers, key=lambda name: (servers[name].outstanding, request.rng.random()))
 
 
+@quietly()  # some drawn options leave others without effect
 def drawn_pool(seed):
     """Return a pool with options, and changes of its servers, that are drawn from the seed."""
     draw = Draw(seed)

@@ -25,6 +25,8 @@ from ...cluster.workload_options import Clients, WorkloadOptions, workload_metho
 from ...cluster.workloads.workload import Load, Workload
 from ...distributions import Distribution, Exponential, in_seconds
 from ...errors import ParameterError, UnexplorableError
+from ...errors.assumption import warn_assumption
+from ...errors.no_effect import warn_no_effect
 from ...errors.vacuous import warn_at_caller
 from ...exploring.exploration import Exploration
 from ...queueing.prediction import Prediction
@@ -37,25 +39,34 @@ from .demands import FROM_TRACE, Demands, of_keys, of_trace, with_literal_keys
 from .fault_model import MUTANT_SCENARIOS, TOLERANCE, tolerance_of
 from .logic import check_signature
 from .measurements import Measured
-from .nodes import PROTOCOL, Callees, balancer_node, client_node, member, naming_work, parts_per_million, server_nodes
+from .nodes import (
+    PROTOCOL,
+    Callees,
+    balancer_node,
+    client_node,
+    longest_work,
+    member,
+    naming_work,
+    parts_per_million,
+    server_nodes,
+)
 from .policy import PolicyFunction, function_named, keep_policy, machine_data, machine_of, register, title_of
 from .protection import CircuitBreaker, HealthCheck, OutlierEjection
 from .schedule import PoolSchedule
 from .settings import (
-    CUSTOM,
     MAX_PAIRS,
     MAX_SERVERS,
     OPERATOR,
     PoolSettings,
     check_ring,
-    check_waiting,
     check_weight,
     listing,
     read_weight,
     validated,
     weight_scale,
 )
-from .theory import balancer_service, hop_latency, predict, steady_load, warn_of_early_retries
+from .theory import balancer_service, hop_latency, predict, steady_load, warn_of_busy_balancers, warn_of_early_retries
+from .unused_options import CUSTOM, unused_among, warn_of_unused
 
 __all__ = ["LoadBalancer"]
 
@@ -85,11 +96,13 @@ class LoadBalancer(Measured, Cluster):
         The same as ``servers``, under the name that every system accepts.
     work : Distribution, duration, pair of durations, or mapping
         The service time of a request. A mapping sets it by server, with ``"*"`` for all others.
-        ``slow(server, factor=...)`` stretches it.
+        ``slow(server, factor=...)`` stretches it. ``extra=`` does not: it delays the server's messages one by one.
     workers : int, or mapping of str to int
         The number of requests that a server serves at once. A mapping sets it by server, as for ``work``.
     discipline : {"fifo", "lifo", "processor-sharing"}
-        The order in which waiting requests are served. Under processor sharing none waits: all share the workers.
+        The order in which waiting requests are served. Under processor sharing none waits: all share the workers,
+        and a request uses none during a call to the ``backend``. So ``workers`` are then the cores of a server, and
+        ``capacity`` its threads.
     capacity : int, or mapping of str to int, optional
         The maximum number of requests in a server, waiting or in service. One more is refused at once, and its try
         fails. Unlimited by default.
@@ -135,12 +148,13 @@ class LoadBalancer(Measured, Cluster):
     cache : int, optional
         The number of keys in each server's LRU cache; no cache by default.
     hit_work : Distribution, duration, or pair of durations, optional
-        The service time of a request whose key is in the cache; 0 by default.
+        The service time of a request whose key is in the cache, in place of ``work``. It is 0 by default, so that
+        hits cannot overload a server.
     backend : str, list of str, distlab.hashing.Placement, or generator function, optional
         In a :class:`distlab.System`: the part to which a server sends each request after its own work, while it holds
-        the worker. Of several parts, it is the owner of the key on a hash ring, or in the placement. For a function,
-        see Notes. With ``cache``, a read that hits gets the cached value, a miss fills the cache, and a write
-        invalidates that server's entry when its result arrives.
+        the worker (but see ``discipline``). Of several parts, it is the owner of the key on a hash ring, or in the
+        placement. For a function, see Notes. With ``cache``, a read that hits gets the cached value, a miss fills the
+        cache, and a write invalidates that server's entry when its result arrives.
     ttl : duration, optional
         The time for which a value from the backend stays in the cache; unlimited by default.
     coalesce : bool
@@ -182,6 +196,13 @@ class LoadBalancer(Measured, Cluster):
         If ``choices`` or ``fanout`` exceeds the number of servers, a mapping names an unknown server, all weights are
         0, or an option is given that the policy does not use.
 
+    Warns
+    -----
+    NoEffectWarning
+        If other options leave one without effect, as ``policy="queue"`` does with ``capacity``.
+    AssumptionWarning
+        If ``cache`` is given without ``hit_work``, beside a ``work`` or a workload's costs.
+
     Notes
     -----
     A request that a crash or the network loses counts as outstanding until its timeout, or until the balancer's audit
@@ -215,12 +236,16 @@ class LoadBalancer(Measured, Cluster):
     _machine_parts = ("disk", "clock")
     _breaking_point = Limit(("lie",))
     _request_kinds = ("request", "forward", "cancel", "finished", "response")
-    _kept = ("_settings", "_scale", "_added_ns", "_policy_title", "_function", "_hop", "_costs", "_balancer_service")
+    _kept = (
+        *("_settings", "_scale", "_added_ns", "_policy_title", "_function", "_hop", "_costs", "_balancer_service"),
+        "_has_default_hit_work",
+    )
     _scale: float  # converts weights to the simulator's integers
     _policy_title: str
     _function: tuple[str, int] | None  # identifies a policy function, or the class of a policy object
     _code: object  # keeps that function or class alive, and a backend function, since nodes have only their names
     _callees: Callees = None
+    _has_default_hit_work = False  # whether hits are free by default, and no warning has said so
     _administration = ("configure", "set_errors")
     tolerance = TOLERANCE
     mutants: ClassVar[tuple[str, ...]] = tuple(MUTANT_SCENARIOS)
@@ -289,8 +314,21 @@ class LoadBalancer(Measured, Cluster):
         self._hop = hop_latency(options.get("network"), options.get("service"))
         self._balancer_service = balancer_service(options.get("service"), settings.balancers)
         warn_of_early_retries(settings, self._hop)
+        warn_of_unused(settings, given)
+        self._has_default_hit_work = cache is not None and hit_work is None
+        if work is not DEFAULT_WORK and longest_work(settings):
+            self._check_free_hits("work=")
         if (tolerance := tolerance_of(settings, options.get("network"))) != TOLERANCE:
             self.tolerance = tolerance
+
+    def _check_free_hits(self, given: str) -> None:
+        """Warn that a service time which the user has given does not apply to cache hits."""
+        if self._has_default_hit_work:
+            self._has_default_hit_work = False
+            warn_assumption(
+                f"cache hits take no time and never overload a server, since {given} applies only to misses and "
+                "writes. Set their service time with hit_work=, or confirm with hit_work=0"
+            )
 
     def _configured_use(self, uses: Uses, node: str | None) -> Uses:
         settings = self._settings
@@ -303,6 +341,9 @@ class LoadBalancer(Measured, Cluster):
         if self._scheduled or self._world.has_node(OPERATOR):
             return uses
         return uses._replace(no_writes="it writes to its disk only when servers are added, drained or reweighted")
+
+    def _has_workers(self, node: str) -> bool:
+        return node in self._settings.work
 
     def _restore(self) -> None:
         super()._restore()
@@ -425,7 +466,7 @@ class LoadBalancer(Measured, Cluster):
         Examples
         --------
         >>> import distlab as dl
-        >>> pool = dl.LoadBalancer(4, work="10ms", policy="hash", cache=50)
+        >>> pool = dl.LoadBalancer(4, work="10ms", policy="hash", cache=50, hit_work="1ms")
         >>> load = pool.workload(clients=2, rate=200, keys=dl.Zipf(100), limit=500)
         >>> pool.run().hit_rate() > 0.8, load.within("100ms")
         (True, 1.0)
@@ -444,15 +485,36 @@ class LoadBalancer(Measured, Cluster):
             new = new_clients(names, [*self.nodes, OPERATOR], self._world)
         if demands.classes is not None and len(new) < len(names):
             raise ParameterError("clients", names, "new names, for a workload with this cost or priority")
+        if demands.costs[1] and cost is not self._settings.default_work:  # a comparison passes the work as a cost
+            self._check_free_hits("the cost of a request")
+        if options["keys"] is None and options["trace"] is None and not isinstance(options.get("mix"), str):
+            self._check_default_keys(workload._keys().to_data()["uniform"]["n"])
         if new:
             self._join(dict.fromkeys(new, client_node(self._settings, demands.classes, self._callees)))
         load = super().load(workload)
         if demands.costs[0] or priority is not None:
             self._costs = (*self._costs, (len(self._world.workloads()) - 1, *demands.costs))
-        if self._balancer_service and (busy := self._balancer_load()) >= 1:
-            cause = f"service= applies to every message, and overloads the balancers (utilization {busy:.3g})"
-            warn_at_caller(f"{cause}. work= sets the service time of the servers", RuntimeWarning)
+        self._check_balancers()
         return load
+
+    def _check_balancers(self) -> None:
+        """Warn if ``service=`` makes the balancers the bottleneck of the open loops."""
+        if self._balancer_service and (busy := self._balancer_load()) >= 1:
+            warn_of_busy_balancers("the balancers", busy)
+
+    def _check_default_keys(self, count: int) -> None:
+        """Warn if the caches hold all keys of a workload that was given none, so that nearly every read hits."""
+        for settings in self._settings_reached():
+            if (settings.cache or 0) * (len(settings.work) if settings.policy == "hash" else 1) >= count:
+                message = (
+                    f"the workload has only {count} keys by default, and they all fit into the caches. Set keys= to "
+                    f"the number or distribution of your keys, or confirm with keys={count}"
+                )
+                self._warn_once("keys", warn_assumption, message)
+
+    def _settings_reached(self) -> list[PoolSettings]:
+        """Return the settings of the pools that this one's requests may reach, including its own."""
+        return [self._settings]
 
     @journaled
     def load(self, workload: Workload) -> Load:
@@ -468,8 +530,8 @@ class LoadBalancer(Measured, Cluster):
     def _demands(self, cost: Any, priority: Any, options: WorkloadOptions) -> Demands:
         """Return the costs and priorities of a workload, and its trace in the form that a pool replays."""
         trace = options["trace"]
-        if priority is not None:
-            check_waiting(self._settings, "priority", priority)
+        if priority is not None and (unused := unused_among(self._settings, {"priority": priority})):
+            self._warn_once("priority", warn_no_effect, unused["priority"])
         if trace is None:
             if cost is None and priority is None:
                 return Demands(None, None, (0.0, 0.0))
@@ -689,6 +751,7 @@ class LoadBalancer(Measured, Cluster):
             raise UnexplorableError(
                 "the random numbers of a policy function cannot be enumerated: use a built-in policy"
             )
+        self._begin_own_run()
         pool = self
         if not options.get("calls") and not (self._world.outcomes()["replied_ns"] < 0).any():
             pool = self.fork()

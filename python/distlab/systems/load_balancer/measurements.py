@@ -108,8 +108,6 @@ class Measured:
         {'s0': 0.25, 's1': 0.0}
         """
         now = self._world.now
-        if not now:
-            return dict.fromkeys(self._settings.work, 0.0)
         busy = cast("Cluster", self).node_load(nodes=list(self._settings.work)).totals("utilization")
         lifetimes = {it: now - self._added_ns.get(it, 0) for it in self._settings.work}
         return {it: round(busy[it] * now / lifetime, 12) if lifetime else 0.0 for it, lifetime in lifetimes.items()}
@@ -132,6 +130,10 @@ class Measured:
         1.2
         """
         return max(map(self._load_at, _overlapping_rates(self._world.workloads())), default=math.nan)
+
+    def _has_load_of_calls(self) -> bool:
+        """Return whether calls from or to other parts occupy workers, which the offered load leaves out."""
+        return False
 
     def _present_load(self) -> float:
         """Return the offered load at the current time, or nan if no open loop is running."""
@@ -158,10 +160,13 @@ class Measured:
         of_balancers = self._balancer_load(rate)
         return round(float(max(rate * settings.fanout / throughput, of_balancers)), 12) if throughput else math.inf
 
+    def _highest_rate(self) -> float:
+        """Return the most requests per second that open loops send together."""
+        return max((sum(rates.values()) for rates in _overlapping_rates(self._world.workloads())), default=0.0)
+
     def _balancer_load(self, rate: float | None = None) -> float:
         """Return the utilization of the balancers at this rate of requests; by default at the highest."""
-        if rate is None:
-            rate = max((sum(rates.values()) for rates in _overlapping_rates(self._world.workloads())), default=0.0)
+        rate = self._highest_rate() if rate is None else rate
         return rate * (1 + self._settings.fanout) * self._balancer_service / len(self._settings.balancers)
 
     def queue_lengths(self) -> dict[str, int]:

@@ -81,6 +81,7 @@ class PoolSchedule(Schedule):
         for name in new:
             trial.add_server(name, *planned[name])
         trial._plan_fault(self._time_ns, fault)
+        self._cluster._warned = trial._warned  # the fault has had its warnings
         self._later("apply_fault", copy.deepcopy(fault))
 
     def _server(self, name: str) -> str:

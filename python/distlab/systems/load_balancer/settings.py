@@ -17,31 +17,13 @@ from ..rpc.retry import DEFAULT_TRIES, Retry
 from ..sizes import MAX_PEERS, limited_names
 from .backends import backend_options, placement_options
 from .protection import CircuitBreaker, HealthCheck, OutlierEjection
+from .unused_options import CUSTOM, POLICIES, options_in_use, unused_among
 
 __all__ = ["PoolSettings"]
 
 T = TypeVar("T")
 
-POLICIES = ("random", "round-robin", "least-connections", "two-choices", "peak-ewma", "hash", "queue")
 DISCIPLINES = ("fifo", "lifo", "processor-sharing")
-
-CUSTOM = "custom"
-"""The value of ``PoolSettings.policy`` for a Python function."""
-
-USED_BY: Mapping[str, tuple[str, ...]] = {
-    "weights": (*POLICIES[:-1], CUSTOM),
-    "choices": ("two-choices",),
-    "decay": ("peak-ewma",),
-    "bound": ("hash",),
-    "vnodes": ("hash",),
-    "placement": ("hash",),
-    "backlog": ("queue",),
-    "random_start": ("round-robin",),
-    "cancel_hedges": (*POLICIES[:-1], CUSTOM),
-    "report_every": ("least-connections", "two-choices", "peak-ewma", "hash", CUSTOM),
-    "slow_start": (*POLICIES[:-1], CUSTOM),
-}
-"""The options that only some policies use, with those policies."""
 
 OPERATOR = "operator"
 """The name of the client that sends configuration changes to the balancers."""
@@ -171,9 +153,10 @@ def validated(servers: list[str], given: Mapping[str, Any]) -> PoolSettings:
         **placement_options(servers, given),
         **_client_options(sum(it > 0 for it in for_balancers["weights"].values()), given),
     )
-    if settings.drop_expired is not None:
-        _check_dropping(settings, given["drop_expired"])
-    _check_effects(settings, given)
+    unused_among(settings, options_in_use(settings, given))  # for its errors; the cluster warns once it exists
+    if settings.timeout is not None and (settings.drop_expired or 0) >= settings.timeout:
+        allowed = f"True, or a duration below the timeout ({settings.timeout:g} s)"
+        raise ParameterError("drop_expired", given["drop_expired"], allowed)
     if policy == "hash":
         cause = next((name for name in ("vnodes", "weights") if given[name] is not None), "balancers")
         check_ring(settings, cause, given[cause])
@@ -181,21 +164,13 @@ def validated(servers: list[str], given: Mapping[str, Any]) -> PoolSettings:
 
 
 def _policy(given: Mapping[str, Any]) -> str:
-    """Return the name of the policy. Reject the options that it does not use."""
+    """Return the name of the policy."""
     policy = given["policy"]
     if callable(policy):
         policy = CUSTOM
     elif not isinstance(policy, str) or policy not in POLICIES:
         error = ParameterError if isinstance(policy, str) else ParameterTypeError
         raise error("policy", policy, f"one of {', '.join(map(repr, POLICIES))}, or a function of (request, servers)")
-    for name, users in USED_BY.items():
-        if given[name] is not None and policy not in users:
-            listed = ", ".join("a function" if it == CUSTOM else repr(it) for it in users)
-            subject = "a policy function" if policy == CUSTOM else f"the policy {policy!r}"
-            raise ParameterError(name, given[name], f"None, since {subject} does not use it (used by: {listed})")
-    for name in ("report_every", "slow_start"):
-        if policy == "hash" and given["bound"] is None and given[name] is not None:
-            raise ParameterError(name, given[name], "None, since the policy 'hash' uses it only together with bound")
     return str(policy)
 
 
@@ -360,35 +335,6 @@ def check_ring(settings: PoolSettings, parameter: str, value: Any) -> None:
     if len(settings.balancers) * sum(points_of(weight, vnodes) for weight in settings.weights.values()) > MAX_POINTS:
         allowed = f"a sum of weights times balancers of at most {MAX_POINTS // vnodes:,} under the policy 'hash'"
         raise ParameterError(parameter, value, allowed)
-
-
-def _check_dropping(settings: PoolSettings, value: Any) -> None:
-    if settings.timeout is None:
-        raise ParameterError("drop_expired", value, "False, since no request expires without a timeout")
-    if settings.discipline == "processor-sharing" and settings.policy != "queue":
-        raise ParameterError("drop_expired", value, "False, since no request waits under processor sharing")
-    if (settings.drop_expired or 0) >= settings.timeout:
-        raise ParameterError("drop_expired", value, f"True, or a duration below the timeout ({settings.timeout:g} s)")
-
-
-def check_waiting(settings: PoolSettings, parameter: str, value: Any) -> None:
-    """Reject an option that acts on waiting requests, if none ever waits."""
-    if settings.discipline == "processor-sharing" and settings.policy != "queue":
-        raise ParameterError(parameter, value, "no value, since no request waits under processor sharing")
-
-
-def _check_effects(settings: PoolSettings, given: Mapping[str, Any]) -> None:
-    """Reject the options that have no effect beside the others."""
-    for name in ("codel", "red"):
-        if getattr(settings, name) is not None:
-            check_waiting(settings, name, given[name])
-    if settings.health_check and settings.health_check.queued and settings.discipline == "processor-sharing":
-        raise ParameterError("health_check.queued", True, "False, since nothing waits under processor sharing")
-    retry = settings.retry
-    if settings.cancel_hedges and (retry is None or (retry.hedge is None and settings.timeout is not None)):
-        raise ParameterError("cancel_hedges", True, "False, unless requests are hedged: retry=dl.Retry(hedge=...)")
-    if settings.breaker and settings.breaker.only_retries and retry is None:
-        raise ParameterError("breaker.only_retries", True, "False, since there is no retry=")
 
 
 def _codel(value: Any) -> tuple[float, float] | None:

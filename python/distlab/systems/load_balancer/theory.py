@@ -65,6 +65,12 @@ def balancer_service(service: Any, balancers: Sequence[str]) -> float:
     return max(0.0 if time is None or isinstance(time, Mapping) else moments(time, "service")[0] for time in times)
 
 
+def warn_of_busy_balancers(balancers: str, utilization: float) -> None:
+    """Warn that ``service=`` overloads these balancers."""
+    cause = f"service= applies to every message, and overloads {balancers} (utilization {utilization:.3g})"
+    warn_at_caller(f"{cause}. work= sets the service time of the servers", RuntimeWarning)
+
+
 def warn_of_early_retries(settings: PoolSettings, hop: tuple[float, float] | None) -> None:
     """Warn if most requests are sent again before their first try can have a response."""
     retry = settings.retry

@@ -369,7 +369,7 @@ def test_a_new_server_has_the_settings_that_were_given_for_all():
 
 
 def test_a_recorded_trace_and_a_changing_rate_drive_a_pool():
-    pool = instant_pool(3, work="10ms", policy="hash", cache=5)
+    pool = instant_pool(3, work="10ms", policy="hash", cache=5, hit_work=0)
     load = finish(pool, trace={"times": [0.1, 0.2, 0.3], "keys": ["/a", "/b", "/a"], "clients": ["ann", "bob", "ann"]})
     assert load.columns["latency"] == pytest.approx([0.01, 0.01, 0]) and {"ann", "bob"} <= set(pool.clients)
     pool = instant_pool(1, work="10ms")

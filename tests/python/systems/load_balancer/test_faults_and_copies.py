@@ -6,6 +6,7 @@ from dataclasses import replace
 import pytest
 
 import distlab as dl
+from distlab.errors.vacuous import quietly
 from distlab.systems.load_balancer.settings import POLICIES
 from support.drawn_options import survives
 from support.drawn_systems import drawn_pool, shortest
@@ -80,6 +81,7 @@ def test_model_checking_takes_the_pending_requests():
     assert explored(2, "extra_worker").violation.property == "WithinWorkers"
 
 
+@quietly()  # under the policy "queue", the capacity acts only in faults
 def stormy(policy="two-choices", seed=3):
     """Return a pool with most features, a workload, scheduled changes and random faults."""
     pool = dl.LoadBalancer(
@@ -110,7 +112,8 @@ def test_copies_of_a_run_continue_alike(policy):
     copies = [it.run(until="3s") for it in copies] + [pool.again()]
     assert len({repr((it.fingerprint, it.served(), it.utilization(), it.settings, it)) for it in copies}) == 1
     replayed = {}
-    exec(pool._run_record().replay, replayed)
+    with quietly():
+        exec(pool._run_record().replay, replayed)
     assert replayed["cluster"].fingerprint == pool.fingerprint
 
 

@@ -1,0 +1,248 @@
+"""Every option of a pool changes its requests, is refused, or warns. A warning is true, and is issued once."""
+
+import inspect
+import pickle
+import random
+import warnings
+from dataclasses import replace
+from itertools import product
+
+import numpy as np
+import pytest
+
+import distlab as dl
+from distlab.systems.load_balancer.unused_options import UNUSED
+from support.tiers import scaled
+
+SHARING = "processor-sharing"
+BASE = {"servers": 3, "work": dl.Exponential("5ms"), "workers": 2}
+QUEUE, NO_ROOM = {"policy": "queue"}, {"capacity": 2}
+ONE_CHOICE = {"policy": "two-choices", "choices": 1}
+EJECTION = dl.OutlierEjection(2, "50ms")
+
+
+def caught(action):
+    """Return the result of an action, and the texts of its warnings."""
+    with warnings.catch_warnings(record=True, action="always") as issued:
+        result = action()
+    assert all(warning.filename == __file__ for warning in issued)
+    return result, [str(warning.message) for warning in issued]
+
+
+def requests(options, rate=2_400, *, has_faults=False, seed=1, keys=40):
+    """Return the outcomes and end times of the requests to a pool that is overloaded, and then grows."""
+    options, timing = BASE | options, {"seed": seed, "network": dl.Network(latency="0.2ms")}
+    priority = options.pop("priority", None)
+    if "backend" in options:
+        cluster = dl.System({"web": dl.LoadBalancer(**options), "db": dl.LoadBalancer(1, workers=99)}, **timing)
+        pool = cluster["web"]
+    else:
+        cluster = pool = dl.LoadBalancer(**options, **timing)
+    load = pool.workload(rate=rate, keys=keys, until=0.2, priority=priority)
+    if has_faults:
+        pool.at(0.03).pause("s0", duration=0.06).at(0.1).add_server()
+    cluster.run(until=5)
+    return np.array([load.columns["status"], load.columns["completed"]])
+
+
+def are_same(one, other):
+    return np.allclose(one, other, rtol=0, atol=1e-7, equal_nan=True)  # processor sharing rounds to nanoseconds
+
+
+WARNED = [  # the option, its value, and the options that leave it without effect
+    ("capacity", 2, QUEUE),
+    ("capacity", {"s0": 4}, QUEUE | {"balancers": 2}),
+    ("capacity", 7, {"red": (1, 4)}),
+    ("backlog", 5, QUEUE | {"red": (1, 4)}),
+    ("workers", 9, NO_ROOM),
+    ("discipline", SHARING, QUEUE),
+    ("discipline", SHARING, QUEUE | {"backend": "db"}),
+    ("discipline", SHARING, NO_ROOM),
+    ("discipline", "lifo", NO_ROOM),
+    ("discipline", "lifo", QUEUE | {"backlog": 0}),
+    ("codel", ("1ms", "5ms"), NO_ROOM),
+    ("codel", ("1ms", "5ms"), QUEUE | {"backlog": 0, "balancers": 2}),
+    ("red", (0, 1), NO_ROOM),
+    ("red", (3, 4), {"capacity": 6}),
+    ("red", (3, 4), QUEUE | {"backlog": 4}),
+    ("drop_expired", "9ms", NO_ROOM | {"timeout": "10ms"}),
+    ("priority", {"k0": 1, "k1": 2}, NO_ROOM),
+    ("coalesce", True, {"workers": 1, "cache": 1, "hit_work": 0, "backend": "db"}),
+    ("weights", [1, 5, 1], ONE_CHOICE),
+    ("slow_start", "1s", ONE_CHOICE),
+    ("report_every", "5ms", ONE_CHOICE),
+    ("bound", 3, {"policy": "hash"}),
+    ("weights", [1, 5, 1], {"fanout": 3}),
+    ("ejection", EJECTION, {"fanout": 3, "errors": 0.5}),
+    ("cancel_hedges", True, {"retry": dl.Retry(tries=1)}),
+]
+
+
+@pytest.mark.parametrize(("name", "value", "others"), WARNED, ids=str)
+def test_an_option_that_warns_changes_no_request(name, value, others):
+    has_faults = name == "slow_start"
+    found, (text,) = caught(lambda: requests(others | {name: value}, has_faults=has_faults))
+    assert text.startswith(f"{name}=") and are_same(found, requests(others, has_faults=has_faults))
+
+
+def test_every_warning_of_the_table_has_a_case():
+    texts = [text for name, value, others in WARNED for text in caught(lambda: requests(others | {name: value}, 9))[1]]  # noqa: B023
+    entries = [(name, row.reason) for row in UNUSED if not row.allowed for name in row.options]
+    assert [
+        entry for entry in entries if not any(text.startswith(entry[0]) and entry[1] in text for text in texts)
+    ] == []
+
+
+VALUES = {
+    "work": ["7ms"],
+    "workers": [1, 3],
+    "discipline": ["lifo", SHARING],
+    "capacity": [1, 2, 4],
+    "policy": ["random", "least-connections", "two-choices", "peak-ewma", "hash", "queue", "queue"],
+    "weights": [[1, 3, 1]],
+    "choices": [1, 3],
+    "decay": ["2ms"],
+    "bound": [1.1, 9],
+    "vnodes": [2],
+    "placement": [dl.hashing.Modulo],
+    "backlog": [0, 3],
+    "balancers": [2],
+    "report_every": ["20ms"],
+    "timeout": ["12ms"],
+    "retry": [dl.Retry("9ms", tries=2, hedge="3ms")],
+    "fanout": [2],
+    "cache": [20],
+    "hit_work": ["1ms"],
+    "backend": ["db"],
+    "ttl": ["5ms"],
+    "coalesce": [True],
+    "errors": [0.3],
+    "health_check": ["5ms"],
+    "ejection": [EJECTION],
+    "breaker": [dl.CircuitBreaker(2, "20ms")],
+    "slow_start": ["1s"],
+    "drop_expired": ["9ms"],
+    "codel": [("0.5ms", "2ms")],
+    "red": [(0, 2), (4, 6)],
+    "cancel_hedges": [True],
+    "random_start": [True],
+}
+NEEDS = {  # the options without which one is refused, or meets no failure
+    "choices": {"policy": "two-choices"},
+    "decay": {"policy": "peak-ewma"},
+    **{name: {"policy": "hash"} for name in ("bound", "vnodes", "placement")},
+    "backlog": QUEUE,
+    "report_every": {"policy": "least-connections"},
+    "hit_work": {"cache": 20},
+    **{name: {"cache": 20, "backend": "db"} for name in ("ttl", "coalesce")},
+    **{name: {"errors": 0.3} for name in ("ejection", "breaker")},
+    "drop_expired": {"timeout": "12ms"},
+    "cancel_hedges": {"retry": VALUES["retry"][0]},
+}
+
+
+def test_every_parameter_is_drawn_or_is_that_of_every_cluster():
+    others = {"servers", "mutant", *inspect.signature(dl.Cluster).parameters}
+    assert set(inspect.signature(dl.LoadBalancer).parameters) == {*VALUES, *others}
+
+
+@pytest.mark.parametrize("name", VALUES)
+def test_among_drawn_options_one_acts_unless_it_warns(name):
+    for seed in range(scaled(3, 40)):
+        rng = random.Random(f"{name} {seed}")
+        drawn = [*rng.sample(sorted(VALUES), 2), *rng.sample(["policy", "capacity", "discipline", "workers"], 2)]
+        others = {other: rng.choice(VALUES[other]) for other in drawn if other != name} | NEEDS.get(name, {})
+        options = others | {name: rng.choice(VALUES[name])}
+        try:
+            (found, texts), (usual, before) = caught(lambda: requests(options)), caught(lambda: requests(others))  # noqa: B023
+        except dl.ParameterError:
+            continue
+        if any(text.startswith(f"{name}=") for text in texts):
+            assert name == "workers" or are_same(found, usual), str(options)  # workers act up to the capacity
+        elif are_same(found, usual) and texts == before:
+            with warnings.catch_warnings(action="ignore"):
+                runs = (
+                    [requests(each, rate, has_faults=True, seed=number, keys=keys) for each in (options, others)]
+                    for number, (rate, keys) in enumerate(product((2_400, 600, 200, 30_000), (40, 3)))
+                )
+                assert not all(are_same(*pair) for pair in runs), str(options)
+
+
+def test_a_comparison_warns_once_for_all_its_policies_and_seeds():
+    options = {"servers": 2, "work": "5ms", "capacity": 3, "cache": 4, "requests": 20, "seeds": 2}
+    _, texts = caught(lambda: dl.compare_policies(utilization=[0.3, 0.5], **options))
+    assert len(texts) == 2 and "hit_work=" in texts[0] and "backlog=" in texts[1]
+
+
+def test_free_cache_hits_beside_a_given_work_warn_once():
+    def run():
+        cache = dl.LoadBalancer(3, work="0.2ms", policy="hash", cache=300, backend="db")
+        site = dl.System({"cache": cache, "db": dl.LoadBalancer(1)})
+        site.workload(rate=100, keys=1, until="1s")
+        dl.load(site.run(until="1s").again().fork().save())
+
+    (text,) = caught(run)[1]
+    assert "hit_work=" in text
+    for options in ({"work": "1ms", "hit_work": 0}, {"work": "1ms", "hit_work": "1ms"}, {"work": 0}, {}):
+        dl.LoadBalancer(cache=3, **options)
+
+
+def test_free_cache_hits_beside_the_costs_of_a_workload_warn_once():
+    pool = dl.LoadBalancer(cache=3)
+    (text,) = caught(lambda: [pool.workload(cost="1ms") for _ in range(2)])[1]
+    assert "hit_work=" in text
+    dl.LoadBalancer(cache=3, hit_work=0).workload(cost="1ms")
+    dl.compare_policies(["random"], [0.5], requests=10, cache=3, seeds=1)
+
+
+def test_default_keys_that_fit_into_the_caches_warn():
+    cache = dl.LoadBalancer(3, policy="hash", cache=40)
+    site = dl.System({"web": dl.LoadBalancer(backend="cache"), "cache": cache})
+    for cluster in (site, dl.LoadBalancer(cache=100)):
+        cluster.workload(keys=100)
+        (text,) = caught(lambda: [cluster.workload(), cluster.workload()])[1]  # noqa: B023
+        assert "keys=100" in text
+    dl.LoadBalancer(3, cache=40).workload()
+
+
+EXTRA = {"slow": {"node": "s0", "factor": 1.0, "extra": "50ms"}}
+SLOWDOWNS = {
+    "verb": lambda pool: pool.slow("s0", "s1", extra="50ms", duration="1s"),
+    "data": lambda pool: pool.apply_fault(EXTRA),
+    "at": lambda pool: pool.at("1s").slow("s0", extra="50ms").at("2s").slow("s1", extra="9ms"),
+    "later server": lambda pool: pool.at("1s").add_server("new").at("2s").slow("new", extra="50ms"),
+    "plan": lambda pool: dl.Plan([(1, EXTRA), (2, EXTRA)]).apply(pool),
+    "nemesis": lambda pool: pool.nemesis("slow", until="9s"),
+}
+
+
+@pytest.mark.parametrize("is_part", [False, True])
+@pytest.mark.parametrize("slow", SLOWDOWNS.values(), ids=SLOWDOWNS)
+def test_extra_time_on_a_server_warns_once_however_it_comes(slow, is_part):
+    pool = dl.System({"db": dl.LoadBalancer(2)})["db"] if is_part else dl.LoadBalancer(2)
+    (text,) = caught(lambda: (slow(pool), pool.run(until="3s")))[1]
+    assert "slow(factor=" in text
+    for copy in (pool.fork(), pool.again(), pickle.loads(pickle.dumps(pool))):
+        copy.slow("s0", extra="1ms")
+
+
+def test_extra_time_warns_for_a_whole_pool_but_not_for_other_nodes_or_in_a_swarm():
+    def make(seed):
+        site = dl.System({"web": dl.LoadBalancer(2, workers=9, backend="db"), "db": dl.Raft(3)}, seed=seed)
+        site.tolerance = replace(site.tolerance, hazards=("slow",))
+        return site
+
+    site = make(0).slow("db", "web.lb0", extra="1ms").slow("web", factor=2).slow("web")
+    assert dl.swarm(make, runs=2, until="1s").ok
+    with pytest.warns(dl.AssumptionWarning, match="one at a time"):
+        site.at("2s").slow("web", extra="50ms")
+
+
+@pytest.mark.parametrize(("discipline", "throughput"), [("fifo", 2 / 0.11), (SHARING, 2 / 0.01)])
+def test_only_processor_sharing_releases_the_worker_during_a_call_as_documented(discipline, throughput):
+    web = dl.LoadBalancer(1, work="10ms", workers=2, capacity=50, discipline=discipline, backend="db")
+    site = dl.System({"web": web, "db": dl.LoadBalancer(1, work="100ms", workers=99)}, network=dl.Network(latency=0))
+    load = site.workload(rate=400, until="5s")
+    site.run(until="5s")
+    assert load.summary("2s", "5s").throughput == pytest.approx(throughput, rel=0.1)
+    assert "uses none during a call" in dl.LoadBalancer.__doc__
