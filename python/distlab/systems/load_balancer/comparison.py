@@ -19,6 +19,7 @@ from ...cluster.network import Network
 from ...cluster.workloads.workload import Keys
 from ...distributions import moments
 from ...errors import ParameterError, ParameterTypeError
+from ...errors.vacuous import without_repeats
 from ...frames import Columns
 from ...queueing.prediction import Prediction
 from ...traffic.trace import TraceSource, trace_of
@@ -150,6 +151,7 @@ class PolicyComparison(Savable):
         return table(["policy", *(f"{it:g}" for it in self.utilization)], rows, "; ".join([title, *self._remarks()]))
 
 
+@without_repeats()
 def compare_policies(
     policies: Sequence[Any] | Mapping[str, Any] = POLICIES,
     utilization: Sequence[float] = UTILIZATION,
