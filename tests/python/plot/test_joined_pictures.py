@@ -22,7 +22,10 @@ def _close():
 
 
 def new_site(**options):
-    web, cache = Pool(2, work="1ms", workers=9, backend="cache"), Pool(["m"], work="1ms", cache=9, backend="db")
+    web, cache = (
+        Pool(2, work="1ms", workers=9, backend="cache"),
+        Pool(["m"], work="1ms", cache=9, hit_work=0, backend="db"),
+    )
     return dl.System({"web": web, "cache": cache, "db": dl.Raft(3)}, seed=1, **options)
 
 
@@ -151,7 +154,7 @@ def test_a_manual_player_passes_a_call_on_at_its_host():
 
 
 def test_a_lone_miss_during_a_stall_is_not_drawn_as_a_lost_cache():
-    site = dl.System({"cache": Pool(1, work="1ms", cache=9, backend="db"), "db": Pool(1, work="1ms")})
+    site = dl.System({"cache": Pool(1, work="1ms", cache=9, hit_work=0, backend="db"), "db": Pool(1, work="1ms")})
     site.workload(rate=1000, keys=1, reads=1, until="1s")
     site.run(until="1.5s")["cache"].request("new")
     assert np.nanmin(site.run(until="2s").plot(parts="cache", show="hit_rate").patches[0].get_data().values) > 80

@@ -106,7 +106,7 @@ BESIDE = {
     "_is_recording",
     "_is_inside",
     "_jobs",
-    *("_parts", "_last_derived", "_is_wiring"),
+    *("_parts", "_last_derived", "_is_wiring", "_originals", "_checked_requests"),
 }
 """Attributes that are specific to the process, or that a loaded cluster recreates."""
 

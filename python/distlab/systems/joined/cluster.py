@@ -38,6 +38,7 @@ from ...errors.vacuous import quietly
 from ...units import Duration
 from ..load_balancer import LoadBalancer
 from ..load_balancer.settings import listing
+from ..load_balancer.theory import balancer_service
 from ..store import StoreCluster
 from . import latency, names, views
 from .description import Description, callees_of, callers_of, describe_all
@@ -45,7 +46,10 @@ from .fault_load import start_loads
 from .fault_model import DerivedTolerance, fault_groups
 from .initial_state import with_initial_state
 from .invariants import predicates_of
+from .originals import Original
 from .part import Part, attributes_of, part_of
+from .pool import JoinedPool
+from .uncalled import warn_of_uncalled_parts
 
 __all__ = ["System"]
 
@@ -60,7 +64,7 @@ class System(Cluster):
 
     Nodes and roles are named ``"db.n0"`` and ``"db.leader"``. In a fault, ``"db"`` means all servers of that part.
     ``system["db"]`` is the part, with the methods of its class; it names its own nodes ``"n0"``, and so on.
-    Time, ``heal()`` and ``metrics`` are those of the whole system, also on a part.
+    Time, ``fingerprint``, ``heal()`` and the trace level are those of the whole system, also on a part.
 
     Parameters
     ----------
@@ -79,6 +83,11 @@ class System(Cluster):
     ------
     ParameterError
         If a part cannot be joined or has a ``seed`` or ``network``, a backend is unknown, or backends form a cycle.
+
+    Warns
+    -----
+    NoEffectWarning
+        After a run, if a part has got no request, or if a cluster in ``parts`` was used in place of ``system[name]``.
 
     Notes
     -----
@@ -104,7 +113,15 @@ class System(Cluster):
 
     _protocol = "system"
     _runs_live = False
-    _kept = ("_callees", "_hop_seconds", "_network_duplicates", "_part_faults", "_saved_parts", "_sites")
+    _kept = (
+        "_callees",
+        "_first_faults",
+        "_hop_seconds",
+        "_network_duplicates",
+        "_part_faults",
+        "_saved_parts",
+        "_sites",
+    )
     _parts: dict[str, dict[str, Any]]  # the attributes of each part
     _callees: dict[str, tuple[str, ...]]  # the parts that each part may call
     _sites: Mapping[str, int] | None = None  # the regions that the network gives by name
@@ -112,6 +129,9 @@ class System(Cluster):
     _network_duplicates: bool
     _part_faults: tuple[tuple[float, Any, list[Any]], ...] = ()  # time, fault that names a part, and its expansion
     _last_derived: tuple[object, Tolerance] | None = None  # the inputs of the fault model, and that model
+    _originals: tuple[Original, ...] = ()  # the clusters that the parts were copied from
+    _first_faults: Mapping[str, float] = {}  # the time of the first fault that names a node of each part
+    _checked_requests = 0  # the number of outside requests at the last search for uncalled parts
     _is_wiring = False  # whether new nodes must wait with their start, in which they may call
 
     def __init__(
@@ -134,10 +154,12 @@ class System(Cluster):
         self._construct_parts(described, given, call_timeout)
         if self._sites:
             names.warn_of_unused_regions(self, self._sites)
-        self._serve({node: takes for name, takes in rules.items() for node in names.members(self, name)})
+        self._serve(by_node := {node: takes for name, takes in rules.items() for node in names.members(self, name)})
         if rules or "places" in self._world_settings["network"]:
-            for pool in (part for part in self._each_part() if isinstance(part, LoadBalancer)):
+            for pool in (part for part in self._each_part() if isinstance(part, JoinedPool)):
                 pool._hop = None  # its constructor has not seen these delays
+                balancers = [f"{pool._part_name}.{name}" for name in pool.balancers]
+                pool._balancer_service = max(pool._balancer_service, balancer_service(by_node, balancers))
         for name, part in described.items():
             if part.options.get("check_invariants", False) is not False:
                 self[name].watch(part.options["check_invariants"])
@@ -147,6 +169,7 @@ class System(Cluster):
         for name, part in described.items():
             if part.tolerance is not None:
                 self[name].tolerance = part.tolerance
+        self._originals = tuple(Original.of(part, name) for name, part in parts.items() if isinstance(part, Cluster))
         if type(self) is System and self._made is not None:
             made = {name: part._replace(tolerance=None) for name, part in described.items()}
             self._made = (made,), {name: value for name, value in self._made[1].items() if name != "parts"}
@@ -225,6 +248,29 @@ class System(Cluster):
         self._world.spawn(nodes, self._parts[name]["_part_index"])
         if sites:
             self._world.wire({"sites": sites})
+
+    # -- mistakes that only a run shows ---------------------------------------------------------------
+
+    def _after_run(self) -> None:
+        super()._after_run()
+        self._check_originals()
+        if not self._is_in_fault_run:  # its workloads reach every part
+            warn_of_uncalled_parts(self)
+
+    def _check_originals(self) -> None:
+        self._originals = tuple(original for original in self._originals if not original.is_settled)
+        for original in self._originals:
+            original.check(has_own_faults=original.name in self._first_faults)
+
+    _require_fault_runs = _check_originals
+
+    def _note_faults(self, faults: Iterable[tuple[float, Any]]) -> None:
+        super()._note_faults(faults := list(faults))
+        first = dict(self._first_faults)
+        for time, fault in faults:
+            for name in (node.partition(".")[0] for node in named(fault)):
+                first[name] = min(time, first.get(name, time))
+        self._first_faults = first
 
     # -- parts and nodes ------------------------------------------------------------------------------
 
@@ -564,6 +610,10 @@ class System(Cluster):
 
     def _machine_use(self, node: str | None) -> Uses:
         return Uses()  # _fault_obstacle asks the node's part
+
+    def _has_workers(self, node: str) -> bool:
+        name, _, local = node.partition(".")
+        return name in self and bool(self[name]._has_workers(local))
 
     def _fault_obstacle(
         self, kind: str, fields: Mapping[str, Any], node: str | None, uses: Uses

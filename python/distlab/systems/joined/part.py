@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, NoReturn, Self, cast
 from ... import units
 from ...checkers.history import History
 from ...cluster import Cluster, Op
+from ...cluster.faults.fault_effects import ALL_NODES
 from ...cluster.faults.injection import Call
 from ...cluster.faults.plan import Plan, named, renamed
 from ...cluster.faults.selection import Target
@@ -27,6 +28,7 @@ from ...cluster.replay.journal import journaled
 from ...cluster.workloads._changes import changes_of
 from ...errors import ParameterError
 from ..load_balancer import LoadBalancer
+from .counters import metrics_of
 from .fault_load import hop_seconds
 from .pool import JoinedPool
 from .world import PartWorld
@@ -65,6 +67,13 @@ class _GrowingWorld(PartWorld):
     def spawn(self, nodes: dict[str, Any]) -> None:
         self._system._spawn(self._name, nodes)
 
+    def node_load(self) -> dict[str, Any]:
+        load, system = super().node_load(), self._system
+        part = system[self._name]
+        is_served = any(node == ALL_NODES or self._is_own(node) for node in system._served_nodes or ())
+        is_timed = isinstance(part, LoadBalancer) or is_served or part._served_nodes
+        return load | {"has_service": bool(is_timed or load["busy_ns"].any())}
+
     def start_nodes(self) -> None:
         if not self._system._is_wiring:
             self._whole.start_nodes()
@@ -94,7 +103,7 @@ class Part(_Base):
     _is_in_fault_run, manual, _run_record = map(_of_system, ("_is_in_fault_run", "manual", "_run_record"))
     _after_run, _annotating_violations = map(_of_system, ("_after_run", "_annotating_violations"))
     _run_with_callbacks, _run_scheduled_code = map(_of_system, ("_run_with_callbacks", "_run_scheduled_code"))
-    _may_have_had, _writes_replays = map(_of_system, ("_may_have_had", "_writes_replays"))
+    _may_have_had, _writes_replays, _warned = map(_of_system, ("_may_have_had", "_writes_replays", "_warned"))
     save, live, snapshot, explore = map(_refused, ("save()", "live()", "snapshot()", "explore()"))
     _require_explorable, _require_fault_runs = _refused("model checking"), _refused("a swarm")
 
@@ -235,6 +244,15 @@ class Part(_Base):
         return self._system._explainer(self._world.load_numbers()[load])
 
     _require_playable = _refused("the player")
+
+    @property
+    def metrics(self) -> dict[str, Any]:
+        """The counters of :attr:`Cluster.metrics`, for the part's nodes and clients.
+
+        ``calls``, ``replies``, ``sent``, ``delivered`` and ``bytes`` are always the part's own, ``notes`` and ``kinds``
+        if the trace has all their rows. The others count the whole system, and warn when you read them.
+        """
+        return metrics_of(self)
 
     def _sent_by_kind(self) -> Mapping[str, int]:
         self._recorded("the message counts of a part", "full")

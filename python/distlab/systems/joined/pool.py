@@ -14,15 +14,19 @@ from ...checkers.history import History
 from ...cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
 from ...cluster.workloads.workload import Commands, Load, for_machine, trace_for_machine
 from ...errors import ParameterError
+from ...errors.assumption import warn_assumption
 from ...traffic.trace import RequestTrace
 from ..load_balancer import LoadBalancer
 from ..load_balancer.nodes import PROTOCOL
+from ..load_balancer.theory import warn_of_busy_balancers
+from ..load_balancer.unused_options import SHARING
 from .initial_state import with_initial_state
 
 if TYPE_CHECKING:
     from numpy.typing import ArrayLike
 
     from ...queueing import Prediction
+    from ..load_balancer.settings import PoolSettings
     from .cluster import System
 
     _Base = LoadBalancer
@@ -114,6 +118,34 @@ class JoinedPool(_Base):
         time, _, is_hit, _ = np.concatenate([self._rows(server, "lookups") for server in self.servers]).T
         chosen = is_hit[(time >= start_ns) & (time < end_ns)]
         return float(chosen.mean()) if len(chosen) else math.nan
+
+    def _settings_reached(self) -> list[PoolSettings]:
+        parts = map(self._system.__getitem__, self._system._reached(self._part_name))
+        return [part._settings for part in parts if isinstance(part, LoadBalancer)]
+
+    def _check_balancers(self) -> None:
+        super()._check_balancers()
+        pool, rate = self, self._highest_rate()
+        while len(pool._settings.backends) == 1 and pool._settings.cache is None:  # it passes on every request
+            pool, rate = self._system[pool._settings.backends[0]], rate * pool._settings.fanout
+            if not isinstance(pool, JoinedPool):
+                return
+            if (busy := pool._balancer_load(rate)) >= 1:
+                warn_of_busy_balancers(f"the balancers of {pool._part_name!r}", busy)
+
+    def _has_load_of_calls(self) -> bool:
+        holds_workers = self._callees and self._settings.discipline != SHARING
+        return bool(holds_workers or (self._system[self._part_name]._world.origins()["caller"] >= 0).any())
+
+    def offered_load(self) -> float:
+        load, name = super().offered_load(), self._part_name
+        if not math.isnan(load) and self._has_load_of_calls():
+            message = (
+                f"offered_load() of {name!r} counts only its own workloads and its own work, without the calls from "
+                "and to other parts. utilization() measures all of them"
+            )
+            self._warn_once(f"offered_load {name}", warn_assumption, message)
+        return load
 
     def prediction(self, rate: ArrayLike | None = None) -> Prediction:
         system = self._system

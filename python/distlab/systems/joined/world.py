@@ -190,7 +190,12 @@ class PartWorld:
         """Return the system's trace with local ids, and which of its rows are about this part alone."""
         trace = self._whole.trace()
         trace |= {end: self._local_ids(trace[end]) for end in ("node", "peer")}
-        return trace, (trace["node"] >= -1) & (trace["peer"] >= -1)
+        is_own, timeline = (trace["node"] >= -1) & (trace["peer"] >= -1), self._whole.timeline()
+        rows = timeline["row"][timeline["kind"] == _FAULT_CHANGE].astype(np.int64) - trace["dropped"]
+        for row, fault, own in zip(rows.tolist(), timeline["faults"], self._local_faults(timeline), strict=True):
+            if fault == "heal" and own is None and 0 <= row < len(is_own):
+                is_own[row] = False
+        return trace, is_own
 
     def trace(self, start: int = 0) -> dict[str, Any]:
         trace, is_own = self._own_rows()
@@ -203,13 +208,23 @@ class PartWorld:
 
     def timeline(self) -> dict[str, Any]:
         timeline, (trace, is_own_row) = self._whole.timeline(), self._own_rows()
-        faults, nodes = list(map(self._local_fault, timeline["faults"])), self._local_ids(timeline["node"])
+        faults, nodes = self._local_faults(timeline), self._local_ids(timeline["node"])
         is_own = nodes >= -1
         is_own[timeline["kind"] == _FAULT_CHANGE] = [fault is not None for fault in faults]
         rows = timeline["row"] - np.searchsorted(np.flatnonzero(~is_own_row) + trace["dropped"], timeline["row"])
         return _select(
             timeline | {"node": np.maximum(nodes, -1), "row": rows, "faults": [*filter(None, faults)]}, is_own
         )
+
+    def _local_faults(self, timeline: Mapping[str, Any]) -> list[Any]:
+        """Return the faults of a timeline with local names, and None for those that do nothing to this part."""
+        faults, is_cut = list(map(self._local_fault, timeline["faults"])), bool(timeline["dropped"])
+        for index, fault in enumerate(faults):
+            if fault == "heal":  # it names no node
+                faults[index], is_cut = fault if is_cut else None, False
+            elif isinstance(fault, Mapping) and not fault.keys().isdisjoint(("partition", "cut", "isolate")):
+                is_cut = True
+        return faults
 
     def _local_fault(self, fault: Any) -> Any:
         """Return a fault with local names, or None if it is not within this part."""

@@ -3,6 +3,7 @@
 import pytest
 
 import distlab as dl
+from distlab.errors.vacuous import quietly
 
 Pool = dl.LoadBalancer
 
@@ -31,7 +32,8 @@ def test_every_store_is_a_backend_under_faults(name):
     load = site.workload(rate=20, keys=1 if name == "Crdt" else 20, until="40s")
     first, *_, last = (f"db.{node}" for node in site["db"].nodes)
     site.at("2s").crash("web.s0", duration="1s").at("4s").pause("web.s1", duration="1s")
-    site.at("6s").slow(first, extra="5ms", duration="1s")
+    with quietly():  # a pool warns
+        site.at("6s").slow(first, extra="5ms", duration="1s")
     if name != "Dsm":  # it keeps its only copy of a page in memory
         site.at("8s").crash(last, duration="1s").at("11s").isolate("web.s2", duration="1s")
     site.run(until="10s")
@@ -56,7 +58,7 @@ def test_a_pool_sends_the_requests_of_its_backends_state_machine(machine):
 
 
 def test_any_data_passes_through_the_tiers():
-    site, cart = before(dl.Raft(3), cache=5), {"milk": 1.5, "tags": ("a", b"b")}
+    site, cart = before(dl.Raft(3), cache=5, hit_work=0), {"milk": 1.5, "tags": ("a", b"b")}
     ann = site.client("ann")
     assert result(site, ann.put("cart", cart)) == ("ok", None)
     assert [result(site, ann.get("cart")) for _ in range(2)] == [("ok", cart)] * 2
@@ -92,7 +94,7 @@ def test_a_request_that_the_backend_lacks_is_an_error():
 
 
 def test_a_cached_value_is_stale_until_its_time_to_live_or_a_write():
-    site = before(dl.Raft(3), cache=5, ttl="2s")
+    site = before(dl.Raft(3), cache=5, hit_work=0, ttl="2s")
     ann, direct = site.client("ann"), site["db"].client("bob")
     result(site, ann.get("x"))
     result(site, direct.put("x", 1))
@@ -104,7 +106,8 @@ def test_a_cached_value_is_stale_until_its_time_to_live_or_a_write():
 
 def test_the_cache_of_values_hits_like_the_lru_set_of_a_pool_without_a_backend():
     def hit_rate(**backend):
-        site = dl.System({"web": Pool(1, work="1ms", cache=7, **backend), "db": Pool(1, work="1ms")}, seed=2)
+        stores = {name: Pool(1, work="1ms") for name in backend.values()}
+        site = dl.System({"web": Pool(1, work="1ms", cache=7, hit_work=0, **backend), **stores}, seed=2)
         site.workload(keys=dl.Zipf(30), reads=1, limit=2000)
         return site.run()["web"].hit_rate()
 
@@ -113,7 +116,7 @@ def test_the_cache_of_values_hits_like_the_lru_set_of_a_pool_without_a_backend()
 
 @pytest.mark.parametrize(("coalesce", "calls"), [(False, 6), (True, 1)])
 def test_concurrent_misses_are_coalesced(coalesce, calls):
-    site = before(Pool(1, work="50ms"), cache=5, coalesce=coalesce)
+    site = before(Pool(1, work="50ms"), cache=5, hit_work=0, coalesce=coalesce)
     ops = [site.client("ann").get("x") for _ in range(6)]
     assert len(site.run()["db"].history) == calls and {op.status for op in ops} == {"ok"}
 

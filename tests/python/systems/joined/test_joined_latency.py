@@ -66,7 +66,7 @@ CASES = {
     "fan-out": ({**UNEVEN, "fanout": 2}, {}, 1, {"web work": 100}),
     "hit": ({"backend": "db", "cache": 5, "hit_work": "3ms"}, DB, 2, {"web waiting": 16, "web work": 3}),
     "coalesced": (
-        {"backend": "db", "cache": 5, "workers": 2, "coalesce": True},
+        {"backend": "db", "cache": 5, "hit_work": 0, "workers": 2, "coalesce": True},
         DB,
         2,
         {"web work": 2, "web waiting": 14},
@@ -132,7 +132,12 @@ def test_the_times_are_those_of_an_mm1_queue():
 @pytest.mark.parametrize("seed", range(4))
 def test_every_path_adds_up_to_its_latency_under_faults(seed):
     web = Pool(3, workers=4, backend=page, timeout="150ms", retry=dl.Retry(hedge="40ms"), cancel_hedges=True)
-    options = [{"fanout": 2}, {"policy": "queue"}, {"cache": 2, "coalesce": True}, {"breaker": dl.CircuitBreaker()}]
+    options = [
+        {"fanout": 2},
+        {"policy": "queue"},
+        {"cache": 2, "hit_work": 0, "coalesce": True},
+        {"breaker": dl.CircuitBreaker()},
+    ]
     fast = Pool(3, workers=2, backend="app", errors=0.2, timeout="40ms", retry=retry(), **options[seed])
     parts = {"web": web, "fast": fast, "app": dl.Cluster.of([Proxy()]), "db": dl.Raft(3)}
     site = dl.System(parts, seed=seed, network=dl.Network(loss=0.01, duplicate=0.02), call_timeout="60ms")

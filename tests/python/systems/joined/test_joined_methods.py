@@ -30,7 +30,7 @@ def down(site):
 COMBINATIONS = {
     "diamond": lambda: {"web": pool(["a", "b"]), "a": pool(), "b": pool()},
     "generator, cache and shards": lambda: {
-        "web": pool(pass_on, 1, workers=1, cache=2),
+        "web": pool(pass_on, 1, workers=1, cache=2, hit_work=0),
         "mid": pool(["db", "kv"]),
         "kv": dl.Cluster.of([Register()]),
     },
@@ -126,7 +126,8 @@ def test_a_pickle_keeps_the_class_and_the_attributes_of_a_part():
 def test_the_history_of_a_first_part_that_is_a_backend_has_its_requests():
     site = dl.System({"db": dl.Dynamo(3), "web": pool()})
     site.workload(limit=10)
-    assert len(site.run(until="1s").history) == 10
+    with pytest.warns(dl.NoEffectWarning, match="no request has reached 'web'"):
+        assert len(site.run(until="1s").history) == 10
 
 
 def test_requests_without_keys_are_refused_before_they_reach_a_store():
@@ -156,7 +157,10 @@ def test_a_prediction_does_not_ignore_the_calls_of_other_parts():
 def test_a_clock_jump_of_a_caller_warns_unless_some_code_on_it_reads_the_clock():
     with pytest.warns(dl.NoEffectWarning, match="web.s0"):
         small_system().skew("web.s0", offset="1s")
-    for web, db in ((pool(cache=1, ttl="1s"), dl.Raft(3)), (pool(), pool(None, timeout="1s", drop_expired=True))):
+    for web, db in (
+        (pool(cache=1, hit_work=0, ttl="1s"), dl.Raft(3)),
+        (pool(), pool(None, timeout="1s", drop_expired=True)),
+    ):
         dl.System({"web": web, "db": db}).skew("web.s0", offset="1s")
 
 
@@ -182,7 +186,7 @@ def test_a_deadline_frees_the_callers_of_a_store_without_a_quorum():
 
 
 def test_the_hit_rate_of_a_window_shows_a_lost_cache():
-    site = dl.System({"web": pool(servers=1, cache=50), "db": pool(None)})
+    site = dl.System({"web": pool(servers=1, cache=50, hit_work=0), "db": pool(None)})
     site.workload(rate=200, keys=50, reads=1)
     web = site.at("4s").crash("web", duration="1ms").run(until="5s")["web"]
     assert web.hit_rate("3s", "4s") == 1 and web.hit_rate("4s", "4.1s") < 0.4
@@ -249,7 +253,7 @@ def test_data_that_was_written_behind_users_code_is_no_violation(front):
 
 
 def test_direct_reads_and_writes_of_other_keys_hide_no_violation():
-    site = dl.System({"web": pool(pass_on, cache=5), "mid": dl.Raft(3)})
+    site = dl.System({"web": pool(pass_on, cache=5, hit_work=0), "mid": dl.Raft(3)})
     site["mid"].client("admin").put("other", 7)
     site["mid"].client("guest").get("k0")
     site.workload(keys=1, limit=50)

@@ -151,3 +151,40 @@ def test_a_system_is_freed_without_the_cyclic_collector():
 def test_what_cannot_work_is_refused_by_name(make, message):
     with pytest.raises(dl.DistlabError, match=message):
         make()
+
+
+def beside_a_faulty_part(store, **options):
+    """Return a part that runs alone, and the same beside a busy part with faults."""
+    alone, site = (dl.System({"db": store} | other, **options) for other in ({}, {"x": dl.Transactions(service="1ms")}))
+    for system in (alone, site):
+        system.workload(rate=200, keys=2, until="0.5s")
+    site["x"].workload(rate=300, keys=2)
+    site["x"].at("0.1s").isolate("n0", duration="0.1s").at("0.3s").crash("n0").degrade_link(loss=0.1)
+    return alone.run(until="1s")["db"], site.run(until="1s")["db"]
+
+
+@pytest.mark.parametrize("store", [dl.Transactions, lambda: Pool(2)])
+def test_the_records_of_a_part_leave_out_a_faulty_part(store):
+    alone, part = beside_a_faulty_part(store(), trace="full", network=dl.Network(count_bytes=True))
+    assert dict(alone.metrics) == alone._system.metrics
+    own, history = part.metrics, part.history
+    assert own["calls"] == own["replies"] == len(history) and own["kinds"] == part.message_counts(all_kinds=True)
+    assert own["sent"] == own["delivered"] == sum(own["kinds"].values())
+    assert sum(own["notes"].values()) == history.counts()["fail"]
+    assert own["bytes"] == pytest.approx(alone.metrics["bytes"], rel=0.1)
+    assert part.trace.rows("fault") == part._timeline()["faults"] == []
+    assert part.node_load().notes == alone.node_load().notes
+    part.isolate(part.nodes[0], duration="1ms").run_for("1s")
+    assert [row["label"] for row in part.trace.rows("fault")] == ["isolate", "heal"]
+
+
+def test_a_counter_that_includes_other_parts_warns_once():
+    alone, part = beside_a_faulty_part(dl.Transactions(), trace="off")
+    assert part.metrics["sent"] == alone.metrics["sent"] and part.metrics["duplicated"] == alone.metrics["lost"] == 0
+    assert (
+        "whole system: cut, events" in repr(part.metrics) and pickle.loads(pickle.dumps(part.metrics)) == part.metrics
+    )
+    for name in ("lost", "notes"):
+        with pytest.warns(dl.AssumptionWarning, match="counts all parts"):
+            assert part.metrics.get(name) == part._system.metrics[name]
+        assert part.metrics[name]

@@ -69,7 +69,7 @@ def test_the_fault_model_follows_the_parts_until_it_is_assigned():
     [
         (lambda: {"web": pool("app"), "app": pool(timeout="1s"), "db": dl.Raft(3)}, "linearizable"),
         (lambda: {"web": pool(), "db": dl.Spanner()}, "linearizable"),
-        (lambda: {"web": pool(cache=5), "db": dl.Raft(3)}, None),
+        (lambda: {"web": pool(cache=5, hit_work=0), "db": dl.Raft(3)}, None),
         (lambda: {"web": pool(timeout="1s", retry=dl.Retry()), "db": dl.Raft(3)}, None),
         (lambda: {"web": pool(fanout=2), "db": dl.Raft(3)}, None),
         (lambda: {"web": pool(), "db": dl.Dynamo()}, None),
@@ -236,7 +236,7 @@ class Refusing(dl.Node):
 BUGS = {
     "CommittedOnQuorum": lambda seed: before(dl.Raft(3, mutant="minority_quorum"), seed),
     "WithinWorkers": lambda seed: before(dl.Raft(3), seed, mutant="extra_worker", workers=1),
-    "linearizable": lambda seed: before(of_nodes([Forgetful()], consistent="linearizable"), seed, cache=1),
+    "linearizable": lambda seed: before(of_nodes([Forgetful()], consistent="linearizable"), seed, cache=1, hit_work=0),
     "serves again": lambda seed: dl.System({"log": dl.Raft(1), "db": of_nodes([Refusing()], heals=1)}, seed=seed),
     "converges": lambda seed: before(of_nodes([Named(), Named()], alike=("name",), heals=1), seed),
 }
@@ -270,7 +270,7 @@ def test_a_caller_loses_its_session_in_a_crash():
 
 
 def test_a_replica_that_lags_for_want_of_requests_is_no_failure():
-    site = before(dl.Pbft(), servers=1, cache=5)
+    site = before(dl.Pbft(), servers=1, cache=5, hit_work=0)
     site["db"].tolerance, site["web"].tolerance = (replace(site[name].tolerance, heals=3) for name in ("db", "web"))
     site.tolerance = replace(site.tolerance, load={"rate": 20, "keys": 1, "reads": 1.0})
     dl.endure(site, [(0, {"isolate": {"node": "db.n3"}})], until="2s")
