@@ -251,11 +251,8 @@ def _finish(panels: Sequence[Axes], maps: Sequence[Axes], pool: LoadBalancer) ->
             ax.axvline(time, color=style.ORANGE, linewidth=0.8)
     for ax in panels[:-1]:
         ax.set_xlabel("")
-    load, count = pool.offered_load(), len(pool.servers)
-    # The offered load leaves out the time for which calls to a backend hold the workers.
-    offered = (
-        None if np.isnan(load) or pool._callees else f"offered load {load:.3g}" + (" (overloaded)" if load >= 1 else "")
-    )
+    load, count = np.nan if pool._has_load_of_calls() else pool.offered_load(), len(pool.servers)
+    offered = None if np.isnan(load) else f"offered load {load:.3g}" + (" (overloaded)" if load >= 1 else "")
     untraced = "faults are not traced" if pool.trace.level == "off" else None
     servers = f"{count:,} server{'s' * (count != 1)}"
     style.caption(panels[-1], servers, pool.policy, offered, untraced, style.seed_text(pool.seed))
