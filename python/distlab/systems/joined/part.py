@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, NoReturn, Self, cast
 
 from ... import units
 from ...cluster import Cluster, Op
+from ...cluster.faults.fault_effects import ALL_NODES
 from ...cluster.faults.injection import Call
 from ...cluster.faults.plan import Plan, named, renamed
 from ...cluster.faults.selection import Target
@@ -65,6 +66,13 @@ class _GrowingWorld(PartWorld):
     def spawn(self, nodes: dict[str, Any]) -> None:
         self._system._spawn(self._name, nodes)
 
+    def node_load(self) -> dict[str, Any]:
+        load, system = super().node_load(), self._system
+        part = system[self._name]
+        is_served = any(node == ALL_NODES or self._is_own(node) for node in system._served_nodes or ())
+        is_timed = isinstance(part, LoadBalancer) or is_served or part._served_nodes
+        return load | {"has_service": bool(is_timed or load["busy_ns"].any())}
+
     def start_nodes(self) -> None:
         if not self._system._is_wiring:
             self._whole.start_nodes()
@@ -94,7 +102,7 @@ class Part(_Base):
     _is_in_fault_run, manual, _run_record = map(_of_system, ("_is_in_fault_run", "manual", "_run_record"))
     _after_run, _annotating_violations = map(_of_system, ("_after_run", "_annotating_violations"))
     _run_with_callbacks, _run_scheduled_code = map(_of_system, ("_run_with_callbacks", "_run_scheduled_code"))
-    _may_have_had, _writes_replays = map(_of_system, ("_may_have_had", "_writes_replays"))
+    _may_have_had, _writes_replays, _warned = map(_of_system, ("_may_have_had", "_writes_replays", "_warned"))
     save, live, snapshot, explore = map(_refused, ("save()", "live()", "snapshot()", "explore()"))
     _require_explorable, _require_fault_runs = _refused("model checking"), _refused("a swarm")
 
@@ -239,6 +247,12 @@ class Part(_Base):
         return self._system._explainer(self._world.load_numbers()[load])
 
     _require_playable = _refused("the player")
+
+    def _sent_by_kind(self) -> Mapping[str, int]:
+        if self._system._world.metrics(self._part_index) is not None:
+            return super()._sent_by_kind()
+        self._recorded("the message counts of a part that version 0.5.0 has saved", "full")
+        return self._traced_kinds()
 
 
 class _Placeholder:

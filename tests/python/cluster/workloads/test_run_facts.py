@@ -106,7 +106,7 @@ def test_the_history_of_a_workload_has_the_initial_values(make):
 
 
 def test_the_history_of_a_workload_is_not_blamed_for_initial_values_that_differ():
-    dsm = shared_memory((3, 4))
+    dsm = shared_memory((-3, -4))
     load = dsm.workload(rate=100, reads=0.9, limit=50)
     dsm.run(until="2s")
     assert dsm.history.check("linearizable").ok is True
