@@ -15,9 +15,13 @@ from numpy.typing import ArrayLike, NDArray
 
 from . import units
 from .errors import ParameterError
+from .errors.assumption import warn_assumption
+from .errors.vacuous import warn_vacuous
 
 __all__ = [
+    "Interval",
     "WarmUp",
+    "before_outage",
     "confidence_level",
     "has_trend",
     "mean_interval",
@@ -34,7 +38,29 @@ MIN_SAMPLES = 40
 MIN_CHANGE = 0.05
 """The smallest relative change of level that counts as a warm-up or a trend."""
 
-_UNKNOWN = (math.nan, math.nan)
+MAX_FILLING = 0.75
+"""The largest share of a run that is left out because a cache or a memory is known to be filling."""
+
+FEW_EVENTS = (
+    "this interval may be much too narrow, since it rests on a few very slow events (a heavy tail, or rare stalls); "
+    "make the run longer, or compare many seeds with dl.sweep(seeds=)"
+)
+
+
+class Interval(NamedTuple):
+    """A confidence interval. ``doubt`` is the reason why it is nan or cannot be trusted, if any."""
+
+    low: float = math.nan
+    high: float = math.nan
+    doubt: str = ""
+
+    def reported(self) -> tuple[float, float]:
+        """Return the two ends for a user, with a warning if there is a doubt."""
+        if math.isnan(self.low):
+            warn_vacuous(f"the interval is nan: {self.doubt}")
+        elif self.doubt:
+            warn_assumption(self.doubt)
+        return self.low, self.high
 
 
 class WarmUp(NamedTuple):
@@ -59,11 +85,35 @@ def warm_up(values: ArrayLike) -> WarmUp:
     if (is_late and (has_trend(series) or _has_late_step(series))) or has_trend(series[cut:], reversals=1):
         return WarmUp(0, False)
     if not cut or not _start_differs(series, cut):
-        return WarmUp(0, True)
+        return WarmUp(0, abs(_drift(series, len(series) // 20)) < 4.5)
     early, _, late = _batch_means(series[cut:], 3)
     if cut > len(series) / 8 and series[:cut].mean() < early < 0.97 * late:  # a queue that is still filling
         return WarmUp(0, False)
+    # MSER stops where a drift sinks into the noise. Less evidence is needed that it goes on than that there is one.
+    if _drift(series, cut) * np.sign(series[cut:].mean() - series[:cut].mean()) > 2.5:
+        return WarmUp(0, False)
     return WarmUp(int(np.flatnonzero(np.isfinite(np.asarray(values, np.float64)))[cut]), True)
+
+
+def before_outage(values: Floats, failed: NDArray[np.bool_], cut: int, width: int = 10) -> int:
+    """Shorten a warm-up of ``cut`` samples, so that it keeps a stall or failures that follow a healthy stretch.
+
+    A stretch is healthy if its windows of ``width`` samples are no worse than those after the cut. Values may be nan.
+    """
+    if cut <= width or np.count_nonzero(np.isfinite(values[cut:])) < 2 * width:
+        return cut
+    level = float(np.nanmean(values[cut:]))
+    means, failures = (_window_means(series, width) for series in (np.nan_to_num(values, nan=level), failed))
+    median, high = np.quantile(means[cut:], [0.5, 0.9])
+    spread, usual_failures = max(high - median, MIN_CHANGE * median), failures[cut:].max()
+    is_healthy = (means[:cut] <= median + 2 * spread) & (failures[:cut] <= np.quantile(failures[cut:], 0.9))
+    edges = np.flatnonzero(np.diff(is_healthy, prepend=False, append=False))
+    # A short lull within a long warm-up does not end it.
+    stretches = (pair for pair in edges.reshape(-1, 2).tolist() if pair[1] + width - pair[0] > pair[0] / 2)
+    begin, end = next(stretches, (cut, cut))
+    excess = means[end:cut] - level
+    is_stall = excess[means[end:cut] > median + 5 * spread].sum() > max(excess.sum() / 2, 0)
+    return begin if is_stall or (failures[end:cut] > usual_failures).any() else cut
 
 
 def confidence_level(confidence: float) -> float:
@@ -74,7 +124,7 @@ def confidence_level(confidence: float) -> float:
     return level
 
 
-def mean_interval(values: ArrayLike, confidence: float = 0.95, *, is_batched: bool = False) -> tuple[float, float]:
+def mean_interval(values: ArrayLike, confidence: float = 0.95, *, is_batched: bool = False) -> Interval:
     """Return a confidence interval for the mean of a stationary series, by batch means; nan if it is too short.
 
     A run that missed the rare long queues has both a low mean and a low variance. So the side of the long tail is
@@ -82,9 +132,9 @@ def mean_interval(values: ArrayLike, confidence: float = 0.95, *, is_batched: bo
     """
     series = _finite(values)
     if len(series) < (MIN_SAMPLES // 2 if is_batched else MIN_SAMPLES):
-        return _UNKNOWN
+        return Interval(doubt="there are too few samples; make the run longer")
     if series.min() == series.max():
-        return float(series[0]), float(series[0])
+        return Interval(float(series[0]), float(series[0]))
     mean, batches = float(series.mean()), _batch_count(series)
     error = float(_batch_means(series, batches).std(ddof=1)) / math.sqrt(batches)
     below = above = t = _student_t(confidence, batches - 1)
@@ -92,10 +142,12 @@ def mean_interval(values: ArrayLike, confidence: float = 0.95, *, is_batched: bo
     skew = float(np.mean((short / (short.std() or math.inf)) ** 3)) / (6 * math.sqrt(len(short)))
     if abs(skew) > 1e-6:
         below, above = (abs((math.cbrt(1 + 6 * skew * (side - skew)) - 1) / (2 * skew)) for side in (t, -t))
-    return max(mean - max(below, t) * error, float(series.min())), mean + max(above, t) * error
+    low, high = max(mean - max(below, t) * error, float(series.min())), mean + max(above, t) * error
+    # Means of batches hide the tail. Unlike a quantile, a mean depends on it even if the samples are independent.
+    return Interval(low, high) if is_batched else _with_heavy_tail(series, (low, mean, high), 7, least_weight=0.3)
 
 
-def quantile_interval(values: ArrayLike, q: float, confidence: float = 0.95) -> tuple[float, float]:
+def quantile_interval(values: ArrayLike, q: float, confidence: float = 0.95) -> Interval:
     """Return a confidence interval for a quantile of a stationary series; nan with under five samples beyond it.
 
     It spans two intervals, since each alone is too narrow in the tail of a queue: that of sectioning (Asmussen and
@@ -105,8 +157,16 @@ def quantile_interval(values: ArrayLike, q: float, confidence: float = 0.95) -> 
     then at least that of p90, extrapolated along an exponential tail, which a queue has in heavy traffic.
     """
     series = _finite(values)
-    if len(series) < MIN_SAMPLES or round(len(series) * min(q, 1 - q), 6) < 5:
-        return _UNKNOWN
+    if len(series) < MIN_SAMPLES:
+        return Interval(doubt="there are too few samples; make the run longer")
+    if round(len(series) * min(q, 1 - q), 6) < 5:
+        return Interval(doubt=f"fewer than five samples are beyond q={q:g}; make the run longer, or q less extreme")
+    gain = 7 if q <= 0.9 else 14  # the far tail is made of the largest jobs alone
+    return _with_heavy_tail(series, _light_tailed_quantile(series, q, confidence), gain, least_weight=0)
+
+
+def _light_tailed_quantile(series: Floats, q: float, confidence: float) -> tuple[float, float, float]:
+    """Return the lower end of a quantile's interval, its estimate, and the upper end."""
     estimate, batches = float(np.quantile(series, q)), _batch_count(series)
     sections = np.array([np.quantile(section, q) for section in np.array_split(series, batches)])
     scale = _student_t(confidence, batches - 1) / math.sqrt(batches)
@@ -114,9 +174,34 @@ def quantile_interval(values: ArrayLike, q: float, confidence: float = 0.95) -> 
     share = scale * float(_batch_means((series <= estimate).astype(np.float64), batches).std(ddof=1))
     low, high = np.quantile(series, [max(q - share, 0), min(q + share, 1)]).tolist()
     if q > 0.9 and batches < 10 and _excursions(series, estimate) < 10:
-        median, anchor = float(np.median(series)), quantile_interval(series, 0.9, confidence)[1]
+        median, anchor = float(np.median(series)), _light_tailed_quantile(series, 0.9, confidence)[2]
         high = max(high, median + (anchor - median) * math.log(0.5 / (1 - q)) / math.log(0.5 / 0.1))
-    return max(min(low, estimate - margin), float(series.min())), max(high, estimate + margin)
+    return max(min(low, estimate - margin), float(series.min())), estimate, max(high, estimate + margin)
+
+
+def _with_heavy_tail(
+    series: Floats, light: tuple[float, float, float], gain: float, *, least_weight: float
+) -> Interval:
+    """Raise the upper end of an interval if the tail is heavier than exponential, and doubt it if very much so.
+
+    A queue jumps up by about the work of a request, so the jumps show the tail of the work at any utilization. Its
+    index is estimated as by Hill (1975). A run that missed the rare largest jobs still has the index, but its results
+    are too low, the more so the more requests wait for one job. The factors are fitted to M/G/1 queues.
+    """
+    (low, estimate, high), steps = light, np.diff(series)
+    jumps = np.sort(steps[steps > 1e-6 * abs(estimate)])  # without rounding errors
+    top = max(math.isqrt(len(jumps)), 10)
+    if len(jumps) < 2 * top:
+        return Interval(low, high)
+    index = float(np.log(jumps[-top:] / jumps[-top - 1]).mean())
+    excess = index - 1 / math.log(len(jumps) / top)  # about 0 for an exponential tail
+    correlation = 1 - float(np.mean(steps**2) / (2 * series.var()))
+    high += (high - estimate) * gain * min(max(excess - 0.05, 0), 0.3) * max(correlation, least_weight)
+    squares = (jumps / jumps[-1]) ** 2
+    events = float(squares.sum() ** 2 / (squares @ squares))  # the effective number of jumps behind the variance
+    is_few = events < min(20 if excess > 0.33 else 5, len(jumps) / 30)
+    is_affected = max(correlation, least_weight) >= 0.3 and high > 1.1 * estimate
+    return Interval(low, high, FEW_EVENTS if is_few and is_affected else "")
 
 
 def replication_interval(
@@ -128,7 +213,7 @@ def replication_interval(
     """
     runs = _finite(values)
     if len(runs) < 2:
-        return _UNKNOWN
+        return math.nan, math.nan
     margin = _student_t(confidence, len(runs) - 1) * float(runs.std(ddof=1)) / math.sqrt(len(runs))
     mean = float(runs.mean())
     return min(max(mean - margin, bounds[0]), mean), max(min(mean + margin, bounds[1]), mean)
@@ -142,6 +227,11 @@ def _finite(values: ArrayLike) -> Floats:
 def _batch_means(series: Floats, batches: int) -> Floats:
     edges = np.arange(batches + 1, dtype=np.int64) * len(series) // batches
     return np.asarray(np.add.reduceat(series, edges[:-1]) / np.diff(edges))
+
+
+def _window_means(series: NDArray[np.float64 | np.bool_], width: int) -> Floats:
+    sums = np.concatenate([[0.0], np.cumsum(series)])
+    return np.asarray((sums[width:] - sums[:-width]) / width)
 
 
 def _batch_count(series: Floats) -> int:
@@ -190,6 +280,23 @@ def has_trend(series: Floats, reversals: int = 4) -> bool:
     return bool(abs(score) >= 45 - 2 * reversals) and _is_material(means[0], means[-1])
 
 
+def _drift(series: Floats, cut: int) -> float:
+    """Return the t statistic of a drift from ``cut`` on that slows down, as that of a cache does; 0 if it is small."""
+    batches = 20
+    means = _batch_means(series[cut:], batches)
+    ages = np.log(cut + (np.arange(batches) + 0.5) * (len(series) - cut) / batches)
+    ages -= ages.mean()
+    slope = float(ages @ means / (ages @ ages))
+    fitted = means.mean() + slope * ages
+    if not _is_material(fitted[0], fitted[-1]):
+        return 0.0
+    residuals = means - fitted
+    if not (squares := float(residuals @ residuals)):
+        return math.copysign(math.inf, slope)
+    correlation = max(float(residuals[1:] @ residuals[:-1]) / squares, 0)
+    return slope / math.sqrt(squares / (batches - 2) / float(ages @ ages) * (1 + correlation) / (1 - correlation))
+
+
 def _has_late_step(series: Floats) -> bool:
     """Return whether the last tenth is at a level far from that of the first half."""
     means = _batch_means(series, 40)
@@ -201,13 +308,14 @@ def _has_late_step(series: Floats) -> bool:
 def _start_differs(series: Floats, cut: int) -> bool:
     """Return whether the samples before ``cut``, or the first of them, are far outside all later windows as long."""
     level = float(series[cut:].mean())
-    sums = np.concatenate([[0], np.cumsum(series[cut:])])
+    kept = len(series) - cut
     for width in (cut, min(cut, max(cut // 4, 10)), min(cut, max(cut // 16, 50))):
-        start, windows = float(series[:width].mean()), (sums[width:] - sums[:-width]) / width
-        if 3 * width >= len(sums) or not _is_material(start, level):
+        start = float(series[:width].mean())
+        if 3 * width > kept or not _is_material(start, level):
             continue
+        windows = _window_means(series[cut:], width)
         extreme = float(windows.max() if start > level else windows.min())
-        factor = 2 + 12 * width / len(sums)  # few windows show little of the spread
+        factor = 2 + 12 * width / (kept + 1)  # few windows show little of the spread
         if 0 < start < extreme < level:  # a filling queue is bounded by zero, so ratios are compared
             if math.log(level / start) > 0.8 * factor * math.log(level / extreme):
                 return True

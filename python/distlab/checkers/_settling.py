@@ -9,14 +9,19 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from .._steady_state import MIN_CHANGE, MIN_SAMPLES, has_trend, warm_up
+from .._steady_state import MAX_FILLING, MIN_CHANGE, MIN_SAMPLES, before_outage, has_trend, warm_up
 from ._history_columns import STATUS
 
-__all__ = ["AMBIGUOUS", "Settling", "is_steady_from", "settling"]
+__all__ = ["AMBIGUOUS", "UNKNOWN_FAULTS", "Settling", "is_steady_from", "of_plain_values", "settling"]
 
 Floats = NDArray[np.float64]
 
 AMBIGUOUS = "the start differs, but .steady keeps it, since a fault or the load may be the cause"
+
+UNKNOWN_FAULTS = (
+    "the latencies change during the run, but .steady keeps them all: the times of faults are unknown, so a warm-up "
+    "cannot be told from an outage; select the steady requests yourself"
+)
 
 MIN_WARM_UP_LATENCIES = 3
 """Queues cannot fill in fewer mean latencies than this. In a large pool, many requests arrive in that time."""
@@ -28,47 +33,87 @@ class Settling(NamedTuple):
     start: float = -math.inf
     reason: str = ""
     is_ambiguous: bool = False  # whether the start differs from the rest, but may be no warm-up
+    lacks_faults: bool = False  # whether it is ambiguous because the times of faults are unknown
 
 
-def settling(operations: Mapping[str, Any], changes: Sequence[float]) -> Settling:
-    """Analyse operations in the order of their requests. ``changes`` has the times of faults and similar events.
+def settling(operations: Mapping[str, Any], changes: Sequence[float] | None, warm: float = -math.inf) -> Settling:
+    """Analyse operations in the order of their requests.
 
-    The warm-up is sought before the first change, and an overload after the last one that leaves enough requests.
+    ``changes`` has the times of faults and similar events, if they are known. Caches were filling until ``warm``.
     """
     invoked, latency, status = (np.asarray(operations[name]) for name in ("invoked", "latency", "status"))
     if len(invoked) < MIN_SAMPLES:
         return Settling()
+    cold = int(np.searchsorted(invoked, warm))
+    if cold > MAX_FILLING * len(invoked):
+        return Settling(math.inf, "a cache is still filling (the run is too short)")
+    if changes is None:
+        found = _between_changes(invoked, latency, status, (-math.inf,))  # a fault may precede the first request
+        differs = not found.reason and (found.is_ambiguous or not warm_up(latency).is_steady)
+        return found._replace(is_ambiguous=differs, lacks_faults=differs)
+    if not cold or min(changes, default=math.inf) < warm:
+        found = _between_changes(invoked, latency, status, changes)
+        keeps_cold = found.start < warm and cold > 0 and not _have_same_mean(latency, latency[cold:])
+        return found._replace(is_ambiguous=found.is_ambiguous or keeps_cold)
+    found = _between_changes(invoked[cold:], latency[cold:], status[cold:], changes)
+    return found._replace(start=max(found.start, float(invoked[cold])))
+
+
+def of_plain_values(latency: Floats) -> Settling:
+    """Analyse latencies without times. Nothing is cut, since they need not be those of one undisturbed run."""
+    found = warm_up(latency)
+    differs = not found.is_steady or (bool(found.count) and not _have_same_mean(latency, latency[found.count :]))
+    return Settling(is_ambiguous=differs, lacks_faults=differs)
+
+
+def _between_changes(invoked: Floats, latency: Floats, status: NDArray[Any], changes: Sequence[float]) -> Settling:
+    """Seek the warm-up before the first change, and an overload after the last one that leaves enough requests."""
     last_request = invoked.max()
     if _piles_up(invoked, latency, is_disturbed=any(time <= last_request for time in changes)):
         return Settling(math.inf, "requests arrive faster than they are answered (overloaded, or too short)")
     last_tenth, answered = invoked[len(invoked) * 9 // 10], ~np.isnan(latency)
+    requests = invoked, latency, (status != STATUS.index("ok")) | ~answered
     invoked, latency, status = invoked[answered], latency[answered], status[answered]
     ended = np.maximum.accumulate(invoked + latency)
     early, late = [time for time in changes if time < last_tenth], [time for time in changes if time >= last_tenth]
     is_final = (invoked >= max(early, default=-math.inf)) & (ended < min(late, default=math.inf))
     count, reason = _undisturbed(latency[is_final], status[is_final], may_recover=bool(early))
+    is_served = is_final & (status != STATUS.index("fail"))
+    if reason and MIN_SAMPLES <= np.count_nonzero(is_served) < np.count_nonzero(is_final):
+        # Refusals are fast, so a period of shedding looks like a change of latency.
+        count, still_unsteady = _undisturbed(latency[is_served], status[is_served], may_recover=bool(early))
+        count, reason = count and int(np.flatnonzero(is_served)[count]), still_unsteady and reason
     if reason:
         return Settling(math.inf, reason)
+    had_settled = True
     if early:
-        count = warm_up(latency[ended < min(early)]).count
+        count, had_settled = warm_up(latency[ended < min(early)])
     if count and not _follows_arrivals(invoked, latency, count):
-        return Settling(float(invoked[count]))
+        return Settling(_before_outage(*requests, float(invoked[count]), min(changes, default=math.inf)))
     if early and not count:
         count = warm_up(latency).count
-    return Settling(is_ambiguous=bool(count) and not _have_same_mean(latency, latency[count:]))
+    return Settling(is_ambiguous=not had_settled or (bool(count) and not _have_same_mean(latency, latency[count:])))
 
 
-def is_steady_from(start: float, invoked: Floats, latency: Floats) -> bool:
-    """Return whether a cut at a fixed time leaves the steady state of a run's successful requests, without faults."""
-    settled = settling({"invoked": invoked, "latency": latency, "status": np.zeros(len(latency))}, ())
-    kept = latency[invoked >= start]
+def _before_outage(invoked: Floats, latency: Floats, failed: NDArray[np.bool_], start: float, change: float) -> float:
+    """Return the end of the warm-up: ``start``, or an earlier time if that would cut an outage."""
+    cut, end = np.searchsorted(invoked, [start, change]).tolist()
+    count = before_outage(latency[:end], failed[:end], cut)
+    return float(invoked[count]) if count else -math.inf
+
+
+def is_steady_from(start: float, settled: Settling, invoked: Floats, latency: Floats) -> bool:
+    """Return whether a cut at a fixed time leaves the steady state of the requests that have settled in this way."""
+    kept = latency[(invoked >= start) & ~np.isnan(latency)]
     if settled.reason or not len(kept) or start < MIN_WARM_UP_LATENCIES * kept.mean():
         return False
     return _have_same_mean(kept, latency[invoked >= max(start, settled.start)])
 
 
 def _have_same_mean(first: Floats, second: Floats) -> bool:
-    return math.isclose(first.mean(), second.mean(), rel_tol=MIN_CHANGE)
+    """Return whether two sets of latencies have responses, and about the same mean."""
+    first, second = first[~np.isnan(first)], second[~np.isnan(second)]
+    return bool(len(first) and len(second)) and math.isclose(first.mean(), second.mean(), rel_tol=MIN_CHANGE)
 
 
 def _undisturbed(latency: Floats, status: NDArray[Any], *, may_recover: bool) -> tuple[int, str]:
@@ -83,7 +128,7 @@ def _undisturbed(latency: Floats, status: NDArray[Any], *, may_recover: bool) ->
     if is_rising and found.count and np.mean(status[-quarter:] == STATUS.index("info")) > 0.5:
         return 0, "latency rose until requests timed out (overloaded)"
     if not found.is_steady and not may_recover:
-        return 0, "latency falls late in the run (the run is too short, or its load falls)"
+        return 0, "latency falls late in the run (too short a run, a falling load, or a long stall)"
     return found.count, ""
 
 

@@ -17,13 +17,14 @@ from .. import _deferred, units
 from .._core import Payloads, nanoseconds
 from .._expect import LIST, NONE, PATH, expect
 from .._saved import Savable, written
-from .._steady_state import MIN_CHANGE, confidence_level, mean_interval, quantile_interval
+from .._steady_state import MIN_CHANGE, Interval, confidence_level, mean_interval, quantile_interval
 from .._tables import table as table
 from ..errors import ParameterError, ParameterTypeError
+from ..errors.assumption import warn_assumption
 from ..errors.guesses import missing_attribute
 from ..frames import Columns
 from ._history_columns import STATUS
-from ._settling import AMBIGUOUS, Settling, settling
+from ._settling import AMBIGUOUS, UNKNOWN_FAULTS, Settling, of_plain_values, settling
 
 __all__ = ["Latency", "Trace"]
 
@@ -60,15 +61,16 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
 
     _now: float | None = None  # the time until which the unanswered requests have waited, in seconds; None if unknown
     _changes: tuple[float, ...] | None = None  # the times of faults and similar events, in seconds; None if unknown
-    _settled: tuple[float, str, bool] | None = None  # for a selection: the Settling of all operations
+    _warm: float = -math.inf  # the time until which caches were filling, in seconds
+    _settled: tuple[Any, ...] | None = None  # for a selection: the Settling of all operations
 
     def __init__(self, values: NDArray[np.float64], columns: Mapping[str, Any] | None = None) -> None:
         self.values = values
         self._columns = columns
 
-    def _as_of(self, now: float | None, changes: tuple[float, ...] | None = None) -> Self:
-        """Set the present time of the run and the times of its faults, and return the latencies."""
-        self._now, self._changes = now, changes
+    def _as_of(self, now: float | None, changes: tuple[float, ...] | None = None, warm: float = -math.inf) -> Self:
+        """Set the present time of the run, the times of its faults and the time at which its caches were warm."""
+        self._now, self._changes, self._warm = now, changes, warm
         return self
 
     def _at_least(self, statistic: Callable[[NDArray[np.float64]], Any]) -> Any:
@@ -159,28 +161,34 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
     def _select(self, chosen: NDArray[np.bool_], settled: Settling) -> Latency:
         kept = {name: np.asarray(column)[chosen] for name, column in self._operations().items()}
         selection = Latency(kept["latency"], kept)._as_of(self._now)
-        selection._settled = (settled.start, settled.reason, settled.is_ambiguous)
+        selection._settled = tuple(settled)
         return selection
 
     def _settling(self) -> Settling:
         if self._settled is not None:
             return Settling(*self._settled)
         if self._columns is None:
-            return Settling()
-        # If the faults are unknown, one may precede the first request.
-        return settling(self._operations(), (-math.inf,) if self._changes is None else self._changes)
+            return of_plain_values(np.asarray(self.values, np.float64))
+        return settling(self._operations(), self._changes, self._warm)
 
     @property
     def steady(self) -> Latency:
-        """The latencies after the warm-up, such as a first election or the filling of queues.
+        """The latencies after the warm-up, such as a first election or the filling of queues and caches.
 
-        The warm-up is found by MSER (White 1997), among the requests that ended before the first fault or change of
-        load. So faults and bursts stay in the result. Nothing is cut from fewer than 40 responses, from a trace with
-        costs, or if the faults are unknown: for a plain array, an imported or unpickled history, or a cluster
-        loaded without a trace.
+        The warm-up lasts until the caches of pools have stopped filling. The rest of it is found by MSER (White 1997),
+        among the requests that ended before the first fault or change of load. So faults and bursts stay in the result,
+        as do stalls and failures after a healthy start. Nothing is cut from fewer than 40 responses, or from a trace
+        with costs.
 
-        If the run has no steady state, as under overload, the result is empty and its statistics are nan. A short run
-        near full utilization, or a few percent above it, can pass as steady.
+        If the run has no steady state, as under overload or with a cache that is still filling, the result is empty and
+        its statistics are nan; ``repr`` gives the reason. A short run near full utilization, or a few percent above it,
+        can pass as steady.
+
+        Warns
+        -----
+        AssumptionWarning
+            If the start differs, but is kept because the times of faults are unknown, as for a plain array or an
+            imported history.
 
         Examples
         --------
@@ -192,6 +200,11 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
         (0.178, 0.005)
         """
         settled = self._settling()
+        if settled.lacks_faults:
+            warn_assumption(UNKNOWN_FAULTS)
+        return self._steady(settled)
+
+    def _steady(self, settled: Settling) -> Latency:
         return self._select(np.asarray(self._operations()["invoked"]) >= settled.start, settled)
 
     def _differs_from(self, other: Latency) -> bool:
@@ -205,9 +218,10 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
         """Return a confidence interval for the mean or a quantile, in seconds.
 
         It is computed from batches of requests, since successive latencies are correlated. It assumes a steady state,
-        so call it on :attr:`steady`; for the effect of a fault, compare several seeds. If the run saw few long queues,
-        the upper end of a quantile above p90 is extrapolated from an exponential tail. A very short run gives too
-        narrow an interval: one server at a utilization of 0.9 needs about 2,000 requests.
+        so call it on :attr:`steady`; for the effect of a fault, compare several seeds. The upper end allows for longer
+        queues than the run saw, and more so if the work has a heavy tail. It cannot allow for a kind of stall that
+        never occurred. A very short run gives too narrow an interval: one server at a utilization of 0.9 needs about
+        2,000 requests.
 
         Parameters
         ----------
@@ -222,6 +236,13 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
             Both are nan without a steady state, with fewer than 40 responses, or with fewer than five beyond the
             quantile. ``high`` is inf if unanswered requests raise the statistic above the interval of the responses.
 
+        Warns
+        -----
+        VacuousWarning
+            With the reason, if the interval is nan.
+        AssumptionWarning
+            If it cannot be trusted: it rests on a few very slow requests, or includes a warm-up.
+
         Examples
         --------
         >>> import distlab as dl
@@ -233,14 +254,25 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
         True
         """
         level = confidence_level(confidence)
-        if q is None:
-            estimate, (low, high) = self.mean(), mean_interval(self.values, level)
-        else:
+        if q is not None:
             q = units.real(q, "q", "a number from 0 to 1, such as 0.99, or None for the mean", most=1.0)
-            estimate, (low, high) = self.quantile(q), quantile_interval(self.values, q, level)
-        if self._settling().reason:
-            return math.nan, math.nan
-        return low, math.inf if estimate > high and not math.isclose(estimate, high) else high
+        settled = self._settling()
+        if settled.reason:
+            return Interval(doubt=f"there is no steady state, since {settled.reason}").reported()
+        found = mean_interval(self.values, level) if q is None else quantile_interval(self.values, q, level)
+        estimate = self.mean() if q is None else self.quantile(q)
+        if estimate > found.high:
+            found = found._replace(high=estimate if math.isclose(estimate, found.high) else math.inf)
+        if math.isnan(found.low):
+            return found.reported()
+        if math.isinf(found.high):
+            return found.low, found.high
+        if settled.is_ambiguous:
+            doubt = "this interval assumes a steady state, but the start differs; compare seeds with dl.sweep(seeds=)"
+            found = found._replace(doubt=doubt)
+        elif self._differs_from(self._steady(settled)):
+            found = found._replace(doubt="this interval includes the warm-up; use .steady.interval()")
+        return found.reported()
 
     def quantile(self, q: Any) -> Any:
         """Return latency quantiles in seconds, such as p99 for ``q=0.99``; nan if there is nothing to count.
@@ -322,11 +354,12 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
 
     def _remark(self) -> str:
         """Describe the steady state; empty if the statistics of all operations stand for it."""
-        steady = self.steady
-        start, reason, is_ambiguous = steady._settling()
-        if self._differs_from(steady):
-            return f"steady from {units.duration_text(start)}{steady._quantiles_text()}"
-        return f"no steady state: {reason}" if reason else AMBIGUOUS if is_ambiguous else ""
+        settled = self._settling()
+        if settled.reason:
+            return f"no steady state: {settled.reason}"
+        if self._differs_from(steady := self._steady(settled)):
+            return f"steady from {units.duration_text(settled.start)}{steady._quantiles_text()}"
+        return AMBIGUOUS if settled.is_ambiguous else ""
 
     def _quantiles_text(self) -> str:
         found, of_responses = self.quantile([0.5, 0.99]), Latency(self.values).quantile([0.5, 0.99])

@@ -5,17 +5,48 @@ from __future__ import annotations
 import math
 import re
 from itertools import pairwise
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
 from .. import _core
-from .._steady_state import MIN_CHANGE, MIN_SAMPLES, mean_interval, warm_up
+from .._steady_state import MAX_FILLING, MIN_CHANGE, MIN_SAMPLES, Interval, before_outage, mean_interval, warm_up
 from ..errors import ParameterError
 
-Batch = tuple[int, float, float, int, int]
-"""The accesses of a batch, their time and that of their page faults in nanoseconds, the faults, and the evictions."""
+FILLING_TLB = "the steady EMAT includes the misses of a TLB that was still filling; replay a longer trace, or twice"
+FILLING_MEMORY = (
+    "the steady EMAT leaves out all page faults, but memory was still filling at the end, and may become full; "
+    "replay a longer trace, or use frames=None if all pages fit"
+)
+
+
+class Batch(NamedTuple):
+    """The totals of a batch. Replays store it as a plain tuple, which may lack the fields that have defaults."""
+
+    accesses: int
+    time_ns: float
+    fault_ns: float
+    faults: int
+    evictions: int
+    filling_ns: float = 0.0  # the time of the walks that filled empty entries of the TLB
+    can_evict: bool = False
+
+
+class Steady(NamedTuple):
+    """The accesses of the warm-up, and the mean time of the others in nanoseconds; NaN without a steady state."""
+
+    skipped: int = 0
+    emat_ns: float = math.nan
+    doubt: str = ""  # FILLING_TLB, FILLING_MEMORY or nothing
+    means_ns: tuple[float, ...] = ()  # of the batches after the warm-up
+    filling_ns: float = 0.0  # the part of emat_ns that filled the TLB
+
+
+Batches = tuple[tuple[Any, ...], ...]
+
+_NEGLIGIBLE = 0.01
+"""The share of the steady time that may go to the filling of the TLB."""
 
 _MAX_BATCHES = 100
 _MIN_ACCESSES = 100
@@ -42,7 +73,7 @@ def replay_in_batches(
     length = len(columns[0])
     codes = np.empty(length, np.uint8) if outcomes else None
     times = np.empty(length, np.float64) if latencies else None
-    batches = []
+    batches, entries = [], tlb_entries(core.usage())
     for begin, end in pairwise(length * number // count for number in range(count + 1)):
         kinds, owners = (None if column is None else column[begin:end] for column in columns[1:])
         try:
@@ -56,7 +87,9 @@ def replay_in_batches(
         for whole, part in zip((codes, times), parts, strict=True):
             if whole is not None and part is not None:
                 np.copyto(whole[begin:end], part)
-        batches.append(data)
+        # Entries that are filled again after a flush are part of the steady state.
+        before, entries = entries, max(entries, tlb_entries(core.usage()))
+        batches.append(data | {"filled": entries - before})
     sums = map(sum, zip(*(batch["counters"].values() for batch in batches), strict=True))
     counters = dict(zip(batches[0]["counters"], sums, strict=True))
     total = core.counters()  # For a new machine, this avoids the rounding errors of a sum.
@@ -65,40 +98,50 @@ def replay_in_batches(
     return total | {"stopped": None, "batches": batches}, codes, times
 
 
-def steady_state(batches: tuple[Batch, ...]) -> tuple[int, float]:
-    """Return the number of accesses of the warm-up, and the mean time of the others; NaN without a steady state."""
-    if (steady := _steady_batches(batches)) is None:
-        return 0, math.nan
-    skipped, accesses, time_ns = steady
-    return skipped, float(time_ns.sum() / accesses.sum())
+def tlb_entries(usage: dict[str, Any]) -> int:
+    """Return the number of valid entries in the last level of TLBs."""
+    return int(usage["second_tlb_entries"] or usage["itlb_entries"] + usage["dtlb_entries"])
 
 
-def steady_interval(batches: tuple[Batch, ...], confidence: float) -> tuple[float, float]:
-    """Return a confidence interval for the mean time of the steady state; NaN without one, or with few batches."""
-    if (steady := _steady_batches(batches)) is None:
-        return math.nan, math.nan
-    _, accesses, time_ns = steady
-    return mean_interval(time_ns / accesses, confidence, is_batched=True)
-
-
-def _steady_batches(batches: tuple[Batch, ...]) -> tuple[int, NDArray[np.float64], NDArray[np.float64]] | None:
-    """Return the accesses of the warm-up, and the accesses and time of each later batch; None if never steady."""
+def steady_state(batches: Batches) -> Steady:
+    """Find the steady state of a replay."""
     if not batches or not batches[0][0]:
-        return None
-    accesses, time_ns, fault_ns, faults, evictions = np.array(batches, np.float64).T
-    first = 0
+        return Steady()
+    columns = np.array([Batch(*batch) for batch in batches], np.float64).T
+    accesses, time_ns, fault_ns, faults, evictions, filling_ns, can_evict = columns
+    first, last, doubt = 0, int(MAX_FILLING * len(batches)), ""
     if not evictions.any():
         # First touches can be spread over the whole trace, where no truncation would remove them.
         time_ns = time_ns - fault_ns
+        if last and can_evict.any() and fault_ns[last:].sum() > MIN_CHANGE * time_ns[last:].sum():
+            doubt = FILLING_MEMORY
     elif fault_ns.any():
         filling = np.flatnonzero((faults > evictions)[: np.flatnonzero(evictions)[0] + 1])
         first = int(filling[-1]) + 1 if len(filling) else 0
-        if first > 0.75 * len(batches):
-            return None
+        if first > last:
+            return Steady()
+    shares = np.cumsum(filling_ns[::-1])[::-1] / np.maximum(np.cumsum(time_ns[::-1])[::-1], 1e-300)
+    if shares[first] > _NEGLIGIBLE and len(warm := np.flatnonzero(shares[first : last + 1] <= _NEGLIGIBLE / 10)):
+        first += int(warm[0])
     means = time_ns[first:] / accesses[first:]
     found = warm_up(means)
     if found.is_steady:
-        first += found.count
+        first += before_outage(means, np.zeros(len(means), np.bool_), found.count, width=2)
     elif not math.isclose(means.mean(), means[len(means) // 2 :].mean(), rel_tol=MIN_CHANGE):
-        return None
-    return int(accesses[:first].sum()), accesses[first:], time_ns[first:]
+        return Steady()
+    if not doubt and shares[first] > MIN_CHANGE:
+        doubt = FILLING_TLB
+    emat_ns, means = float(time_ns[first:].sum() / accesses[first:].sum()), time_ns[first:] / accesses[first:]
+    return Steady(int(accesses[:first].sum()), emat_ns, doubt, tuple(means), emat_ns * float(shares[first]))
+
+
+def steady_interval(batches: Batches, confidence: float) -> Interval:
+    """Return a confidence interval for the mean time of the steady state; NaN without one, or with few batches."""
+    steady = steady_state(batches)
+    if math.isnan(steady.emat_ns):
+        return Interval(doubt="the replay reached no steady state; replay a longer trace")
+    low, high, doubt = mean_interval(steady.means_ns, confidence, is_batched=True)
+    if math.isnan(low):
+        return Interval(doubt=doubt)
+    # A full TLB might have had the entries that were filled. Batches differ in size, so their mean is not quite EMAT.
+    return Interval(max(min(low, steady.emat_ns) - steady.filling_ns, 0), max(high, steady.emat_ns), steady.doubt)

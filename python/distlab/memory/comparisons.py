@@ -17,8 +17,9 @@ from .._saved import Savable
 from .._steady_state import MIN_CHANGE
 from .._tables import table
 from ..errors import ParameterError, ParameterTypeError
+from ..errors.assumption import warn_assumption
 from . import _arguments as arguments
-from ._batches import steady_state
+from ._batches import steady_state, tlb_entries
 from ._pages_or_addresses import typed_addresses, warn_of_pages
 from .geometry import Geometry
 from .mmu import Mmu, configuration, fault_error
@@ -49,11 +50,13 @@ class _Comparison(Savable):
 
     # Set by _of. Not a field, so that the constructor and dataclasses.fields omit it.
     _steady_ns: ClassVar[NDArray[np.float64] | None] = None
+    _doubt: ClassVar[str] = ""
 
     @classmethod
-    def _of(cls, steady_ns: NDArray[np.float64], **fields: Any) -> Self:
+    def _of(cls, steady_ns: NDArray[np.float64], doubt: str, **fields: Any) -> Self:
         comparison = cls(**fields)
         object.__setattr__(comparison, "_steady_ns", steady_ns)
+        object.__setattr__(comparison, "_doubt", doubt)
         return comparison
 
     @property
@@ -61,11 +64,17 @@ class _Comparison(Savable):
         """The mean access times without the page faults of first touches, in nanoseconds.
 
         NaN for a machine that evicted pages. :attr:`Replay.steady_emat_ns` covers those, and the warm-up of TLBs.
+        If the filling of a TLB takes over 5 % of a machine's time, there is an :class:`distlab.AssumptionWarning`.
         """
+        if self._doubt:
+            warn_assumption(self._doubt)
+        return self._without_first_touches()
+
+    def _without_first_touches(self) -> NDArray[np.float64]:
         return np.full(self.emat_ns.shape, np.nan) if self._steady_ns is None else self._steady_ns
 
     def _first_touches_matter(self) -> bool:
-        return bool((self.steady_emat_ns < (1 - MIN_CHANGE) * self.emat_ns).any())
+        return bool((self._without_first_touches() < (1 - MIN_CHANGE) * self.emat_ns).any())
 
     def _varied(self) -> dict[str, NDArray[np.int64]]:
         """Return the two varied parameters by name, each as an array with the shape of the results."""
@@ -84,7 +93,7 @@ class _Comparison(Savable):
     def _repr_html_(self) -> str:
         columns = self.columns()
         if self._first_touches_matter():
-            columns["steady_emat_ns"] = self.steady_emat_ns.ravel()
+            columns["steady_emat_ns"] = self._without_first_touches().ravel()
         rows = zip(*(column.tolist() for column in columns.values()), strict=True)
         cells = (
             [arguments.show_number(cell) if isinstance(cell, float) else f"{cell:,}" for cell in row] for row in rows
@@ -373,13 +382,18 @@ def _measure(
     counted = [Counters(**it["replayed"]["counters"]) for it in found]
     spent = np.array([it["replayed"]["time_ns"] for it in found], np.float64)
     accesses = len(column)
-    batches = [summarize_batch(run["replayed"], config["times"]) for run, config in zip(found, configs, strict=True)]
+    steady = [
+        steady_state((summarize_batch(run["replayed"] | {"filled": tlb_entries(run["usage"])}, config),))
+        for run, config in zip(found, configs, strict=True)
+    ]
+    doubt = "the steady EMAT includes the misses that filled the TLBs; use a longer trace, or Mmu.replay"
     columns = {
-        "steady_ns": np.array([steady_state((batch,))[1] for batch in batches]),
+        "steady_ns": np.array([machine.emat_ns for machine in steady]),
         "tlb_miss_ratio": np.array([1 - it.tlb_hit_rate for it in counted], np.float64),
         "emat_ns": spent / accesses if accesses else np.full(len(found), np.nan),
         "table_bytes": np.array([it["usage"]["table_bytes"] for it in found], np.uint64),
     }
     for name in ("page_faults", "walks", "walk_references", "evictions"):
         columns[name] = np.array([getattr(it, name) for it in counted], np.uint64)
-    return {name: it.reshape(shape) for name, it in columns.items()} | {"accesses": accesses}
+    common = {"accesses": accesses, "doubt": doubt if any(machine.doubt for machine in steady) else ""}
+    return {name: it.reshape(shape) for name, it in columns.items()} | common

@@ -346,7 +346,7 @@ class Mmu:
             kind = arguments.KINDS[0 if kinds is None else int(np.asarray(kinds)[at])]
             raise fault_error(reason, int(column[at]), process, kind, None, at)
         replay = Replay(Counters(**data["counters"]), data["time_ns"], codes, times)
-        return replay._with_times(self._config["times"], data["batches"])
+        return replay._with_times(self._config, data["batches"])
 
     def schedule(
         self,

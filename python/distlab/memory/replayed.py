@@ -14,8 +14,9 @@ from .._saved import Savable
 from .._steady_state import MIN_CHANGE, confidence_level
 from .._tables import table
 from ..errors import ParameterError
+from ..errors.assumption import warn_assumption
 from ._arguments import show_number
-from ._batches import Batch, steady_interval, steady_state
+from ._batches import FILLING_TLB, Batch, Batches, steady_interval, steady_state
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -174,11 +175,11 @@ class Replay(Savable):
 
     # The machine's times, set by _with_times. Not a field, so that the constructor and dataclasses.fields omit them.
     _times: ClassVar[dict[str, Any] | None] = None
-    _batches: ClassVar[tuple[Batch, ...]] = ()
+    _batches: ClassVar[Batches] = ()
 
-    def _with_times(self, times: dict[str, Any], batches: list[dict[str, Any]]) -> Replay:
-        object.__setattr__(self, "_batches", tuple(summarize_batch(batch, times) for batch in batches))
-        object.__setattr__(self, "_times", times)
+    def _with_times(self, config: dict[str, Any], batches: list[dict[str, Any]]) -> Replay:
+        object.__setattr__(self, "_batches", tuple(tuple(summarize_batch(batch, config)) for batch in batches))
+        object.__setattr__(self, "_times", config["times"])
         return self
 
     def _terms(self) -> dict[str, float]:
@@ -240,9 +241,14 @@ class Replay(Savable):
         """The mean access time in the steady state, in nanoseconds; NaN if the replay did not reach one.
 
         If no page was evicted, each page fault was a first touch, and its time is left out. Otherwise the accesses
-        until memory was full are left out, and all later faults count. The remaining warm-up, such as that of the TLB,
-        is found by MSER on the means of batches, if there are 4,000 accesses or more. Replays that were saved without
-        their batches give NaN.
+        until memory was full are left out, and all later faults count. If there are 4,000 accesses or more, those that
+        filled the TLB are left out too, and the remaining warm-up is found by MSER on the means of batches. Replays
+        that were saved without their batches give NaN.
+
+        Warns
+        -----
+        AssumptionWarning
+            If the TLB or a limited memory was still filling, so that a longer trace may give another time.
 
         Examples
         --------
@@ -251,7 +257,10 @@ class Replay(Savable):
         >>> replay.emat_ns, replay.steady_emat_ns
         (16126.0, 501.0)
         """
-        return steady_state(self._batches)[1]
+        steady = steady_state(self._batches)
+        if steady.doubt:
+            warn_assumption(steady.doubt)
+        return steady.emat_ns
 
     def interval(self, *, confidence: float = 0.95) -> tuple[float, float]:
         """Return a confidence interval for :attr:`steady_emat_ns`, in nanoseconds.
@@ -267,7 +276,8 @@ class Replay(Savable):
         Returns
         -------
         low, high : float
-            Both are NaN without a steady state, or if it is too short: it may need 4,000 accesses.
+            Both are NaN without a steady state, or if it is too short: it may need 4,000 accesses. A
+            :class:`distlab.VacuousWarning` then gives the reason.
 
         Examples
         --------
@@ -277,11 +287,11 @@ class Replay(Savable):
         >>> low < 301 < high  # half of the accesses miss the TLB
         True
         """
-        return steady_interval(self._batches, confidence_level(confidence))
+        return steady_interval(self._batches, confidence_level(confidence)).reported()
 
     def _remark(self) -> str:
         """Describe the steady state; empty if the mean of all accesses stands for it."""
-        skipped, steady_ns = steady_state(self._batches)
+        skipped, steady_ns, doubt, *_ = steady_state(self._batches)
         if not self._batches or not self.accesses or math.isclose(steady_ns, self.emat_ns, rel_tol=MIN_CHANGE):
             return ""
         has_first_touches = not self.evictions and self._breakdown()["fault"] > 0
@@ -289,7 +299,8 @@ class Replay(Savable):
             rest = show_number(self.emat_ns - self._breakdown()["fault"])
             return "no steady state reached" + (f", {rest} ns without first touches" if has_first_touches else "")
         omitted = ["first touches"] * has_first_touches + [f"a warm-up of {skipped:,} accesses"] * (skipped > 0)
-        return f"steady {show_number(steady_ns)} ns without {' and '.join(omitted)}"
+        filling = f", but {'the TLB' if doubt == FILLING_TLB else 'memory'} is still filling" if doubt else ""
+        return f"steady {show_number(steady_ns)} ns without {' and '.join(omitted)}{filling}"
 
     @property
     def accesses(self) -> int:
@@ -469,11 +480,13 @@ def emat_terms(counters: Counters, times: dict[str, Any]) -> dict[str, float]:
     }
 
 
-def summarize_batch(data: dict[str, Any], times: dict[str, Any]) -> Batch:
+def summarize_batch(data: dict[str, Any], config: dict[str, Any]) -> Batch:
     """Reduce the result of a native replay to the numbers from which the steady state is found."""
-    count = data["counters"]
+    count, times = data["counters"], config["times"]
+    walk_ns = times["memory"] * count["walk_references"] / max(count["walks"], 1)
+    filling = data["filled"] * walk_ns, config["frames"] is not None
     faults = count["minor_faults"] + count["major_faults"]
-    return count["accesses"], data["time_ns"], _fault_time(count, times), faults, count["evictions"]
+    return Batch(count["accesses"], data["time_ns"], _fault_time(count, times), faults, count["evictions"], *filling)
 
 
 def _fault_time(count: dict[str, int], times: dict[str, Any]) -> float:

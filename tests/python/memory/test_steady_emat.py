@@ -51,6 +51,43 @@ def test_the_interval_contains_the_steady_emat():
     replays = [Mmu().replay(generators.uniform(5_000, pages=128, seed=seed) << 12) for seed in range(40)]
     assert sum(280 < low < 301 < high < 320 for low, high in (replay.interval() for replay in replays)) >= 34
     assert np.ptp(replays[0].interval(confidence=0.5)) < np.ptp(replays[0].interval())
-    assert np.isnan([*Mmu().replay([0]).interval(), *Mmu().replay([]).interval()]).all()
+    with pytest.warns(dl.VacuousWarning, match="too few samples|no steady state"):
+        assert np.isnan([*Mmu().replay([0]).interval(), *Mmu().replay([]).interval()]).all()
     with pytest.raises(dl.ParameterError, match="^confidence"):
         replays[0].interval(confidence=95)
+
+
+def test_a_tlb_that_fills_slowly_is_warm_up():
+    replay = Mmu(tlb=Tlb(4096)).replay(generators.uniform(20_000, pages=40_000, seed=1) << 12)
+    low, high = replay.interval()
+    assert low < 501 - 400 * 4096 / 40_000 < high < low + 10
+
+
+@pytest.mark.parametrize(
+    ("options", "name"), [({"tlb": Tlb(16_384)}, "TLB"), ({"frames": 30_000}, "memory")], ids=["TLB", "frames"]
+)
+def test_a_machine_that_is_still_filling_says_so(options, name):
+    replay = Mmu(**options).replay(generators.uniform(5_000, pages=100_000, seed=1) << 12)
+    for read in (lambda: replay.steady_emat_ns, replay.interval):
+        with pytest.warns(dl.AssumptionWarning, match=f"{name} .*still filling"):
+            read()
+    assert f"{name} is still filling" in repr(pickle.loads(pickle.dumps(replay)))
+
+
+def test_a_memory_that_holds_all_pages_gets_no_warning():
+    replay = Mmu(frames=1_000).replay(generators.uniform(5_000, pages=128, seed=1) << 12)
+    assert replay.steady_emat_ns == pytest.approx(301, rel=0.03)
+
+
+def test_a_comparison_warns_of_the_misses_that_fill_its_tlbs():
+    found = dl.memory.compare_tlbs(generators.uniform(5_000, pages=2_000, seed=1) << 12, [64, 2_048])
+    assert found._repr_html_()
+    with pytest.warns(dl.AssumptionWarning, match="filled the TLBs"):
+        assert found.steady_emat_ns.size == 2
+
+
+def test_thrashing_after_a_healthy_start_is_no_warm_up():
+    pages = generators.uniform(40_000, pages=8, seed=1)
+    pages[8_000:12_000] = np.arange(4_000)
+    replay = Mmu(S=0).replay(pages << 12)
+    assert replay.steady_emat_ns == pytest.approx(replay.emat_ns, rel=0.02)

@@ -13,9 +13,10 @@ import numpy as np
 from ... import units
 from ..._saved import Savable
 from ..._tables import table_row
-from ...checkers._settling import AMBIGUOUS
+from ...checkers._settling import AMBIGUOUS, UNKNOWN_FAULTS
 from ...checkers.records import Latency, table
 from ...errors import ParameterError
+from ...errors.assumption import warn_assumption
 from ...errors.guesses import missing_attribute
 from .breakdown import Breakdown, Explain, cells_of
 
@@ -75,11 +76,14 @@ class LoadSummary(Savable, dict[str, float]):
 
     _steady: LoadSummary | None = None
     _steady_remark = ""
+    _lacks_faults = False  # whether the start differs, but is kept because the times of faults are unknown
     _breakdown: Breakdown | Callable[[], Breakdown] | None = None  # of a system; computed when it is first needed
 
     @property
     def steady(self) -> LoadSummary:
         """The summary of the requests after the warm-up."""
+        if self._lacks_faults:
+            warn_assumption(UNKNOWN_FAULTS)
         return self if self._steady is None else self._steady
 
     def breakdown(self) -> dict[str, dict[str, dict[str, float]]]:
@@ -174,7 +178,7 @@ class LoadSummary(Savable, dict[str, float]):
         """Return the rows, with a heading and a column for the steady state if that differs."""
         if not self._steady_remark or self._steady is None or not self._steady["requests"]:
             return self._rows()
-        steady = dict(self.steady._rows())
+        steady = dict(self._steady._rows())
         return [["", "all", "steady"], *([name, text, steady.get(name, "")] for name, text in self._rows())]
 
     def __repr__(self) -> str:
@@ -203,15 +207,16 @@ def summarize(
     now_ns: int,
     changes: tuple[float, ...] | None,
     explain: Explain | None = None,
+    warm: float = -math.inf,
 ) -> LoadSummary:
-    """Summarize a time window and its steady part. ``changes`` has the times of faults in seconds, if known."""
+    """Summarize a time window and its steady part. ``changes`` and ``warm`` are as for ``settling``."""
     summary, latency = _window(outcomes, begin_ns, end_ns, until_ns, now_ns, explain)
-    start, reason, is_ambiguous = latency._as_of(units.seconds(now_ns), changes)._settling()
+    start, reason, is_ambiguous, lacks_faults = latency._as_of(units.seconds(now_ns), changes, warm)._settling()
+    if lacks_faults:
+        summary._lacks_faults = True
     if reason:
         summary._steady, _ = _window(outcomes, begin_ns, begin_ns, begin_ns, now_ns, explain)
         summary._steady_remark = f"No steady state: {reason}."
-    elif is_ambiguous:
-        summary._steady_remark = f"{AMBIGUOUS.capitalize()}."
     elif math.isfinite(start):
         start_ns = round(start * units.SECOND)
         # The backlog of the warm-up must not count towards the steady throughput.
@@ -219,6 +224,8 @@ def summarize(
         summary._steady, steady = _window(later, start_ns, end_ns, until_ns, now_ns, explain)
         if latency._differs_from(steady):
             summary._steady_remark = f"The warm-up ends at {units.duration_text(start)}; .steady leaves it out."
+    if is_ambiguous and not summary._steady_remark:
+        summary._steady_remark = f"{AMBIGUOUS.capitalize()}."
     return summary
 
 

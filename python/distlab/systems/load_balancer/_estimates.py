@@ -10,12 +10,15 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ..._steady_state import mean_interval, quantile_interval, replication_interval
-from ...checkers._settling import is_steady_from
+from ...checkers._settling import is_steady_from, settling
 from ...cluster.workloads.workload import Load
 
 Floats = NDArray[np.float64]
 
 QUANTITIES = ("mean", "p50", "p99", "failed")
+
+BOUNDS = ((0.0, math.inf),) * 3 + ((0.0, 1.0),)
+"""The range of each of ``QUANTITIES``."""
 
 WARM_UP = 0.1
 """The fraction of the requests at the start of a run that is not measured, because the queues begin empty."""
@@ -33,6 +36,7 @@ class Estimate(NamedTuple):
     values: Floats
     intervals: Floats
     series: Floats
+    steady_share: float  # the share of the runs whose measured requests are steady by the rule of Latency.steady
 
 
 def latencies(load: Load) -> Floats:
@@ -49,30 +53,38 @@ def statistics(latency: Floats) -> Floats:
     return np.array([succeeded.mean(), *np.quantile(succeeded, [0.5, 0.99]), np.isnan(latency).mean()])
 
 
-def of_run(latency: Floats) -> Estimate:
-    """Estimate from one run, whose latencies are correlated."""
-    measured = latency[int(WARM_UP * len(latency)) :]
+def of_run(load: Load) -> Estimate:
+    """Estimate from one run, whose latencies are correlated. An interval that cannot be trusted is nan."""
+    latency = latencies(load)
+    first = int(WARM_UP * len(latency))
+    measured = latency[first:]
     succeeded, failures = measured[~np.isnan(measured)], np.isnan(measured).astype(np.float64)
-    quantiles = [quantile_interval(succeeded, q) for q in (0.5, 0.99)]
-    intervals = _possible([mean_interval(succeeded), *quantiles, mean_interval(failures)])
+    found = [mean_interval(succeeded), *(quantile_interval(succeeded, q) for q in (0.5, 0.99)), mean_interval(failures)]
+    ends = [(math.nan, math.nan) if doubt else (low, high) for low, high, doubt in found]
+    intervals = np.array([np.clip(pair, *bounds) for pair, bounds in zip(ends, BOUNDS, strict=True)])
+    responses = load.latency
+    invoked = responses._operations()["invoked"]
+    is_settled = is_steady_from(invoked[first], responses._settling(), invoked, latency)
     size = math.ceil(len(latency) / MAX_SERIES)
     bins = latency[: len(latency) // size * size].reshape(-1, size)
     values = statistics(measured)
     values[-1] = 1 - len(succeeded) / len(measured)  # rounded as in released versions
-    return Estimate(values, intervals, _known_mean(bins.T))
+    return Estimate(values, intervals, _known_mean(bins.T), float(is_settled))
 
 
 def over_seeds(values: Sequence[Floats]) -> tuple[Floats, Floats]:
     """Return the means and intervals of the statistics of independent runs."""
     rows = np.array(values)
-    return _known_mean(rows), _possible([replication_interval(column[~np.isnan(column)]) for column in rows.T])
+    intervals = [replication_interval(column, bounds=bounds) for column, bounds in zip(rows.T, BOUNDS, strict=True)]
+    return _known_mean(rows), np.array(intervals)
 
 
 def combined(runs: Sequence[Estimate]) -> Estimate:
     """Estimate from independent runs. The average of their series shows a warm-up with less noise (Welch)."""
     if len(runs) == 1:
         return runs[0]
-    return Estimate(*over_seeds([run.values for run in runs]), _known_mean(np.array([run.series for run in runs])))
+    series, share = _known_mean(np.array([run.series for run in runs])), np.mean([run.steady_share for run in runs])
+    return Estimate(*over_seeds([run.values for run in runs]), series, float(share))
 
 
 def is_steady(estimate: Estimate, predicted: float, seconds: float) -> bool:
@@ -81,13 +93,11 @@ def is_steady(estimate: Estimate, predicted: float, seconds: float) -> bool:
     if math.isnan(mean):
         return True  # there is no latency that could mislead
     is_below_formula = mean < (1 - FORMULA_TOLERANCE) * predicted and not estimate.intervals[0, 1] >= predicted
-    invoked = np.linspace(0, seconds, len(known))[known]
-    return not is_below_formula and is_steady_from(WARM_UP * seconds, invoked, estimate.series[known])
-
-
-def _possible(intervals: Sequence[tuple[float, float]]) -> Floats:
-    """Limit the intervals of ``QUANTITIES`` to the values that these can have."""
-    return np.clip(np.array(intervals, np.float64), 0, [[math.inf]] * 3 + [[1.0]])
+    if is_below_formula or estimate.steady_share <= 0.5:
+        return False
+    invoked, series = np.linspace(0, seconds, len(known))[known], estimate.series[known]
+    settled = settling({"invoked": invoked, "latency": series, "status": np.zeros(len(series))}, ())
+    return is_steady_from(WARM_UP * seconds, settled, invoked, series)
 
 
 def _known_mean(rows: Floats) -> Floats:

@@ -22,7 +22,7 @@ from ...errors import ParameterError, ParameterTypeError
 from ...frames import Columns
 from ...queueing.prediction import Prediction
 from ...traffic.trace import TraceSource, trace_of
-from ._estimates import QUANTITIES, combined, is_steady, latencies, of_run
+from ._estimates import QUANTITIES, combined, is_steady, of_run
 from ._runs import Point, Variant, run_all
 from .cluster import LoadBalancer
 from .policy import title_of
@@ -51,7 +51,7 @@ class PolicyComparison(Savable):
     mean, p50, p99 : dict of str to numpy.ndarray
         The latency of the successful requests, in seconds; nan if there were none. With ``seeds``, the runs' average.
     failed : dict of str to numpy.ndarray
-        The fraction of requests that did not succeed.
+        The fraction of requests that did not succeed, including those that were never answered.
     predictions : dict of str to Prediction
         The results of queueing theory, for the policies that have a formula.
     requests, seed : int
@@ -60,9 +60,10 @@ class PolicyComparison(Savable):
         The seeds that were given as ``seeds``, if any.
     intervals : dict of str to dict of str to numpy.ndarray
         The 95 % confidence intervals: ``intervals["p99"]["random"]`` has a row (low, high) per utilization; nan with
-        too few requests. They are from the spread between seeds, or within the only run, and hold only where steady.
+        too few requests, or if a few very slow ones decide the result. They are from the spread between seeds, or
+        within the only run, and hold only where steady.
     is_steady : dict of str to numpy.ndarray
-        False where the runs were too short for a steady state, or the pool is overloaded and has none.
+        False where the runs were too short for queues and caches to fill, or the pool is overloaded.
     columns : dict
         One row for each policy and load, for a data frame. ``predicted`` is the mean latency by formula, or nan. With
         ``seeds``, it also has ``is_steady`` and the intervals: ``mean_low``, ``mean_high`` and so on.
@@ -121,16 +122,27 @@ class PolicyComparison(Savable):
         return f"<PolicyComparison of {'; '.join(parts)}>"
 
     def _remarks(self) -> list[str]:
-        """Return remarks that name the points that were not steady."""
+        """Return remarks that name the points with failures, without an interval, or without a steady state."""
+        unsteady = {name: ~steady for name, steady in self.is_steady.items()}
+        no_interval = {
+            name: self.is_steady[name] & np.isnan(bounds[:, 0]) & ~np.isnan(self.mean[name])
+            for name, bounds in self.intervals.get("mean", {}).items()
+        }
         remarks = []
-        for remark, among in (
-            ("not steady, raise requests= for", self.utilization < 1),
-            ("no steady state (overload, or too few requests):", self.utilization >= 1),
+        for remark, marks, among in (
+            (
+                "latency omits failed or unanswered requests of",
+                {name: it > 0 for name, it in self.failed.items()},
+                True,
+            ),
+            ("no interval (few requests, or a heavy tail), give seeds= for", no_interval, True),
+            ("not steady, raise requests= for", unsteady, self.utilization < 1),
+            ("no steady state (overload, or too few requests):", unsteady, self.utilization >= 1),
         ):
             points = [
                 f"{name} at {' and '.join(f'{load:g}' for load in loads)}"
-                for name, steady in self.is_steady.items()
-                if len(loads := self.utilization[among & ~steady])
+                for name, is_marked in marks.items()
+                if len(loads := self.utilization[among & is_marked])
             ]
             if points:
                 remarks.append(f"{remark} {', '.join(points)}")
@@ -244,7 +256,7 @@ def _at_loads(
         for name, variant in variants.items()
         for rate in rates[name].tolist()
     ]
-    runs = iter(run_all(points, seeds, requests, lambda _pool, load: of_run(latencies(load))))
+    runs = iter(run_all(points, seeds, requests, lambda _pool, load: of_run(load)))
     found = PolicyComparison(loads, {}, {}, {}, {}, {}, requests, seed, seeds, {name: {} for name in QUANTITIES})
     for name, (_, pool) in variants.items():
         estimates = [combined(next(runs)) for _ in loads]

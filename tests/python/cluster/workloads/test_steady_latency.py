@@ -2,6 +2,7 @@
 
 import math
 import pickle
+import warnings
 from concurrent.futures import ThreadPoolExecutor
 
 import numpy as np
@@ -60,7 +61,8 @@ def test_an_overloaded_run_has_no_steady_state(until, options):
     pool, load = pool_load(130, **options)
     pool.run(until=until)
     assert "No steady state" in repr(load.summary()) and "overloaded" in repr(load.latency)
-    assert np.isnan([load.summary().steady.p99, load.latency.steady.mean(), *load.latency.interval()]).all()
+    with pytest.warns(dl.VacuousWarning, match="no steady state, since .*overloaded"):
+        assert np.isnan([load.summary().steady.p99, load.latency.steady.mean(), *load.latency.interval()]).all()
 
 
 def test_a_large_pool_whose_queues_still_fill_is_not_steady():
@@ -77,7 +79,8 @@ def test_a_steady_run_has_intervals_and_no_remark():
     for q, truth in ((None, 0.02), (0.5, 0.02 * math.log(2))):
         (low, high), narrow = load.latency.interval(q), load.latency.interval(q, confidence=0.5)
         assert truth / 2 < low < truth < high < 2 * truth and low < narrow[0] < narrow[1] < high
-    assert np.isnan(load.latency.interval(0.999)).all()
+    with pytest.warns(dl.VacuousWarning, match="fewer than five samples are beyond q=0.999"):
+        assert np.isnan(load.latency.interval(0.999)).all()
 
 
 def test_an_outage_has_no_upper_bound():
@@ -151,6 +154,7 @@ def test_neither_fast_responses_nor_a_late_fault_hide_an_overload(discipline, fa
     assert "overloaded" in repr(load.latency)
 
 
+@pytest.mark.filterwarnings("ignore:.*the start differs")  # of a few runs
 def test_the_interval_of_p99_allows_for_long_queues_that_the_run_missed():
     work, gaps = np.random.default_rng(2).exponential(1, (2, 60, 3_000))
     walk = np.cumsum(np.roll(work, 1, axis=1) - gaps / 0.9, axis=1)
@@ -167,3 +171,115 @@ def test_a_sweep_and_a_distribution_say_that_they_include_a_warm_up(start):
     plots = [found.plot(y="mean"), load.latency.plot(), dl.plot.latency_cdf(raft), dl.plot.latency_steps(load)]
     texts = [repr(found), *(" ".join(text.get_text() for text in ax.texts) for ax in plots)]
     assert {"steady" in text for text in texts} == {not start} and plots[0].get_ylabel() == "mean (s)"
+
+
+def test_replications_stay_within_their_bounds():
+    assert replication_interval([0.2, 1.0], bounds=(0, 1)) == (0, 1)
+    assert replication_interval([0.5, 0.501], bounds=(0, 1)) == replication_interval([0.5, 0.501])
+
+
+def cached_site(size, keys, requests, reads=1, **options):
+    cache = dl.LoadBalancer(1, work="1ms", hit_work="1ms", workers=50, cache=size, backend="db", **options)
+    parts = {"web": dl.LoadBalancer(1, work=0, workers=50, backend="cache"), "cache": cache}
+    parts |= {"db": dl.LoadBalancer(1, work=dl.Exponential("10ms"), workers=50), "other": dl.LoadBalancer(1)}
+    site = dl.System(parts, network=dl.Network(latency=0), seed=1, trace="off")
+    load = site["web"].workload(rate=200, reads=reads, keys=keys, limit=requests)
+    site["other"].workload(rate=20, arrivals="fixed", limit=50)
+    return site.run(), load
+
+
+@pytest.mark.parametrize(
+    ("size", "keys", "reads"), [(5_000, dl.Zipf(10_000, 0.99), 1), (50_000, 100_000, 1), (200, 500, 0.3)], ids=str
+)
+def test_a_cache_that_is_still_filling_is_not_steady(size, keys, reads):
+    site, load = cached_site(size, keys, 800, reads)
+    histories = [load.history, site["web"].history, site["db"].history, site.history]
+    for latency in (load.latency, dl.Load(site, 0).latency, *(history.latency for history in histories)):
+        assert not len(latency.steady) and "cache is still filling" in repr(latency)
+    assert "cache is still filling" in repr(load.summary()) and not load.summary().steady.requests
+    assert len(site["other"].history.latency.steady) == len(dl.Load(site, 1).latency.steady) == 50
+
+
+@pytest.mark.parametrize(
+    ("size", "keys", "options", "mean"),
+    [(200, 400, {}, 0.006), (1_000, 50, {}, 0.001), (10_000, 400, {"ttl": "1s"}, 0.0077)],
+    ids=["full", "all keys fit", "entries expire"],
+)
+def test_the_warm_up_ends_when_a_cache_stops_filling(size, keys, options, mean):
+    _, load = cached_site(size, keys, 1_200, **options)
+    low, high = load.latency.steady.interval()
+    assert 600 < len(load.latency.steady) == load.summary().steady.requests < 1_100
+    assert 0.7 * mean < low - 1e-9 < mean < high + 1e-9 < 1.3 * mean
+
+
+def test_the_caches_of_a_pool_without_a_backend_fill_too():
+    pool = dl.LoadBalancer(2, workers=20, cache=1_000, seed=1)
+    load = pool.workload(rate=200, keys=5_000, limit=500)
+    assert "cache is still filling" in repr(pool.run().history.latency) and not len(load.latency.steady)
+    found = dl.compare_policies({"big": {"cache": 1_000}, "small": {"cache": 5}}, [0.2], requests=1_500, keys=5_000)
+    assert [found.is_steady[name].item() for name in ("big", "small")] == [False, True]
+
+
+def test_a_drift_that_sinks_into_the_noise_is_not_steady():
+    misses = np.random.default_rng(1).random((10, 6_000)) < np.arange(1, 6_001) ** -0.17
+    assert sum(warm_up(1 + 10 * run).is_steady for run in misses) <= 2
+
+
+def recorded(latency, status=0):
+    columns = {"invoked": np.arange(len(latency)) / 100, "status": np.broadcast_to(status, len(latency))}
+    return dl.Latency(latency, columns)._as_of(len(latency) / 100, ())
+
+
+@pytest.mark.parametrize("election", [0, 30])
+@pytest.mark.parametrize("outage", ["stall", "shedding", "none"])
+def test_an_outage_after_a_healthy_start_is_no_warm_up(outage, election):
+    latency, status = np.random.default_rng(1).uniform(0.009, 0.011, 3_000), np.zeros(3_000, int)
+    latency[:election] = np.linspace(0.3, 0.1, election)
+    if outage == "stall":
+        latency[300:500] = np.linspace(2, 0.1, 200)
+    elif outage == "shedding":
+        latency[100:900], status[100:900] = 0.0001, 1
+    assert len(recorded(latency, status).steady) == 3_000 - election
+
+
+def test_a_stall_of_the_work_stays_in_the_summary():
+    work = dl.Mixture((0.9995, "5ms"), (0.0005, "2s"))
+    pool = dl.LoadBalancer(1, work=work, timeout="1s", network=dl.Network(latency=0), seed=15)
+    load = pool.workload(rate=100, until="30s")
+    pool.run()
+    assert load.summary().steady.availability == load.summary().availability < 0.97
+    with pytest.warns(dl.AssumptionWarning, match="a few very slow events"):
+        load.latency.steady.interval()
+
+
+def test_steady_warns_if_it_keeps_a_start_for_lack_of_fault_times():
+    level = np.random.default_rng(1).exponential(0.01, 1_000)
+    cold = level + (np.arange(1_000) < 100)
+    for make in (
+        dl.Latency,
+        lambda values: recorded(values)._as_of(None),
+        lambda values: dl.Latency(values).only("ok"),
+    ):
+        with pytest.warns(dl.AssumptionWarning, match="times of faults are unknown"):
+            assert len(make(cold).steady) == 1_000
+        assert len(make(level).steady) == 1_000 and "keeps it" in repr(make(cold))
+
+
+def test_an_interval_says_that_it_includes_a_warm_up():
+    raft, load = raft_load()
+    raft.run(until="2s")
+    with pytest.warns(dl.AssumptionWarning, match=r"use \.steady"):
+        load.latency.interval()
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize(("q", "truth"), [(None, 12.07), (0.99, 114)])
+def test_intervals_widen_for_a_heavy_tail_and_are_seldom_flagged(q, truth):
+    rng, right, flagged = np.random.default_rng(5), 0, 0
+    for _ in range(100):
+        work = rng.lognormal(-1.125, 1.5, 10_000)
+        walk = np.cumsum(np.roll(work, 1) - rng.exponential(1 / 0.7, 10_000))
+        with warnings.catch_warnings(record=True, action="always") as told:
+            low, high = recorded(walk - np.minimum.accumulate(walk) + work).steady.interval(q)
+        right, flagged = right + (bool(told) or 0 <= low < truth < high), flagged + bool(told)
+    assert right >= 90 and flagged <= 25

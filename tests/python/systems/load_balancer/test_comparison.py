@@ -114,3 +114,11 @@ def test_a_replay_on_a_given_pool_runs_it_and_agrees_with_a_comparison():
     trace, pool = dl.RequestTrace([0.1, 0.101, 0.3]), dl.LoadBalancer(2, policy="random", seed=3)
     compared = dl.compare_policies(["random"], trace=trace, servers=2, seed=3, network=dl.Network())
     assert replay({"random": pool}, trace, {}).mean == compared.mean and pool.now > 0.3
+
+
+def test_the_repr_names_unanswered_requests_and_missing_intervals():
+    lossy = dl.compare_policies(["random"], [0.3], requests=1_000, network=dl.Network(loss=0.05))
+    assert "omits failed or unanswered requests of random at 0.3" in repr(lossy)
+    work = dl.Mixture((0.999, "5ms"), (0.001, "1s"))
+    stalled = dl.compare_policies(["random"], [0.3], servers=1, requests=3_000, work=work)
+    assert np.isnan(stalled.intervals["mean"]["random"]).all() and "no interval" in repr(stalled)
