@@ -662,7 +662,7 @@ class History(Savable):
     def latency(self) -> Latency:
         """The latencies of the operations."""
         latency, run = Latency(self.columns["latency"], self.columns), self._run_record
-        return latency if run is None else latency._as_of(run.time, self._changes.times())
+        return latency if run is None else latency._as_of(run.time, self._changes.times(), self._changes.warm)
 
     def counts(self) -> dict[str, int]:
         """Return the number of operations with each status: ``"ok"``, ``"fail"`` and ``"info"``."""

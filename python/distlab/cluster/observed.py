@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import sys
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -130,6 +131,10 @@ class Observed(Journal):
 
     def _require_playable(self) -> None:
         """Raise an error if the player cannot run this cluster."""
+
+    def _warm_time(self, load: int | None = None) -> float:
+        """Return the time in seconds until which caches were filling that affect a workload, or any request."""
+        return -math.inf
 
     def _explainer(self, load: int) -> Explain | None:
         """Return the function that divides a workload's latency among the parts; None without parts."""
@@ -382,7 +387,7 @@ class Observed(Journal):
         ``code`` is the Python expression that gives this history in that code.
         """
         history._run_record = self._run_record()._replace(history="" if self._is_recording else code)
-        history._changes = history._changes or changes_of(cast("Cluster", self))
+        history._changes = history._changes or changes_of(cast("Cluster", self))._replace(warm=self._warm_time())
         return history
 
     def _fault_count(self) -> int:

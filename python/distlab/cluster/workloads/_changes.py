@@ -27,6 +27,7 @@ class Changes(NamedTuple):
 
     run: RunRecord
     observed_ns: list[float] | None
+    warm: float = -math.inf  # the time in seconds until which caches were filling
 
     def times(self) -> tuple[float, ...] | None:
         """Return the times in seconds of faults, reconfigurations and changes of load; None if unknown."""

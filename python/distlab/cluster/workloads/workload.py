@@ -456,7 +456,7 @@ class Load:
         """The history of its operations."""
         raw = self._cluster._records()
         history = History._of(raw, raw["load"] == self.number, self._cluster._spec)
-        history._changes = changes_of(self._cluster, self.number)
+        history._changes = changes_of(self._cluster, self.number)._replace(warm=self._cluster._warm_time(self.number))
         return self._cluster._with_replay(history, f"dl.Load(cluster, {self.number}).history")
 
     @property
@@ -479,7 +479,8 @@ class Load:
         statistic. ``latency.only("ok")`` leaves all these out.
         """
         columns = self._compact_columns()
-        return Latency(columns["latency"], columns)._as_of(self._cluster.now, self._change_times())
+        warm = self._cluster._warm_time(self.number)
+        return Latency(columns["latency"], columns)._as_of(self._cluster.now, self._change_times(), warm)
 
     def _change_times(self) -> tuple[float, ...] | None:
         return changes_of(self._cluster, self.number).times()
@@ -517,14 +518,14 @@ class Load:
         data, raw, now = world.workloads()[self.number], cast("Mapping[str, Any]", world.outcomes()), world.now
         own = {name: raw[name][raw["load"] == self.number] for name in ("called_ns", "replied_ns", "outcome")}
         begin = max(data["from"], 0 if start is None else nanoseconds(start, "start"))
-        explain = self._cluster._explainer(self.number)
+        explain, warm = self._cluster._explainer(self.number), self._cluster._warm_time(self.number)
         if end is not None:
             if (end_ns := nanoseconds(end, "end")) <= begin:
                 raise ParameterError("end", end, f"a time after the start, {units.seconds(begin):g} s")
-            return summarize(own, begin, end_ns, min(end_ns, now), now, self._change_times(), explain)
+            return summarize(own, begin, end_ns, min(end_ns, now), now, self._change_times(), explain, warm)
         ended = int(own["called_ns"][-1]) if len(own["called_ns"]) == data["limit"] else min(data["until"] or now, now)
         until = max(ended, int(own["replied_ns"].max(initial=0)))
-        return summarize(own, begin, None, until, now, self._change_times(), explain)
+        return summarize(own, begin, None, until, now, self._change_times(), explain, warm)
 
     @property
     def status(self) -> Any:

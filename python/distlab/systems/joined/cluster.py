@@ -40,6 +40,7 @@ from ..load_balancer import LoadBalancer
 from ..load_balancer.settings import listing
 from ..store import StoreCluster
 from . import latency, names, views
+from ._filling import warm_time_around
 from .description import Description, callees_of, callers_of, describe_all
 from .fault_load import start_loads
 from .fault_model import DerivedTolerance, fault_groups
@@ -369,6 +370,10 @@ class System(Cluster):
 
     def _repr_html_(self) -> str:
         return _deferred.widgets.system_html(self)
+
+    def _warm_time(self, load: int | None = None) -> float:
+        parts = [name for name in self.parts if load is None or load in self[name]._world.load_numbers()]
+        return warm_time_around(self, parts)
 
     def _explainer(self, load: int) -> Explain:
         return partial(latency.breakdown_of, self, load)

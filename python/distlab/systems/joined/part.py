@@ -27,6 +27,7 @@ from ...cluster.replay.journal import journaled
 from ...cluster.workloads._changes import changes_of
 from ...errors import ParameterError
 from ..load_balancer import LoadBalancer
+from ._filling import warm_time_around
 from .fault_load import hop_seconds
 from .pool import JoinedPool
 from .world import PartWorld
@@ -144,7 +145,7 @@ class Part(_Base):
         return super().run_until(condition, timeout)
 
     def _with_replay(self, history: History, code: str = "cluster.history") -> History:
-        history._changes = history._changes or changes_of(self._system)
+        history._changes = history._changes or changes_of(self._system)._replace(warm=self._warm_time())
         return self._system._with_replay(history, code.replace("cluster", f"cluster[{self._part_name!r}]", 1))
 
     def _plan(self, time_ns: int, action: Callable[[Any], object]) -> None:
@@ -230,6 +231,9 @@ class Part(_Base):
 
     def __hash__(self) -> int:
         return id(vars(self))
+
+    def _warm_time(self, load: int | None = None) -> float:
+        return warm_time_around(self._system, [self._part_name])
 
     def _explainer(self, load: int) -> Any:
         return self._system._explainer(self._world.load_numbers()[load])

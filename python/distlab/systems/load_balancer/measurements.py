@@ -15,6 +15,7 @@ from ..._core import World
 from ...errors import ParameterError
 from ...traffic.polyline import Polyline
 from ...traffic.rates import MAX_RATE
+from ._filling import warm_time
 from .nodes import PROTOCOL, cost_scales, mean_of, mean_work
 from .settings import PoolSettings, listing
 
@@ -40,6 +41,9 @@ class Measured:
     def _stats(self, node: str, *names: str) -> dict[str, Any]:
         _, disk = self._world.state(node, {"disk": {PROTOCOL: {"stats": dict.fromkeys(names, True)}}})
         return dict(disk[PROTOCOL]["stats"])
+
+    def _warm_time(self, load: int | None = None) -> float:
+        return warm_time(self)
 
     def _counter(self, name: str) -> dict[str, int]:
         return {server: self._stats(server, name)[name] for server in self._settings.work}
