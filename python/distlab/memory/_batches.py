@@ -73,7 +73,8 @@ def replay_in_batches(
     length = len(columns[0])
     codes = np.empty(length, np.uint8) if outcomes else None
     times = np.empty(length, np.float64) if latencies else None
-    batches, entries = [], tlb_entries(core.usage())
+    batches: list[dict[str, Any]] = []
+    entries = tlb_entries(core.usage())
     for begin, end in pairwise(length * number // count for number in range(count + 1)):
         kinds, owners = (None if column is None else column[begin:end] for column in columns[1:])
         try:
