@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from typing import Any, NamedTuple
 
 __all__ = ["RunFacts"]
@@ -14,6 +15,7 @@ class RunFacts(NamedTuple):
     spec: str | type | None = None  # the default sequential specification
     now: float | None = None  # the time until which unanswered requests have waited, in seconds; None if unknown
     changes: tuple[float, ...] | None = None  # the times of faults and similar events, in seconds; None if unknown
+    warm: float = -math.inf  # the time until which caches were filling, in seconds
     settled: tuple[Any, ...] | None = None  # for a selection: the Settling of all operations of the run
     unknown_start: str | None = None  # the reason why the initial state is not known, if it is not
     missing_data: str | None = None  # the operations that are missing, if any; the history cannot be checked then

@@ -665,8 +665,9 @@ class History(Savable):
     @property
     def latency(self) -> Latency:
         """The latencies of the operations."""
-        latency = Latency(self.columns["latency"], self.columns)._as_of(self._facts.now, self._facts.changes)
-        latency._settled = self._facts.settled
+        facts = self._facts
+        latency = Latency(self.columns["latency"], self.columns)._as_of(facts.now, facts.changes, facts.warm)
+        latency._settled = facts.settled
         return latency
 
     def counts(self) -> dict[str, int]:

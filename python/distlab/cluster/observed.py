@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import sys
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -134,6 +135,10 @@ class Observed(Journal):
 
     def _require_playable(self) -> None:
         """Raise an error if the player cannot run this cluster."""
+
+    def _warm_time(self, load: int | None = None) -> float:
+        """Return the time in seconds until which caches were filling that affect a workload, or any request."""
+        return -math.inf
 
     def _explainer(self, load: int) -> Explain | None:
         """Return the function that divides a workload's latency among the parts; None without parts."""
@@ -400,7 +405,8 @@ class Observed(Journal):
         history._run_record = self._run_record()._replace(history="" if self._is_recording else f"{code}.history")
         if self._asked_before and load is None:
             history._with_facts(unknown_start="the history lacks the operations before the restored snapshot")
-        return history._with_facts(now=history._run_record.time, changes=self._change_times(load))
+        now, changes, warm = history._run_record.time, self._change_times(load), self._warm_time(load)
+        return history._with_facts(now=now, changes=changes, warm=warm)
 
     @property
     def _replay_name(self) -> str:

@@ -418,6 +418,9 @@ class System(Cluster):
     def _repr_html_(self) -> str:
         return _deferred.widgets.system_html(self)
 
+    def _warm_time(self, load: int | None = None) -> float:
+        return self._receiver(load)._warm_time()
+
     def _explainer(self, load: int) -> Explain:
         return partial(latency.breakdown_of, self, load)
 
@@ -549,12 +552,12 @@ class System(Cluster):
         return with_initial_state(self, history, part._part_name, [part._part_name])
 
     def _change_times(self, load: int | None = None) -> tuple[float, ...] | None:
-        part = self._front if load is None else self._receiver(load)
-        return change_times(self, load, connected(self._callees, part._part_name))
+        return change_times(self, load, connected(self._callees, self._receiver(load)._part_name))
 
-    def _receiver(self, load: int) -> Part:
-        """Return the part to which a workload sends its requests."""
-        return cast("Part", self[self._world.workloads()[load]["clients"][0].partition(".")[0]])
+    def _receiver(self, load: int | None) -> Part:
+        """Return the part to which a workload sends its requests; without one, the first part."""
+        client = self.parts[0] if load is None else self._world.workloads()[load]["clients"][0]
+        return cast("Part", self[client.partition(".")[0]])
 
     # -- faults ---------------------------------------------------------------------------------------
 

@@ -7,6 +7,7 @@ reference cycle delays the release of a world. Time, faults, the journal and the
 from __future__ import annotations
 
 import inspect
+import math
 import operator
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
@@ -27,6 +28,7 @@ from ...cluster.replay.journal import journaled
 from ...cluster.workloads._changes import change_times
 from ...errors import ParameterError
 from ..load_balancer import LoadBalancer
+from ..load_balancer._filling import warm_time
 from .fault_load import hop_seconds
 from .graph import connected
 from .pool import JoinedPool
@@ -242,6 +244,10 @@ class Part(_Base):
 
     def __hash__(self) -> int:
         return id(vars(self))
+
+    def _warm_time(self, load: int | None = None) -> float:
+        parts = map(self._system.__getitem__, connected(self._system._callees, self._part_name))
+        return max((warm_time(part) for part in parts if isinstance(part, LoadBalancer)), default=-math.inf)
 
     def _explainer(self, load: int) -> Any:
         return self._system._explainer(self._world.load_numbers()[load])
