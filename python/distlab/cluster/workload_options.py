@@ -15,18 +15,22 @@ from ..errors import ParameterError
 from ..errors.guesses import reject_unknown
 from ..errors.no_effect import warn_no_effect
 from ..traffic.rates import ChangingRate
-from ..traffic.trace import TraceSource
+from ..traffic.trace import KINDS, TraceSource
 from ..units import Duration, Rate
 from .options import documented, entries
 from .replay.journal import journaled
-from .workloads.workload import Keys, Load, Workload, check_trace_options, frozen_arrivals, is_closed_loop
+from .workloads.workload import MACHINES, Keys, Load, Workload, check_trace_options, frozen_arrivals, is_closed_loop
 
 if TYPE_CHECKING:
     from .base import Cluster
 
-__all__ = ["KEY_OPTIONS", "Clients", "WorkloadOptions", "calling_nodes", "workload_method", "workload_of"]
+__all__ = [
+    *("KEY_OPTIONS", "Clients", "WorkloadOptions", "calling_nodes", "usable_by_machine", "workload_method"),
+    "workload_of",
+]
 
 _Method = TypeVar("_Method", bound=Callable[..., Load])
+_Usable = Callable[[Any, Mapping[str, Any]], Mapping[str, Collection[str]]]
 
 Clients = int | Sequence[str] | None
 """The clients of a workload: their number or their names. None selects the system's default."""
@@ -65,7 +69,12 @@ class WorkloadOptions(TypedDict, total=False):
 
 
 def workload_method(
-    *, unused: Collection[str] = (), recorded: Collection[str] = (), writes_text: bool = False, **defaults: Any
+    *,
+    unused: Collection[str] = (),
+    recorded: Collection[str] = (),
+    usable: _Usable | None = None,
+    writes_text: bool = False,
+    **defaults: Any,
 ) -> Callable[[_Method], _Method]:
     """Decorate ``workload(self, clients, ..., **options: Unpack[WorkloadOptions])`` of a cluster.
 
@@ -78,6 +87,8 @@ def workload_method(
         trace with keys if ``keys`` is unused, or with kinds if ``mix`` is.
     recorded : collection of str
         The columns of a trace that the method accepts even so.
+    usable : callable, optional
+        Returns, for a cluster and its options, the only keys or kinds that it can replay, by column.
     writes_text : bool
         Whether the written values may be text. If not, ``value_size`` is unused.
     **defaults
@@ -124,7 +135,7 @@ def workload_method(
             texts = entries(inspect.cleandoc(Workload.__doc__))
             texts |= dict.fromkeys(unused, f"{', '.join(unused)}\n    Not used by this system.")
             call.__doc__ = documented(inspect.cleandoc(method.__doc__), texts, default_values)
-        return cast("_Method", _with_frozen_arrivals(journaled(call), not_recorded))
+        return cast("_Method", _with_frozen_arrivals(journaled(call), not_recorded, recorded, usable))
 
     return decorate
 
@@ -140,19 +151,33 @@ def _warn_of_idle_options(options: Mapping[str, Any], defaults: Mapping[str, Any
         warn_no_effect("reads= has no effect together with mix=. Give the share of reads in mix=, or leave that out")
 
 
-def _with_frozen_arrivals(method: Callable[..., Load], unused: Collection[str]) -> Callable[..., Load]:
+def usable_by_machine(cluster: Any, _options: Mapping[str, Any]) -> Mapping[str, Collection[str]]:
+    """Return the only keys and kinds that the state machine of a cluster can replay."""
+    if isinstance(spec := cluster._spec, type):
+        return {"keys": (), "kinds": ()}
+    return ({"keys": ()} if spec == "counter" else {}) | {"kinds": MACHINES.get(spec, KINDS)}
+
+
+def _with_frozen_arrivals(
+    method: Callable[..., Load], unused: Collection[str], recorded: Collection[str], usable: _Usable | None
+) -> Callable[..., Load]:
     """Decorate a recorded method, so that a replay does not depend on a file or an array that may have changed.
 
-    Columns that a reader only guessed, such as a log's URLs, are dropped if they are unused or an option replaces them.
+    Columns that a reader only guessed, such as a log's URLs, are dropped if they are unusable or replaced by an option.
     """
 
     @wraps(method)
     def call(self: Cluster, /, *arguments: Any, **options: Any) -> Load:
         options = frozen_arrivals(options)
-        if options.get("trace") is not None:
-            columns = {"keys": "keys", "mix": "kinds", "reads": "kinds"}
-            replaced = [column for name, column in columns.items() if options.get(name) is not None]
-            options["trace"] = options["trace"]._without_guessed({*unused, *replaced})
+        if (trace := options.get("trace")) is not None:
+            trace = trace._without_guessed(unused)._yielding_to(options)
+            known: dict[str, Collection[str]] = {} if "kinds" in recorded else {"kinds": KINDS}
+            trace = trace._without_unusable({**known, **(usable(self, options) if usable else {})})
+            is_drawn = options.get("keys") is not None and options.get("cost") is None
+            if "costs" in recorded and "costs" in trace._guessed and is_drawn:  # a pool sends costs with the keys
+                warn_no_effect("the costs of the trace have no effect with keys=. Leave out one, as with cost=None")
+                trace = trace.without("costs")
+            options["trace"] = trace
         return method(self, *arguments, **options)
 
     return call

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, ClassVar, Literal, Unpack, cast
 
@@ -244,7 +244,13 @@ class Crdt(ReadableCluster):
         text = "{" + ", ".join(sorted(map(repr, value))) + "}" if isinstance(value, set) else repr(value)
         return replace(plain, facts={**plain.facts, "value": text if len(text) <= 60 else text[:57] + "..."})
 
-    @workload_method(unused=("width",), reads=0.0, think="1ms")
+    def _usable(self, _options: Mapping[str, Any]) -> Mapping[str, Collection[str]]:
+        """Return the columns of a trace of which this type can replay no value."""
+        if self.kind == "g-set":
+            return {"keys": (), "kinds": ()}
+        return {} if self.kind.endswith("set") else {"keys": ()}
+
+    @workload_method(unused=("width",), usable=_usable, reads=0.0, think="1ms")
     def workload(self, clients: Clients = None, **options: Unpack[WorkloadOptions]) -> Load:
         """Start a workload of updates. About a third of them decrement, remove or delete, if the type can.
 

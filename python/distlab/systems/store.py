@@ -9,7 +9,7 @@ from .. import units
 from .._core import decode, machine_class, state_machine, stored_value
 from ..cluster import Cluster, Op
 from ..cluster.replay.journal import journaled
-from ..cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
+from ..cluster.workload_options import Clients, WorkloadOptions, usable_by_machine, workload_method, workload_of
 from ..cluster.workloads.workload import Commands, Load, for_machine, trace_for_machine
 from ..errors import ParameterError, ParameterTypeError
 from ._limits import MAX_NODES, identical, limited_names
@@ -170,7 +170,7 @@ class ClientCluster(Cluster):
         """Return the initial state of a new client."""
         return {"config": self._client_config}
 
-    @workload_method(unused=("width",), writes_text=True)
+    @workload_method(unused=("width",), usable=usable_by_machine, writes_text=True)
     def workload(
         self, clients: Clients = 1, *, commands: Commands | None = None, **options: Unpack[WorkloadOptions]
     ) -> Load:

@@ -659,7 +659,8 @@ def _pauses(load: Mapping[str, Any], span: float) -> list[float]:
     """Return the seconds before the first request of a fault model's workload, and after each request."""
     end = nanoseconds(span, "until")
     if (trace := trace_of(load.get("trace"))) is not None:
-        trace._refuse(("keys", "kinds", "clients"), "the requests of Tcp have only times")
+        columns = ("keys", "kinds", "clients")
+        trace._without_unusable(dict.fromkeys(columns, ()))._refuse(columns, "the requests of Tcp have only times")
         if load.get("rate") is not None:
             raise ParameterError("rate", load["rate"], "None, since the trace has the times of the requests")
         times = trace.times[trace.times < span]

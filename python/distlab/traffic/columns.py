@@ -38,7 +38,7 @@ LOG_NAMES = {
     "key": (
         *("url", "requesturi", "uri", "requesturl", "httpurl", "urloriginal", "originalurl", "path", "requestpath"),
         *("httppath", "urlpath", "csuristem", "xenvoyoriginpath", "xenvoyoriginalpath"),
-        *("request", "requestline", "endpoint", "route", "resource"),
+        *("request", "requestline", "endpoint", "route", "resource", "csuri"),
     ),
     "kind": ("requestmethod", "httpmethod", "csmethod"),
     "client": (),

@@ -18,12 +18,13 @@ from .columns import is_missing, plain_name
 from .records import Column
 from .times import MAX_TIME, UNITS, BadCell, clock_time
 
-__all__ = ["NGINX_NAMES", "CostColumn", "checked_cost_unit"]
+__all__ = ["AWS_NAMES", "NGINX_NAMES", "CostColumn", "checked_cost_unit"]
 
 _ALLOWED = 'a number that is 0 or more, a duration such as "15ms", or "-" for a missing cost'
 _MISSING = ("-1", "nan", "na", "n/a", "#n/a", "null", "none")  # HAProxy and AWS write -1
 _TRIES = re.compile(r", | : ")
 NGINX_NAMES = ("requesttime", "rt", "upstreamresponsetime", "upstreamtime", "urt")
+AWS_NAMES = ("requestprocessingtime", "targetprocessingtime", "responseprocessingtime")
 
 
 def checked_cost_unit(cost_unit: Any) -> int | None:
@@ -76,7 +77,7 @@ class CostColumn:
     def look_like_seconds(self, name: Any) -> bool:
         """Return whether the plain numbers are surely seconds. Whole or large ones may be milliseconds or counts."""
         numbers = self.plain_numbers()
-        limit = 1_000 if plain_name(str(name).rpartition(".")[2], "cost") in NGINX_NAMES else 1
+        limit = 1_000 if plain_name(str(name).rpartition(".")[2], "cost") in (*NGINX_NAMES, *AWS_NAMES) else 1
         return not numbers.any() or bool((numbers % 1).any() and np.median(numbers) < limit)
 
     def seconds(self, unit: int) -> NDArray[np.float64]:

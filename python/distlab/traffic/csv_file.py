@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import groupby
+from operator import itemgetter
 from typing import Any
 
-from .._core import LogParser
+from .._core import Cells, LogParser
 from ..errors import DistlabError
-from .columns import AUTO, find_columns, is_usual, matches
+from .columns import AUTO, find_columns, is_guess, is_usual, matches
 from .records import Batch, Column, FileRecords
 from .text import Text
 from .times import is_time
@@ -20,6 +22,7 @@ MAX_TITLE_LINES = 50
 
 _DELIMITERS = (",", ";", "\t", "|", " ")
 _DECIMAL_COMMA = re.compile(r"\s*\d+,\d+\s*[a-zµμ]*\s*")
+_COMMENT = re.compile(r"#[^\r\n]*")
 
 _Header = tuple[list[str], int, str]
 """The names of the columns, the number of lines before the first request, and the delimiter."""
@@ -39,20 +42,32 @@ class CsvFile(FileRecords):
             raise text.error(self.header_lines + 1, f"{problem}; {hint}")
         wanted = {**wanted, "time": 0} if self.header == [""] and wanted["time"] == AUTO else wanted
         self.positions = find_columns(self.header, wanted, f" of {self.name}")
-        self._least_width = max(position for role, position in self.positions.items() if role != "cost") + 1
+        self._wanted, self._names = wanted, self.header  # the names of the current header, which a file may replace
         self.format = f"CSV {'with' if any(self.header) else 'without'} a header"
-        if self.header_lines and text.head[self.header_lines - 1].startswith("#Fields:"):
+        self._header_line = text.head[self.header_lines - 1] if self.header_lines else ""
+        self._is_w3c = self._header_line.startswith("#Fields:")
+        if self._is_w3c:
             self.format, self.logged_at = "W3C extended log", "end"
+            if any(it.startswith("#Software: Microsoft") for it in text.head[: self.header_lines]):
+                self.units = {"time-taken": "ms"}
+        self._required = [
+            role
+            for role, position in self.positions.items()
+            if role in ("time", "date")
+            or (role != "cost" and (self._is_w3c or wanted[role] != AUTO or not is_guess(self.header[position], role)))
+        ]
+        self._roles = dict(self.positions)
         self._decimal_commas: set[str] = set()
         self._first_points: dict[str, tuple[int, str]] = {}
 
     def parser(self, positions: Sequence[int]) -> LogParser:
-        starts_with_time = 0 in (self.positions["time"], self.positions.get("date"))
-        return LogParser.csv(self._delimiter, list(positions), (self._least_width, len(self.header)), starts_with_time)
+        has_comments = self._is_w3c or 0 in (self._roles["time"], self._roles.get("date"))
+        least_width = max(self._roles.get(role, 0) for role in self._required) + 1
+        return LogParser.csv(self._delimiter, list(positions), (least_width, len(self._names)), has_comments)
 
     def batches(self) -> Iterator[Batch]:
         count = 0
-        for lines, cells in super().batches():
+        for lines, cells in self._under_each_header():
             self._check_encoding()
             count += len(lines)
             for role in cells if self._delimiter == ";" else ():
@@ -64,12 +79,58 @@ class CsvFile(FileRecords):
         if not count:
             raise self.text.error(self.header_lines, "the file has a header, but no requests")
 
+    def _under_each_header(self) -> Iterator[Batch]:
+        """Yield the rows. A header that is a comment may be followed by others, as in joined or reconfigured logs."""
+        if not self._header_line.startswith("#"):
+            yield from super().batches()
+            return
+        for (line, names), blocks in groupby(self._blocks_with_headers(), itemgetter(0)):
+            self._adopt(line, names)
+            for lines, cells in self._parsed(map(itemgetter(1), blocks), self._roles):
+                yield Batch(lines, {role: cells.get(role) or Cells(["-"] * len(lines)) for role in self.positions})
+        self._names, self._roles = self.header, self.positions  # for the samples
+
+    def _blocks_with_headers(self) -> Iterator[tuple[tuple[int, list[str]], tuple[int, str]]]:
+        """Yield blocks of text, each after the line number and the names of the header that applies to it."""
+        current, used = (self.header_lines, self.header), {self.header[it] for it in self.positions.values()}
+        for line, block in self.text.blocks(self.header_lines):
+            start = 0
+            for comment in _COMMENT.finditer(block):
+                if block[comment.start() - 1 : comment.start()] not in "\r\n\ufeff":
+                    continue
+                if self._is_w3c and comment[0].startswith("#Fields:"):
+                    names = comment[0].removeprefix("#Fields:").split()
+                elif self._is_w3c or not used <= {*(names := _split(comment[0].lstrip("#"), self._delimiter)[1])}:
+                    continue
+                if names != current[1]:
+                    yield current, (line, block[start : comment.start()].removesuffix("\ufeff"))
+                    yield current, (line := line + LogParser.count_line_breaks(block[start : comment.start()]), "")
+                    current, start = (line, names), comment.end()
+            yield current, (line, block[start:])
+
+    def _adopt(self, line: int, names: list[str]) -> None:
+        """Find the chosen columns in another header, and warn of those that only one of the headers has."""
+        chosen = {role: self.header[position] for role, position in self.positions.items()}
+        self._names, self._roles = names, {role: names.index(name) for role, name in chosen.items() if name in names}
+        if names == self.header:  # which may repeat a name
+            self._roles = self.positions
+        if lacking := [name for role, name in chosen.items() if role in ("time", "date") and name not in names]:
+            raise self.text.error(line, f"this header has no field {lacking[0]!a}, so its requests have no times")
+        changes = [f"drops {name!a}" for name in dict.fromkeys(chosen.values()) if name not in names]
+        absent = [role for role, name in self._wanted.items() if name == AUTO and role not in chosen]
+        changes += [f"adds {names[it]!a}" for role in absent for it in matches(names, role, AUTO)[:1]]
+        if changes and not self.doubts:
+            self.doubts = (
+                f"{self.name}: the header in line {line} {' and '.join(changes)}. The first header decides which "
+                "columns are read, and absent values count as missing; read each part of the file by itself",
+            )
+
     def bad_row(self, line: int, cells: list[str] | None) -> DistlabError:
         if self.text.undecodable is not None:
             return self.text.undecodable
         if cells is None:
             return self.text.error(line, "this row is not valid CSV, perhaps because of a stray quote")
-        problem = f"expected {len(self.header)} columns separated by {self._delimiter!r}, got {len(cells)}"
+        problem = f"expected {len(self._names)} columns separated by {self._delimiter!r}, got {len(cells)}"
         return self.text.error(line, problem, value=self._delimiter.join(cells))
 
     def _check_encoding(self) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from typing import Any
 
@@ -11,14 +12,20 @@ from numpy.typing import NDArray
 from .. import units
 from ..errors import ParameterError
 from .columns import AUTO, is_missing, matches, plain_name, unit_in
-from .costs import NGINX_NAMES, CostColumn
+from .costs import AWS_NAMES, NGINX_NAMES, CostColumn
 from .records import Batch, Records
-from .times import UNITS, BadCell, Nanoseconds, is_time, is_timestamp
+from .times import UNITS, BadCell, Nanoseconds, is_earlier, is_time, is_timestamp
 
 __all__ = ["EndTimes"]
 
 _STARTS = ("start", "arriv", "received", "invoked", "begin", "requesttime")
 _ENDS = ("end", "finish", "complet")
+_START = re.compile(
+    r"(?:req|request|edge|time)?(?:start|arriv|receiv|begin|began|accept|submit)|requestcreat|requesttime"
+)
+_OF_END_TIMES = {"targetprocessingtime": "AWS", "timetaken": "W3C"} | dict.fromkeys(NGINX_NAMES[2:], "nginx")
+"""The fields of logs that record the end of each request, and keep their names in a table."""
+
 _NGINX_TIMES = ("msec", "timelocal", "timeiso8601")
 _TOTALS = ("requesttime", "rt", "duration", "timetaken", "responsetime", "elapsed", "elapsedtime", "latency")
 
@@ -34,7 +41,7 @@ class EndTimes:
         The doubts so far.
     """
 
-    def __init__(self, records: Records, logged_at: str | None) -> None:
+    def __init__(self, records: Records, logged_at: str | None, *, is_time_named: bool) -> None:
         self._records, self._is_given = records, logged_at is not None
         self._time = records.header[records.positions["time"]]
         self.warnings: list[str] = []
@@ -46,9 +53,21 @@ class EndTimes:
         self.description = "end of each request" if self._is_end else "start of each request"
         if known is None and records.is_http and not self._is_end:
             self.description = "taken as the start of each request"
-        if known is None and not self._is_end and name.removeprefix("request").startswith(_ENDS) and candidates:
-            self._doubt("its name suggests the end")
-        positions = (records.durations or candidates[:1]) if self._is_end else ()
+        names = {_plain(column): position for position, column in enumerate(records.header)}
+        timers = [names[timer] for timer in AWS_NAMES] if logged_at and names.keys() >= {*AWS_NAMES} else []
+        positions = (records.durations or timers or candidates[:1]) if self._is_end else ()
+        if not (self._is_given or positions or name.startswith(_STARTS) or _START.match(name)):
+            if not (is_time_named or records.is_http) and (start := _start_column(records)) is not None:
+                self._is_guess = False
+                self.warnings.append(
+                    f"{records.name}: {self._time!a} is taken as the arrival of each request, but {start!a} is "
+                    f"earlier; pass time={start!a} to use that, or time={self._time!a} to confirm"
+                )
+            elif known is None and not self._is_end:
+                if name.removeprefix("request").removeprefix("time").startswith(_ENDS) and candidates:
+                    self._doubt("its name suggests the end")
+                elif not records.is_http and (field := next((it for it in _OF_END_TIMES if it in names), None)):
+                    self._doubt(f"{_OF_END_TIMES[field]} logs with {records.header[names[field]]!a} have the end")
         if logged_at == "end" and not positions:
             if "cost" not in records.positions:
                 problem = "there is no column of durations to subtract from the end times; name one with cost="
@@ -132,6 +151,16 @@ class EndTimes:
 
 def _plain(name: Any, role: str = "cost") -> str:
     return plain_name(str(name).rpartition(".")[2], role)
+
+
+def _start_column(records: Records) -> Any:
+    """Return the name of an unused column that is called like the start of a request and has earlier times, or None."""
+    for position in records.unused():
+        if _START.match(_plain(name := records.header[position], "time")):
+            pairs = zip(records.sample(position), records.sample(records.positions["time"]), strict=False)
+            if is_earlier([pair for pair in pairs if not any(map(is_missing, pair))][:100]):
+                return name
+    return None
 
 
 def _duration_columns(records: Records) -> Sequence[int]:

@@ -15,6 +15,7 @@ from numpy.typing import NDArray
 from .. import units
 from .._core import Cells
 from ..errors import DistlabError, ParameterError, TraceError
+from ..errors.assumption import warn_assumption
 from ..errors.vacuous import warn_at_caller
 from .access_log import UNNAMED_INTEGER, AccessLog, is_access_line
 from .columns import AUTO, is_guess, is_missing, plain_name, unit_in
@@ -34,6 +35,11 @@ __all__ = ["Options", "fields_of", "file_records"]
 
 _TIME_OF_DAY = re.compile(r"\s*\d\d?:\d\d")
 _WORK_NAMES = ("cost", "costs", "work", "servicetime")
+_DURATION = re.compile(
+    r"(?:duration|latency|elapsed|took|timetaken|ttfb|timeto(?:first|last)byte"
+    r"|(?:processing|service|response|request|elapsed|turnaround|total|run|exec|execution|query|cpu)time)$"
+)
+_SERVER = re.compile("target|backend|upstream|origin|server")
 
 
 class Options(NamedTuple):
@@ -111,8 +117,10 @@ def fields_of(records: Records, wanted: Mapping[str, Any] | None, options: Optio
     for batch in records.batches():
         reader.add(batch)
     fields = reader.finish()
-    for message in (*reader.warnings, *reader.ends.warnings):
+    for message in reader.warnings:
         warn_at_caller(message, RuntimeWarning)
+    for message in (*records.doubts, *reader.ends.warnings):
+        warn_assumption(message)
     return fields
 
 
@@ -143,9 +151,10 @@ class _Reader:
         self.times = TimeColumn(
             options.unit or unit_in(self.names["time"]), partial(records.bad_cell, "time"), records.date_format
         )
-        self.ends = EndTimes(records, options.logged_at)
+        self.ends = EndTimes(records, options.logged_at, is_time_named="time" not in self.auto)
         self.cost_unit = ""
         self.labels: dict[str, LabelColumn] = {}
+        self.unreadable: set[str] = set()
         self.costs = CostColumn() if "cost" in self.names else None
         self.has_request_lines: bool | None = None
         self.count = 0
@@ -170,7 +179,7 @@ class _Reader:
             try:
                 if role == "time":
                     self.times.add(column, places)
-                elif role in ("key", "kind", "client"):
+                elif role in ("key", "kind", "client") and role not in self.unreadable:
                     self._label_column(role).add(column)
                 elif role == "cost" and self.costs is not None:
                     self.costs.add(column)
@@ -178,9 +187,16 @@ class _Reader:
                 failure = self.records.bad_cell(role, places[error.row], column[error.row], error.allowed)
                 if role == "time" and dates is not None and not _is_date(date := dates[error.row]):
                     failure = self.records.bad_cell("date", places[error.row], date, 'a date such as "2024-05-01"')
-                if role != "cost":
+                if role == "cost":
+                    self._give_up_costs(failure)
+                elif role in self.guessed:
+                    self.unreadable.add(role)
+                    del self.labels[role]
+                    self.warnings.append(
+                        f"the column {self.names[role]!r} is not used ({role}=None says so): {failure}"
+                    )
+                else:
                     raise failure from None
-                self._give_up_costs(failure)
         self.ends.add(Batch(places, cells), self.costs)
 
     def finish(self) -> dict[str, Any]:
@@ -214,12 +230,23 @@ class _Reader:
             fields["_costs"] = costs[order].astype("<f8", copy=False).tobytes()
         if fields["_keys"] is None and "key" in self.auto:
             self._report_unused_text()
+        if "cost" in self.auto and "cost" not in self.names:
+            self._report_unused_durations()
+        fields["_is_log"] = self.records.is_log
+        fields["_meant"] = tuple(f"{role}s" for role in ("key", "kind") if self._is_meant(role, fields))
         if not self.is_arrays:
             fields["_assumed"] = self._assumptions(fields)
         is_found = costs is not None and "cost" in self.auto and not self.records.is_log
         if is_found and self.options.cost_unit is None and plain_name(self.names["cost"], "cost") not in _WORK_NAMES:
             fields["_doubtful_costs"] = str(self.names["cost"])
         return fields | {"_guessed": tuple(sorted(f"{it}s" for it in self.guessed if fields.get(f"_{it}s")))}
+
+    def _is_meant(self, role: str, fields: Mapping[str, Any]) -> bool:
+        """Return whether a column has a name such as "key" or "op", and is not one of HTTP methods."""
+        if role not in self.names or self.records.is_http or is_guess(self.names[role], role):
+            return False
+        is_method = role == "kind" and plain_name(self.names[role], role) in ("method", "verb")
+        return not (is_method and {*(fields["_kinds"] or [()])[0]} <= {"read", "update"})
 
     def _arrivals(
         self, ends: Nanoseconds, durations: Nanoseconds, order: NDArray[np.intp], interval: int, is_clock: bool
@@ -318,7 +345,7 @@ class _Reader:
     def _report_unused_text(self) -> None:
         """Warn of columns that may hold the keys, since a workload would otherwise invent keys."""
         records, unused = self.records, []
-        for position in sorted(set(range(len(records.header))) - set(records.positions.values())):
+        for position in records.unused():
             cell = next((it for it in records.sample(position) if not is_missing(it)), None)
             if isinstance(cell, str) and not is_time(cell):
                 unused.append(records.header[position] or position)
@@ -327,6 +354,22 @@ class _Reader:
                 f"{records.name} has no column with a usual name for keys, so a workload draws keys at random. "
                 f"Its unused text columns are {', '.join(map(repr, unused[:10]))}; pass key={unused[0]!r} or another "
                 "of them to RequestTrace.read or from_columns, or key=None"
+            )
+
+    def _report_unused_durations(self) -> None:
+        """Warn of columns that may hold the costs, since a pool would otherwise give all requests the same work."""
+        records, unused = self.records, []
+        for position in () if records.is_http or "invoked" in records.header else records.unused():
+            if _DURATION.search(plain_name(records.header[position], "cost")):
+                cell = next((str(it) for it in records.sample(position) if not is_missing(it)), "")
+                if is_time(cell) and not is_timestamp(cell):
+                    unused.append(records.header[position])
+        if unused:
+            best = min(unused, key=lambda name: not _SERVER.search(plain_name(name, "cost")))
+            records.doubts += (
+                f"{records.name} has no column with a usual name for costs, so its requests have none. Its unused "
+                f"durations are {', '.join(map(ascii, unused[:10]))}; pass cost={best!a} or another of them to "
+                "RequestTrace.read or from_columns, or cost=None",
             )
 
     def _report_assumed_seconds(self, times: Nanoseconds) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import Any, NamedTuple
 
@@ -58,6 +58,8 @@ class Records:
         The reason why the cost column cannot be used, if the format gives one.
     other_costs : sequence of str
         The unnamed columns that look like costs as much as the one that was guessed.
+    doubts : tuple of str
+        The warnings about what was assumed.
     skipped, first_skipped
         The number of rows so far that are no requests, and the place and text of the first.
     """
@@ -75,6 +77,7 @@ class Records:
     durations: Sequence[int] = ()
     cost_error: DistlabError | None = None
     other_costs: Sequence[str] = ()
+    doubts: tuple[str, ...] = ()
     skipped = 0
     first_skipped: tuple[int, str] | None = None
 
@@ -85,6 +88,10 @@ class Records:
     def sample(self, position: int) -> Column:
         """Return the first cells of a column."""
         raise NotImplementedError  # pragma: no cover
+
+    def unused(self) -> list[int]:
+        """Return the positions of the columns that have no role."""
+        return sorted(set(range(len(self.header))) - set(self.positions.values()))
 
     def label(self, position: int) -> str:
         """Return the name of a column in quotes, or its position if it has none."""
@@ -127,15 +134,19 @@ class FileRecords(Records):
         return self.samples[position]
 
     def batches(self) -> Iterator[Batch]:
-        positions = sorted(set(self.positions.values()))
+        return self._parsed(self.text.blocks(self.header_lines), self.positions)
+
+    def _parsed(self, blocks: Iterable[tuple[int, str]], roles: Mapping[str, int]) -> Iterator[Batch]:
+        """Yield the rows of some blocks of text, in which the columns have the positions ``roles``."""
+        positions = sorted(set(roles.values()))
         parser = self.parser(positions)
-        for line, block in self.text.blocks(self.header_lines):
+        for line, block in blocks:
             places, columns, skipped, first_skipped, bad_row = parser.parse(block, line)
             if first_skipped is not None:
                 self.skip(*first_skipped, skipped)
             if bad_row is not None:
                 raise self.bad_row(*bad_row)
-            yield Batch(places, {role: columns[positions.index(position)] for role, position in self.positions.items()})
+            yield Batch(places, {role: columns[positions.index(position)] for role, position in roles.items()})
 
     def bad_row(self, line: int, cells: list[str] | None) -> DistlabError:
         """Return the error for a row that a parser refuses. Only that of CSV files does."""

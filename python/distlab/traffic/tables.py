@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import Any
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sized
+from typing import Any, cast
 
 import numpy as np
 
 from .._room import collected
 from ..errors import DistlabError, ParameterError, ParameterTypeError
-from .columns import find_columns
+from .columns import AUTO, find_columns, is_guess
 from .records import MAX_ROWS, Batch, Column, Records
+from .times import plain_number
 
 __all__ = ["Arrays", "Table", "cells_of", "is_table"]
 
@@ -47,8 +48,13 @@ class Table(Arrays):
     name = "the table"
 
     def __init__(self, source: Any, wanted: Mapping[str, Any]) -> None:
-        header, self._column = _table(source)
+        header, self._column = _table(source.collect() if _is_lazy(source) else source)
         positions = find_columns(header, wanted)
+        times = self._column(header[positions["time"]])
+        for role in [it for it in ("key", "kind", "cost") if it in positions and wanted[it] == AUTO]:
+            name = header[positions[role]]
+            if is_guess(name, role) and not _is_column(self._column(name), times):  # such as {"duration": 60}
+                del positions[role]
         super().__init__(
             {role: (f"columns[{header[it]!r}]", self._column(header[it])) for role, it in positions.items()}
         )
@@ -76,7 +82,20 @@ def is_table(source: Any) -> bool:
     """Return whether a value has named columns."""
     is_rows = isinstance(source, list | tuple) and len(source) > 0 and isinstance(source[0], Mapping)
     has_fields = isinstance(source, np.ndarray) and source.dtype.names is not None
-    return is_rows or has_fields or isinstance(source, Mapping) or hasattr(source, "columns")
+    return is_rows or has_fields or isinstance(source, Mapping) or _is_lazy(source) or hasattr(source, "columns")
+
+
+def _is_lazy(source: Any) -> bool:
+    """Return whether a value is a lazy frame of polars."""
+    return hasattr(type(source), "collect_schema") and hasattr(type(source), "collect")
+
+
+def _is_column(cells: Any, times: Any) -> bool:
+    """Return whether a value has one cell for each time, as far as that shows without iterating."""
+    if isinstance(cells, str | bytes | Mapping | set | frozenset) or not isinstance(cells, Iterable):
+        return False
+    are_sized = isinstance(cells, Sized) and isinstance(times, Sized)
+    return getattr(cells, "ndim", 1) == 1 and not (are_sized and len(cast(Sized, cells)) != len(times))
 
 
 def _table(source: Any) -> tuple[list[Any], Callable[[Any], Any]]:
@@ -103,9 +122,15 @@ def cells_of(column: Any, parameter: str) -> Column:
     if isinstance(column, str | bytes | Mapping | set | frozenset) or not isinstance(column, Iterable):
         raise ParameterTypeError(parameter, column, "a list or an array, with one value for each request")
     if not hasattr(column, "__array__"):
-        return collected(column, parameter)
+        return _with_plain_numbers(collected(column, parameter))
     is_zoned = getattr(getattr(column, "dtype", None), "tz", None) is not None  # pandas would make slow objects
     array = np.asarray(column, "M8[ns]" if is_zoned else None)
     if array.ndim != 1:
         raise ParameterError(parameter, array.shape, "an array with one dimension")
-    return array
+    return _with_plain_numbers(array) if array.dtype == object else array
+
+
+def _with_plain_numbers(cells: Column) -> Column:
+    """Convert numbers of other types, such as the ``Decimal`` of SQL, so that units apply to them too."""
+    kinds = set(map(type, cells)) - {int, float, np.float64}
+    return list(map(plain_number, cells)) if any(hasattr(kind, "__float__") for kind in kinds) else cells

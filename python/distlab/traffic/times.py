@@ -17,7 +17,10 @@ from .._core import Cells, nanoseconds
 from ..errors import DistlabError, ParameterError
 from .records import Column
 
-__all__ = ["MAX_TIME", "UNITS", "BadCell", "Nanoseconds", "TimeColumn", "clock_time", "is_time", "is_timestamp"]
+__all__ = [
+    *("MAX_TIME", "UNITS", "BadCell", "Nanoseconds", "TimeColumn", "clock_time", "is_earlier", "is_time"),
+    *("is_timestamp", "plain_number"),
+]
 
 Nanoseconds = NDArray[np.int64]
 
@@ -180,6 +183,35 @@ def is_timestamp(cell: Any) -> bool:
     return form.startswith("date") or (form == "number" and _unix_unit(values[0].item()) is not None)
 
 
+def is_earlier(pairs: Sequence[tuple[Any, Any]]) -> bool:
+    """Return whether the first time of most pairs is before the second. Dates and Unix timestamps may be mixed."""
+    found = []
+    for cells in zip(*pairs, strict=True):
+        try:
+            values, form = _read([plain_number(cell) for cell in cells])
+        except BadCell:
+            return False
+        unit = _unix_unit(values[0].item()) if form == "number" else None
+        found.append((values * float(UNITS[unit or "ns"]), "date" if unit else form.partition(" with")[0]))
+    if not found or found[0][1] != found[1][1]:
+        return False
+    return bool(np.count_nonzero(found[0][0] < found[1][0]) > np.count_nonzero(found[0][0] > found[1][0]))
+
+
+def plain_number(cell: Any) -> Any:
+    """Return a number of any type, such as ``Decimal``, as an int or a float. Other cells stay as they are."""
+    if isinstance(cell, str | int | float | np.bool_ | np.timedelta64 | np.datetime64) or not hasattr(
+        cell, "__float__"
+    ):
+        return cell
+    try:
+        number = float(cell)
+        # A float would round a Unix timestamp in nanoseconds.
+        return int(cell) if number.is_integer() and int(cell) == cell else number
+    except (TypeError, ValueError, OverflowError):
+        return cell
+
+
 def _zero(origin: Any, form: str, scale: int, first: float, is_unix: bool) -> float:
     """Return the recorded time at which the workload starts, in the unit of the values."""
     if origin is None:
@@ -187,7 +219,7 @@ def _zero(origin: Any, form: str, scale: int, first: float, is_unix: bool) -> fl
     if isinstance(origin, str) and origin == "first":
         return first
     with suppress(BadCell):
-        values, given = _read([origin])
+        values, given = _read([plain_number(origin)])
         found: float = values[0].item()
         if np.isfinite(found) and (given.startswith(form) or (found == 0 and form in ("duration", "time of day"))):
             return found

@@ -14,6 +14,7 @@ from numpy.typing import NDArray
 from .. import units
 from .._saved import Savable
 from ..errors import ParameterError, ParameterTypeError
+from ..errors.no_effect import warn_no_effect
 from ..errors.vacuous import warn_at_caller
 from ..units import Duration
 from .columns import AUTO, check_wanted
@@ -91,9 +92,9 @@ class RequestTrace(Savable):
     spread if they look rounded, or are whole seconds or minutes of which some are equal. Other numbers are spread only
     in a file, if they look rounded; equal bursts that are not one second apart stay.
 
-    The further keys of a transaction are drawn from the trace's keys. On ``Dsm``, keys name variables. A system without
-    keys or kinds, such as ``Gfs``, ignores the URLs and methods of a log. It refuses columns that you named, or that
-    are called ``key`` or ``op``: pass ``trace.without("keys", "kinds")``.
+    The further keys of a transaction are drawn from the trace's keys. On ``Dsm``, keys name variables. A system that
+    cannot use the URLs or methods of a log, such as ``Gfs`` or a replicated counter, ignores them. It refuses columns
+    that you named, or that are called ``key`` or ``op``: pass ``trace.without("keys", "kinds")``.
 
     Examples
     --------
@@ -121,6 +122,8 @@ class RequestTrace(Savable):
     # Set by the reader. They are no fields, so that saves and digests depend on the requests alone.
     _assumed: ClassVar[dict[str, str]] = {}
     _doubtful_costs: ClassVar[str | None] = None  # the name of a guessed column that may not hold service times
+    _meant: ClassVar[tuple[str, ...]] = ()  # the guessed columns of a log that have names such as "key" or "op"
+    _is_log: ClassVar[bool] = False
 
     def __init__(
         self,
@@ -313,7 +316,8 @@ class RequestTrace(Savable):
         return dict(self._assumed)
 
     def _parts(self) -> dict[str, Any]:
-        return {name: part for name, part in super()._parts().items() if name not in ("_assumed", "_doubtful_costs")}
+        of_reader = ("_assumed", "_doubtful_costs", "_meant", "_is_log")
+        return {name: part for name, part in super()._parts().items() if name not in of_reader}
 
     def without(self, *columns: str) -> Self:
         """Return the trace without some of its columns: ``"keys"``, ``"kinds"``, ``"clients"`` or ``"costs"``.
@@ -379,6 +383,33 @@ class RequestTrace(Savable):
         """Return the trace without those of these columns that a reader found on its own, such as the URLs of a log."""
         found = [it for it in columns if it in self._guessed]
         return self.without(*found) if found else self
+
+    def _without_unusable(self, usable: Mapping[str, Collection[str]]) -> Self:
+        """Return the trace without the guessed columns that have a value which ``usable`` does not list for them.
+
+        URLs and HTTP methods are dropped in silence. A misspelled key or an unknown kind gets a warning.
+        """
+        dropped = []
+        for column, known in usable.items():
+            distinct = self._distinct(column) if column in self._guessed and column not in self._meant else ()
+            if not (unknown := [it for it in distinct if it not in known]):
+                continue
+            dropped.append(column)
+            if column == "kinds":
+                unknown = [it for it in unknown if it not in KINDS]
+            if known and 0 < len(unknown) < len(distinct) + (column == "kinds"):
+                fix = "translate it with rename=, or " if column == "kinds" else ""
+                warn_no_effect(
+                    f"the {column} of the trace have no effect, since this system has no {column[:-1]} {unknown[0]!a}; "
+                    f"{fix}read the trace with {column[:-1]}=None"
+                )
+        # One wrong guess shows that a table is about something else, while the fields of a log stand alone.
+        return self._without_guessed(_COLUMNS if dropped and not self._is_log else dropped)
+
+    def _yielding_to(self, options: Mapping[str, Any]) -> Self:
+        """Return the trace without the guessed columns that these options of a workload replace."""
+        columns = {"keys": "keys", "mix": "kinds", "reads": "kinds"}
+        return self._without_guessed([column for name, column in columns.items() if options.get(name) is not None])
 
     def _with_kinds(self, names: Mapping[str, str], owner: str) -> Self:
         """Return the trace with its kinds translated. It may have only those in ``names``."""

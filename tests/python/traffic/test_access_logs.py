@@ -226,7 +226,7 @@ def test_a_column_called_key_is_preferred_and_a_url_may_be_missing():
 
 
 def test_unused_text_is_reported_if_no_key_was_found():
-    table = {"time": [1.0], "size": ["12"], "page": ["/a"], "took": ["5ms"]}
+    table = {"time": [1.0], "size": ["12"], "page": ["/a"], "pause": ["5ms"]}
     sources = [table, pd.DataFrame(table), pl.DataFrame(table)]
     for source in [*sources, io.StringIO(sources[1].to_csv(index=False)), io.StringIO('{"time":1,"page":"/a"}')]:
         with pytest.warns(RuntimeWarning, match="draws keys at random. Its unused text columns are 'page'; pass key="):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import itertools
 import random
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from typing import Any, ClassVar, Literal, Self, Unpack, cast
@@ -480,7 +480,15 @@ class Dsm(Cluster):
         return None
 
     @aliases(machines="clients")
-    @workload_method(unused=("keys", "mix", "width"), recorded=("keys", "kinds"), think=None)
+    def _usable(self, options: Mapping[str, Any]) -> Mapping[str, Collection[str]]:
+        """Return the keys and kinds of a trace that a workload with these options can replay."""
+        if options.get("locked"):
+            return {"keys": (), "kinds": (), "clients": ()}
+        given = options.get("variables")
+        names = units.members(given, "variables", "a list of variables") if isinstance(given, Collection) else ()
+        return {"keys": names or self._places or self._free_names("load/x", 6), "kinds": ("read", "update")}
+
+    @workload_method(unused=("keys", "mix", "width"), recorded=("keys", "kinds"), usable=_usable, think=None)
     def workload(
         self,
         clients: Clients = None,
