@@ -307,7 +307,9 @@ class Workload(Setting):
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "rate", frozen_rate(self.rate))
-        object.__setattr__(self, "trace", trace_of(self.trace))
+        if (trace := trace_of(self.trace)) is not None:
+            given = {"keys": self.keys, "mix": self.mix, "reads": None if self.reads == Workload.reads else self.reads}
+            object.__setattr__(self, "trace", trace._yielding_to(given)._without_unusable({"kinds": KINDS}))
         self._value_bytes()
         if callable(self.rate) and self.until is not None:
             # The times at which the function must be valid are known only when the workload starts.

@@ -11,7 +11,7 @@ import numpy as np
 from ... import units
 from ..._core import nanoseconds
 from ...checkers.history import History
-from ...cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
+from ...cluster.workload_options import Clients, WorkloadOptions, usable_by_machine, workload_method, workload_of
 from ...cluster.workloads.workload import Commands, Load, for_machine, trace_for_machine
 from ...errors import ParameterError
 from ...traffic.trace import RequestTrace
@@ -50,7 +50,7 @@ class JoinedPool(_Base):
         if is_later and (servers := [name for name, node in nodes.items() if "server" in node[PROTOCOL]]):
             self._system._add_guests(self._part_name, servers)
 
-    @workload_method(unused=("width",), recorded=("costs",), writes_text=True)
+    @workload_method(unused=("width",), recorded=("costs",), usable=usable_by_machine, writes_text=True)
     def workload(
         self,
         clients: Clients = None,
