@@ -174,7 +174,7 @@ def rows(ops: Iterable[tuple[object, Any]]) -> list[dict[str, Any]]:
         if it["invoked"] is None:
             if latest > number:
                 raise HistoryError(f"{location}: invoked", None, "a time, because earlier rows have times")
-            it.update(invoked=float(number), completed=number + 0.5)
+            it.update(invoked=float(number), completed=number + 0.5, is_untimed=True)
         end = it["invoked"] if it["completed"] is None else it["completed"]
         latest = max(latest, math.inf if isinstance(end, np.datetime64) else float(end))
         found.append(it)

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+import math
 from typing import Any
 
-from ..errors.vacuous import warn_at_caller
 from . import _schedule_rules as rules
 from ._schedule_text import Action, last_write, read_schedule, without_locks
 
@@ -34,14 +34,36 @@ def versions(text: str) -> dict[str, list[int]]:
     return found
 
 
-def warn_if_textbooks_differ(text: str, model: str, *, holds: bool) -> None:
-    """Warn if Adya's definition of a level gives another verdict than that of textbooks."""
+def contrary_fact(text: str, model: str, *, holds: bool) -> str | None:
+    """Return the property of a schedule for which textbooks give another verdict than Adya's definition, or None."""
     actions = _actions(text)
-    if model == "serializable" and holds == bool(rules.cycle(rules.conflicts(rules.without_aborted(actions)))):
-        fact = "is not conflict serializable" if holds else "is conflict serializable without its aborted transactions"
-    elif model in ("read-committed", "repeatable-read") and holds and any(rules.dirty(actions, "r")):
-        fact = "has a dirty read"
-    else:
-        return
-    verdict = f"{model} {'holds' if holds else 'fails'} as Adya defines it"
-    warn_at_caller(f"{verdict}, but the schedule {fact}: see dl.validate", RuntimeWarning)
+    if model == "serializable":
+        kept = rules.without_aborted(actions)
+        names = list(dict.fromkeys(action.transaction for action in kept))
+        if not rules.cycle(rules.conflicts(kept)):
+            return None if holds else "is conflict serializable without its aborted transactions"
+        if holds:
+            return "is not conflict serializable"
+        is_small = len(names) <= rules.MAX_VIEW_TRANSACTIONS
+        return "is view serializable" if is_small and any(rules.view_orders(kept, names)) else None
+    if not holds or model not in ("read-uncommitted", "read-committed", "repeatable-read", "snapshot-isolation"):
+        return None
+    if model != "read-uncommitted" and any(rules.dirty(actions, "r")):
+        return "has a dirty read"
+    if model == "snapshot-isolation":
+        return _against_snapshots(actions)
+    return "has a dirty write" if any(rules.dirty(actions, "w")) else None
+
+
+def _against_snapshots(actions: list[Action]) -> str | None:
+    """Find an access that is impossible if each transaction takes its snapshot when it starts."""
+    kept = rules.without_aborted(actions)
+    starts = {action.transaction: action.at for action in reversed(kept)}
+    commits = {action.transaction: action.at for action in kept if action.kind == "c"}
+    for access in (action for action in kept if action.item):
+        write = last_write(kept, access)
+        if write is None or write.transaction == access.transaction:
+            continue
+        if commits.get(write.transaction, math.inf) > starts[access.transaction]:
+            return f"has {access} after {write} of a concurrent transaction"
+    return None

@@ -10,6 +10,8 @@ from operator import itemgetter
 
 from ._schedule_text import Action, last_write
 
+MAX_VIEW_TRANSACTIONS = 8
+
 
 def without_aborted(actions: Sequence[Action]) -> list[Action]:
     """Return the operations of the transactions that do not abort."""

@@ -17,12 +17,14 @@ from .._saved import Savable, savable, written
 from ..errors import HistoryError, ParameterError, ParameterTypeError
 from ..errors._tla import advises_on_tla
 from ..frames import Columns
+from . import _history_assumptions as assumptions
 from . import _history_columns as tables
 from . import _history_jsonl as jsonl
 from . import _history_sources as sources
 from . import _history_text as texts
 from . import _schedule_history as schedules
 from ._history_columns import COLUMNS, EXACT, ORDER, STATUS
+from ._history_layout import Layout
 from ._schedule_text import looks_like_a_schedule
 from .records import Latency, table
 
@@ -32,8 +34,8 @@ if TYPE_CHECKING:
 
 __all__ = ["History", "Operation"]
 
-_OF_SYSTEMS = ("unknown_start", "is_sharded", "schedule")
-"""The saved attributes that only the history of a joined system, or of a typed schedule, has."""
+_OF_SYSTEMS = ("unknown_start", "is_sharded", "schedule", "untimed")
+"""The saved attributes that only the history of a joined system, or a typed one, has."""
 
 Nil = Literal["nothing", "unknown"]
 
@@ -132,6 +134,8 @@ class History(Savable):
     """
 
     _schedule: str | None = None  # the text of the schedule that this history was read from
+    _untimed: assumptions.Untimed | None = None  # the layout of a typed history whose times were assumed
+    _warned: tuple[str, ...] = ()  # the warnings about assumptions so far
     _run_record: Any = None  # the RunRecord (call journal) of the cluster that recorded this history, if known
     _changes: Any = None  # the Changes of that run, such as its faults
     _missing_data: str | None = (
@@ -210,7 +214,7 @@ class History(Savable):
 
     @classmethod
     @advises_on_tla
-    def parse(cls, text: str, initial: Any = None) -> History:
+    def parse(cls, text: str, initial: Any = None, *, times: Literal["columns", "lockstep"] | None = None) -> History:
         """Create a history from text in a short notation, with one line for each client.
 
         ``W(x,1)``, ``Wx1`` or, as in textbooks, ``W(x)1``, ``W(x)=1`` or ``W(x=1)`` writes 1 to x, and the same forms
@@ -218,9 +222,8 @@ class History(Savable):
 
         ``nil`` or ``NIL`` is the initial value; ``[R(x,0) W(y,1)]`` is a transaction; ``L(m)`` and ``U(m)`` lock and
         unlock; any other kind is written as ``kind(key, argument)=result``. ``@[0,3]`` after an operation says that it
-        lasts from 0 s to 3 s; without it, the i-th operation of a line (from 0) lasts from 2i to 2i + 1, or begins 1 s
-        after the end of the previous one if that is later. ``?`` after an operation means that it is unknown whether it
-        took effect, ``!`` that it failed. Lines may also be separated by ``|``.
+        lasts from 0 s to 3 s. ``?`` after an operation means that it is unknown whether it took effect, ``!`` that it
+        failed. Lines may also be separated by ``|``.
 
         A schedule such as ``r1(X); w2(X); c1`` gives the ``history`` of :func:`distlab.validate`. Text that fits both
         notations, such as ``r1(X) w2(X)``, has operations of the kinds ``r1`` and ``w2``, but is checked as a schedule
@@ -232,6 +235,16 @@ class History(Savable):
             The history.
         initial : object
             The value of registers before the first write (default: 0).
+        times : {"columns", "lockstep"}, optional
+            The times of operations without ``@``:
+
+            - ``"columns"``: time runs to the right, as in a textbook. An operation lasts from its first to its last
+              character, or as long as its bar, as in ``|--W(x,1)--|``. So operations that share a column are
+              concurrent. Rows of a table may have cells between ``|`` or tabs, one for each step.
+            - ``"lockstep"``: the i-th operation of a line (from 0) lasts from 2i to 2i + 1, or begins 1 s after the end
+              of the previous one if that is later.
+
+            The default is lockstep, with an :class:`AssumptionWarning` from a check whose verdict that decides.
 
         Raises
         ------
@@ -245,18 +258,31 @@ class History(Savable):
         ...                         C2: R(x,2)@[4,7]''')
         >>> len(h), h.check("linearizable").ok
         (3, True)
+        >>> dl.History.parse('''P1: W(x)a
+        ...                     P2:        R(x)NIL''', times="columns").check("linearizable").anomaly
+        'stale read'
         """
         if not isinstance(text, str):
             raise HistoryError("text", text, "a string such as 'C1: W(x,1) | C2: R(x,1)'")
         is_schedule = initial is None and looks_like_a_schedule(text)
+        cleaned = texts.lines(texts.clean(text))
+        if times is not None:
+            units.choice(times, "times", ("columns", "lockstep"))
+            if is_schedule and not Layout(cleaned[:1000]).has_rows:  # the steps of a table may be called t1, t2, ...
+                raise ParameterError("times", times, "None for a schedule, whose operations are in the order of time")
+            is_schedule = False
         try:
-            history = cls._wrap(_core.History.parse(texts.lines(texts.clean(text)), initial))
+            history = cls._wrap(
+                (assumptions.parse_columns if times == "columns" else _core.History.parse)(cleaned, initial)
+            )
         except HistoryError:
             if not is_schedule:
                 raise
         else:
             if is_schedule:
                 history._schedule = text
+            elif times is None:
+                history._untimed = assumptions.untimed_text(cleaned, history)
             return history._keep_initial_mapping(initial)
         return cls._of_schedule(text)
 
@@ -277,7 +303,8 @@ class History(Savable):
     def from_ops(cls, ops: Iterable[Any], initial: Any = None) -> History:
         """Create a history from operations: :class:`Operation` objects, tuples in its order, or dicts with its fields.
 
-        Fields may be omitted. The default status is ``ok``, and operations without times run sequentially. An operation
+        Fields may be omitted. The default status is ``ok``, and operations without times run sequentially; a check
+        issues an :class:`AssumptionWarning` if only that order violates its model. An operation
         with only ``invoked`` (or with ``completed`` None or nan) never completed: unless it failed, it counts as
         ``info``, whatever its result. The field ``value`` may replace ``argument`` and ``result``; it is the argument,
         or the result for kinds without an argument. Operations that all come from one history keep their order of
@@ -321,7 +348,11 @@ class History(Savable):
         columns: dict[str, Any] = {name: [row[name] for row in rows] for name in COLUMNS}
         for name in set().union(*(row.keys() for row in rows)) - columns.keys():
             columns[name] = [row.get(name) for row in rows]
-        return cls._from_normalized(columns, initial, np.float64)
+        untimed = columns.pop("is_untimed", None)
+        history = cls._from_normalized(columns, initial, np.float64)
+        if untimed is not None and len(rows) <= assumptions.MAX_OPERATIONS:
+            history._untimed = "list", tuple(map(bool, untimed))
+        return history
 
     @classmethod
     def _from_normalized(cls, columns: dict[str, Any], initial: Any, time: type | None = None) -> History:
@@ -709,6 +740,8 @@ class History(Savable):
             part._columns = {name: tables.take_rows(column, rows) for name, column in own.items()}
         part._missing_data, part._unknown_start = self._missing_data, self._unknown_start
         part._is_sharded = self._is_sharded
+        if self._untimed is not None:
+            part._untimed = self._untimed[0], tuple(self._untimed[1][row] for row in rows)
         part._past = None if self._past is None else tables.flags(self._past[rows])
         part._stamps = None if self._stamps is None else self._stamps[rows]
         return part

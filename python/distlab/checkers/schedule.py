@@ -14,6 +14,7 @@ from .._tables import Block, Explained
 from ..errors import ParameterError, ParameterTypeError
 from . import _schedule_locks as locks
 from . import _schedule_rules as rules
+from ._schedule_rules import MAX_VIEW_TRANSACTIONS
 from ._schedule_text import LOCKS, Action, read_schedule, without_locks
 from .history import History
 
@@ -23,7 +24,6 @@ if TYPE_CHECKING:
 __all__ = ["TimestampOrdering", "TransactionSchedule"]
 
 MAX_ORDERS = 50_000
-MAX_VIEW_TRANSACTIONS = 8
 _SHOWN_ORDERS = 6
 
 

@@ -17,6 +17,7 @@ from .._expect import FLAG, INTEGER, MAPPING, NONE, TEXT, expect, instance_of
 from .._saved import Savable, savable
 from ..errors import BudgetExceeded, ConsistencyViolation, HistoryError, ParameterError, ParameterTypeError
 from ..errors.vacuous import quietly, warn_vacuous
+from . import _history_assumptions as assumptions
 from . import _schedule_history as schedules
 from ._schedule_text import looks_like_a_schedule
 from .history import History, Operation
@@ -102,6 +103,10 @@ class Verdict(Savable):
     vacuous : str or None
         If ``ok`` is True only because there was nothing to check, the reason: the history is empty, no operation
         succeeded, or nothing was read. :func:`check` then issues a :class:`VacuousWarning`.
+    assumption : str or None
+        An assumption that decides the result, and how to state it: times that a typed history lacks, or the meaning of
+        a name such as ``"causal"`` or ``"repeatable read"``. It is looked for in histories of at most 300 operations
+        that no cluster recorded.
     model, algorithm : str
         The consistency model, and the algorithm that checked it.
     states : int
@@ -166,6 +171,7 @@ class Verdict(Savable):
     culprits: tuple[int, ...] = ()
     edges: tuple[tuple[int, int, str, str], ...] = ()
     vacuous: str | None = None
+    assumption: str | None = None
     _needs_initial_state = False  # whether that is why ``ok`` is None
 
     @classmethod
@@ -257,11 +263,13 @@ class Verdict(Savable):
 
     def __repr__(self) -> str:
         why = f": {self.reason}" if self.reason else ""
-        return f"<Verdict: {self._headline}{why} [algorithm: {self.algorithm}; states: {self.states:,}]>"
+        note = f"\n  Assumption: {self.assumption}." if self.assumption else ""
+        return f"<Verdict: {self._headline}{why} [algorithm: {self.algorithm}; states: {self.states:,}]{note}>"
 
     def _repr_html_(self) -> str:
+        note = f"<p>Assumption: {html.escape(self.assumption)}.</p>" if self.assumption else ""
         if self.ok is False:
-            return _deferred.widgets.verdict_html(self)
+            return note + _deferred.widgets.verdict_html(self)
         rows = [
             ["algorithm", self.algorithm],
             ["states", self.states],
@@ -269,7 +277,7 @@ class Verdict(Savable):
         ]
         if self.reason:
             rows.append(["reason", self.reason])
-        return table(["model", self._headline], rows) + (_svg(self) if len(self.history) <= 60 else "")
+        return note + table(["model", self._headline], rows) + (_svg(self) if len(self.history) <= 60 else "")
 
 
 def _svg(verdict: Any) -> str:
@@ -303,7 +311,7 @@ def check(
     Parameters
     ----------
     history : History or str
-        The history to check, or a schedule such as ``"r1(X); w2(X)"``.
+        The history to check, or text for :meth:`History.parse`, such as the schedule ``"r1(X); w2(X)"``.
     model : str
         One of :data:`MODELS`, or the invariant of one of Jepsen's tests:
 
@@ -359,6 +367,9 @@ def check(
     -----
     VacuousWarning
         If there was nothing to check: see :attr:`Verdict.vacuous`.
+    AssumptionWarning
+        If assumed times, or the choice among the common meanings of the model's name, decide the result: see
+        :attr:`Verdict.assumption`. Names such as ``cc``, ``pl-2.99``, ``pl-si`` and ``pl-3`` have one meaning.
 
     Notes
     -----
@@ -436,6 +447,26 @@ def check(
     >>> dl.check(bank, initial={"alice": 10}).ok
     True
     """
+    options = {"time_limit": time_limit, "states": states, "memory": memory, "shrink": shrink}
+    verdict = _check(history, model, spec, initial=initial, versions=versions, **options)
+    if texts := assumptions.annotate(verdict, _check, model):
+        assumptions.warn_once(history if isinstance(history, History) else verdict.history, {verdict.model: texts})
+    return verdict
+
+
+def _check(
+    history: History | str,
+    model: str,
+    spec: Any = None,
+    *,
+    initial: Any = None,
+    versions: Mapping[Any, Sequence[Any]] | None = None,
+    time_limit: units.Duration | None = "60s",
+    states: int | None = None,
+    memory: int | str = "4GB",
+    shrink: bool = True,
+) -> Verdict:
+    """Return the verdict of :func:`check`, without its assumption."""
     history = _history(history, spec)
     expect(TEXT, model=model)
     expect(MAPPING, NONE, versions=versions)
@@ -446,9 +477,9 @@ def check(
     if history._missing_data:
         raise ParameterError("history", history, "a history of all operations", f"it lacks {history._missing_data}")
     model = _core.History.model_name(model)
-    schedule = history._schedule if spec is None and history.spec is None else None
-    if schedule and versions is None:
-        versions = schedules.versions(schedule)
+    given = {"spec": spec, "initial": initial, "versions": versions}
+    if history._schedule and spec is None and history.spec is None and versions is None:
+        versions = schedules.versions(history._schedule)
     began = time.perf_counter()
     if spec is None and initial is None and versions is None and model in SERIAL:
         order = in_order(history)
@@ -457,7 +488,6 @@ def check(
             return _mark_if_vacuous(
                 Verdict(True, model, "order of timestamps", len(order), passed, history, order=order), history
             )
-    given = {"spec": spec, "initial": initial, "versions": versions}
     if spec in (None, "mutex", "kv") and len(locks := _sharded_locks(history)) > 1:
         share = None if limit is None else max(limit / len(locks), 1e-9)
         budget: dict[str, Any] = {"time_limit": share, "states": states, "memory": memory, "shrink": shrink}
@@ -475,7 +505,7 @@ def check(
     read = checked._for_spec(spec if _is_machine(spec) else None)
     own = _specification(spec, read)
     native_spec = own if initial is None else {"spec": own, "initial": initial}
-    is_plain = model == "strict-serializable" and all(option is None for option in given.values())
+    is_plain = model == "strict-serializable" and versions is None and all(it is None for it in given.values())
     easier = with_tombstones(read) if is_plain else None
     raw = None if easier is None else easier.native.check(model, native_spec, None, limit, states, bytes_, False)
     if raw is None or raw["ok"] is False:
@@ -485,16 +515,14 @@ def check(
         why = f"the initial state is unknown, because {history._unknown_start}. Without them: {verdict.reason}"
         verdict = Verdict(None, verdict.model, verdict.algorithm, verdict.states, verdict.seconds, history, why)
         vars(verdict)["_needs_initial_state"] = True
-    if schedule and verdict.ok is not None:
-        schedules.warn_if_textbooks_differ(schedule, model, holds=verdict.ok)
     verdict._options.update({name: it for name, it in given.items() if it is not None})
     return _mark_if_vacuous(verdict, checked, own_spec=not (spec is None or isinstance(spec, str)))
 
 
 def _history(given: Any, spec: Any) -> History:
     """Return the history to check. Only a specification can give kinds such as ``r1`` another meaning."""
-    if isinstance(given, str) and looks_like_a_schedule(given):
-        return History._of_schedule(given)
+    if isinstance(given, str):
+        return History._of_schedule(given) if looks_like_a_schedule(given) else History.parse(given)
     expect(instance_of(History), history=given)
     history: History = given
     if history._schedule and spec is None and history.spec is None and set(history.columns["kind"]) != {"txn"}:
@@ -530,7 +558,9 @@ def _mark_if_vacuous(verdict: Verdict, checked: History, *, own_spec: bool = Fal
     if reason is None:
         return verdict
     warn_vacuous(f"the check of {verdict.model} is vacuous: {reason}")
-    return replace(verdict, vacuous=reason)
+    marked = replace(verdict, vacuous=reason)
+    marked._options.update(verdict._options)
+    return marked
 
 
 def _vacuity(verdict: Verdict, checked: History, own_spec: bool) -> str | None:
@@ -754,10 +784,13 @@ class Classification(Savable, Mapping[str, Verdict]):
             return f"<Classification: vacuous: {self.vacuous}>"
         strongest = ", ".join(it + (" (vacuous)" if self[it].vacuous else "") for it in self.strongest) or "none"
         unknown = f"; unknown {', '.join(self.unknown)}" if self.unknown else ""
+        assumed = ", ".join(model for model, it in self.items() if it.assumption)
+        unknown += f"; an assumption decides {assumed}" if assumed else ""
         return f"<Classification: strongest {strongest}; weakest failing {', '.join(self.weakest) or 'none'}{unknown}>"
 
     def _repr_html_(self) -> str:
         rows = [[model, it._outcome, it.reason or it.vacuous or it.algorithm] for model, it in self.items()]
+        rows += [[model, "assumption", it.assumption] for model, it in self.items() if it.assumption]
         return table(["model", "", "why"], rows, html.unescape(repr(self)))
 
 
@@ -786,7 +819,7 @@ def classify(history: History | str, spec: Any = None, *, shrink: bool = False, 
     >>> dl.classify(dl.History.parse("[R(x,0) W(x,1)] | [R(x,0) W(x,2)]")).weakest
     ('snapshot-isolation',)
     """
-    history = _history(history, spec)
+    given, history = history, _history(history, spec)
     expect(FLAG, shrink=shrink)
     models, implies = history.native.ladder()
     verdicts, objects = {}, _standard_spec(history.spec if spec is None else spec)
@@ -803,6 +836,8 @@ def classify(history: History | str, spec: Any = None, *, shrink: bool = False, 
 
                 text = f"{model} holds, but {weaker}, which it implies, does not: {verdicts[weaker].reason}"
                 raise InternalError(text, None)
+    texts = {model: assumptions.annotate(verdict, _check, None) for model, verdict in verdicts.items()}
+    assumptions.warn_once(given if isinstance(given, History) else history, texts)
     found = Classification(verdicts, implies)
     if found.vacuous:
         warn_vacuous(f"the classification is vacuous: {found.vacuous}")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import ast
 import json
+import re
 import sys
 import warnings
 from collections.abc import Callable, Iterator, Sequence
@@ -20,7 +21,8 @@ from ..checkers.history import History
 from ..checkers.verdict import MODELS, Verdict
 from ..errors import HistoryError, ParameterError, ParameterTypeError
 from ..errors._tla import with_tla_advice
-from ..errors.vacuous import quietly
+from ..errors.assumption import AssumptionWarning
+from ..errors.vacuous import VacuousWarning
 from ..processes.workload import WORKLOADS
 from ..widgets._pages.page import MAX_REASON, shorten
 from .check_workload import WITHOUT_MODEL, StoredTest, check_workload, evident_workloads, write_workload_report
@@ -34,7 +36,7 @@ _FLAGS = ("model", "spec", "initial", "versions", "time_limit", "states", "memor
 """The parameters of ``History.check`` that an error may name."""
 
 
-_MODEL_FLAGS = ("spec", "initial", "versions", "nil", "keyed")
+_MODEL_FLAGS = ("spec", "initial", "versions", "nil", "keyed", "times")
 """The flags that only consistency models take. Like ``--model``, they turn off the inference of a workload."""
 
 _LIMIT_FLAGS = ("time_limit", "states", "memory", "shrink")
@@ -122,6 +124,7 @@ def _parser() -> Parser:
     add("--format", choices=FORMATS, help="Jepsen's history.edn or history.txt, JSON, or 'C1: W(x,1)' (detected)")
     add("--nil", choices=("nothing", "unknown"), help="a read of nil saw the initial value, or is ignored (nothing)")
     add("--keyed", action=argparse.BooleanOptionalAction, help="whether values are [key value] (inferred)")
+    add("--times", choices=("columns", "lockstep"), help="of typed operations: time runs to the right (lockstep)")
     output = parser.add_argument_group("output")
     output.add_argument("--json", action="store_true", help="print the verdict, or the error, as one JSON object")
     add = output.add_mutually_exclusive_group().add_argument
@@ -220,16 +223,21 @@ def _by_models(source: Source, models: Sequence[str] | None, flags: argparse.Nam
     """Check the history against consistency models."""
     if flags.lenient:
         raise ParameterError("--lenient", problem="applies only to a workload; name it with --workload")
-    with warnings.catch_warnings(record=True) as caught, quietly():
+    with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always", UserWarning)
+        warnings.simplefilter("ignore", VacuousWarning)  # the verdicts say so
+        warnings.simplefilter("ignore", AssumptionWarning)
         initial = _value(flags.initial, "initial")
-        history = source.history(initial=initial, nil=flags.nil, keyed=flags.keyed)
+        history = source.history(initial=initial, nil=flags.nil, keyed=flags.keyed, times=flags.times)
         verdicts = _check(history, models, flags, initial)
     if _lacks_values(history):
         verdicts = [
             replace(it, vacuous="no read or write has a value") if it.ok and not it.vacuous else it for it in verdicts
         ]
     messages = [*dict.fromkeys(str(it.message) for it in caught), *_caveats(source, history, initial)]
+    for text in dict.fromkeys(verdict.assumption for verdict in verdicts if verdict.assumption):
+        models = [verdict.model for verdict in verdicts if verdict.assumption == text]
+        messages.append(f"{', '.join(models)}: " + re.sub(r"(?:parse )?with times='(\w+)'", r"pass --times \1", text))
     return _Result(
         Status[outcome_of(*verdicts).upper()],
         history.counts(),
@@ -314,10 +322,12 @@ def _check(history: History, models: Sequence[str] | None, flags: argparse.Names
         "shrink": flags.shrink,
     }
     default = "strict-serializable" if history.native.is_transactional else "linearizable"
+    # A name with one meaning, such as pl-3, is checked as it was given.
+    names = {_core.History.model_name(name): name for it in (models and flags.model) or () for name in it.split(",")}
     try:
         if models is None:
             return list(history.classify(spec, **options).values())
-        return [history.check(it, spec, **options) for it in models or [default]]
+        return [history.check(names.get(it, it), spec, **options) for it in models or [default]]
     except HistoryError as error:
         if spec is not None or not {"echo", "generate", "poll"}.intersection(history.columns["kind"]):
             raise

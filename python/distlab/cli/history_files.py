@@ -77,13 +77,15 @@ class Source(NamedTuple):
             problem = error._message(without="history")
             raise HistoryError(self.name, problem=f"{problem} (read as {FORMATS[self.format]}; see --format)") from None
 
-    def history(self, *, initial: Any, nil: Nil | None, keyed: bool | None) -> History:
+    def history(self, *, initial: Any, nil: Nil | None, keyed: bool | None, times: Any = None) -> History:
         """Parse the text."""
         if self.format == "text" and (nil is not None or keyed is not None):
             raise ParameterError(self.name, problem=f"--nil and --keyed do not apply to {FORMATS[self.format]}")
+        if self.format != "text" and times is not None:
+            raise ParameterError(self.name, problem=f"--times does not apply to {FORMATS[self.format]}")
         with self.naming_errors():
             if self.format == "text":
-                return History.parse(self.text, initial)
+                return History.parse(self.text, initial, times=times)
             read = History.from_edn if self.format == "edn" else History.from_jsonl
             # The line break keeps the reader from taking a short text for a path.
             text = self.text if "\n" in self.text else f"{self.text}\n"

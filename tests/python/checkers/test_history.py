@@ -33,6 +33,7 @@ def test_from_operations_in_every_form():
     assert dl.History.from_ops([]).check().ok
 
 
+@pytest.mark.filterwarnings("ignore::distlab.AssumptionWarning")
 def test_operations_without_times_are_sequential():
     history = dl.History.from_ops([("a", "write", "x", 1), ("b", "read", "x", None, 0)], initial=0)
     assert history.check("linearizable").ok is False

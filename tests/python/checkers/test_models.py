@@ -95,6 +95,7 @@ FIGURES = {
 
 @pytest.mark.parametrize("figure", FIGURES)
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
+@pytest.mark.filterwarnings("ignore::distlab.AssumptionWarning")
 def test_textbook_examples_have_their_known_verdicts(figure):
     text, holds, fails = FIGURES[figure]
     history = dl.History.parse(text)

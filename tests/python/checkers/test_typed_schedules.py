@@ -168,6 +168,7 @@ def test_reasons_name_the_first_operation_that_blocks():
     assert "as long as T2 aborts too" in str(dl.validate("w1(X) r2(X) a1"))
 
 
+@pytest.mark.filterwarnings("ignore::distlab.AssumptionWarning")
 def test_checkers_take_schedules_with_the_order_of_their_writes():
     for text in ("r1(X) w2(X) w1(X)", "S: r1[X]; w2[X]; w1[X]; c1", "T1:R(X), T2:W(X), T1:W(X)"):
         for history in (text, dl.History.parse(text), dl.validate(text).history):

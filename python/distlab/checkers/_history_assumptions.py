@@ -1,0 +1,260 @@
+"""Finds the assumptions that decide a verdict: times that were not given, and the meaning of a model's name.
+
+An assumption decides if a check under another plausible one has the opposite result.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from .. import _core, _deferred
+from ..errors import HistoryError, ParameterError, ParameterTypeError
+from ..errors.assumption import warn_assumption
+from ..errors.vacuous import QUIET, quietly
+from . import _schedule_history as schedules
+from ._history_columns import COLUMNS
+from ._history_layout import Layout
+
+if TYPE_CHECKING:
+    from .history import History
+    from .verdict import Verdict
+
+__all__: list[str] = []
+
+MAX_OPERATIONS = 300
+"""The size of the largest history that is checked under other assumptions too."""
+
+_MAX_STATES = 200_000
+_MAX_TEXT = 50_000
+
+Untimed = tuple[str, tuple[Any, ...]]
+"""The form of a history that lacks times, and an entry for each row.
+
+For ``"lines"`` and ``"one line"`` of text, it is the row's process (or None) and interval by the layout, and whether
+it has times of its own. For a ``"list"`` of operations, it is whether the row lacks times.
+"""
+
+_WITHOUT_REAL_TIME = {
+    "linearizable": "sequential",
+    "strict-serializable": "strong-session-serializable",
+    "strong-snapshot-isolation": "strong-session-snapshot-isolation",
+    "strong-read-committed": "strong-session-read-committed",
+    "strong-read-uncommitted": "strong-session-read-uncommitted",
+}
+_USING_TIMES = (*_WITHOUT_REAL_TIME, "eventual", "release", "lazy-release", "set-full")
+_STATE_TIMES = (
+    "Give times, as in W(x,1)@[0,3], or parse with times='columns' if time runs to the right, or with times='lockstep' "
+    "to confirm"
+)
+
+
+class _Meaning(NamedTuple):
+    """Another meaning of a name: a model with its verdict, and a description. Only a common one gets a warning."""
+
+    model: str
+    description: str
+    is_common: bool = True
+
+
+def _with_sessions(model: str, *, is_common: bool = False) -> _Meaning:
+    return _Meaning(f"strong-session-{model}", "with the order of each process's transactions", is_common)
+
+
+_RR = (
+    "Adya's PL-2.99 ('pl-2.99')",
+    _Meaning("snapshot-isolation", "PostgreSQL's repeatable read"),
+    _Meaning("read-atomic", "which excludes the dirty and non-repeatable reads of ANSI SQL"),
+)
+_SERIALIZABLE = ("Adya's PL-3 ('pl-3'), in any order", _with_sessions("serializable", is_common=True))
+_SI = (
+    "Adya's PL-SI ('pl-si'), whose snapshots may be old",
+    _with_sessions("snapshot-isolation", is_common=True),
+    _Meaning("strong-snapshot-isolation", "with the latest snapshot", is_common=False),
+)
+_MEANINGS: Mapping[str, tuple[Any, ...]] = {
+    "causal": (
+        "weak causal consistency ('cc')",
+        _Meaning("causal-memory", "the causal consistency of most textbooks"),
+        _Meaning("causal-convergence", "with one order of conflicting writes", is_common=False),
+    ),
+    "serializable": _SERIALIZABLE,
+    "ser": _SERIALIZABLE,
+    "repeatableread": _RR,
+    "rr": _RR,
+    "snapshotisolation": _SI,
+    "si": _SI,
+    "readcommitted": (
+        "Adya's PL-2 ('pl-2')",
+        _Meaning("strong-session-monotonic-atomic-view", "the read committed of Biswas and Enea", is_common=False),
+    ),
+    "readatomic": ("without session order", _with_sessions("read-atomic")),
+    "prefix": ("without session order", _with_sessions("prefix")),
+    "rc": ("'read-committed'", _Meaning("release", "release consistency")),
+    "pc": ("'prefix'", _Meaning("pram", "which processor consistency implies")),
+}
+"""For each ambiguous name in its plain form, the meaning that it has here, and then the others."""
+
+
+class Note(NamedTuple):
+    """The text about an assumption, and whether it deserves a warning."""
+
+    text: str
+    is_warning: bool = True
+
+
+def parse_columns(text: str, initial: Any) -> _core.History:
+    """Parse a history whose times are the columns of its text."""
+    if len(text) > _MAX_TEXT:
+        raise HistoryError("text", f"{len(text):,} characters", f"at most {_MAX_TEXT:,} with times='columns'")
+    layout = Layout(text)
+    if timed := next((place for place in layout.places if place.has_times), None):
+        raise HistoryError(f"line {timed.line + 1}", problem="with times='columns', no operation may have times")
+    try:
+        native = _core.History.parse(layout.notation(with_times=True), initial)
+    except HistoryError:
+        _core.History.parse(layout.notation(with_times=False), initial)  # its errors have the columns of the text
+        raise
+    if len(native) != len(layout.places):
+        raise HistoryError("text", problem="the columns of the operations are not clear; put spaces between them")
+    return native
+
+
+def untimed_text(text: str, history: History) -> Untimed | None:
+    """Return the layout of a parsed text, unless all its operations have times or it is too long."""
+    if len(history) > MAX_OPERATIONS or len(text) > _MAX_TEXT or text.count("@") >= len(history):
+        return None
+    layout = Layout(text)
+    if len(layout.places) != len(history):
+        return None
+    begins, ends = (column.tolist() for column in map(history.native.columns().get, ("invoked", "completed")))
+    given = [(begin, begin if math.isnan(end) else end) for begin, end in zip(begins, ends, strict=True)]
+    rows = zip(layout.places, layout.times(given), strict=True)
+    form = "lines" if layout.is_drawn else "one line"
+    return form, tuple((place.process, float(begin), float(end), place.has_times) for place, (begin, end) in rows)
+
+
+def _as_laid_out(history: History, rows: Sequence[Any]) -> History:
+    """Return the history with the processes and times of its layout."""
+    columns = {name: history.columns[name] for name in (*COLUMNS, "word") if name in history.columns}
+    columns["process"] = [row[0] or op.process for row, op in zip(rows, history, strict=True)]
+    columns["invoked"] = [row[1] for row in rows]
+    columns["completed"] = [math.nan if op.status == "info" else row[2] for row, op in zip(rows, history, strict=True)]
+    return type(history)._from_normalized(columns, history.initial)
+
+
+def _as_transactions(history: History) -> History:
+    """Return the history with one transaction for each process."""
+    lines: dict[str, list[Any]] = {}
+    for op in history:
+        lines.setdefault(op.process, []).append(op)
+    rows = []
+    for name, ops in lines.items():
+        accesses = [("r", op.key, op.result) if op.kind == "read" else ("w", op.key, op.argument) for op in ops]
+        rows.append((name, "txn", None, accesses, None, "ok", ops[0].invoked, ops[-1].completed))
+    return type(history).from_ops(rows, history.initial)
+
+
+def _isolation_levels() -> Sequence[str]:
+    models: Sequence[str] = _deferred.verdict.MODELS
+    return models[models.index("strict-serializable") :]
+
+
+class Checker(NamedTuple):
+    """The checks of one history under other assumptions. ``check`` takes a history, a model and options."""
+
+    check: Callable[..., Verdict]
+    verdict: Verdict
+
+    def _differs(self, model: str, history: Callable[[], History] | None = None) -> bool:
+        """Return whether another check has the opposite result. One that does not apply to the history has not."""
+        with suppress(ParameterError, ParameterTypeError), quietly():
+            checked = self.verdict.history if history is None else history()
+            other = self.check(checked, model, **self.verdict._options, states=_MAX_STATES, shrink=False)
+            return other.ok is (not self.verdict.ok)
+        return False
+
+    def times(self) -> Iterator[Note]:
+        """Yield a note if assumed times decide the verdict."""
+        verdict, history = self.verdict, self.verdict.history
+        form, rows = history._untimed or ("", ())
+        timeless = None if verdict.ok else _WITHOUT_REAL_TIME.get(verdict.model)
+        if form == "list":
+            if timeless and any(rows[row] for row in verdict.culprits or range(len(rows))) and self._differs(timeless):
+                yield Note(
+                    "operations without times are assumed to run one after another, and only that order violates the "
+                    f"model. Give them 'invoked' and 'completed', or check {timeless!r}, which ignores times"
+                )
+            return
+        rule = "operations without times are assumed to run in lockstep, the i-th of each line from 2i to 2i + 1"
+        is_table = any(row[0] not in (None, op.process) for row, op in zip(rows, history, strict=False))
+        is_relevant = bool(rows) and (is_table or verdict.model in _USING_TIMES)
+        if is_relevant and self._differs(verdict.model, lambda: _as_laid_out(history, rows)):
+            rule = "each '|' is assumed to start another client" if is_table else rule
+            text = f"{rule}. Read from left to right, the history has the opposite verdict. {_STATE_TIMES}"
+            # One line shows no layout, so it warns only where real time is the point of the model.
+            yield Note(text, form == "lines" or verdict.model in _WITHOUT_REAL_TIME)
+        elif form == "one line" and timeless and not any(row[3] for row in rows) and self._differs(timeless):
+            yield Note(f"{rule}, and only these times violate the model. {_STATE_TIMES}")
+
+    def transactions(self) -> Iterator[Note]:
+        """Yield a note if an isolation level is checked on single operations, and their lines may be transactions."""
+        history, model = self.verdict.history, self.verdict.model
+        if history.native.is_transactional or model not in _isolation_levels():
+            return
+        is_typed = history._untimed is not None and history._untimed[0] != "list"
+        is_likely = is_typed or all(re.fullmatch(r"T_?\d+", op.process) for op in history)
+        is_plain = all(op.kind in ("read", "write") and op.status == "ok" for op in history)
+        if is_likely and is_plain and self._differs(model, lambda: _as_transactions(history)):
+            yield Note(
+                "each operation is assumed to be a transaction of its own. With one transaction for each line, the "
+                "history has the opposite verdict. Put each transaction in brackets, as in T1: [R(x,0) W(x,1)]"
+            )
+
+    def meanings(self, name: str) -> Iterator[Note]:
+        """Yield a note for each other meaning of a model's name that has the opposite verdict."""
+        plain = re.sub("[-_ :]|consistency$", "", name.strip().lower()).replace("ability", "able")
+        taken, *others = _MEANINGS.get(plain.replace("isable", "izable"), ("",))
+        outcome = "fails" if self.verdict.ok else "holds"
+        for model, description, is_common in others:
+            if not (model in _USING_TIMES and self.verdict.history._untimed) and self._differs(model):
+                yield Note(f"{name!a} is taken as {taken}, but {model!r}, {description}, {outcome}", is_common)
+                return
+
+    def textbooks(self, name: str) -> Iterator[Note]:
+        """Yield a note if textbooks give a schedule another verdict than Adya, unless ``name`` is one of his."""
+        verdict, text = self.verdict, self.verdict.history._schedule
+        if not text or "versions" in verdict._options or "spec" in verdict._options or name.lower().startswith("pl"):
+            return
+        fact = schedules.contrary_fact(text, verdict.model, holds=bool(verdict.ok))
+        if fact and not ("view" in fact and "conflict" in name.lower()):
+            outcome = "holds" if verdict.ok else "fails"
+            yield Note(f"{verdict.model} {outcome} as Adya defines it, but the schedule {fact}: see dl.validate")
+
+
+def annotate(verdict: Verdict, check: Callable[..., Verdict], name: str | None) -> list[str]:
+    """Set the ``assumption`` of a verdict, and return the texts to warn of. ``name`` is the model as it was asked for.
+
+    The histories of runs are left out, since a swarm checks thousands of them.
+    """
+    history = verdict.history
+    if verdict.ok is None or QUIET.get() or history._run_record is not None or len(history) > MAX_OPERATIONS:
+        return []
+    checker = Checker(check, verdict)
+    notes = [*checker.times(), *checker.textbooks(name or verdict.model)]
+    if name is not None and not (notes and history._schedule):
+        notes += list(checker.transactions()) or checker.meanings(name)
+    vars(verdict)["assumption"] = "; ".join(note.text for note in notes) or None
+    return [note.text for note in notes if note.is_warning]
+
+
+def warn_once(history: History, texts: Mapping[str, Sequence[str]]) -> None:
+    """Issue one warning for each text about the verdicts of some models, unless this history has caused it before."""
+    for text in dict.fromkeys(text for found in texts.values() for text in found):
+        models = ", ".join(model for model, found in texts.items() if text in found)
+        if (message := f"the verdict on {models} rests on an assumption: {text}") not in history._warned:
+            warn_assumption(message)
+            history._warned = (*history._warned, message)
