@@ -130,7 +130,8 @@ def untimed_text(text: str, history: History) -> Untimed | None:
     layout = Layout(text)
     if len(layout.places) != len(history):
         return None
-    begins, ends = (column.tolist() for column in map(history.native.columns().get, ("invoked", "completed")))
+    columns = history.native.columns()
+    begins, ends = columns["invoked"].tolist(), columns["completed"].tolist()
     given = [(begin, begin if math.isnan(end) else end) for begin, end in zip(begins, ends, strict=True)]
     rows = zip(layout.places, layout.times(given), strict=True)
     form = "lines" if layout.is_drawn else "one line"
@@ -246,7 +247,7 @@ def annotate(verdict: Verdict, check: Callable[..., Verdict], name: str | None) 
     checker = Checker(check, verdict)
     notes = [*checker.times(), *checker.textbooks(name or verdict.model)]
     if name is not None and not (notes and history._schedule):
-        notes += list(checker.transactions()) or checker.meanings(name)
+        notes += [*checker.transactions(), *checker.meanings(name)]
     vars(verdict)["assumption"] = "; ".join(note.text for note in notes) or None
     return [note.text for note in notes if note.is_warning]
 

@@ -12,10 +12,12 @@ __all__: list[str] = []
 _GROUP = r"\[(?:[^\[\]]|\[(?:[^\[\]]|\[[^\[\]]*+\])*+\])*+\]"
 _VALUE = rf"(?:{_GROUP}|-?\w++(?:[.-]\w++)*+|-(?![-|>]))"
 _RESULT = rf"[ \t]*+(?:=|->|\u2192)[ \t]*+{_VALUE}"
-_CALL = rf"\w++\([^()]*+\){_RESULT}|\w++\([^(),=]*+\){_VALUE}(?!\()|\w++\([^()]*+\)|[RWrw][^\W\d]++\d++"
+_ACCESS = rf"(?i:r|w|read|write|get|put)\([^(),=]*+\){_VALUE}(?!\()|[RWrw][^\W\d]++\d++(?![\w(])"
+_CALL = rf"\b(?:\w++\([^()]*+\){_RESULT}|{_ACCESS}|\w++\([^()]*+\))"
 _TOKEN = re.compile(
-    rf"(?P<label>\w[\w./-]*+) *+:|(?P<operation>(?:{_CALL}|(?!\[[-\u2500]){_GROUP})[?!]?)(?P<times>@[ \t]*+{_GROUP})?"
-    r"|(?P<name>\w[\w./]*+) *+\|"
+    rf"\b(?P<label>\w[\w./-]{{0,99}}+) *+:"
+    rf"|(?P<operation>(?:{_CALL}|(?!\[[-\u2500]){_GROUP})[?!]?)(?P<times>@[ \t]*+{_GROUP})?"
+    r"|\b(?P<name>\w[\w./]{0,99}+) *+\|"
 )
 _DRAWING = re.compile(r"[-\u2013\u2014\u2500\u2192|<>]|\[(?=[-\u2500])|(?<=[-\u2500])\]")
 _AXIS = re.compile(r"(?:[-\u2013\u2014\u2500\u2192=+|:>\s]|\b(?:time|process|client|t?\d++)\b)*+", re.IGNORECASE)

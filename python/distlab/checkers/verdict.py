@@ -447,7 +447,7 @@ def check(
     >>> dl.check(bank, initial={"alice": 10}).ok
     True
     """
-    options = {"time_limit": time_limit, "states": states, "memory": memory, "shrink": shrink}
+    options: dict[str, Any] = {"time_limit": time_limit, "states": states, "memory": memory, "shrink": shrink}
     verdict = _check(history, model, spec, initial=initial, versions=versions, **options)
     if texts := assumptions.annotate(verdict, _check, model):
         assumptions.warn_once(history if isinstance(history, History) else verdict.history, {verdict.model: texts})

@@ -57,6 +57,7 @@ def test_a_layout_that_contradicts_the_assumed_times_is_reported(text, model, as
         ("P1: W(x)a\n            P2: R(x)NIL", True),
         ("Carolina: W(x)a\n      Al: R(x)NIL", True),
         ("P1: W(x)a\nP2:       R(x)a\nP1:             R(x)NIL", False),
+        ("P1: L(m)Wx1\nP2:           Rx0", False),
         ("P1: Wx1?\nP2:       Rx0 R(x) -> 1", True),
     ],
 )
@@ -140,7 +141,7 @@ SKEW = "[R(x,0) R(y,0) W(x,1)] | [R(x,0) R(y,0) W(y,1)]"
         ("[R(x,0) W(x,1)] | [R(x,0) W(x,2)]", "rr", "ANSI SQL, holds", "pl-2.99"),
         ("[W(x,1)] [R(x,0)]", "serializability", "'strong-session-serializable'.* fails", "pl-3"),
         ("[W(x,1)] [R(x,0)]", "SI", "'strong-session-snapshot-isolation'.* fails", "pl-si"),
-        ("Wx1 Wx2 | Rx2 Rx1", "PC", "processor consistency", "prefix"),
+        (dl.History.parse("Wx1 Wx2 | Rx2 Rx1", times="lockstep"), "PC", "processor consistency", "prefix"),
         ("r1(A) w2(A) w1(A) w3(A)", "serializable", "is view serializable", "pl-3"),
         ("r1(y) w1(x) w2(x) c1 c2", "read committed", "dirty write", "pl-2"),
         ("r2(y) w1(x) c1 w2(x) c2", "snapshot isolation", "of a concurrent transaction", "pl-si"),

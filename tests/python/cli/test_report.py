@@ -128,6 +128,7 @@ def test_large_values_end_a_table_early():
     assert entries[70].response.endswith("(399,700 more characters)")
 
 
+@pytest.mark.filterwarnings("ignore::distlab.AssumptionWarning")
 def test_a_verdict_blames_rows_of_the_whole_history(tmp_path):
     accesses = [("r", MARKUP, None), ("w", MARKUP, 1), ("r", MARKUP, None)]
     rows = [{"process": i, "kind": "txn", "argument": [it], "past": i == 0} for i, it in enumerate(accesses)]
