@@ -479,7 +479,6 @@ class Dsm(Cluster):
                 return f"the operations of programs on {name} after the first 4,000,000"
         return None
 
-    @aliases(machines="clients")
     def _usable(self, options: Mapping[str, Any]) -> Mapping[str, Collection[str]]:
         """Return the keys and kinds of a trace that a workload with these options can replay."""
         if options.get("locked"):
@@ -488,6 +487,7 @@ class Dsm(Cluster):
         names = units.members(given, "variables", "a list of variables") if isinstance(given, Collection) else ()
         return {"keys": names or self._places or self._free_names("load/x", 6), "kinds": ("read", "update")}
 
+    @aliases(machines="clients")
     @workload_method(unused=("keys", "mix", "width"), recorded=("keys", "kinds"), usable=_usable, think=None)
     def workload(
         self,
