@@ -119,13 +119,19 @@ def quantile_interval(values: ArrayLike, q: float, confidence: float = 0.95) -> 
     return max(min(low, estimate - margin), float(series.min())), max(high, estimate + margin)
 
 
-def replication_interval(values: ArrayLike, confidence: float = 0.95) -> tuple[float, float]:
-    """Return Student's t interval for the mean of independent runs; nan with fewer than two finite values."""
+def replication_interval(
+    values: ArrayLike, confidence: float = 0.95, *, bounds: tuple[float, float] = (-math.inf, math.inf)
+) -> tuple[float, float]:
+    """Return Student's t interval for the mean of independent runs; nan with fewer than two finite values.
+
+    It is limited to ``bounds``, the range of possible values, but always contains the mean.
+    """
     runs = _finite(values)
     if len(runs) < 2:
         return _UNKNOWN
     margin = _student_t(confidence, len(runs) - 1) * float(runs.std(ddof=1)) / math.sqrt(len(runs))
-    return float(runs.mean()) - margin, float(runs.mean()) + margin
+    mean = float(runs.mean())
+    return min(max(mean - margin, bounds[0]), mean), max(min(mean + margin, bounds[1]), mean)
 
 
 def _finite(values: ArrayLike) -> Floats:
