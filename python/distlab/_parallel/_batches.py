@@ -17,6 +17,7 @@ from typing import Any, NamedTuple, Self
 from .. import _hash_seed
 from .._process import cores
 from ..errors import ParameterError
+from ..errors.vacuous import warn_at_caller
 from . import _executors
 from ._payload import NotLoaded, has_cluster, loaded, payloads, unpickled
 from ._workers import Declined, WorkerDied, Workers, this_worker
@@ -28,6 +29,9 @@ OVERRUN = 5
 
 POLL_SECONDS = 0.5
 """Interval between counts of the workers. It also bounds each wait, which Ctrl+C does not interrupt on some systems."""
+
+NO_WORKERS_SECONDS = 30.0
+"""The time without any worker after which the user is warned. An adaptive cluster takes time to start its first."""
 
 NOT_SENT = "your code cannot be sent to a new process (that of a script or notebook needs cloudpickle)"
 
@@ -137,6 +141,7 @@ class Batches:
         self._in_flight: dict[Future[Any], tuple[range, Any, Any]] = {}  # the runs, the executor and the payload
         self._ready: queue.SimpleQueue[Future[Any]] = queue.SimpleQueue()
         self._size, self._workers, self._counted_at = 1, 1, 0.0
+        self._staffed_at: float | None = time.monotonic()  # the last time with a worker; None after the warning
         self._pace = ELASTIC if _executors.is_elastic(executor) else LOCAL
         self._payloads = payloads(shared, is_prepared=_executors.is_prepared(executor))
         is_local = isinstance(executor, ThreadPoolExecutor) or self._is_forked
@@ -198,8 +203,7 @@ class Batches:
     def _fill(self) -> None:
         """Submit batches until all workers are busy. A run suspected of killing a worker is submitted alone."""
         if not self._in_flight or time.monotonic() - self._counted_at > POLL_SECONDS:
-            self._workers = self._work.jobs or _executors.worker_count(self._executor)
-            self._counted_at = time.monotonic()
+            self._count_workers()
         if self._suspects and not self._in_flight:
             self._alone = self._submit(self._suspects.popleft())
         if self._suspects or self._alone in self._in_flight:
@@ -208,6 +212,20 @@ class Batches:
             if self._in_flight and not self._work.may_begin():
                 return
             self._submit(self._singles.popleft() if self._singles else self._next_batch())
+
+    def _count_workers(self) -> None:
+        """Count the workers. Warn once if there has long been none, since Dask keeps tasks until one joins."""
+        count, self._counted_at = _executors.worker_count(self._executor), time.monotonic()
+        self._workers = self._work.jobs or max(count, 1)
+        if count and self._staffed_at is not None:
+            self._staffed_at = self._counted_at
+        elif self._staffed_at is not None and self._counted_at - self._staffed_at > NO_WORKERS_SECONDS:
+            self._staffed_at = None
+            warn_at_caller(
+                f"the executor has had no worker for {NO_WORKERS_SECONDS:g} s, and the runs wait until one joins. Add "
+                "workers, or interrupt the wait",
+                RuntimeWarning,
+            )
 
     def _capacity(self) -> int:
         has_queue = not self._is_forked and not isinstance(self._executor, _executors.SeparatePools)

@@ -31,9 +31,9 @@ def is_elastic(executor: Any) -> bool:
 
 
 def worker_count(executor: Any) -> int:
-    """Return the current number of workers of an executor, or an estimate. It is at least 1."""
+    """Return the current number of workers of an executor, or an estimate. Only an elastic one can have none."""
     if is_elastic(executor):
-        return max(1, int(sum(executor._client.nthreads().values())))
+        return int(sum(executor._client.nthreads().values()))
     known = getattr(executor, "_max_workers", None) or getattr(executor, "num_workers", None)  # mpi4py has num_workers
     return known if isinstance(known, int) and known > 0 else 4 * cores()
 
