@@ -49,7 +49,7 @@ class Checkpoint:
     def __init__(
         self, path: str | os.PathLike[str] | None, experiment: Callable[..., Any], points: Sequence[Mapping[str, Any]]
     ) -> None:
-        self.results: dict[tuple[int, int], Any] = {}
+        self.rows: dict[tuple[int, int], Row] = {}
         self._path = None if path is None else Path(path)
         self._points = [] if path is None else points
         self._keys = keys_of(self._points)
@@ -98,6 +98,7 @@ class Checkpoint:
             return _line(line | {"error": row.error})
         nonfinite: list[Any] = []
         line["result"] = _finite(row.result, ["result"], nonfinite)
+        line |= {"caveat": row.caveat} if row.caveat else {}
         return _line(line | {"nonfinite": nonfinite} if nonfinite else line)
 
     def _append(self, lines: bytes) -> None:
@@ -135,11 +136,13 @@ class Checkpoint:
                         by_text = self._by_text()
                     indices = by_key.get(row["key"]) if "key" in row else (by_text or {}).get(text_key(row["at"]))
                     for index in indices if indices and not row.get("error") else ():
-                        self.results[index, _seed(row)] = _result(row)
+                        self.rows[index, _seed(row)] = Row(
+                            index, _seed(row), _result(row), "", str(row.get("caveat", ""))
+                        )
                 except (LookupError, TypeError, ValueError, RecursionError) as error:
                     problem = f"{type(error).__name__}: {error}"
                     raise SaveFileError(f"{path}: damaged in line {number} ({problem}): delete that line") from error
-        if self.results and head.get("distlab") != __version__:
+        if self.rows and head.get("distlab") != __version__:
             warn_at_caller(
                 f"{path} was started by distlab {head.get('distlab')}, and this is {__version__}. Its rows are used, "
                 "but the same seed may give another run now. Use a new file to repeat all runs",

@@ -7,13 +7,14 @@ import inspect
 import itertools
 import math
 import os
-from collections import Counter
+import reprlib
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from concurrent.futures import BrokenExecutor
 from functools import partial
 from typing import Any
 
 import numpy as np
+from numpy.typing import NDArray
 
 from ... import _deferred, units
 from ..._expect import FLAG, INTEGER, LIST, MAPPING, NONE, PATH, expect
@@ -34,6 +35,23 @@ Experiment = Callable[..., Any]
 RUN_BYTES = 500
 """A lower estimate of the memory in bytes per grid point, and per row of a Python experiment."""
 
+SUMMARY_ENTRIES = (
+    "requests",
+    "ok",
+    "failed",
+    "unknown",
+    "unanswered",
+    "throughput",
+    "availability",
+    "mean",
+    "p50",
+    "p99",
+)
+
+ERROR, NO_STEADY_STATE, NO_VALUE = "error", "no steady state", "no value"
+
+MAX_NAMED_POINTS = 3
+
 
 class Sweep(Columns):
     """The result of :func:`sweep`: a dict of columns, which pandas and polars accept as a data frame.
@@ -41,6 +59,8 @@ class Sweep(Columns):
     Every column has one value per run. The columns are the parameters, ``seed``, the results, and ``error``, which
     holds the exception of a failed run and is empty otherwise. Missing numbers are nan, and a boolean column with
     missing values has 1 and 0 for True and False. A name that another column has gets an underscore: ``seed_``.
+
+    The mean of a data frame skips nan, and so hides the runs that collapsed. ``repr`` and :meth:`plot` name them.
 
     Attributes
     ----------
@@ -59,7 +79,8 @@ class Sweep(Columns):
 
     _tables = ()
     _unit: str | None = None  # of the results, if the experiment is built in
-    _remarks: tuple[str, ...] = ()  # on the runs that were not steady, except those from a checkpoint
+    _remarks: tuple[str, ...] = ()  # in pickles of version 0.5.0, in place of the caveats
+    _caveats: Sequence[str] = ()  # the remark of each run's summary, if any run has one
 
     def __init__(
         self, grid: Mapping[str, Sequence[Any]], points: Sequence[Mapping[str, Any]], rows: Sequence[Row]
@@ -77,8 +98,8 @@ class Sweep(Columns):
             self[own] = _column(_with_gaps([it.get(name) for it in found]))
             self.results.append(own)
         self["error"] = np.array([row.error for row in rows], dtype=np.str_)
-        if caveats := Counter(row.caveat for row in rows if row.caveat):
-            self._remarks = tuple(f"{count:,} of {len(rows):,} runs: {caveat}" for caveat, count in caveats.items())
+        if any(row.caveat for row in rows):
+            self._caveats = [row.caveat for row in rows]
 
     def _free_name(self, name: str, others: Container[str]) -> str:
         """Return an unused column name: ``name``, or if it is taken, a variant with underscores not in ``others``."""
@@ -90,6 +111,52 @@ class Sweep(Columns):
     def _with_unit_of(self, of_seeds: object) -> Sweep:
         self._unit = getattr(of_seeds, "unit", None)
         return self
+
+    @property
+    def _has_summaries(self) -> bool:
+        """Whether the results include the entries of a ``LoadSummary``."""
+        return all(name in self.results and self[name].dtype.kind in "iuf" for name in SUMMARY_ENTRIES)
+
+    def _losses(self, name: str) -> NDArray[np.object_]:
+        """Return the reason why each run has no value of a result; empty if it has one."""
+        reasons = np.full(self.runs, "", object)
+        if self[name].dtype.kind == "f":
+            reasons[~np.isfinite(self[name])] = NO_VALUE
+        if self._has_summaries and name in SUMMARY_ENTRIES:  # the counts of such a run are 0, and not nan
+            reasons[(self["requests"] == 0) & np.isnan(self["throughput"])] = NO_STEADY_STATE
+        reasons[self["error"] != ""] = ERROR
+        return reasons
+
+    def _where(self, is_chosen: NDArray[np.bool_]) -> str:
+        """Name the grid points of some runs, as in " at rate=150 and rate=180"; empty if they are at all points."""
+        sizes = [len(values) for values in self.grid.values()]
+        points = np.unique(np.flatnonzero(is_chosen) // max(self.runs // math.prod(sizes), 1))
+        if len(points) >= math.prod(sizes):
+            return ""
+        if len(points) > MAX_NAMED_POINTS:
+            return f" at {len(points):,} points"
+        return " at " + " and ".join(
+            ", ".join(
+                f"{name}={reprlib.repr(values[index])}"
+                for (name, values), index in zip(self.grid.items(), np.unravel_index(point, sizes), strict=True)
+                if len(values) > 1
+            )
+            for point in points
+        )
+
+    def _remarks_on(self, *names: str) -> list[str]:
+        """Describe the runs that were not steady, or that lack one of these results without an error."""
+        losses = [self._losses(name) for name in names if name in self]
+        chosen = {reason: np.any([own == reason for own in losses], axis=0) for reason in (NO_STEADY_STATE, NO_VALUE)}
+        caveats = np.array(self._caveats)
+        for caveat in filter(None, dict.fromkeys(self._caveats)):
+            chosen[caveat] = chosen.get(caveat, False) | (caveats == caveat)
+        remarks = (
+            f"{runs.sum():,} of {self.runs:,} runs: {reason}{self._where(runs)}"
+            for reason, runs in chosen.items()
+            if runs.any()
+        )
+        return [*self._remarks, *remarks]
 
     def copy(self) -> Sweep:
         """Return a shallow copy."""
@@ -141,7 +208,7 @@ class Sweep(Columns):
     def __repr__(self) -> str:
         varied = ", ".join(f"{len(values)} {name}" for name, values in self.grid.items())
         failed = f", {len(self.errors)} failed" if self.errors else ""
-        remarks = "".join(f"; {remark}" for remark in self._remarks)
+        remarks = "".join(f"; {remark}" for remark in self._remarks_on(*self.results))
         return f"<Sweep of {self.runs:,} runs ({varied or 'one point'}): {', '.join(self.results)}{failed}{remarks}>"
 
     def _repr_html_(self) -> str:
@@ -243,7 +310,7 @@ def sweep(
         return Sweep._of_batches(varied, chosen, points, found)._with_unit_of(batch)
     runs = [(point, seed) for point in range(len(points)) for seed in chosen]
     with Checkpoint(keep, experiment, points) as kept:
-        rows = {run: Row(*run, kept.results[run], "") for run in runs if run in kept.results}
+        rows = {run: kept.rows[run] for run in runs if run in kept.rows}
         left = [run for run in runs if run not in rows]
 
         def record(some: Iterable[Row]) -> None:

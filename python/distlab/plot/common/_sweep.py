@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import math
 import re
+from collections import Counter
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -26,6 +28,14 @@ if TYPE_CHECKING:
 SPREAD = (10, 90)
 """The percentiles of the runs that bound the shaded band."""
 
+MAX_DOTS = 100
+"""The most runs that are drawn at a point without a mean."""
+
+MIN_UNSUCCESSFUL = 0.01
+"""The share of failed and unanswered requests from which a latency is marked."""
+
+UNSUCCESSFUL = "share of requests failed or unanswered"
+
 _SUMMARY_UNITS = {"mean": "s", "p50": "s", "p99": "s", "throughput": "1/s"}
 _UNIT_SUFFIX = re.compile(r"(.+)(?<!per)_(ns|us|ms|s|seconds|bytes)")
 _LATENCY = re.compile(r"((mean|median|max|tail|read|write)[_ ])?(latency|p50|p9\d+)([_ ](latency|mean|p50|p9\d+))?")
@@ -45,6 +55,12 @@ def sweep(
 ) -> Axes:
     """Plot one result of a parameter sweep against one parameter, or against two as a heat map.
 
+    A point has no mean if one of its runs raised an exception, gave nan, or has no steady state and returned
+    ``summary().steady``: the mean of the others would hide a collapse. A cross gives the number of those runs, and
+    dots show the others. A latency of summaries has a ring if over 1 % of the requests failed or are unanswered.
+
+    An interval ends at 0 if no value is negative, and at 1 if the values look like fractions. The caption says so.
+
     Parameters
     ----------
     found : Sweep
@@ -53,13 +69,13 @@ def sweep(
         The parameter on the horizontal axis. It can be left out if only one parameter varies, besides ``y`` and ``by``.
     y : str, optional
         The result to plot: its mean over all seeds with a 95 % confidence interval, and the middle 80 % of the runs
-        shaded; by default the first result. Or a second parameter, for a heat map of the mean.
+        shaded. By default the first result, or ``p99`` of summaries. Or a second parameter, for a heat map of the mean.
     by : str, optional
         Another parameter: draw one series for each of its values. Points are joined only if ``x`` has numbers.
     ax : matplotlib.axes.Axes, optional
         The axes to draw on; by default those of a new figure.
     value : str, optional
-        The result that a heat map shows; the first one by default.
+        The result that a heat map shows, with the same default.
     unit : str, optional
         The unit of the result, or ``""`` for none. By default that of a built-in experiment, or of a name such as
         ``p99_ms``. For a name such as ``latency`` or ``p99`` with a median below 1, the plot says it assumes seconds.
@@ -90,24 +106,80 @@ def sweep(
     expect(TEXT, NONE, x=x, y=y, by=by, value=value, unit=unit)
     given.check_common(ax)
     x = _only_parameter(found, (y, by)) if x is None else _one_of(x, "x", found.grid)
+    value = value or ("p99" if found._has_summaries and found.results[0] == "requests" else found.results[0])
     if y is not None and y in found.grid:
-        return _surface(found, x, y, _one_of(value or found.results[0], "value", found.results), unit, ax, options)
+        return _surface(found, x, y, _one_of(value, "value", found.results), unit, ax, options)
     if options:
         raise ParameterError("options", sorted(options), "none, unless x and y are two parameters")
-    name = _one_of(y or value or found.results[0], "y", [*found.results, *found.grid])
+    name = _one_of(y or value, "y", [*found.results, *found.grid])
     return _means(found, x, name, None if by is None else _one_of(by, "by", found.grid), unit, ax)
+
+
+class _Runs:
+    """The values of one result, and the reasons why some runs do not count."""
+
+    def __init__(self, found: Sweep, name: str, unit: str | None) -> None:
+        self.found, self.name, self.values = found, name, _numbers(found, name)
+        self.losses, self.label = found._losses(name), _result_label(found, name, unit)
+        self.is_known = self.losses == ""
+        self.is_unsteady = np.array([caveat == "no steady state" for caveat in found._caveats] or [False] * found.runs)
+        known = self.values[self.is_known]
+        is_percent = self.label.endswith("(%)") or re.search("availab|percent|pct", name)
+        most = known.max(initial=0)
+        is_fraction = (
+            most <= 1 and not self.label.endswith("(%)") and "(" not in self.label and not _is_amount(found, name)
+        )
+        highest = 1 if is_fraction else 100 if is_percent and most <= 100 else math.inf
+        self.bounds = (0.0, highest) if known.min(initial=0) >= 0 else (-math.inf, math.inf)
+
+    def mean(self, runs: NDArray[np.bool_]) -> float:
+        """Return the mean of some runs; nan unless all have a value."""
+        return float(self.values[runs].mean()) if runs.any() and self.is_known[runs].all() else math.nan
+
+    def summary(self, runs: NDArray[np.bool_]) -> list[float]:
+        """Return the mean, the two ends of the spread, and the two ends of the mean's confidence interval."""
+        if math.isnan(mean := self.mean(runs)):
+            return [math.nan] * 5
+        values = self.values[runs]
+        seed_index = np.unique(self.found["seed"][runs], return_inverse=True)[1]  # runs of one seed are not independent
+        by_seed = np.bincount(seed_index, values) / np.bincount(seed_index)
+        return [mean, *np.percentile(values, SPREAD), *replication_interval(by_seed, bounds=self.bounds)]
+
+    def collapsed(self, runs: NDArray[np.bool_]) -> str:
+        """Return a text such as "3 of 8" for the runs without a value or a steady state; empty if there is none."""
+        count = np.count_nonzero((~self.is_known | self.is_unsteady)[runs])
+        return f"{count:,} of {runs.sum():,}" if count else ""
+
+    def reasons(self) -> str:
+        """Return the reasons why runs have collapsed, the most frequent first."""
+        counts = Counter([*self.losses[~self.is_known], *["no steady state"] * int(self.is_unsteady.sum())])
+        return " or ".join(reason.replace("error", "an error") for reason, _ in counts.most_common())
+
+    def unsuccessful(self, runs: NDArray[np.bool_]) -> str:
+        """Return the share of requests that a latency says little about, as a text; empty if it is small."""
+        if not self.found._has_summaries or _SUMMARY_UNITS.get(self.name) != "s" or math.isnan(self.mean(runs)):
+            return ""
+        share = 1 - self.found["availability"][runs].mean()
+        return f"{share:.0%}" if share > MIN_UNSUCCESSFUL else ""
+
+
+def _is_amount(found: Sweep, name: str) -> bool:
+    """Return whether a result is known to be a count or a latency, which may exceed 1 although no run has."""
+    return bool(_LATENCY.fullmatch(name)) or (
+        found._has_summaries and name in ("requests", "ok", "failed", "unknown", "unanswered")
+    )
 
 
 def _means(found: Sweep, x: str, y: str, by: str | None, unit: str | None, ax: Axes | None) -> Axes:
     """Draw the mean, confidence interval and spread of a result at each value of a parameter."""
-    result, (positions, ticks) = _numbers(found, y), _positions(found.grid[x])
+    result, (positions, ticks) = _Runs(found, y, unit), _positions(found.grid[x])
     ax = style.axes(ax)
     at, order = _value_indices(found, x), np.argsort(positions)
     labels: list[str | None] = [None] if by is None else [f"{by} {_format_value(value)}" for value in found.grid[by]]
-    series = np.zeros_like(at) if by is None else _value_indices(found, by)
+    series, limits = np.zeros_like(at) if by is None else _value_indices(found, by), set()
     for number, label in enumerate(labels):
-        groups = [(series == number) & (at == place) & ~np.isnan(result) for place in order]
-        summaries = np.array([_summary(result[group], found["seed"][group]) for group in groups])
+        groups = [(series == number) & (at == place) for place in order]
+        summaries = np.array([result.summary(group) for group in groups])
         mean, low, high = summaries.T[:3]
         colour, across = style.PALETTE[number % len(style.PALETTE)], np.array(positions)[order]
         if ticks is None:
@@ -117,30 +189,47 @@ def _means(found: Sweep, x: str, y: str, by: str | None, unit: str | None, ax: A
             ax.vlines(across, low, high, color=colour, alpha=0.15, linewidth=9)
         ax.plot(across, mean, "o-" if ticks is None else "o", markersize=3.5, color=colour, label=label)
         draw_intervals(ax, across, summaries[:, 3:], colour)
-    ax.set(xlabel=_label(x), ylabel=_result_label(found, y, unit))
+        limits |= {bound for bound in result.bounds if ((bound == summaries[:, 3:].T) & (mean != bound)).any()}
+        for place, group in zip(across, groups, strict=True):
+            _mark_point(ax, result, group, place, colour, 0 if ticks is None else 0.4)
+    ax.set(xlabel=_label(x), ylabel=result.label)
     if ticks is not None:
         ax.set_xticks(positions, ticks)
         ax.set_xlim(-0.5, len(ticks) - 0.5)
-    if by is not None:
+    if by is not None or ax.get_legend_handles_labels()[0]:
         style.legend(ax)
-    if np.isnan(result).all():
+    if not result.is_known.any():
         nothing_to_draw(ax, f"Every value of {y!r} is nan or missing. Plot another result of the sweep.")
     runs = found.runs // max(len(positions) * len(labels), 1)
     bars = BARS if len(np.unique(found["seed"])) > 1 else "one seed: no intervals"
-    missing = np.count_nonzero(np.isnan(result))
-    gaps = [f"left out: {missing:,} of {found.runs:,} runs without a value"] if 0 < missing < found.runs else []
+    bars += f" (cut at {' and '.join(f'{limit:g}' for limit in sorted(limits))})" if limits else ""
     spread = f"shaded: p{SPREAD[0]} to p{SPREAD[1]}"
-    style.caption(ax, f"mean of {runs:,} runs each", bars, spread, remarks=[*found._remarks, *gaps])
+    style.caption(ax, f"mean of {runs:,} runs each", bars, spread, remarks=found._remarks_on(y))
     return ax
 
 
-def _summary(values: NDArray[np.float64], seeds: NDArray[np.uint64]) -> list[float]:
-    """Return the mean, the two ends of the spread, and the two ends of the mean's confidence interval."""
-    if not len(values):
-        return [np.nan] * 5
-    seed_index = np.unique(seeds, return_inverse=True)[1]  # runs that share a seed are not independent
-    by_seed = np.bincount(seed_index, values) / np.bincount(seed_index)
-    return [float(values.mean()), *np.percentile(values, SPREAD), *replication_interval(by_seed)]
+def _mark_point(ax: Axes, result: _Runs, runs: NDArray[np.bool_], x: float, colour: str, near: float) -> None:
+    """Mark a point whose runs have collapsed or whose requests have failed. Marks within ``near`` are stacked."""
+
+    def once(label: str, gid: str) -> dict[str, Any]:
+        is_first = all(artist.get_gid() != gid for artist in ax.get_children())
+        return {"label": label if is_first else None, "gid": gid}
+
+    text: dict[str, Any] = {"color": colour, "path_effects": style.halo()}
+    if count := result.collapsed(runs):
+        below = sum(line.get_gid() == "collapsed" and abs(line.get_xydata()[0][0] - x) <= near for line in ax.lines)
+        height, cross = 1.025 + 0.13 * below, once(f"runs with {result.reasons()}", "collapsed")
+        ax.plot([x], [height], "x", color=colour, transform=ax.get_xaxis_transform(), clip_on=False, **cross)
+        ax.update_datalim([(x, 0)], updatey=False)
+        style.write(ax, count, (x, height), (0, 5), ("data", "axes fraction"), ha="center", **text)
+    others = np.sort(result.values[runs & result.is_known])
+    if len(others) and math.isnan(result.mean(runs)):
+        shown = others[np.linspace(0, len(others) - 1, min(len(others), MAX_DOTS)).round().astype(np.int64)]
+        ax.scatter([x] * len(shown), shown, 9, colour, alpha=0.4, linewidths=0, **once("the other runs", "others"))
+    if share := result.unsuccessful(runs):
+        ring = once(UNSUCCESSFUL, "failed")
+        ax.scatter([x], [result.mean(runs)], 90, facecolors="none", edgecolors=style.GREY, **ring)
+        style.write(ax, share, (x, result.mean(runs)), (-6, 4), ha="right", **text)
 
 
 def _label(name: str) -> str:
@@ -152,7 +241,7 @@ def _result_label(found: Sweep, name: str, unit: str | None) -> str:
     """Return the name of a result with its unit. A plain number carries none, so a guess is marked as one."""
     if (unit := found._unit if unit is None else unit) is not None:
         return f"{name} ({unit})" if unit else name
-    if name in _SUMMARY_UNITS and {*_SUMMARY_UNITS, "unanswered", "availability"} <= set(found.results):
+    if name in _SUMMARY_UNITS and found._has_summaries:
         return f"{name} ({_SUMMARY_UNITS[name]})"
     values = _numbers(found, name)
     if _LATENCY.fullmatch(name) and np.count_nonzero((values > 0) & (values < 1)) > np.count_nonzero(values >= 1):
@@ -177,15 +266,33 @@ def _surface(
 ) -> Axes:
     if x == y:
         raise ParameterError("y", y, "a parameter other than x")
-    result, across, up = _numbers(found, value), _value_indices(found, x), _value_indices(found, y)
-    surface = np.full((len(found.grid[y]), len(found.grid[x])), np.nan)
+    result, across, up = _Runs(found, value, unit), _value_indices(found, x), _value_indices(found, y)
+    surface, notes = np.full((len(found.grid[y]), len(found.grid[x])), np.nan), {}
     for row, column in np.ndindex(*surface.shape):
-        runs = result[(across == column) & (up == row) & ~np.isnan(result)]
-        surface[row, column] = runs.mean() if len(runs) else np.nan
-    named = {"xlabel": _label(x), "ylabel": _label(y), "label": _result_label(found, value, unit)} | options
+        runs = (across == column) & (up == row)
+        surface[row, column] = result.mean(runs)
+        if count := result.collapsed(runs):
+            notes[column, row] = f"\N{MULTIPLICATION SIGN} {count.replace(' of ', '/')}"
+        elif share := result.unsuccessful(runs):
+            notes[column, row] = f"\N{WHITE CIRCLE} {share}"
+    named = {"xlabel": _label(x), "ylabel": _label(y), "label": result.label} | options
     columns, rows = ([_format_value(it) for it in found.grid[name]] for name in (x, y))
+    if np.isnan(surface).all() and result.is_known.any():
+        ax = style.axes(ax)
+        ax.set(xlabel=named["xlabel"], ylabel=named["ylabel"], xticks=[], yticks=[])
+        nothing_to_draw(ax, f"Every point has runs with {result.reasons()}. plot({x!r}, by={y!r}) shows the others.")
+        return ax
     ax = heatmap(columns, rows, surface, ax, **named)  # type: ignore[arg-type]
-    style.caption(ax, remarks=found._remarks)
+    box = {"facecolor": "white", "edgecolor": "none", "pad": 0.5}
+    for (column, row), note in notes.items():
+        below = 0 if np.isnan(surface[row, column]) else -8.5
+        look: dict[str, Any] = {"ha": "center", "va": "center", "fontsize": style.SMALL - 2, "color": style.VERMILLION}
+        style.write(ax, note, (column, row), (0, below), bbox=box, **look)
+    crosses = f"\N{MULTIPLICATION SIGN}: runs with {result.reasons()}" if result.reasons() else None
+    has_rings = any(note.endswith("%") for note in notes.values())
+    style.caption(
+        ax, crosses, f"\N{WHITE CIRCLE}: {UNSUCCESSFUL}" if has_rings else None, remarks=found._remarks_on(value)
+    )
     return ax
 
 
