@@ -32,6 +32,7 @@ from ...cluster.workload_options import Clients
 from ...cluster.workloads.breakdown import Explain
 from ...cluster.workloads.operation import Op
 from ...cluster.workloads.workload import Load, Workload
+from ...distributions import _moments_ns
 from ...errors import LiveError, ParameterError, ParameterTypeError, UnexplorableError
 from ...errors.no_effect import warn_no_effect
 from ...errors.vacuous import quietly
@@ -104,11 +105,20 @@ class System(Cluster):
 
     _protocol = "system"
     _runs_live = False
-    _kept = ("_callees", "_hop_seconds", "_network_duplicates", "_part_faults", "_saved_parts", "_sites")
+    _kept = (
+        "_callees",
+        "_hop_seconds",
+        "_network_delays",
+        "_network_duplicates",
+        "_part_faults",
+        "_saved_parts",
+        "_sites",
+    )
     _parts: dict[str, dict[str, Any]]  # the attributes of each part
     _callees: dict[str, tuple[str, ...]]  # the parts that each part may call
     _sites: Mapping[str, int] | None = None  # the regions that the network gives by name
     _hop_seconds: dict[str, float]  # the mean time of one message to each part
+    _network_delays: tuple[float, Mapping[str, Any] | None] | None = None  # the mean latency in ns, and the places
     _network_duplicates: bool
     _part_faults: tuple[tuple[float, Any, list[Any]], ...] = ()  # time, fault that names a part, and its expansion
     _last_derived: tuple[object, Tolerance] | None = None  # the inputs of the fault model, and that model
@@ -129,7 +139,9 @@ class System(Cluster):
         rules = given.pop("service") if isinstance(service, Mapping) else {}
         super().__init__(described, **{name: given[name] for name in given if name not in ("disk", "service")})
         watching.unused(parts.values())
-        self._hop_seconds, self._network_duplicates = {}, bool(self._world_settings["network"].get("duplicate"))
+        network = self._world_settings["network"]
+        self._hop_seconds, self._network_duplicates = {}, bool(network.get("duplicate"))
+        self._network_delays = _moments_ns(network["latency"])[0], network.get("places")
         self._is_recording = True  # the calls on the parts belong to the constructor
         self._construct_parts(described, given, call_timeout)
         if self._sites:
@@ -321,8 +333,9 @@ class System(Cluster):
         **options
             ``parts`` names the rows. By default more than four shards share a row, and there are at most ten.
             ``window`` is a pair of times. ``show`` names the columns: ``"requests"`` (arrivals, and successes and
-            failures when they end), ``"latency"`` (of all responses, at the time of their requests), ``"queue"`` (the
-            requests that a pool holds, or that another part has not answered) and ``"hit_rate"``.
+            failures when they end), ``"latency"`` (at the time of the requests, as in :meth:`Load.summary`; lower
+            bounds and failures are marked), ``"queue"`` (the requests that a pool holds, or that another part has not
+            answered) and ``"hit_rate"``.
 
         Examples
         --------

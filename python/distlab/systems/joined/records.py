@@ -49,14 +49,15 @@ class PoolLogs:
 
     @cached_property
     def forwards(self) -> Table:
-        """The number of the try, the times at which it reached and left the balancer, and its server or -1."""
+        """The number of the try, the times at which it reached and left a balancer, its server or -1, the balancer."""
         blocks: list[Any] = []
         for balancer in self.pool.balancers:
             time, attempt, op, server = self.pool._rows(balancer, "forwarded").T
             waited = self.pool._rows(balancer, "assigned")[:, 2]
             held = self._held(balancer, {"balancer": {"waiting": True}})
-            blocks.append(np.column_stack([op, attempt, time - waited, time, server]))
-            blocks.append([(job["id"]["op"], job["id"]["attempt"], job["arrived"], self._now, -1) for job in held])
+            own = self.ids[balancer]
+            blocks.append(np.column_stack([op, attempt, time - waited, time, server, np.full(len(op), own)]))
+            blocks.append([(job["id"]["op"], job["id"]["attempt"], job["arrived"], self._now, -1, own) for job in held])
         return Table(blocks)
 
     @cached_property
