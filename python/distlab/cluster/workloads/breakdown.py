@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TypedDict
+from typing import NotRequired, TypedDict
 
 from ... import units
 from ..._printable import printable
@@ -26,6 +26,7 @@ class Breakdown(TypedDict):
 
     times: dict[str, Times]
     labels: dict[str, list[str]]
+    unanswered: NotRequired[dict[str, int]]  # by group; they count with their waits so far
 
 
 Explain = Callable[[int, int | None, int], Breakdown]
@@ -39,7 +40,8 @@ def total(times: Times) -> float:
 
 def rows_of(breakdown: Breakdown) -> dict[str, Times]:
     """Return the times by the title of the group and the label of the row. All groups have the same rows."""
-    groups = {GROUPS[group]: times for group, times in breakdown["times"].items() if times}
+    waiting = {group: f" ({count:,} unanswered)" for group, count in breakdown.get("unanswered", {}).items() if count}
+    groups = {GROUPS[group] + waiting.get(group, ""): times for group, times in breakdown["times"].items() if times}
 
     def merged(times: Times, parts: list[str]) -> dict[str, float]:
         return {use: sum(times[part][use] for part in parts if part in times) for use in ACTIVITIES}

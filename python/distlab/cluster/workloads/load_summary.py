@@ -86,10 +86,13 @@ class LoadSummary(Savable, dict[str, float]):
         """Return where the time of a :class:`System`'s requests went, as seconds by group, part and activity.
 
         The groups are the 1% of the requests around the ``"median"``, and the slowest 1%, the ``"tail"``; of each, at
-        most 2,000 are sampled. Only the critical path counts, so a group's times add up to its mean latency. The
-        printed summary shows them, and :func:`distlab.plot.latency_breakdown` draws them. The activities are:
+        most 2,000 are sampled. Only the critical path counts, so a group's times add up to its mean latency. An
+        unanswered request counts with its wait so far. The printed summary shows the times, and
+        :func:`distlab.plot.latency_breakdown` draws them. The activities are:
 
-        - ``"waiting"``: in a pool's queue, in a sleep, or for a coalesced miss.
+        - ``"waiting"``: in a pool's queue, in a sleep, or for a coalesced miss; at a node that is paused or whose clock
+          is frozen; or for the processor of a node with ``service=`` or ``slow(extra=)``. A wait at a paused caller
+          belongs to the caller's part.
         - ``"work"``: a server's own work. ``"network"``: the way to a server and back, through its balancer.
         - ``"retries"``: all the time before the retry or hedge that decided the request, wherever earlier tries were.
         - ``"lost"``: the wait for a last try that was lost or dropped, as at a crashed server.
@@ -104,7 +107,8 @@ class LoadSummary(Savable, dict[str, float]):
         -----
         The end of a server's work is not recorded. So a coalesced miss is taken to have had the mean work, and a sleep
         before the first call counts as work unless that is constant. A sleep next to a call of a part without clients
-        counts as network; if the network loses such a call of a backend function, it looks like a sleep.
+        counts as network; if the network loses such a call of a backend function, it looks like a sleep. The
+        wait for a processor is the time beyond the network's mean delay, as far as the receiver had a backlog then.
 
         Examples
         --------

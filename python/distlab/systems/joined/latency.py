@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import math
 from collections import Counter
+from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -33,21 +35,26 @@ def breakdown_of(system: System, load: int, begin_ns: int, end_ns: int | None, n
     is_answered = (replied >= 0) & (replied <= now_ns)
     waited = np.where(is_answered, replied, now_ns) - called
     ranked = np.flatnonzero(is_chosen)[np.argsort(waited[is_chosen], kind="stable")]
-    spans, times = Spans(system), {}
+    spans, times, unanswered = Spans(system), {}, {}
     for group in GROUPS:
-        # As in Latency, the waits of unanswered requests count only if they raise the result.
-        choices = [_percent(rows, group) for rows in (ranked[is_answered[ranked]], ranked) if len(rows)]
-        chosen = max(choices, key=lambda rows: waited[rows].mean(), default=ranked)
-        times[group] = mean_times(spans, part._part_name, chosen, now_ns)
-    return {"times": times, "labels": groups_of(system, calls_of(system))}
+        rows = _slower(ranked, is_answered, waited, partial(_percent, group=group))
+        count = min(len(rows), MAX_SAMPLE)
+        sample = rows[(2 * np.arange(count, dtype=np.int64) + 1) * len(rows) // max(2 * count, 1)]
+        times[group] = mean_times(spans, part._part_name, sample, now_ns)
+        unanswered[group] = int(np.count_nonzero(~is_answered[rows]))
+    return {"times": times, "labels": groups_of(system, calls_of(system)), "unanswered": unanswered}
+
+
+def _slower(ranked: Integers, is_answered: Any, waited: Integers, choose: Callable[[Integers], Integers]) -> Integers:
+    """Choose by rank among requests. As in ``Latency``, the unanswered ones count only if they raise the result."""
+    choices = [choose(rows) for rows in (ranked[is_answered[ranked]], ranked) if len(rows)]
+    return max(choices, key=lambda rows: waited[rows].mean(), default=ranked)
 
 
 def _percent(ranked: Integers, group: str) -> Integers:
     """Return the middle or the last 1% of the requests."""
     others = len(ranked) - math.ceil(len(ranked) / 100)
-    rows = ranked[others:] if group == "tail" else ranked[others // 2 : len(ranked) - others // 2]
-    count = min(len(rows), MAX_SAMPLE)
-    return rows[(2 * np.arange(count, dtype=np.int64) + 1) * len(rows) // (2 * count)]
+    return ranked[others:] if group == "tail" else ranked[others // 2 : len(ranked) - others // 2]
 
 
 def mean_times(spans: Spans, part: str, ops: Integers, now_ns: int) -> Times:
@@ -67,7 +74,10 @@ def request_at(system: System, quantile: float, window: tuple[float, float]) -> 
         if len(rows := np.flatnonzero((ops["caller"] < 0) & (sent >= window[0]) & (sent < window[1]))):
             waited = np.where(ops["replied_ns"] < 0, system._world.now, ops["replied_ns"]) - ops["called_ns"]
             ranked = rows[np.argsort(waited[rows], kind="stable")]
-            return name, int(ops["number"][ranked[round(quantile * (len(rows) - 1))]])
+            (row,) = _slower(
+                ranked, ops["replied_ns"] >= 0, waited, lambda own: own[[round(quantile * (len(own) - 1))]]
+            )
+            return name, int(ops["number"][row])
     return None
 
 

@@ -2,26 +2,26 @@
 
 A pool logs when a try passes the balancer, and when it arrives, starts and ends at a server. Two times are not logged,
 and are estimated: when a client sends a further try, and when a server's own work ends if no call begins then. Both
-only move the border between two adjacent segments. All times are in nanoseconds.
+only move the border between two adjacent segments. ``stalls`` finds the waits between the logged times. All times
+are in nanoseconds.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
-from functools import cached_property
 from random import Random
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
 from ... import units
-from ...cluster.faults.plan import named
 from ...cluster.workloads.breakdown import INSIDE, LOST, NETWORK, RETRIES, WAITING, WORK
 from ...distributions import Constant
 from ..load_balancer import LoadBalancer
 from ..load_balancer.nodes import PROTOCOL, mean_of
 from .records import PoolLogs, Table
+from .stalls import Stall, Stalls
 
 if TYPE_CHECKING:
     from .cluster import System
@@ -50,6 +50,8 @@ class Span:
     start: int
     op: dict[str, Any] | None = None
     """The operation; None for a try."""
+    node: str = ""
+    """The full name of the node at which the operation was called."""
     remark: str = ""
     problem: str = ""
     is_remote: bool = False
@@ -85,6 +87,7 @@ class _Try:
     reached: int
     forwarded: int
     server: int
+    balancer: int
     arrived: int = -1
     started: int = -1
     ended: int = -1
@@ -116,15 +119,15 @@ class Spans:
             ops = np.flatnonzero((caller >= 0) & (parent >= 0))
             keys = parent[ops] * len(parts) + part_of[caller[ops]]
             blocks.append(np.column_stack([keys, np.full(len(ops), index), ops, caller[ops]]))
-        self._calls = Table(blocks)
+        self._calls, self._stalls = Table(blocks), Stalls(system, self._pools)
 
     def of(self, part: str, number: int, depth: int = 0) -> Span:
         """Return the span of a part's operation. Without a response it lasts until now."""
         world = self._worlds[part]
         op: Any = self._system._world.op(number, world._index)
         is_remote = part in self._remote
-        label = f"{part}.{op['node']}" if is_remote else part
-        span = Span(part, label, op["called_ns"], op, problem=_OUTCOMES[op["outcome"]], is_remote=is_remote)
+        node, problem = f"{part}.{op['node']}", _OUTCOMES[op["outcome"]]
+        span = Span(part, node if is_remote else part, op["called_ns"], op, node, problem=problem, is_remote=is_remote)
         end = self._now if op["replied_ns"] is None else op["replied_ns"]
         rows = self._calls[number * len(self._names) + world._index] if depth < MAX_DEPTH else []
         calls = []
@@ -135,7 +138,7 @@ class Spans:
             self._add_tries(span, op, end, _tries(self._pools[part], number, calls))
         else:
             span.children = [call for _, call in calls]
-            _await(span, [call for call in span.children if call.end <= end], end, INSIDE)
+            self._await(span, node, [call for call in span.children if call.end <= end], end, INSIDE)
         return span
 
     def _add_tries(self, span: Span, op: dict[str, Any], end: int, tries: list[_Try]) -> None:
@@ -145,37 +148,64 @@ class Spans:
         error, count = reply.get("error", ""), reply.get("tries", tries[-1].number if tries else 1)
         span.problem = span.problem if error in ("", "reset", "error") else error.replace("_", " ")
         span.remark = f"{count} tries" if count > 1 else ""
-        hop = tries[0].reached - span.start if tries and tries[0].number == 1 else 0
+        hop = 0
         for attempt in tries:
             server = logs.names[attempt.server] if attempt.server >= 0 else "queue"
             label = f"try {attempt.number}: {server}" if count > 1 else server
-            span.children.append(child := Span(span.part, label, max(attempt.reached - hop, span.start)))
+            is_first = attempt is tries[0] and attempt.number == 1
+            start = span.start if is_first else max(attempt.reached - hop, span.start)
+            span.children.append(child := Span(span.part, label, start))
+            self._travel(child, attempt.reached, [span.node, span.node, self._node(span, attempt.balancer)])
+            if is_first:  # further tries are taken to be as long on the network
+                hop = sum(segment.end - segment.start for segment in child.segments if segment.use == NETWORK)
             self._divide_try(child, attempt, op["id"])
         deciding = _deciding(logs, tries, reply, end, hop)
         rest = LOST if not reply or error == "timeout" else WAITING if error in ("expired", "circuit_open") else NETWORK
         if deciding is None or error == "circuit_open":  # of a success, only if its server's disk was wiped
-            return span.extend(end, INSIDE if "server" in reply else RETRIES if tries or count > 1 else rest)
-        child = span.children[deciding]
-        child.extend(end, LOST if error == "reset" and tries[deciding].ended < 0 else rest)
+            if "server" in reply or tries or count > 1:
+                return span.extend(end, INSIDE if "server" in reply else RETRIES)
+            balancers = [f"{span.part}.{name}" for name in logs.pool.balancers]
+            return self._travel(span, end, [span.node, span.node, *balancers, span.node], rest)
+        child, attempt = span.children[deciding], tries[deciding]
+        balancer, server = self._node(span, attempt.balancer), self._node(span, attempt.server)
+        route = [server, balancer, span.node] if attempt.arrived >= 0 else [balancer, server, balancer, span.node]
+        self._travel(child, end, route, LOST if error == "reset" and attempt.ended < 0 else rest)
         child.problem = child.problem and span.problem
         span.extend(min(child.start, end), RETRIES)
         return span.extend(end, child)
 
+    def _node(self, span: Span, node: int) -> str:
+        """Return the full name of a node of a span's pool."""
+        return f"{span.part}.{self._pools[span.part].names[node]}"
+
+    def _travel(
+        self, span: Span, until: int, route: Sequence[str], use: str = NETWORK, part: str | None = None
+    ) -> None:
+        """Extend a span with the way of a message along a route, and with its waits at the receivers."""
+        self._extend(span, until, use, self._stalls.on_the_way(span.end, until, route, arrives=use != LOST), part)
+
+    def _extend(self, span: Span, until: int, use: str, stalls: Sequence[Stall], part: str | None = None) -> None:
+        """Extend a span with an activity that is interrupted by waits."""
+        for start, end, node in stalls:
+            span.extend(start, use, part)
+            span.extend(end, WAITING, self._stalls.part_of(node))
+        span.extend(until, use, part)
+
     def _divide_try(self, span: Span, attempt: _Try, op: int) -> None:
         logs, calls = self._pools[span.part], attempt.calls
         span.children = calls
-        span.extend(attempt.reached, NETWORK)
         span.extend(attempt.forwarded, WAITING)
         if attempt.arrived < 0:
             span.problem = "not served"
             return None
-        span.extend(attempt.arrived, NETWORK)
+        node = self._node(span, attempt.server)
+        self._travel(span, attempt.arrived, [self._node(span, attempt.balancer), node])
         span.extend(attempt.started, WAITING)
         end, server = self._now if attempt.ended < 0 else attempt.ended, logs.names[attempt.server]
         is_late = end - span.start > (logs.settings.timeout or np.inf) * units.SECOND
         span.problem = "timeout" if is_late else "unfinished" if attempt.ended < 0 else ""
-        for time, is_hit, node in logs.lookups[op] if logs.settings.cache else ():
-            if (time, node) == (attempt.started, attempt.server):
+        for time, is_hit, at in logs.lookups[op] if logs.settings.cache else ():
+            if (time, at) == (attempt.started, attempt.server):
                 span.remark = "hit" if is_hit else "miss"
         is_coalesced = span.remark == "miss" and logs.settings.coalesce and not calls
         is_lost = not (calls or is_coalesced or span.remark == "hit" or self._remote.isdisjoint(logs.settings.backends))
@@ -187,34 +217,39 @@ class Spans:
         first_call = calls[0].start if calls else end
         if calls and calls[0].is_remote and work == np.inf:  # the way there is taken to be as long as the way back
             first_call -= max(end - max(call.end for call in calls), 0)
-        span.extend(attempt.started + round(min(work, first_call - attempt.started)), WORK)
-        return _await(span, calls, end, LOST if is_lost else WAITING)
+        worked = attempt.started + round(min(work, first_call - attempt.started))
+        self._extend(span, worked, WORK, self._stalls.halts(span.end, worked, [node], ("paused", "frozen")))
+        return self._await(span, node, calls, end, LOST if is_lost else WAITING)
+
+    def _await(self, span: Span, node: str, calls: list[Span], end: int, idle: str) -> None:
+        """Extend a span to ``end`` with the calls that its node waited for, and the gaps between them."""
+
+        def bridge(until: int, remote: Span | None, route: Sequence[str]) -> None:
+            if remote is None:
+                self._extend(span, until, idle, self._stalls.halts(span.end, until, [node]))
+            else:
+                self._travel(span, until, route, NETWORK, remote.part)
+
+        before: Span | None = None  # the previous call, if its result crosses the network
+        for call in _awaited(calls, span.start, end):
+            route = [*([before.node] if before else []), node, *([call.node] if call.is_remote else [])]
+            bridge(call.start, call if call.is_remote else before, route)
+            span.extend(min(call.end, end), call)
+            before = call if call.is_remote else None
+        bridge(end, before, [before.node, node] if before else [])
 
     def _fixed_work(self, logs: PoolLogs, server: str) -> float:
         """Return the time that a server's own work always takes; infinity if it varies."""
         settings, part = logs.settings, logs.pool._part_name
         varies = settings.discipline == "processor-sharing" or logs.pool._costs or not self._system._callees[part]
-        if varies or not isinstance(settings.work[server], Constant) or self._may_be_delayed(part, server):
+        if varies or not isinstance(settings.work[server], Constant) or self._stalls.may_be_slowed(f"{part}.{server}"):
             return np.inf
         return mean_of(settings.work[server]) * units.SECOND
-
-    def _may_be_delayed(self, part: str, server: str) -> bool:
-        return self._delayed is None or not self._delayed.isdisjoint((part, server, f"{part}.{server}"))
-
-    @cached_property
-    def _delayed(self) -> set[str] | None:
-        """The targets of faults that change the duration of work; None if they are unknown."""
-        timeline, run = self._system._world.timeline(), self._system._run_record()
-        if not run.is_complete and (timeline["dropped"] or not len(timeline["kind"])):
-            return None
-        faults = [*timeline["faults"], *(fault for _, fault in run.plan)]
-        delaying = (fault for fault in faults if next(iter(fault)).startswith(("slow", "pause", "clock")))
-        return {node for fault in delaying for node in named(fault)}
 
 
 def _tries(logs: PoolLogs, op: int, calls: list[tuple[str, Span]]) -> list[_Try]:
     """Return the tries of a request, each with its visit to a server and the calls that it has made there."""
-    tries = [_Try(number, reached, left, server) for number, reached, left, server in sorted(logs.forwards[op])]
+    tries = [_Try(*row) for row in sorted(logs.forwards[op])]
     at_server: dict[int, list[_Try]] = {}
     for attempt in tries:
         at_server.setdefault(attempt.server, []).append(attempt)
@@ -246,17 +281,12 @@ def _deciding(logs: PoolLogs, tries: list[_Try], reply: dict[str, Any], end: int
     return max(ranks, key=ranks.__getitem__, default=None)
 
 
-def _await(span: Span, calls: list[Span], end: int, idle: str) -> None:
-    """Extend a span to ``end`` with the calls that it waited for: the last to end, the last before that, and so on."""
+def _awaited(calls: list[Span], start: int, end: int) -> list[Span]:
+    """Return the calls that a span waited for, in order: the last to end, the last before that, and so on."""
     chain: list[Span] = []
     if len(calls) > 1:  # so that parts whose calls time out together get equal shares of many requests
-        calls = Random(span.start).sample(calls, len(calls))
+        calls = Random(start).sample(calls, len(calls))
     for call in sorted(calls, key=lambda call: (call.end, -call.start), reverse=True):
         if call.start <= end and (not chain or call.end <= chain[-1].start):
             chain.append(call)
-    gap = idle, span.part
-    for call in reversed(chain):
-        span.extend(call.start, *((NETWORK, call.part) if call.is_remote else gap))
-        span.extend(min(call.end, end), call)
-        gap = (NETWORK, call.part) if call.is_remote else (idle, span.part)
-    span.extend(end, *gap)
+    return chain[::-1]

@@ -22,6 +22,11 @@ class Proxy(dl.Node):
         cx.reply(tag, value, outcome=outcome)
 
 
+class Echo(dl.Node):
+    def on_call(self, cx, op, call):
+        cx.reply(op, None)
+
+
 def page(request):
     yield request.sleep("3ms")
     yield [request.call("fast"), request.call("db")]
@@ -160,3 +165,77 @@ def test_a_summary_is_divided_only_on_demand_and_as_of_its_time(monkeypatch):
     assert load.summary(start="5s").breakdown() == {"median": {}, "tail": {}}
     with pytest.raises(dl.ParameterError, match="System"):
         Pool(1).workload(limit=1).summary().breakdown()
+
+
+def stalled(fault, db=None, **options):
+    """Return the path of a request at 1 s, whose web server works from 1.002 s and calls at 1.004 s."""
+    parts = {"web": Pool(1, work="2ms", backend="db"), "db": db or DB["db"]}
+    site = dl.System(parts, **{"network": dl.Network(latency="1ms"), "trace": "off"} | options).run(until="1s")
+    site["web"].client("ann")
+    fault(site)
+    op = site["web"].client("ann").get("x")
+    found = path(site.run(until="2s"), op)
+    assert path(dl.load(site.save()), op) == found
+    return found
+
+
+def pause(node, start_ms, verb="pause"):
+    return lambda site: getattr(site.at(1 + start_ms / 1e3), verb)(node, duration="100ms")
+
+
+# A fault, and the part and the length of the wait that it causes.
+STALLS = {
+    "paused server": (pause("db.s0", 0.5), "db", 95.5),
+    "paused during the work": (pause("db.s0", 10), "db", 100),
+    "frozen during the work": (pause("db.s0", 10, "freeze"), "db", 100),
+    "paused balancer, on the way there": (pause("db.lb0", 0.5), "db", 96.5),
+    "paused balancer, on the way back": (pause("db.lb0", 10), "db", 94),
+    "paused caller": (pause("web.s0", 10), "web", 94),
+    "paused client": (pause("web.ann", 10), "web", 92),
+    "paused for ever": (lambda site: site.pause("db.s0"), "db", 995),
+    "slow balancer": (lambda site: site.slow("db.lb0", extra="30ms"), "db", 60),
+    "service of a server": (lambda site: site.service("30ms", "db.s0"), "db", 30),
+    "service of a balancer": (lambda site: site.service("30ms", "web.lb0"), "web", 60),
+    "service that outlasts the run": (lambda site: site.service("5s", "db.s0"), "db", 992),
+}
+
+
+@pytest.mark.parametrize("case", STALLS)
+def test_a_wait_is_blamed_on_the_part_at_which_the_request_waited(case):
+    fault, part, wait = STALLS[case]
+    found = stalled(fault)
+    assert {use: time for use, time in found.items() if "waiting" in use} == {f"{part} waiting": wait}
+    assert max(time for use, time in found.items() if "waiting" not in use) <= 10
+
+
+@pytest.mark.parametrize("db", [dl.Chain(3), dl.Cluster.of([Echo()])], ids=["store", "nodes"])
+def test_a_paused_caller_and_a_paused_callee_are_told_apart(db):
+    assert stalled(pause("web.s0", 4.5), db)["web waiting"] > 95
+    found = stalled(lambda site: site.pause("db", duration="100ms"), db)
+    assert found.get("db inside", 0) + found.get("db waiting", 0) > 90 and "web waiting" not in found
+
+
+def test_a_slow_network_is_blamed_although_the_nodes_are_busy():
+    def delay(site):
+        site.service("0.9ms").weather(delay="20ms")["db"].workload(rate=80, arrivals="fixed")
+
+    network = dl.Network(latency="1ms", places={"web": "eu", "db": "us"}, between="40ms")
+    assert stalled(delay, network=network)["db network"] == pytest.approx(4 * 21 + 2 * 40)
+
+
+def test_the_queue_of_a_request_that_is_shed_or_times_out_there_is_waiting():
+    for options in ({"policy": "queue", "timeout": "100ms"}, {"codel": ("5ms", "20ms")}):
+        site = system(web=Pool(1, work="60ms", **options))
+        ops = [site["web"].request("x") for _ in range(5)]
+        site.run(until="1s")
+        paths = [path(site, op) for op in ops if op.status != "ok" and op.latency > 0.05]
+        assert paths and all(times.get("web network", 0) + times.get("web lost", 0) <= 4 for times in paths)
+
+
+def test_the_tail_says_how_many_of_its_requests_are_unanswered():
+    site = system(web=Pool(1, work="1ms", workers=999, backend="db"), db=Pool(1, work="1ms"))
+    load = site.workload(rate=100, arrivals="fixed", limit=200)
+    assert "unanswered)" not in repr(load.summary()) + repr(dl.Load(site.fork().run(), 0).summary())
+    site.at("1.5s").pause("db.s0").run(until="3s")
+    assert "slowest 1% (2 unanswered)" in repr(load.summary()) and "median (" not in repr(load.summary())
+    assert load.summary().breakdown()["tail"]["db"]["waiting"] == pytest.approx(load.summary().p99, rel=0.02)
