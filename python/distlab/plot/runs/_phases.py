@@ -23,6 +23,7 @@ from ...errors import ParameterError
 from ...systems._past import Recording, State, is_recorded, recording_of
 from ..common import _arguments as given
 from ..common import _style as style
+from ..common._records import Floats
 from ._lanes import BAR, Lanes
 from ._run import CHANGES, DOWN, PAUSED, Run
 from ._timeline import MAX_HEIGHT, _limits, _rows, timeline
@@ -162,6 +163,7 @@ class Picture:
         colours: Mapping[str, str],
         *,
         marks: Sequence[tuple[int, str]] = (),
+        ticks: Mapping[tuple[str, str], Floats] | None = None,
         remark: str | None = None,
         over_outages: bool = False,
         to_scale: bool = False,
@@ -169,8 +171,8 @@ class Picture:
         """Draw the timeline with a bar for each :class:`Phase` in ``past``.
 
         ``colours`` has the colours of known kinds. Each of ``marks`` is a labelled line at the change with that index.
-        With ``over_outages``, the bars are narrow, and also cover the times at which a node is down. With
-        ``to_scale``, the x axis shows time even if that hides short bars.
+        ``ticks`` has the times of instants by kind and node. With ``over_outages``, the bars are narrow, and also cover
+        the times at which a node is down. With ``to_scale``, the x axis shows time even if that hides short bars.
         """
         ax = style.axes(self.ax, (9.0, min(1.7 + 0.42 * max(len(self.rows), 3), MAX_HEIGHT)))
         axis = _Axis(self, past.changes, to_scale or self.is_axis_given)
@@ -179,6 +181,7 @@ class Picture:
         lanes = Lanes(ax, axis.outages(self.run), self.rows)
         bars = axis.bars(self.rows)
         _fill(lanes, bars, colours, over_outages)
+        _draw_ticks(lanes, axis, ticks or {}, colours)
         remarks = lanes.draw(labels=not self.faults)
         _write_labels(lanes, bars, () if over_outages else (DOWN, PAUSED))
         for index, text in marks:
@@ -241,6 +244,7 @@ class _Axis:
 
     def __init__(self, picture: Picture, changes: Sequence[Change], to_scale: bool) -> None:
         self.changes, self.window, self.now = changes, picture.window, picture.cluster.now
+        self.times = picture.window  # in seconds, also if the axis shows the order
         self.places = [it.time for it in changes]
         self.ticks: list[float] = []  # the time at each whole position, if the axis shows the order
         firsts = {it.node: index for index, it in reversed(list(enumerate(changes)))}
@@ -332,6 +336,21 @@ def _fill(lanes: Lanes, bars: Sequence[_Bar], known: Mapping[str, str], over_out
     if is_few and (edges := [(it.start, lanes.row[it.node]) for it in alike]):
         starts, rows = np.array(edges).T
         lanes.ax.vlines(starts, rows - height / 2, rows + height / 2, color="white", linewidth=0.8, zorder=level)
+
+
+def _draw_ticks(lanes: Lanes, axis: _Axis, ticks: Mapping[tuple[str, str], Floats], colours: Mapping[str, str]) -> None:
+    """Draw instants over the bars, at most one for each point of width. A few are wider, so that they are seen."""
+    begin, end = axis.times
+    shown = {key: times[(times >= begin) & (times <= end)] for key, times in ticks.items()}
+    half = lanes.point * (2 if max(map(len, shown.values()), default=0) <= MAX_STEPS else 0.6)
+    for kind, colour in colours.items():
+        boxes = []
+        for node, row in lanes.row.items():
+            times = shown.get((kind, node), np.zeros(0))
+            places = np.array([axis.place(time) for time in times.tolist()]) if axis.ticks else times
+            for place in places[np.unique(places // lanes.point, return_index=True)[1]].tolist():
+                boxes.append((place - half, place + half, row - lanes.bar / 2, row + lanes.bar / 2))
+        lanes._fill(boxes, kind, facecolor=colour, zorder=2.9)
 
 
 def _write_labels(lanes: Lanes, bars: Sequence[_Bar], hidden_by: Collection[str]) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
@@ -16,6 +16,7 @@ from ...cluster import Cluster
 from ...errors import ParameterTypeError
 from ...systems._past import MAX_CHANGES, SAMPLES, State, is_recorded, is_short, sample_count
 from ...systems._readable import ballot_text, short
+from ..common import _style as style
 from ..common._text import literal_text
 from ..runs._phases import BLUE, CYAN, GREEN, LIGHT, ORANGE, PINK, RED, VIOLET, YELLOW, Change, Past, Phase, Picture
 
@@ -30,7 +31,8 @@ MAX_CLIENT_ROWS = 8
 MAX_MARKS = 3
 """The maximum number of chosen values that are marked."""
 
-OUTCOMES = {"ok": GREEN, "fail": RED, "info": PINK, "pending": YELLOW}
+OUTCOMES = {"pending": YELLOW, "ok": GREEN, "info": PINK, "fail": RED}
+"""The colours of a wait and of the responses, in the order of drawing."""
 
 Period = tuple[str, float, float, Any]
 """A node, a start and an end in seconds (nan if it has not ended), and a value."""
@@ -80,7 +82,7 @@ def _counted(count: int, noun: str) -> str:
 def _with_requests(
     picture: Picture, past: Past, colours: Mapping[str, str], words: Mapping[str, str] | None = None
 ) -> Axes:
-    """Draw bars, and a row for each client whose requests are coloured by their outcome."""
+    """Draw bars, and a row for each client with a bar while it waits, and a tick for each response."""
     cluster, names = picture.cluster, picture.cluster._world.names
     found: Mapping[str, Any] = cluster._world.outcomes()
     kinds = {it: f"request {it}" for it in OUTCOMES} | dict(words or {})
@@ -89,38 +91,36 @@ def _with_requests(
     if picture.options["nodes"] is None:
         picture.rows = list(dict.fromkeys([*picture.rows, *clients[:MAX_CLIENT_ROWS]]))
     shown = [it for it in clients if it in picture.rows]
-    periods = _requests(picture, found, {name: callers[name] for name in shown})
-
-    def worst(active: Collection[str]) -> Phase:
-        return next((Phase(kinds[it]) for it in ("fail", "info", "pending", "ok") if it in active), Phase())
-
+    periods = [period for name in shown for period in _waits(picture, found, name, callers[name])]
+    waits = _of_periods(shown, periods, lambda active: Phase(kinds["pending"] if active else ""))
+    ticks = {
+        (kinds[status], name): found["replied_ns"][is_own & (found["outcome"] == code)] / units.SECOND
+        for name in shown
+        for is_own in [(found["node"] == callers[name]) & (found["replied_ns"] >= 0)]
+        for code, status in enumerate(STATUS)
+    }
     hidden = len(clients) - len(shown) if picture.options["nodes"] is None else 0
     remark = f"{_counted(hidden, 'more client')} not shown" if hidden else None
     colours = {**colours, **{kinds[name]: colour for name, colour in OUTCOMES.items()}}
-    return picture.bars(_merged(past, _of_periods(shown, periods, worst)), colours, remark=remark)
+    return picture.bars(_merged(past, waits), colours, ticks=ticks, remark=remark)
 
 
-def _requests(picture: Picture, found: Mapping[str, Any], clients: Mapping[str, int]) -> list[Period]:
-    """Return the requests in the window with their outcomes. Of many, those without a visible gap are merged."""
+def _waits(picture: Picture, found: Mapping[str, Any], name: str, node: int) -> list[Period]:
+    """Return a client's requests in the window. Of many, those without a visible gap are merged."""
     (begin_ns, end_ns), never = picture.window_ns, np.iinfo(np.int64).max
     replied = np.where(found["replied_ns"] < 0, never, found["replied_ns"])
-    rows = np.flatnonzero((found["called_ns"] <= end_ns) & (replied >= begin_ns))
-    rows = rows[np.argsort(found["called_ns"][rows], kind="stable")]
-    outcomes = np.where(replied[rows] == never, "pending", np.array(STATUS)[found["outcome"][rows]])
-    periods: list[tuple[int, Period]] = []
-    for status in OUTCOMES:
-        alike = rows[outcomes == status]
-        for name, index in clients.items():
-            own = alike[found["node"][alike] == index]
-            starts, ends = found["called_ns"][own], replied[own]
-            if len(rows) > MAX_CHANGES and len(own):
-                ends = np.maximum.accumulate(ends)
-                is_first = np.r_[True, starts[1:] - ends[:-1] > (end_ns - begin_ns) / SAMPLES]
-                own, starts, ends = own[is_first], starts[is_first], ends[np.roll(is_first, -1)]
-            for row, start, end in zip(own.tolist(), starts.tolist(), ends.tolist(), strict=True):
-                stop = math.nan if end == never else units.seconds(end)
-                periods.append((row, (name, units.seconds(start), stop, status)))
-    return [period for _, period in sorted(periods)]
+    is_shown = (found["called_ns"] <= end_ns) & (replied >= begin_ns)
+    own = np.flatnonzero(is_shown & (found["node"] == node))
+    own = own[np.argsort(found["called_ns"][own], kind="stable")]
+    starts, ends = found["called_ns"][own], replied[own]
+    if np.count_nonzero(is_shown) > MAX_CHANGES and len(own):
+        ends = np.maximum.accumulate(ends)
+        is_first = np.r_[True, starts[1:] - ends[:-1] > (end_ns - begin_ns) / SAMPLES]
+        starts, ends = starts[is_first], ends[np.roll(is_first, -1)]
+    return [
+        (name, units.seconds(start), math.nan if end == never else units.seconds(end), "pending")
+        for start, end in zip(starts.tolist(), ends.tolist(), strict=True)
+    ]
 
 
 def _first_of(kinds: Iterable[str], state: State, text: str) -> Phase:
@@ -373,7 +373,9 @@ def _rpc(picture: Picture, rpc: Any) -> Axes:
 
 def _detection(picture: Picture, cluster: Any) -> Axes:
     if cluster.trace.dropped or cluster.trace.level == "off":
-        return picture.timeline()
+        ax = picture.timeline()
+        style.notice(ax, "Suspicions are not drawn: they are read from the trace, which was off or has lost rows.")
+        return ax
     found = cluster.quality().suspicions
     periods = zip(*(found[it].tolist() for it in ("subject", "start", "end", "wrong")), strict=True)
 
