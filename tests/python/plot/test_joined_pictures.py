@@ -47,8 +47,9 @@ def test_each_row_has_the_requests_and_faults_of_its_part(trace, is_loaded):
     visits = site["cache"].visits()
     assert area(panels["cache queue"], "of these, waiting") == pytest.approx(sum(visits["started"] - visits["arrived"]))
     assert area(panels["db queue"], "in progress") == pytest.approx(np.sum(site["db"].history.latency))
-    count = len(site["cache"].history)
-    assert area(site["cache"].plot(show="outcomes"), f"succeeded ({count})") == pytest.approx(count)
+    outcomes = site["cache"].plot(show="outcomes")
+    top = next(patch.get_label() for patch in reversed(outcomes.patches) if "succeeded" in patch.get_label())
+    assert area(outcomes, top) == pytest.approx(len(site["cache"].history))
 
 
 @pytest.mark.thorough

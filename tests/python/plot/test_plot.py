@@ -46,6 +46,12 @@ def make_load(count=3_000, seed=7):
     }
 
 
+def waited(load):
+    """Return the latencies, with the wait until the last event for an operation without a response."""
+    end = max(np.nanmax(load["completed"]), load["invoked"].max())
+    return np.where(np.isnan(load["latency"]), end - load["invoked"], load["latency"])
+
+
 class TraceMaker:
     """Builds trace columns as the engine does: integer codes, with tables of their names."""
 
@@ -137,20 +143,20 @@ def test_cdf_marks_the_quantiles_of_the_data():
     load = make_load()
     ax = dl.plot.latency_cdf(load, seed=7)
     good = load["latency"][load["status"] != 2]
-    marked = {float(line.get_ydata()[0]): float(line.get_xdata()[0]) for line in ax.lines if line.get_marker() == "o"}
-    assert marked == {q: pytest.approx(np.quantile(good, q)) for q in (0.5, 0.99, 0.999)}
+    marked = {float(line.get_ydata()[0]): float(line.get_xdata()[0]) for line in ax.lines if line.get_marker() == ">"}
+    assert marked == {q: pytest.approx(np.quantile(waited(load), q)) for q in (0.5, 0.99, 0.999)}
     assert ax.get_xscale() == "log"
     assert "seed 7" in texts(ax)
     failed = int((load["status"] == 1).sum())
     assert legend(ax) == [f"{len(good):,} operations ({failed} not ok), {3_000 - len(good)} without a response"]
 
 
-def test_cdf_reaches_one_at_the_slowest_operation_however_many_points():
+def test_cdf_reaches_the_answered_share_at_the_slowest_operation_however_many_points():
     for count in (10, 50_000):
         load = make_load(count)
         curve = dl.plot.latency_cdf(load).lines[0]
         assert len(curve.get_xdata()) < 2_100
-        assert curve.get_ydata()[-1] == 1.0
+        assert curve.get_ydata()[-1] == pytest.approx(np.isfinite(load["latency"]).mean(), abs=1e-3)
         assert curve.get_xdata()[-1] == np.nanmax(load["latency"])
 
 
@@ -201,8 +207,8 @@ def test_many_operations_are_drawn_as_quantiles():
     median = next(line for line in ax.lines if line.get_label() == "median")
     assert len(median.get_xdata()) == 50
     edges = np.linspace(load["invoked"].min(), load["invoked"].max(), 51)
-    inside = (load["invoked"] >= edges[10]) & (load["invoked"] < edges[11]) & (load["status"] != 2)
-    assert median.get_ydata()[10] == pytest.approx(np.median(load["latency"][inside]))
+    inside = (load["invoked"] >= edges[10]) & (load["invoked"] < edges[11])
+    assert median.get_ydata()[10] == pytest.approx(np.median(waited(load)[inside]))
 
 
 def test_throughput_counts_every_operation_once():
@@ -210,7 +216,8 @@ def test_throughput_counts_every_operation_once():
     ax = dl.plot.throughput(load, bin_width=0.25)
     counts = {it.get_label(): float((it.get_data().values * np.diff(it.get_data().edges)).sum()) for it in ax.patches}
     assert counts["succeeded"] == pytest.approx((load["status"] == 0).sum())
-    assert counts["failed or indeterminate"] == pytest.approx((load["status"] != 0).sum())
+    assert counts["failed or indeterminate"] == pytest.approx((load["status"] == 1).sum())
+    assert counts["no response"] == pytest.approx((load["status"] == 2).sum())
 
 
 def test_faults_are_paired_with_their_ends():

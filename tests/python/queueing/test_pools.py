@@ -132,13 +132,15 @@ def test_the_plot_counts_every_request_by_outcome():
     outcomes, latency, *maps = pool.run(until="3s").plot().figure.axes[:4]
     counts, pending = load.counts(), int(np.isnan(load.columns["latency"]).sum())
     lost = counts["info"] - pending
+    prompt = load.latency.only("ok").values <= 0.15
     assert labels(outcomes) == [
-        f"succeeded ({counts['ok']})",
+        f"succeeded ({prompt.sum()})",
+        f"waited over 150 ms,\nthen succeeded ({counts['ok'] - prompt.sum()})",
         f"failed ({counts['fail']})",
         f"timed out or lost ({lost})",
         f"no response yet ({pending})",
     ]
-    rates, edges, _ = outcomes.patches[3].get_data()
+    rates, edges, _ = outcomes.patches[4].get_data()
     assert rates @ np.diff(edges) == pytest.approx(len(load))
     assert {f"time to failure ({lost})", f"failed at once ({counts['fail']})"} <= set(labels(latency))
     assert {it.get_xlim() for it in maps} == {outcomes.get_xlim(), latency.get_xlim()}
@@ -149,8 +151,8 @@ def test_requests_without_a_response_are_drawn():
     pool.workload(rate=100)
     ax = pool.run(until="1s").plot(show="latency")
     sent, age = ax.lines[0].get_data()
-    assert labels(ax) == ["age of overdue requests"]
-    assert sent + age == pytest.approx(1, abs=0.05)
+    assert labels(ax) == ["p99", "lower bound: requests\nare unanswered", "mean"]
+    assert sent + age == pytest.approx(1.025, abs=0.05)
 
 
 def test_a_pool_without_requests_warns():

@@ -9,7 +9,7 @@ from ...checkers.records import Latency
 from ...cluster import Cluster
 from ...errors import ParameterError, ParameterTypeError
 from . import _style as style
-from ._records import Load
+from ._records import LOAD_COLUMNS
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -29,7 +29,7 @@ def named_loads(load: Any) -> list[tuple[str, Any]]:
     if not load:
         raise ParameterError("load", load, "a mapping with at least one load, or with the columns of one")
     others = [name for name, it in load.items() if not (isinstance(it, Latency) or is_load(it))]
-    if any(name in Load.__dataclass_fields__ for name in others):
+    if any(name in LOAD_COLUMNS for name in others):
         return [("", load)]
     if others:
         allowed = "a Load, Cluster, History or Latency, or a mapping of columns"

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
+from ... import units
 from ..._saved import savable
 from ...checkers.records import Latency
 from ...cluster import Cluster
+from ...cluster.workloads.workload import Load as RunningLoad
 from ...errors import ParameterError, ParameterTypeError
 from ._sources import trace_of
 
@@ -71,15 +73,23 @@ def column(columns: Mapping[str, Any], name: str, default: Any = None) -> Any:
     return found
 
 
+LOAD_COLUMNS = ("invoked", "completed", "latency", "status", "kind")
+
+
 @dataclass(frozen=True)
 class Load:
-    """The operations of a workload as columns of equal length. Times are in seconds."""
+    """The operations of a workload as columns of equal length. Times are in seconds.
+
+    Plots compute no statistic of latency: they take it from :meth:`latencies` or :meth:`by_bin`.
+    """
 
     invoked: Floats
     completed: Floats
     latency: Floats
     status: NDArray[np.uint8]
     kind: NDArray[np.str_]
+    now: float | None = None
+    """The time until which the unanswered operations have waited; None if it is unknown."""
 
     @classmethod
     def of(cls, source: Any) -> Load:
@@ -87,32 +97,73 @@ class Load:
         if isinstance(source, Load):
             return source
         source = source.history if isinstance(source, Cluster) else source
-        source = source._operations() if isinstance(source, Latency) else columns_of(source, "load")
-        invoked = np.asarray(column(source, "invoked"), dtype=np.float64)
+        columns = source._operations() if isinstance(source, Latency) else columns_of(source, "load")
+        invoked = np.asarray(column(columns, "invoked"), dtype=np.float64)
         arrays = (
             invoked,
-            np.asarray(column(source, "completed"), dtype=np.float64),
-            np.asarray(column(source, "latency"), dtype=np.float64),
-            np.asarray(column(source, "status"), dtype=np.uint8),
-            np.asarray(column(source, "kind", np.full(invoked.shape, "operation")), dtype=np.str_),
+            np.asarray(column(columns, "completed"), dtype=np.float64),
+            np.asarray(column(columns, "latency"), dtype=np.float64),
+            np.asarray(column(columns, "status"), dtype=np.uint8),
+            np.asarray(column(columns, "kind", np.full(invoked.shape, "operation")), dtype=np.str_),
         )
         lengths = {len(it) for it in arrays}
         if len(lengths) != 1:
             raise ParameterError("load", sorted(lengths), "columns of one length")
-        return cls(*arrays)
+        load = cls(*arrays)
+        if isinstance(source, RunningLoad):
+            return replace(load, now=source._cluster.now)
+        latency = source if isinstance(source, Latency) else getattr(source, "latency", None)
+        return replace(load, now=latency._now if isinstance(latency, Latency) else load.end)
 
-    def pick(self, chosen: NDArray[np.bool_]) -> Load:
-        """Return the operations that a mask selects."""
-        return Load(*(getattr(self, name)[chosen] for name in self.__dataclass_fields__))
+    @classmethod
+    def of_outcomes(cls, outcomes: Mapping[str, Any], now: float) -> Load:
+        """Read the simulator's columns ``called_ns, replied_ns, outcome``."""
+        called, replied = outcomes["called_ns"], outcomes["replied_ns"]
+        completed, latency = (np.where(replied < 0, np.nan, ns / units.SECOND) for ns in (replied, replied - called))
+        kind = np.broadcast_to(np.str_("operation"), called.shape)
+        return cls(called / units.SECOND, completed, latency, outcomes["outcome"].astype(np.uint8), kind, now)
+
+    def pick(self, chosen: NDArray[Any]) -> Load:
+        """Return the operations that a mask or a list of rows selects."""
+        return replace(self, **{name: getattr(self, name)[chosen] for name in LOAD_COLUMNS})
 
     @property
     def answered(self) -> NDArray[np.bool_]:
-        """A mask of the operations that got a response, with any status: those that :class:`Latency` counts."""
+        """A mask of the operations that got a response, with any status."""
         return np.isfinite(self.latency)
 
-    def quantile(self, q: Any) -> Any:
-        """Return quantiles of the latency, as :meth:`Latency.quantile` defines them."""
-        return Latency(self.latency[self.answered]).quantile(q)
+    @property
+    def succeeded(self) -> NDArray[np.bool_]:
+        """A mask of the operations that succeeded."""
+        return np.asarray(self.answered & (self.status == OK))
+
+    @property
+    def end(self) -> float:
+        """The time until which the operations were observed: ``now``, or else the last time in the columns."""
+        if self.now is not None:
+            return self.now
+        return float(np.concatenate([self.invoked, self.completed[np.isfinite(self.completed)]]).max(initial=0.0))
+
+    def latencies(self) -> Latency:
+        """Return the latencies, whose statistics count the waits of unanswered operations."""
+        values = np.where(self.answered, self.latency, np.nan)
+        return Latency(values, {"invoked": self.invoked, "status": self.status})._as_of(self.now)
+
+    def by_bin(self, edges: Floats) -> list[Latency]:
+        """Return the latencies of the operations that were requested in each time bin. The last includes its end."""
+        order = np.argsort(self.invoked, kind="stable")
+        times = self.invoked[order]
+        cuts = [*np.searchsorted(times, edges[:-1]), np.searchsorted(times, edges[-1], "right")]
+        return [self.pick(rows).latencies() for rows in np.split(order, cuts)[1:-1]]
+
+    def throughput(self, edges: Floats) -> Floats:
+        """Return the successful responses per second in each time bin."""
+        return rate(self.completed[self.succeeded], edges)
+
+
+def rate(times: Floats, edges: Floats) -> Floats:
+    """Return the events per second in each time bin."""
+    return np.asarray(np.histogram(times, edges)[0] / np.diff(edges))
 
 
 @dataclass(frozen=True)

@@ -18,12 +18,13 @@ from ...errors import ParameterError
 from ..common import _arguments as given
 from ..common import _style as style
 from ..common._empty import nothing_to_draw
+from ..common._latency import draw_statistic, is_lower_bound, quantile_text
 from ..common._named import is_load, named_loads
-from ..common._records import FAIL, INFO, OK, Floats, Load
+from ..common._records import FAIL, INFO, OK, Floats, Load, rate
 from ..common._sources import why_no_operations
 from ..common._style import Faults
 from ..common._text import literal_text
-from ._changes import fault_intervals
+from ._run import Run
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -49,14 +50,17 @@ def latency_cdf(
 ) -> Axes:
     """Plot the cumulative distribution of latency: the fraction of operations that completed within a given time.
 
+    An unanswered operation counts for as long as it has waited (the Kaplan-Meier estimate). So the curve of an outage
+    ends below 1, and is dotted up to the longest wait. The quantiles are those of :meth:`distlab.Latency.quantile`;
+    one that is only a lower bound is a triangle.
+
     Parameters
     ----------
     load : Load, Cluster, History, Latency or mapping
         The operations; of a cluster, all in its history. A mapping has the columns ``invoked, completed, latency``
-        (seconds; nan while pending), ``status`` (0 ok, 1 failed, 2 unknown) and ``kind`` (text). Every operation with a
-        response counts, as in :meth:`distlab.Latency.quantile`; the legend says how many of them did not succeed. Pass
-        ``load.latency.only("ok")`` to leave those out. A mapping of names to any of these, such as
-        ``{"measured": load, "simulated": guess}``, draws a curve for each name.
+        (seconds; nan while pending), ``status`` (0 ok, 1 failed, 2 unknown) and ``kind`` (text). Every response counts,
+        and the legend says how many are not successes; ``load.latency.only("ok")`` leaves those out. A mapping of names
+        to any of these, such as ``{"measured": load, "simulated": guess}``, draws a curve for each name.
     ax : matplotlib.axes.Axes, optional
         The axes to draw on; by default those of a new figure.
     by : "kind", optional
@@ -87,7 +91,6 @@ def latency_cdf(
     given.check_common(ax, seed)
     sources = named_loads(load)
     loads = [(prefix, Load.of(source)) for prefix, source in sources]
-    latency = np.concatenate([it.latency for _, it in loads])
     units.choice(scale, "scale", ("linear", "logit"))
     if by not in (None, "kind"):
         raise ParameterError("by", by, "'kind' or None")
@@ -98,7 +101,7 @@ def latency_cdf(
         groups += kinds or [(prefix, whole)]
     for colour, (prefix, group) in zip(_cycle(), groups, strict=False):
         _cdf_curve(ax, group, prefix, colour, quantiles, alone=len(groups) == 1)
-    hidden = _log_latencies(ax.xaxis, latency, sources[0][1])
+    hidden = _log_latencies(ax.xaxis, np.concatenate([it.latency for _, it in loads]), sources[0][1])
     if scale == "logit":
         ax.set(yscale="logit", ylim=(0.01, 1 - 0.5 / max(100, *(len(it.latency) for _, it in loads))))
         ticks = [0.01, 0.1, 0.5, *(1 - 10.0**-i for i in range(1, 8))]
@@ -107,7 +110,7 @@ def latency_cdf(
         ax.set_yticks([], minor=True)
     else:
         ax.set(ylim=(0, 1.02))
-    ax.set(xlabel="latency", ylabel="fraction of completed operations")
+    ax.set(xlabel="latency", ylabel="fraction of operations")
     ax.grid(axis="both", color="0.92")
     style.legend(ax, loc="upper left" if scale == "logit" else "lower right")
     style.caption(ax, hidden, style.seed_text(seed), remarks=_steady_remarks(sources))
@@ -145,39 +148,55 @@ def _log_latencies(axis: Any, latency: Floats, source: Any) -> str | None:
     return f"{zeros:,} of the latencies are 0 s, which is off the axis" if zeros else None
 
 
-def _faults(sources: list[tuple[str, Any]], given: Faults) -> Faults:
-    """Return the faults to shade: those given, or else those of the clusters. One that only some have is named."""
+def _shade_faults(ax: Axes, sources: list[tuple[str, Any]], given: Faults) -> str | None:
+    """Shade the given faults, or else those of the clusters. One that only some have is named.
+
+    Returns a caption if a cluster does not know all its faults.
+    """
     if not isinstance(given, tuple) or given:
-        return given
-    own = {prefix: fault_intervals(it, it.now, detailed=True) for prefix, it in sources if isinstance(it, Cluster)}
-    return [
+        style.shade_faults(ax, given)
+        return None
+    runs = {prefix: (Run.of_faults(it), it.now) for prefix, it in sources if isinstance(it, Cluster)}
+    own = {prefix: run.faults(now) for prefix, (run, now) in runs.items()}
+    named = [
         it if all(it in others for others in own.values()) else (it.start, it.end, prefix + it.label)
         for prefix, faults in own.items()
         for it in faults
     ]
+    style.shade_faults(ax, named)
+    return next(filter(None, (run.caveat for run, _ in runs.values())), None)
 
 
 def _cdf_curve(ax: Axes, load: Load, prefix: str, colour: str, quantiles: Sequence[float], *, alone: bool) -> None:
-    latency = np.sort(load.latency[load.answered])
-    unanswered = len(load.latency) - len(latency)
+    latency = load.latencies()
+    marked = [q for q in quantiles if not np.isnan(latency.quantile(q))]
+    values = "" if alone else "".join(f", {quantile_text(latency, q)}" for q in marked)
     unsuccessful = np.count_nonzero(load.status[load.answered])
     missing = f" ({unsuccessful:,} not ok)" if unsuccessful else ""
-    missing += f", {unanswered:,} without a response" if unanswered else ""
-    marked = [(q, f"p{100 * q:g}", float(load.quantile(q))) for q in quantiles if len(latency)]
-    values = "" if alone else "".join(f", {name} {style.duration(value)}" for _, name, value in marked)
-    text = f"{prefix}{len(latency):,} operations{missing}{values}"
-    if not len(latency):
-        ax.plot([], [], color=colour, label=text)
-        return
-    shown = _thin(len(latency))
-    ax.step(latency[shown], (shown + 1) / len(latency), where="post", color=colour, linewidth=1.5, label=text)
-    for i, (q, name, value) in enumerate(marked):
-        ax.plot([value], [q], "o", color=colour, markersize=4, zorder=3)
+    missing += f", {latency.unanswered:,} without a response" if latency.unanswered else ""
+    _draw_distribution(ax, load, colour, f"{prefix}{load.answered.sum():,} operations{missing}{values}")
+    for i, q in enumerate(marked):
+        value = float(latency.quantile(q))
+        ax.plot([value], [q], ">" if is_lower_bound(latency, q) else "o", color=colour, markersize=4, zorder=3)
         if alone and value > 0:
             ax.axvline(value, color="0.75", linewidth=0.8, linestyle=(0, (2, 2)), zorder=0)
-            at = (value, 0.04 + 0.24 * (i % 3))
-            words = f"{name}  {style.duration(value)}"
+            at, words = (value, 0.03 + 0.3 * (i % 3)), quantile_text(latency, q, "  ")
             style.write(ax, words, at, (-2, 0), ("data", "axes fraction"), rotation=90, ha="right")
+
+
+def _draw_distribution(ax: Axes, load: Load, colour: str, label: str) -> tuple[Floats, Floats]:
+    """Draw the Kaplan-Meier estimate of the CDF. Returns the sorted latencies of the responses, and its values."""
+    latency, sent = np.sort(load.latency[load.answered]), load.invoked[~load.answered]
+    waits = np.sort((math.inf if load.now is None else load.now) - sent)
+    share = np.arange(1, len(latency) + 1) / max(len(latency), 1)
+    if len(waits):
+        still_waiting = np.arange(len(latency), 0, -1) + len(waits) - np.searchsorted(waits, latency)
+        share = 1 - np.cumprod(1 - 1 / still_waiting)
+    shown = _thin(len(latency))
+    ax.step(latency[shown], share[shown], where="post", color=colour, linewidth=1.5, label=label)
+    if len(waits) and len(latency) and latency[-1] < waits[-1] < math.inf:
+        ax.plot([latency[-1], waits[-1]], [share[-1]] * 2, ":", color=colour, linewidth=1.5)
+    return latency, share
 
 
 @literal_text
@@ -194,11 +213,11 @@ def latency_steps(
     ----------
     groups : mapping of str to load or array_like, or a single load
         For each name a load (as for :func:`latency_cdf`), a :class:`distlab.Latency`, or latencies in seconds.
-        Operations without a response (nan) are counted, so a curve that has some ends below 1.
+        Operations without a response (nan) count as in :func:`latency_cdf`, so a curve may end below 1.
     ax : matplotlib.axes.Axes, optional
         The axes to draw on; by default those of a new figure.
     quantile : float, optional
-        The quantile of the completed operations to mark with a dot and show in the legend, or None.
+        The quantile to mark and to show in the legend, as :meth:`distlab.Latency.quantile` defines it; or None.
     seed : int, optional
         The seed of the run, for the caption.
 
@@ -230,20 +249,21 @@ def latency_steps(
         raise ParameterError("groups", groups, "at least one group")
     if quantile is not None:
         units.probability(quantile, "quantile")
-    found = {str(name): _latencies(it, f"groups[{name!r}]") for name, it in groups.items()}
+    found = {str(name): _load_of(it, f"groups[{name!r}]") for name, it in groups.items()}
     ax = given.axes(ax)
-    for colour, (name, latency) in zip(_cycle(), found.items(), strict=False):
-        answered = np.sort(latency[np.isfinite(latency)])
-        missing = len(latency) - len(answered)
-        details = [f"{missing:,} without a response"] if missing else []
-        if quantile is not None and len(answered):
-            at = float(Latency(answered).quantile(quantile))
-            details.insert(0, f"p{100 * quantile:g} {style.duration(at)}")
-            ax.plot([at], [np.searchsorted(answered, at, "right") / len(latency)], "o", color=colour, markersize=4)
-        text, shown = f"{name}: {', '.join(details)}" if details else name, _thin(len(answered))
-        share = (shown + 1) / max(len(latency), 1)
-        ax.step(answered[shown], share, where="post", color=colour, linewidth=1.5, label=text)
-    hidden = _log_latencies(ax.xaxis, np.concatenate(list(found.values())), next(iter(groups.values())))
+    for colour, (name, load) in zip(_cycle(), found.items(), strict=False):
+        latency, unsuccessful = load.latencies(), np.count_nonzero(load.status[load.answered])
+        at = math.nan if quantile is None else float(latency.quantile(quantile))
+        details = [] if quantile is None or math.isnan(at) else [quantile_text(latency, quantile)]
+        details += [f"{unsuccessful:,} not ok"] if unsuccessful else []
+        details += [f"{latency.unanswered:,} without a response"] if latency.unanswered else []
+        responses, share = _draw_distribution(ax, load, colour, f"{name}: {', '.join(details)}" if details else name)
+        if quantile is not None and not math.isnan(at):
+            height = np.append(0, share)[np.searchsorted(responses, at, "right")]
+            ax.plot([at], [height], ">" if is_lower_bound(latency, quantile) else "o", color=colour, markersize=4)
+    hidden = _log_latencies(
+        ax.xaxis, np.concatenate([it.latency for it in found.values()]), next(iter(groups.values()))
+    )
     ax.set(ylim=(0, 1.02), xlabel="latency", ylabel="fraction of operations")
     ax.grid(axis="both", color="0.92")
     style.legend(ax, loc="lower right")
@@ -252,16 +272,16 @@ def latency_steps(
     return ax
 
 
-def _latencies(source: Any, parameter: str) -> Floats:
-    """Return the latencies in seconds, with nan for operations without a response."""
-    if is_load(source):
-        return Load.of(source).latency
+def _load_of(source: Any, parameter: str) -> Load:
+    """Read a load, or latencies in seconds with nan for operations without a response."""
+    if is_load(source) or isinstance(source, Latency):
+        return Load.of(source)
     found = given.numbers(source, parameter, "a load, or latencies in seconds")
     if found.ndim != 1:
         raise ParameterError(parameter, found.shape, "a one-dimensional array of latencies")
     if (found < 0).any() or np.isinf(found).any():
         raise ParameterError(parameter, source, "finite latencies of 0 or more, or nan")
-    return found
+    return Load.of(Latency(found))
 
 
 def _thin(count: int) -> NDArray[np.int64]:
@@ -297,8 +317,8 @@ def latency_series(
     faults : iterable of (start, end, label)
         The faults to shade; see :func:`fault_intervals`. For a cluster, by default its own.
     draw : {"auto", "points", "quantiles"}
-        "points" draws one point for each operation, "quantiles" the median and the 99th percentile of each time bin.
-        "auto" draws points for up to 5,000 operations.
+        "points" draws one point for each operation, "quantiles" the median and the 99th percentile of each time bin,
+        as :meth:`distlab.Load.summary` has them for that time. "auto" draws points for up to 5,000 operations.
     bins : int
         The number of time bins for the quantiles.
     seed : int, optional
@@ -331,7 +351,7 @@ def latency_series(
         raise ParameterError("bins", bins, f"at least 1 and at most {MAX_BINS:,}")
     ax = given.axes(ax, (7.2, 3.4))
     has_points = draw == "points" or (draw == "auto" and all(it.answered.sum() <= MAX_POINTS for it in loads))
-    for colour, (prefix, source), columns in zip(_cycle(), sources, loads, strict=False):
+    for colour, (prefix, _), columns in zip(_cycle(), sources, loads, strict=False):
         good = columns.pick(columns.answered)
         if has_points:
             groups = (
@@ -340,16 +360,16 @@ def latency_series(
             for shade, (name, group) in groups:
                 ax.plot(group.invoked, group.latency, ".", color=shade, markersize=2.5, alpha=0.6, label=name)
         else:
-            _quantile_band(ax, good, bins, prefix, colour)
-        _mark_unsuccessful(ax, columns, _now(source, columns), prefix, colour if prefix else "0.2")
+            _quantile_band(ax, columns, bins, prefix, colour)
+        _mark_unsuccessful(ax, columns, prefix, colour if prefix else "0.2")
     hidden = _log_latencies(ax.yaxis, np.concatenate([it.latency for it in loads]), sources[0][1])
     ax.set(xlabel="time of the request (s)", ylabel="latency")
     ax.grid(axis="y", color="0.92")
     has_second_axis = _offered_on_second_axis(ax, _offered(sources))
-    style.shade_faults(ax, _faults(sources, faults))
+    caveat = _shade_faults(ax, sources, faults)
     beside = offset_copy(ax.transAxes, ax.figure.figure, x=52 if has_second_axis else 0, units="points")
     style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5), bbox_transform=beside, markerscale=2)
-    style.caption(ax, hidden, style.seed_text(seed))
+    style.caption(ax, hidden, caveat, style.seed_text(seed))
     return ax
 
 
@@ -389,21 +409,18 @@ def _offered_on_second_axis(ax: Axes, lines: list[tuple[Floats, Floats, dict[str
 
 def _quantile_band(ax: Axes, load: Load, bins: int, prefix: str, colour: str) -> None:
     edges = _edges(load.invoked, bins)
-    middle = (edges[1:] + edges[:-1]) / 2
-    which = np.clip(np.searchsorted(edges, load.invoked, side="right") - 1, 0, bins - 1)
-    order = np.argsort(which, kind="stable")
-    parts = np.split(load.latency[order], np.searchsorted(which[order], np.arange(1, bins)))
-    rows = [Latency(part).quantile((0.5, 0.99)) if len(part) else (math.nan, math.nan) for part in parts]
-    median, p99 = np.asarray(rows, dtype=np.float64).T
+    parts = load.by_bin(edges)
     tail: dict[str, Any] = {"color": colour, "linestyle": ":"} if prefix else {"color": style.VERMILLION}
-    ax.plot(middle, p99, linewidth=1.2, marker=".", markersize=3, label=f"{prefix}p99", **tail)
-    ax.plot(middle, median, color=colour, linewidth=1.5, marker=".", markersize=3, label=f"{prefix}median")
-    ax.fill_between(middle, median, p99, color=colour, alpha=0.12, linewidth=0)
+    p99 = draw_statistic(ax, edges, parts, "p99", linewidth=1.2, markersize=3, label=f"{prefix}p99", **tail)
+    median = draw_statistic(
+        ax, edges, parts, "median", color=colour, linewidth=1.5, markersize=3, label=f"{prefix}median"
+    )
+    ax.fill_between((edges[1:] + edges[:-1]) / 2, median, p99, color=colour, alpha=0.12, linewidth=0)
 
 
-def _mark_unsuccessful(ax: Axes, load: Load, now: float, prefix: str, colour: str) -> None:
-    """Mark the operations that did not succeed. One without a response is at the time that it has waited ``now``."""
-    waited = np.where(load.answered, load.latency, now - load.invoked)
+def _mark_unsuccessful(ax: Axes, load: Load, prefix: str, colour: str) -> None:
+    """Mark the operations that did not succeed. One without a response is at the time that it has waited."""
+    waited = np.where(load.answered, load.latency, load.end - load.invoked)
     for chosen, name, marker in (
         (load.answered & (load.status == FAIL), "failed ({:,})", "x"),
         (load.answered & (load.status == INFO), "indeterminate ({:,})", "+"),
@@ -415,13 +432,6 @@ def _mark_unsuccessful(ax: Axes, load: Load, now: float, prefix: str, colour: st
             ax.plot(load.invoked[shown], waited[shown], marker, color=colour, label=prefix + name.format(count), **look)
 
 
-def _now(source: Any, load: Load) -> float:
-    """Return the time up to which a load was observed: that of its cluster, or else the last one in its columns."""
-    cluster = source._cluster if isinstance(source, RunningLoad) else source
-    times = np.concatenate([load.invoked, load.completed[np.isfinite(load.completed)]])
-    return cluster.now if isinstance(cluster, Cluster) else float(times.max(initial=0.0))
-
-
 @literal_text
 def throughput(
     load: Any,
@@ -431,7 +441,7 @@ def throughput(
     faults: Faults = (),
     seed: int | None = None,
 ) -> Axes:
-    """Plot the rate of successful operations over time, and that of failed or indeterminate ones.
+    """Plot the rate of successful responses over time, and that of the requests that have not succeeded.
 
     Parameters
     ----------
@@ -470,13 +480,20 @@ def throughput(
     ax = given.axes(ax, (7.2, 2.8))
     offered = _offered(sources)
     times = [*(it.invoked for it in loads), *(it.completed[np.isfinite(it.completed)] for it in loads)]
+    # A closed loop sends nothing while it waits, and the axis must not end where its outage begins.
+    times += [np.array([it.end]) for it in loads if not it.answered.all()]
     edges = _edges(np.concatenate([*times, *(it[0] for it in offered)]), 100, width)
+    if edges[-2] < (end := max(it.end for it in loads)) < edges[-1]:  # the rest of the last bin has not been observed
+        edges[-1] = end
     for colour, (prefix, _), columns in zip(_cycle(), sources, loads, strict=False):
-        succeeded = np.histogram(columns.completed[columns.answered & (columns.status == OK)], edges)[0]
-        ax.stairs(succeeded / np.diff(edges), edges, color=colour, linewidth=1.3, label=f"{prefix}succeeded")
-        if (lost := np.histogram(columns.invoked[columns.status != OK], edges)[0]).any():
-            look: dict[str, Any] = {"color": colour, "linestyle": ":"} if prefix else {"color": style.VERMILLION}
-            ax.stairs(lost / np.diff(edges), edges, linewidth=1.3, label=f"{prefix}failed or indeterminate", **look)
+        ax.stairs(columns.throughput(edges), edges, color=colour, linewidth=1.3, label=f"{prefix}succeeded")
+        for chosen, name, shade, dashes in (
+            (columns.answered & (columns.status != OK), "failed or indeterminate", style.VERMILLION, ":"),
+            (~columns.answered, "no response", style.GREY, "-."),
+        ):
+            if chosen.any():
+                look: dict[str, Any] = {"color": colour, "linestyle": dashes} if prefix else {"color": shade}
+                ax.stairs(rate(columns.invoked[chosen], edges), edges, linewidth=1.3, label=prefix + name, **look)
     for at, rates, look in offered:
         ax.plot(at, rates, **look)
     ax.set(xlabel="time (s)", ylabel="operations / s", xlim=(edges[0], edges[-1]))
@@ -484,9 +501,9 @@ def throughput(
     if not any(len(it.invoked) for it in loads):
         nothing_to_draw(ax, why_no_operations(sources[0][1]))
     ax.grid(axis="y", color="0.92")
-    style.shade_faults(ax, _faults(sources, faults))
+    caveat = _shade_faults(ax, sources, faults)
     style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
-    style.caption(ax, style.seed_text(seed))
+    style.caption(ax, caveat, style.seed_text(seed))
     return ax
 
 

@@ -10,12 +10,13 @@ from ..._core import nanoseconds
 from ..._expect import LIST, expect
 from ...cluster import Cluster
 from ...cluster.faults.plan import Plan, named
+from ...errors.assumption import warn_assumption
 from ...units import Duration, seconds
 from ..common import _arguments as given
 from ..common import _style as style
 from ..common._empty import nothing_to_draw
 from ..common._text import literal_text
-from ._run import CHANGES
+from ._run import CHANGES, UNKNOWN_FAULTS
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -131,13 +132,16 @@ def _draw_episodes(episodes: Sequence[tuple[float, float, Any]], ax: Axes | None
 
 
 def _plan_of(cluster: Cluster) -> Plan:
-    """Return a cluster's faults. A loaded cluster has no record of its calls, so they are read from its trace."""
+    """Return a cluster's faults. A loaded cluster has no record of its calls, so they are read from its log."""
     record = cluster._run_record()
     if record.made is not None:
         return record.plan
-    timeline = cluster._world.timeline()
-    times = timeline["time_ns"][timeline["kind"] == CHANGES.index("fault")].tolist()
-    return Plan(zip(map(seconds, times), timeline["faults"], strict=True))
+    if (log := cluster._world.fault_log()) is None:
+        warn_assumption(f"the plan is incomplete: {UNKNOWN_FAULTS}")
+        timeline = cluster._world.timeline()
+        times = timeline["time_ns"][timeline["kind"] == CHANGES.index("fault")].tolist()
+        log = list(zip(times, timeline["faults"], strict=True))
+    return Plan((seconds(time_ns), fault) for time_ns, fault in log)
 
 
 def _family(kind: str) -> str:

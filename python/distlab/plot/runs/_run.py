@@ -3,20 +3,22 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from itertools import chain
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
 from ... import units
-from ...cluster.faults.plan import named
 from ...cluster.own_nodes import COMMON_ROLES
 from ..common._records import LEADERSHIP, NO_NODE, UP, FaultInterval, Trace, column, columns_of
 from ..common._style import duration
 from ._connectivity import LINK_FAULTS, LinkFault, Split, listed, splits
+
+if TYPE_CHECKING:
+    from ...cluster import Cluster
 
 CHANGES = ("start", "role", "fault", "suspend", "restate")
 """The kinds of change in the simulator's timeline, by their codes."""
@@ -25,6 +27,8 @@ NO_ROLE, DOWN, PAUSED = "up", "down", "paused"
 
 SLOW, CLOCK, DISK, OMISSION, BYZANTINE = "slow", "clock fault", "disk fault", "drops messages", "Byzantine"
 WEATHER, UNRECORDED = "degraded links", "other fault"
+
+UNKNOWN_FAULTS = "faults may be missing: the trace was off or lost rows"
 
 
 class Span(NamedTuple):
@@ -68,6 +72,8 @@ class Run:
     splits: list[Split] = field(default_factory=list)
     gaps: list[tuple[float, float]] = field(default_factory=list)
     """The periods that were not recorded."""
+    caveat: str | None = None
+    """A caption that says that faults may be missing."""
 
     @classmethod
     def of(cls, trace: Any) -> Run:
@@ -82,15 +88,17 @@ class Run:
         return run
 
     @classmethod
-    def planned(cls, plan: Iterable[tuple[float, Any]], nodes: list[str], now: float) -> Run:
-        """Read the faults of a plan until ``now``, for a run without a trace. A role counts as a node of its own."""
-        faults = [(time, {fault: {}} if isinstance(fault, str) else fault) for time, fault in plan if time <= now]
-        names = list(dict.fromkeys([*nodes, *(node for _, fault in faults for node in named(fault))]))
+    def of_faults(cls, cluster: Cluster) -> Run:
+        """Read the faults of a cluster, which it logs at every trace level. Nodes have no roles."""
+        if (log := cluster._world.fault_log()) is None:  # an earlier version has saved it with a part of its trace
+            return replace(cls.of(cluster.trace), caveat=UNKNOWN_FAULTS)
+        names = cluster._world.names
         events = [_Event(0.0, "start", {"node": name}) for name in names]
-        for time, fault in faults:
-            events += [_Event(time, "start" if kind in UP else kind, fields) for kind, fields in fault.items()]
-        run = cls(names, nodes, now, now)
-        _Reader(run, {}, is_truncated=False).read(events)
+        for time_ns, fault in log:
+            kind, fields = (fault, {}) if isinstance(fault, str) else next(iter(fault.items()))
+            events.append(_Event(units.seconds(time_ns), "start" if kind in UP else kind, fields))
+        run = cls(names, cluster.nodes, cluster.now, cluster.now)
+        _Reader(run, {}, is_truncated=False).read(events, {name for name in names if cluster._host_of(name) != name})
         return run
 
     def only(self, is_kept: Callable[[str], bool]) -> Run:

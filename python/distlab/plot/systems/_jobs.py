@@ -71,7 +71,7 @@ def job_tasks(tasks: Any, ax: Axes | None = None, *, seed: int | None = None) ->
     if few:
         _by_machine(ax, found, nodes, ends)
         if hasattr(tasks, "_cluster"):
-            _mark_outages(ax, Run.of(tasks._cluster.trace), nodes, float(np.min(found["start"])), latest)
+            _mark_outages(ax, Run.of_faults(tasks._cluster), nodes, float(np.min(found["start"])), latest)
     else:
         _running(ax, found, ends)
     ax.set(xlabel="simulated time (s)", xlim=(float(np.min(found["start"])), latest))

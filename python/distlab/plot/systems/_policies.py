@@ -143,6 +143,9 @@ def _over_time(found: TraceComparison, ax: Axes | None, quantity: str) -> Axes:
         draw_intervals(ax, middle, [scale * bounds[row] for _, bounds in estimates], colour)
         label = f"{name} ({failed[name]:.1%} failed)" if failed[name] else name
         ax.plot(middle, values, marker=marker, markersize=3, linewidth=1, color=colour, label=label)
+        if quantity != "failed":
+            shares = np.array([means[QUANTITIES.index("failed")] for means, _ in estimates])
+            _mark_failures(ax, middle, np.array(values), shares, colour, has_texts=False)
     ax.set(xlabel="time of the request (s)", ylabel=_LABELS[quantity], xlim=(0, edges[-1]))
     if quantity != "failed" and any((values > 0).any() for values in found.latency.values()):
         _latency_axis(ax)
@@ -168,14 +171,18 @@ def _formula(found: Prediction | None, loads: Floats, quantity: str) -> tuple[Fl
     return None
 
 
-def _mark_failures(ax: Axes, loads: Floats, values: Floats, failed: Floats, colour: str) -> None:
+def _mark_failures(
+    ax: Axes, loads: Floats, values: Floats, failed: Floats, colour: str, *, has_texts: bool = True
+) -> None:
     for load, value, share in zip(loads, values, failed, strict=True):
         if share >= 0.001:
-            label = None if any(it.get_gid() == "failed" for it in ax.lines) else "share of requests failed"
+            name = "share of requests failed" if has_texts else "without the requests that failed"
+            label = None if any(it.get_gid() == "failed" for it in ax.lines) else name
             is_known = bool(np.isfinite(value))
             at, where = ((load, value), ax.transData) if is_known else ((load, 0.95), ax.get_xaxis_transform())
             ring: dict[str, Any] = {"markersize": 10, "fillstyle": "none", "gid": "failed", "transform": where}
             ax.plot(*at, "o", color=style.GREY, label=label, **ring)
             coords = "data" if is_known else ("data", "axes fraction")
             text = f"{share:.1%}" if share < 0.1 else f"{share:.0%}"
-            style.write(ax, text, at, (-6, 4), coords, ha="right", color=colour, path_effects=style.halo())
+            if has_texts:
+                style.write(ax, text, at, (-6, 4), coords, ha="right", color=colour, path_effects=style.halo())

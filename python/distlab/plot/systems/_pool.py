@@ -9,15 +9,15 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ... import units
-from ...checkers.records import Latency
 from ...errors import ParameterError, ParameterTypeError
 from ..common import _arguments as given
 from ..common import _style as style
 from ..common._empty import nothing_to_draw
-from ..common._records import FAIL, INFO, OK, Floats, Load
+from ..common._latency import draw_statistic
+from ..common._records import FAIL, INFO, Floats, Load, rate
 from ..common._text import literal_text
-from ..runs._changes import fault_intervals
 from ..runs._node_load import BUSIEST, GROUPS, MAX_ROWS, draw_heat_map
+from ..runs._run import Run
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -33,8 +33,10 @@ _TITLES = {"requests": "requests sent", "served": "requests served"}
 MAX_BINS, REQUESTS_PER_BIN = 100, 30
 """The maximum number of time bins, and the mean number of requests that a bin should at least have."""
 
-OVERDUE = 10
-"""The multiple of the median latency from which a request without a response is drawn."""
+LATE = 20
+"""The multiple of the median latency from which a success is set apart, if that is a visible time."""
+
+WAITED = "#F1E77F"
 
 MAX_FAULT_LINES = 6
 """The maximum number of faults that are marked in heat maps. More lines would hide the colours."""
@@ -51,8 +53,9 @@ def load_balancer(pool: Any, ax: Axes | None = None, *, show: str | Sequence[str
     ax : matplotlib.axes.Axes, optional
         The axes on which to draw one panel; by default a new figure.
     show : str or list of str, optional
-        The panels. ``"outcomes"`` is the rate of requests, divided by how they ended, with their retries on top.
-        ``"latency"`` has the mean and p99 of the successful requests, the time to failure of the others, and
+        The panels. ``"outcomes"`` is the rate of requests, divided by how they ended, with their retries on top; those
+        that have waited visibly long for their success are set apart. ``"latency"`` has the p99 of all requests as
+        in :meth:`distlab.Load.summary`, the mean of those that have not failed, the time to failure of the others, and
         :meth:`distlab.LoadBalancer.prediction` up to the first fault, if a formula applies. ``"requests"`` (the tries
         that are sent to a server), ``"queue_length"``, ``"utilization"`` and ``"served"`` are heat maps by server
         (:func:`node_load`). By default the first four; with ``ax``, the latency.
@@ -126,10 +129,7 @@ def _requests(pool: LoadBalancer) -> Load:
     """Return the requests of all clients, without the calls that configure the pool."""
     raw = pool._world.history()
     kind = np.asarray([*raw["kinds"], ""], dtype=np.str_)[raw["kind"]]
-    invoked = raw["called_ns"] / units.SECOND
-    completed = np.where(raw["replied_ns"] >= 0, raw["replied_ns"] / units.SECOND, np.nan)
-    operations = Load(invoked, completed, completed - invoked, raw["outcome"].astype(np.uint8), kind)
-    return operations.pick(~np.isin(kind, pool._administration))
+    return Load.of_outcomes(raw, pool.now).pick(~np.isin(kind, pool._administration))
 
 
 def _new_panels(names: Sequence[str], servers: int) -> list[Axes]:
@@ -157,54 +157,47 @@ def _node_load(pool: LoadBalancer, panel: str, forwards: NDArray[np.int64] | Non
 
 def _outcomes(ax: Axes, requests: Load, edges: Floats, forwards: NDArray[np.int64] | None) -> None:
     """Draw the rate of requests by the time at which they were sent, stacked by outcome, and their further tries."""
-    below = np.zeros(len(edges) - 1)
+    below, width = np.zeros(len(edges) - 1), edges[1] - edges[0]
+    # As plain successes, the requests that wait out an outage would fill it.
+    usual = np.nan_to_num(requests.pick(requests.succeeded).latencies().p50)
+    limit = float(np.clip(LATE * usual, width / 10, width))
+    is_late = requests.latency > limit
     for chosen, name, colour in (
-        (requests.answered & (requests.status == OK), "succeeded", style.SKY),
+        (requests.succeeded & ~is_late, "succeeded", style.SKY),
+        (requests.succeeded & is_late, f"waited over {style.duration(limit)},\nthen succeeded", WAITED),
         (requests.answered & (requests.status == FAIL), "failed", style.BLACK),
         (requests.answered & (requests.status == INFO), "timed out or lost", style.VERMILLION),
         (~requests.answered, "no response yet", style.GREY),
     ):
         if chosen.any():
-            top = below + np.histogram(requests.invoked[chosen], edges)[0] / np.diff(edges)
+            top = below + rate(requests.invoked[chosen], edges)
             ax.stairs(top, edges, baseline=below, fill=True, color=colour, label=f"{name} ({chosen.sum():,})")
             below = top
     if forwards is not None and len(repeated := forwards[forwards[:, 1] > 1]):
         _, firsts = np.unique(repeated[:, 1:3], axis=0, return_index=True)  # a try may have several forwards
-        top = below + np.histogram(repeated[firsts, 0] / units.SECOND, edges)[0] / np.diff(edges)
+        top = below + rate(repeated[firsts, 0] / units.SECOND, edges)
         label = f"retries and hedges ({len(firsts):,})"
         ax.stairs(top, edges, baseline=below, fill=True, color=style.PURPLE, alpha=0.55, label=label)
         below = top
     ax.set(xlabel="time of the request (s)", ylabel="requests / s", ylim=(0, 1.08 * below.max()))
 
 
-def _by_bin(times: Floats, values: Floats, edges: Floats) -> Floats:
-    """Return two rows: the mean and the p99 of the values in each time bin, or nan. ``times`` is sorted."""
-    parts = np.split(values, np.searchsorted(times, edges[1:-1]))
-    return np.array([(it.mean(), Latency(it).quantile(0.99)) if len(it) else (np.nan, np.nan) for it in parts]).T
-
-
 def _latency(ax: Axes, requests: Load, edges: Floats) -> None:
-    """Draw the latency of successful requests, the time to failure, and the age of requests that are overdue."""
+    """Draw the p99 of all requests, the mean without failures, which formulas predict, and the time to failure."""
     middle, sent = (edges[1:] + edges[:-1]) / 2, requests.invoked
-    ok = requests.answered & (requests.status == OK)
-    at_once, age = ~ok & (requests.latency == 0), edges[-1] - sent
-    failed = requests.answered & ~ok & ~at_once
-    overdue = ~requests.answered & (age > (OVERDUE * np.median(requests.latency[ok]) if ok.any() else 0))
-    if ok.any():
-        mean, p99 = np.maximum(_by_bin(sent[ok], requests.latency[ok], edges), 1e-9)  # the axis is logarithmic
-        line: dict[str, Any] = {"marker": ".", "markersize": 2.5}
-        ax.plot(middle, p99, color=style.PURPLE, linewidth=1, label="p99 of successes", **line)
-        ax.plot(middle, mean, color=style.BLUE, label="mean of successes", **line)
+    is_failure = requests.answered & ~requests.succeeded
+    at_once, failed = is_failure & (requests.latency == 0), is_failure & (requests.latency > 0)
+    if not is_failure.all():
+        label, others = "mean without failures" if is_failure.any() else "mean", requests.pick(~is_failure)
+        draw_statistic(ax, edges, requests.by_bin(edges), "p99", color=style.PURPLE, linewidth=1, markersize=2.5)
+        draw_statistic(ax, edges, others.by_bin(edges), "mean", color=style.BLUE, label=label, markersize=2.5)
     if failed.any():
-        to_failure = _by_bin(sent[failed], requests.latency[failed], edges)[0]
+        to_failure = [latency.mean() for latency in requests.pick(failed).by_bin(edges)]
         ax.plot(middle, to_failure, "x", color=style.VERMILLION, ms=4, label=f"time to failure ({failed.sum():,})")
     if at_once.any():
         at = middle[np.histogram(sent[at_once], edges)[0] > 0]
         edge: dict[str, Any] = {"transform": ax.get_xaxis_transform(), "label": f"failed at once ({at_once.sum():,})"}
         ax.plot(at, np.full(len(at), 0.025), "v", color=style.BLACK, markersize=3, gid="at once", **edge)
-    if overdue.any():
-        waiting = _by_bin(sent[overdue], age[overdue], edges)[0]
-        ax.plot(middle, waiting, "^", color=style.GREY, markersize=3, label="age of overdue requests")
     ax.set(xlabel="time of the request (s)", ylabel="latency")
     ax.grid(axis="y", color="0.92")
 
@@ -218,12 +211,12 @@ def _prediction(ax: Axes, pool: LoadBalancer) -> None:
     except ParameterError:  # no formula applies
         pass
     else:
-        faults = [it.start for it in fault_intervals(pool, pool.now, detailed=True)]
+        faults = [it.start for it in Run.of_faults(pool).faults(pool.now)]
         end = min(end, pool.now, undisturbed_until(pool), *faults)
         if start < end and np.isfinite(found.latency):
             label = f"predicted mean: {style.duration(found.latency)}\n({found.model})"
             ax.plot([start, end], [found.latency] * 2, "--", color=style.BLACK, label=label, gid="prediction")
-    if any(it.get_gid() != "at once" for it in ax.lines):
+    if any(it.get_gid() != "at once" and np.isfinite(it.get_ydata()).any() for it in ax.lines):
         style.log_durations(ax.yaxis)
     else:
         ax.set_yticks([])
@@ -231,7 +224,8 @@ def _prediction(ax: Axes, pool: LoadBalancer) -> None:
 
 def _finish(panels: Sequence[Axes], maps: Sequence[Axes], pool: LoadBalancer) -> None:
     """Align the time axes, and add the faults, the legends and the caption."""
-    faults = fault_intervals(pool, pool.now, detailed=True)
+    run = Run.of_faults(pool)
+    faults = run.faults(pool.now)
     curves = [it for it in panels if it not in maps]
     for ax in curves:
         ax.set_xlim(0, pool.now)
@@ -256,6 +250,5 @@ def _finish(panels: Sequence[Axes], maps: Sequence[Axes], pool: LoadBalancer) ->
     offered = (
         None if np.isnan(load) or pool._callees else f"offered load {load:.3g}" + (" (overloaded)" if load >= 1 else "")
     )
-    untraced = "faults are not traced" if pool.trace.level == "off" else None
     servers = f"{count:,} server{'s' * (count != 1)}"
-    style.caption(panels[-1], servers, pool.policy, offered, untraced, style.seed_text(pool.seed))
+    style.caption(panels[-1], servers, pool.policy, offered, run.caveat, style.seed_text(pool.seed))

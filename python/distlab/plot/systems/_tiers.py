@@ -13,7 +13,8 @@ from ...errors import ParameterError
 from ..common import _arguments as given
 from ..common import _style as style
 from ..common._empty import nothing_to_draw
-from ..common._records import OK, Floats
+from ..common._latency import draw_statistic
+from ..common._records import Floats, Load, rate
 from ..common._text import literal_text
 from ..runs._run import DOWN, Run
 from ._pool import MAX_BINS, REQUESTS_PER_BIN
@@ -35,6 +36,9 @@ MAX_FAULT_LINES = 12
 MIN_LOOKUPS = 5
 """The fewest lookups whose hit rate is drawn, unless so few are usual. A lone miss would look like a lost cache."""
 
+MIN_FAILURES = 0.01
+"""The share of failures above which a bin of latencies is marked."""
+
 NO_REQUEST = "No request was sent in this time. Start a workload and run the system, or choose another window."
 
 _LINES: dict[str, dict[str, Any]] = {
@@ -54,12 +58,6 @@ def short(text: str, length: int = 24) -> str:
     return line if len(line) <= length else f"{line[: length - 1]}…"
 
 
-def run_of(system: System) -> Run:
-    """Return the course of a run: from its trace or, if that is off, from the faults that were asked for."""
-    trace = system.trace
-    return Run.of(trace) if trace.level != "off" else Run.planned(system._run_record().plan, system.nodes, system.now)
-
-
 @literal_text
 def tiers(system: System, ax: Axes | None = None, *, parts: Any = None, window: Any = None, show: Any = None) -> Axes:
     """Plot a row of panels for each part: :meth:`distlab.System.plot`."""
@@ -77,18 +75,19 @@ def tiers(system: System, ax: Axes | None = None, *, parts: Any = None, window: 
         if show is not None:
             raise ParameterError("show", "hit_rate", "another panel, since none of these parts has a cache")
         columns.remove("hit_rate")
-    count = max(np.count_nonzero((row.called <= end) & ~(row.replied < begin)) for row in rows.values())
+    loads = [row.requests for row in rows.values()]
+    count = max(np.count_nonzero((it.invoked <= end) & ~(it.completed < begin)) for it in loads)
     if not count or begin == end:
         nothing_to_draw(ax := given.axes(ax), NO_REQUEST)
         return ax
     edges = np.linspace(begin, end, int(np.clip(count // REQUESTS_PER_BIN, 20, MAX_BINS)) + 1)
-    grid, run = _grid(ax, len(rows), len(columns)), run_of(system)
+    grid, run = _grid(ax, len(rows), len(columns)), Run.of_faults(system)
     load = system.node_load(every=system.node_load().resolution)
     for panels, (label, row) in zip(grid, rows.items(), strict=True):
         for panel, column in zip(panels, columns, strict=True):
             panel.set(xlim=(begin, end), gid=f"{label} {column}")
             if column == "latency":
-                _latency(panel, row, edges)
+                _latency(panel, row.requests, edges)
             elif column == "hit_rate":
                 _hit_rate(panel, row, edges)
             elif column == "requests":
@@ -102,8 +101,7 @@ def tiers(system: System, ax: Axes | None = None, *, parts: Any = None, window: 
     for column, panels in zip(columns, grid.T, strict=True):
         _head(panels, PANELS[column], fault_lines)
     omitted = f"{len(groups) - len(rows)} more rows: choose with parts=" if len(groups) > len(rows) else None
-    is_unknown = system.trace.level == "off" and not system._run_record().is_complete
-    style.caption(grid[-1, -1], omitted, "faults are not traced" if is_unknown else None, style.seed_text(system.seed))
+    style.caption(grid[-1, -1], omitted, run.caveat, style.seed_text(system.seed))
     first: Axes = ax or grid[0, 0]
     return first
 
@@ -128,28 +126,28 @@ class _Row:
         self.caches = [logs for logs in self.pools if logs.settings.cache]
         each = list(map(requests_of, self.parts))
         ops = {name: np.concatenate([columns[name] for columns in each]) for name in each[0]}
-        self.called, self.caller, self.is_ok = ops["called_ns"] / units.SECOND, ops["caller"], ops["outcome"] == OK
-        self.replied = np.where(ops["replied_ns"] < 0, np.nan, ops["replied_ns"] / units.SECOND)
+        self.requests, self.caller = Load.of_outcomes(ops, system.now), ops["caller"]
 
     def rates(self, edges: Floats) -> dict[str, Floats]:
         """Return the requests and the responses per second."""
-        times = {"arrivals": self.called, "successes": self.replied[self.is_ok]}
-        if len(failures := self.replied[~self.is_ok & np.isfinite(self.replied)]):
-            times["failures"] = failures
+        requests = self.requests
+        rates = {"arrivals": rate(requests.invoked, edges), "successes": requests.throughput(edges)}
+        if len(failures := requests.completed[requests.answered & ~requests.succeeded]):
+            rates["failures"] = rate(failures, edges)
         forwards = [logs.forwards.rows for logs in self.pools if logs.settings.retry]
         retries = [np.unique(rows[rows[:, 1] > 1, :3], axis=0)[:, 2] / units.SECOND for rows in forwards]
         if any(map(len, retries)):
-            times["with retries"] = np.concatenate([self.called, *retries])
-        return {name: np.histogram(values, edges)[0] / np.diff(edges) for name, values in times.items()}
+            rates["with retries"] = rate(np.concatenate([requests.invoked, *retries]), edges)
+        return rates
 
     def queue(self, edges: Floats, load: NodeLoad, run: Run) -> dict[str, Floats]:
         """Return the mean number of requests that a pool's nodes hold, or that another part has not answered."""
         if not self.pools:
-            ended = np.nan_to_num(self.replied, nan=np.inf)
+            called, ended = self.requests.invoked, np.nan_to_num(self.requests.completed, nan=np.inf)
             for caller in np.unique(self.caller[np.isinf(ended) & (self.caller >= 0)]):
                 for crash in (span.start for span in run.spans.get(self._nodes[caller], ()) if span.state == DOWN):
-                    ended[np.isinf(ended) & (self.caller == caller) & (self.called <= crash)] = crash
-            areas = [np.maximum(np.minimum(ended, edge) - self.called, 0).sum() for edge in edges]
+                    ended[np.isinf(ended) & (self.caller == caller) & (called <= crash)] = crash
+            areas = [np.maximum(np.minimum(ended, edge) - called, 0).sum() for edge in edges]
             return {"in progress": np.diff(areas) / np.diff(edges)}
         workers = {
             f"{logs.pool._part_name}.{node}": logs.settings._workers_of(node) if node in logs.settings.work else 1
@@ -203,19 +201,21 @@ def _rates(ax: Axes, series: dict[str, Floats], edges: Floats) -> None:
         style.write(ax, f"↑ {highest[peak]:,.0f}", (at, 2 * usual), (away, 0), ha=side, va="top")
 
 
-def _latency(ax: Axes, row: _Row, edges: Floats) -> None:
-    """Draw the quantiles of all responses, by the time of their requests."""
-    answered = np.flatnonzero(np.isfinite(row.replied))
-    order = answered[np.argsort(row.called[answered], kind="stable")]
-    bins = np.split((row.replied - row.called)[order], np.searchsorted(row.called[order], edges))[1:-1]
-    p99, median = np.array([np.quantile(times, (0.99, 0.5)) if len(times) else (np.nan, np.nan) for times in bins]).T
-    if not (p99 > 0).any():
-        return _blank(ax, "no response" if np.isnan(p99).all() else "responds at once")
-    for name, values, colour in (("median", median, style.BLUE), ("p99", p99, style.VERMILLION)):
-        shown = np.where(values > 0, values, np.nan)
-        ax.plot((edges[1:] + edges[:-1]) / 2, shown, ".-", color=colour, linewidth=1.1, markersize=1.8, label=name)
+def _latency(ax: Axes, requests: Load, edges: Floats) -> None:
+    """Draw the quantiles by the time of the requests. Fast failures lower them, so their bins are marked."""
+    bins, look = requests.by_bin(edges), dict[str, Any](linewidth=1.1, markersize=1.8, bound="unanswered")
+    failures = rate(requests.invoked[requests.answered & ~requests.succeeded], edges)
+    if not any(latency.p99 > 0 for latency in bins):
+        reason = "fails at once" if failures.any() else "responds at once" if any(map(len, bins)) else "no request"
+        return _blank(ax, reason)
+    median = draw_statistic(ax, edges, bins, "median", color=style.BLUE, **look)
+    p99 = draw_statistic(ax, edges, bins, "p99", color=style.VERMILLION, **look)
+    at = ((edges[1:] + edges[:-1]) / 2)[failures > MIN_FAILURES * rate(requests.invoked, edges)]
+    if len(at):
+        edge: dict[str, Any] = {"transform": ax.get_xaxis_transform(), "markersize": 3, "markeredgewidth": 0.7}
+        ax.plot(at, np.full(len(at), 0.04), "x", color=style.BLACK, label="failures", **edge)
     style.log_durations(ax.yaxis)
-    ax.set_ylim(min(*p99[p99 > 0], *median[median > 0], np.inf) / 1.5, np.nanmax(p99) * 1.5)
+    ax.set_ylim(min(*p99[p99 > 0], *median[median > 0], np.inf) / (2.5 if len(at) else 1.5), np.nanmax(p99) * 1.5)
     return ax.grid(axis="y", color="0.92")
 
 

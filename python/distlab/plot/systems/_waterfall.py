@@ -18,7 +18,8 @@ from ..common import _arguments as given
 from ..common import _style as style
 from ..common._empty import nothing_to_draw
 from ..common._text import literal_text
-from ._tiers import NO_REQUEST, run_of, short
+from ..runs._run import Run
+from ._tiers import NO_REQUEST, short
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -77,11 +78,12 @@ def waterfall(
         tick.set_fontweight("bold" if span.op else "normal")
     sent, ended = units.seconds(root.start), units.seconds(root.end)
     ax.set_title(f"{title}{_request_text(root)}, sent at {units.number_text(sent)} s", loc="left", fontsize=11, pad=24)
-    faults = [fault for fault in run_of(system).faults(system.now) if fault.start <= ended and fault.end >= sent]
+    run = Run.of_faults(system)
+    faults = [fault for fault in run.faults(system.now) if fault.start <= ended and fault.end >= sent]
     during = "; ".join(f"{fault.label} at {units.number_text(fault.start)} s" for fault in faults[-2:])
     omitted = f"{len(depths) - len(rows):,} more spans are left out" if len(depths) > len(rows) else None
     pale = "pale: not on the critical path" if kept - critical else None
-    style.caption(ax, during, omitted, pale, style.seed_text(system.seed))
+    style.caption(ax, during, run.caveat, omitted, pale, style.seed_text(system.seed))
     return ax
 
 

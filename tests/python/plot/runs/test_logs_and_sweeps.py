@@ -100,7 +100,7 @@ def test_steps_rise_to_the_fraction_that_was_answered():
     load = {"invoked": [0, 1], "completed": [0.5, 1.5], "latency": [0.5, np.nan], "status": [0, 2]}
     ax = dl.plot.latency_steps({"lossy": lossy, "load": load, "nothing": [np.nan]})
     curves = {it.get_label().split(":")[0]: it for it in ax.lines if it.get_label()[0] != "_"}
-    assert curves["lossy"].get_ydata()[-1] == 0.8
+    assert curves["lossy"].get_ydata()[-1] == pytest.approx(0.8)
     assert curves["load"].get_ydata()[-1] == 0.5
     texts = [it.get_text() for it in ax.get_legend().get_texts()]
     assert texts == [

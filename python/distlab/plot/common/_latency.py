@@ -1,0 +1,59 @@
+"""Draws statistics of latency over time, and marks those that unanswered requests make a lower bound."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from ..._steady_state import MIN_CHANGE
+from ...checkers.records import Latency
+from . import _style as style
+from ._records import Floats
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+
+STATISTICS: dict[str, Callable[[Latency], float]] = {
+    "mean": Latency.mean,
+    "median": lambda latency: latency.p50,
+    "p99": lambda latency: latency.p99,
+}
+
+LOWER_BOUND = "lower bound: requests\nare unanswered"
+
+
+def quantile_text(latency: Latency, q: float, separator: str = " ") -> str:
+    """Return a text such as "p99 12 ms", or "p99 ≥ 3 s" for a lower bound."""
+    bound = "≥ " if is_lower_bound(latency, q) else ""
+    return f"p{100 * q:g}{separator}{bound}{style.duration(float(latency.quantile(q)))}"
+
+
+def is_lower_bound(latency: Latency, q: float) -> bool:
+    """Return whether the waits of unanswered requests decide a quantile."""
+    return bool(latency.unanswered and latency.quantile(q) != Latency(latency.values).quantile(q))
+
+
+def draw_statistic(
+    ax: Axes, edges: Floats, bins: Sequence[Latency], name: str, *, bound: str = LOWER_BOUND, **look: Any
+) -> Floats:
+    """Draw one of ``STATISTICS`` of each time bin as a line, and return its values.
+
+    A lower bound gets a triangle, whose legend entry is ``bound``. The few requests that are in flight at the end of a
+    healthy run change the value too little to get one.
+    """
+    statistic, middle = STATISTICS[name], (edges[1:] + edges[:-1]) / 2
+    values = np.array([statistic(latency) for latency in bins])
+    shown = np.where(values > 0, values, np.nan)  # the axis is logarithmic
+    ax.plot(middle, shown, **{"marker": ".", "label": name, **look})
+    raised = [
+        index
+        for index, latency in enumerate(bins)
+        if latency.unanswered and not values[index] <= (1 + MIN_CHANGE) * statistic(Latency(latency.values))
+    ]
+    if raised:
+        label = None if any(line.get_gid() == "lower bound" for line in ax.lines) else bound
+        marks: dict[str, Any] = {"markersize": 4, "markeredgewidth": 0.7, "markerfacecolor": "white", "zorder": 3}
+        ax.plot(middle[raised], shown[raised], "^", color=look["color"], label=label, gid="lower bound", **marks)
+    return values
