@@ -107,8 +107,8 @@ def _next_leader(raft: dl.Raft, at: float) -> tuple[float, str, int]:
 
 
 def _longest_outage(load: dl.Load, begin: float, end: float) -> float:
-    """Return the longest interval between ``begin`` and ``end`` in which no client got a response, in seconds."""
-    responses = load.columns["completed"]
+    """Return the longest interval between ``begin`` and ``end`` in which no request succeeded, in seconds."""
+    responses = load.columns["completed"][load.status == 0]
     inside = responses[(responses > begin) & (responses < end)]
     return float(np.diff(np.concatenate([[begin], np.sort(inside), [end]])).max())
 

@@ -743,6 +743,6 @@ def contention(
             commits, aborts = load.counts()["ok"], sum(cluster.aborts().values())
             p50, p99 = load.latency.quantile([0.5, 0.99])
             rate = aborts / max(commits + aborts, 1)
-            rows.append((name, skew, commits / cluster.now, rate, p50, p99, commits))
+            rows.append((name, skew, load.throughput, rate, p50, p99, commits))
     labels = ("control", "skew", "throughput", "abort_rate", "latency_p50", "latency_p99", "commits")
     return {label: np.array(column) for label, column in zip(labels, zip(*rows, strict=True), strict=True)}

@@ -197,6 +197,9 @@ def _draw_pool(queues: Axes, latencies: Axes, course: Course) -> None:
     if found.failed.any():
         failures = found.time[found.failed], 1e3 * found.latency[found.failed]
         latencies.plot(*failures, "x", color=style.VERMILLION, markersize=4, label="failed")
+    if len(sent := found.unanswered):
+        end = course.own.cluster.now
+        latencies.plot([end] * len(sent), 1e3 * (end - sent), "^", color=style.BLACK, ms=3, label="no response yet")
     queues.set_title(course.title, loc="left", fontsize=style.SMALL + 2)
     queues.set(ylabel="requests held")
     latencies.set(xlabel="time (s)", ylabel="latency (ms)")

@@ -3,16 +3,36 @@
 /** The number of latest responses that the figures describe. */
 const RECENT = 100;
 
-/** Describes the latest responses up to `time` in two lines. */
-export function latencyText({ response_time, response_latency, response_failed }, time) {
+/** Returns a quantile of some numbers, interpolated linearly; 0 if there are none. */
+function quantileOf(values, q) {
+  const sorted = Float64Array.from(values).sort(),
+    rank = q * (sorted.length - 1),
+    [low, high] = [sorted[Math.floor(rank)], sorted[Math.ceil(rank)]];
+  return sorted.length ? low + (high - low) * (rank % 1) : 0;
+}
+
+/**
+ * Describes the latest responses up to `time` and the requests that wait then, in two lines.
+ *
+ * The playhead moves without a kernel, so this repeats `Latency.quantile`. A test keeps the two equal.
+ */
+export function latencyText({ response_time, response_latency, response_failed, unanswered_time }, time) {
   const end = bisect(response_time, time, true),
     begin = Math.max(end - RECENT, 0),
-    sorted = response_latency.slice(begin, end).filter((_, i) => !response_failed[begin + i]).sort(),
-    failed = end - begin - sorted.length;
-  if (!end) return "latency\nno response yet";
-  const quantile = (q) => duration(+(sorted[Math.ceil(q * sorted.length) - 1] / 1e9).toPrecision(3)),
-    figures = sorted.length ? `p50 ${quantile(0.5)}, p99 ${quantile(0.99)}` : "no success";
-  return `latency of the last ${end - begin}${failed ? ` (${failed} failed)` : ""}\n${figures}`;
+    recent = Array.from(response_latency.slice(begin, end)),
+    failed = response_failed.slice(begin, end).filter(Boolean).length,
+    waits = Array.from(unanswered_time, (sent) => 1e9 * (time - sent)).filter((wait) => wait > 0);
+  for (let i = end; i < response_time.length; i++) {
+    const wait = response_latency[i] - 1e9 * (response_time[i] - time);
+    if (wait > 0) waits.push(wait);
+  }
+  if (!end && !waits.length) return "latency\nno response yet";
+  const [plain, withWaits] = [recent, recent.concat(waits)].map((values) => [0.5, 0.99].map((q) => quantileOf(values, q))),
+    isBound = [0, 1].map((i) => withWaits[i] > plain[i]),
+    text = (i) => (isBound[i] ? "≥ " : "") + duration(+(Math.max(plain[i], withWaits[i]) / 1e9).toPrecision(3)),
+    counts = [failed && `${failed} failed`, isBound.includes(true) && `${waits.length} waiting`].filter(Boolean),
+    figures = end && failed === recent.length ? "no success" : `p50 ${text(0)}, p99 ${text(1)}`;
+  return `latency${end ? ` of the last ${recent.length}` : ""}${counts.length ? ` (${counts.join(", ")})` : ""}\n${figures}`;
 }
 
 /** Returns the rate at the playhead: the last that the slider has set, or else the mean rate of the workloads. */

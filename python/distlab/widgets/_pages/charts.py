@@ -10,7 +10,8 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from ...checkers._history_columns import STATUS
-from ...plot.common._records import FaultInterval
+from ...plot.common._latency import quantile_text
+from ...plot.common._records import FaultInterval, Load
 from ...plot.common._style import duration
 from .operations import MAX_BLAMED, Entry, Operations
 from .page import Html, folded, join, note, row, table, tag
@@ -28,6 +29,7 @@ _FAULT_ROWS, _FAULT_ROW, _LATENCY_HEIGHT = 4, 17, 260
 
 #: The marker of each status, as a relative SVG path and as a character.
 _MARKERS = (("h0", "●"), ("m-3 -3l6 6m0 -6l-6 6", "✕"), ("m0 -4l4 7h-8z", "△"))
+_WAITING = ("m-3 -3h6v6h-6z", "□")
 
 
 class _Scale(NamedTuple):
@@ -44,10 +46,12 @@ class _Scale(NamedTuple):
 
 def latency_chart(operations: Operations, faults: Sequence[FaultInterval] = (), blamed: Sequence[int] = ()) -> Html:
     """Draw the latency of each operation against the time of its invocation. Faults must have finite ends."""
-    latency = operations.completed - operations.invoked
-    done = np.isfinite(latency)
+    columns = {name: getattr(operations, name) for name in ("invoked", "completed", "status")}
+    load = Load.of(columns | {"latency": operations.completed - operations.invoked})
+    done, latencies = load.answered, load.latencies()
     if not done.any():
         return join(note("No operation completed."), _fault_table(faults))
+    latency = np.where(done, load.latency, load.end - load.invoked)
     positive = latency[latency > 0]
     least, most = (positive.min(), positive.max()) if len(positive) else (1e-6, 1e-6)
     low, high = math.floor(math.log10(least)), math.floor(math.log10(most)) + 1
@@ -63,15 +67,18 @@ def latency_chart(operations: Operations, faults: Sequence[FaultInterval] = (), 
         chosen = done & (operations.status == code)
         parts.append(tag("path", d=_points(across[chosen], down[chosen], marker), class_=status))
         legend.append(tag("span", f"{symbol} {status} ({chosen.sum():,})", class_=status))
+    if not done.all():
+        parts.append(tag("path", d=_points(across[~done], down[~done], _WAITING[0]), class_="info"))
+        legend.append(tag("span", f"{_WAITING[1]} no response ({latencies.unanswered:,})", class_="info"))
     if ringed := [it for it in blamed[:MAX_BLAMED] if done[it]]:
         parts += [tag("circle", tag("title", f"operation {it}"), cx=across[it], cy=down[it], r=7) for it in ringed]
         legend.append(tag("span", "◯ blamed", class_="invalid"))
-    p50, p95, p99, longest = map(duration, np.quantile(latency[done], [0.5, 0.95, 0.99, 1]).tolist())
-    text = f"All completed operations: p50 {p50}, p95 {p95}, p99 {p99}, maximum {longest}."
-    if len(positive) < done.sum():
+    text = f"All operations: {', '.join(quantile_text(latencies, q) for q in (0.5, 0.95, 0.99, 1))}."
+    text = text.replace("p100", "maximum")
+    if len(positive) < len(latency):
         text += " Latencies of zero are drawn on the lower edge."
     if not done.all():
-        text += f" Operations without a response ({(~done).sum():,}) are not drawn."
+        text += " An operation without a response counts with its wait until the last event."
     return join(_figure("Latency over time", y.first + 42, parts, legend), note(text), _fault_table(faults))
 
 

@@ -19,11 +19,12 @@ MAX_RATE = 1e9
 
 
 class Responses(NamedTuple):
-    """The completed requests in the order of their responses. Times are in seconds."""
+    """The completed requests in the order of their responses, and the send times of the others, in seconds."""
 
     time: NDArray[np.float64]
     latency: NDArray[np.float64]
     failed: NDArray[np.bool_]
+    unanswered: NDArray[np.float64]
 
 
 def is_pool(cluster: Cluster) -> bool:
@@ -38,7 +39,8 @@ def responses(pool: Any, since_ns: int) -> Responses:
     rows = np.flatnonzero(is_client & (raw["replied_ns"] >= since_ns))
     rows = rows[np.argsort(raw["replied_ns"][rows], kind="stable")]
     replied = raw["replied_ns"][rows]
-    return Responses(replied / 1e9, (replied - raw["called_ns"][rows]) / 1e9, raw["outcome"][rows] != 0)
+    unanswered = np.sort(raw["called_ns"][is_client & (raw["replied_ns"] < 0)]) / 1e9
+    return Responses(replied / 1e9, (replied - raw["called_ns"][rows]) / 1e9, raw["outcome"][rows] != 0, unanswered)
 
 
 def encode_responses(found: Responses) -> dict[str, Any]:
@@ -47,6 +49,7 @@ def encode_responses(found: Responses) -> dict[str, Any]:
         "response_time": _encode.time_column(found.time),
         "response_latency": _encode.column(np.rint(found.latency * 1e9).astype(np.int64)),
         "response_failed": _encode.column(found.failed.astype(np.int64)),
+        "unanswered_time": _encode.time_column(found.unanswered),
     }
 
 
