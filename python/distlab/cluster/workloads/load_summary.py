@@ -46,7 +46,7 @@ class LoadSummary(Savable, dict[str, float]):
         The fraction of the requests that have succeeded, however late; nan without requests. :meth:`Load.within` takes
         a deadline.
     mean, p50, p99 : float
-        The latency in seconds, as :class:`Latency` defines it.
+        The latency in seconds, as :class:`Latency` defines it. A lower bound is printed with ``>=``.
     steady : LoadSummary
         The same entries without the warm-up, as :attr:`Latency.steady` defines it; it is not an entry itself. Both are
         printed if their latencies differ by over 5%. Without a steady state it has no requests, and nan for the rest.
@@ -75,6 +75,7 @@ class LoadSummary(Savable, dict[str, float]):
 
     _steady: LoadSummary | None = None
     _steady_remark = ""
+    _lower_bounds: tuple[str, ...] = ()  # the latencies that unanswered requests have raised
     _breakdown: Breakdown | Callable[[], Breakdown] | None = None  # of a system; computed when it is first needed
 
     @property
@@ -153,7 +154,7 @@ class LoadSummary(Savable, dict[str, float]):
             if math.isnan(value):
                 return "nan"
             if name in ("mean", "p50", "p99"):
-                return units.duration_text(value)
+                return (">= " if name in self._lower_bounds else "") + units.duration_text(value)
             if name == "availability":  # rounded down, so that 100% means every request
                 return f"{math.floor(round(value * 1e5, 6)) / 1e3:g}%"
             if name == "throughput":
@@ -252,6 +253,10 @@ def _window(
         p50=latency.p50,
         p99=latency.p99,
     )
+    if latency.unanswered:
+        responses = Latency(seconds)
+        plain = {"mean": responses.mean(), "p50": responses.p50, "p99": responses.p99}
+        summary._lower_bounds = tuple(name for name, value in plain.items() if summary[name] != value)
     if explain is not None:
         summary._breakdown = partial(explain, begin_ns, end_ns, now_ns)
     return summary, latency
