@@ -162,3 +162,42 @@ def test_requests_that_wait_out_a_pause_are_no_plain_successes():
     (prompt, edges, _), (top, _, _) = (patch.get_data() for patch in ax.patches[:2])
     during = (edges[:-1] > 1) & (edges[1:] < 1.8)
     assert legend(ax)[1].startswith("waited over") and not prompt[during].any() and top[during].all()
+
+
+def test_a_printed_summary_marks_lower_bounds():
+    _, load = sharded()
+    assert re.search(r"p99 +>= 1.9", repr(load.summary())) and ">=" not in repr(load.summary(end="0.9s"))
+
+
+PARTIAL = [{"trace": "off"}, {"limits": {"trace_rows": 5}}]
+
+
+def failover(**options):
+    raft = dl.Raft(3, seed=1, **options)
+    load = raft.workload(rate=50, until="2s")
+    raft.at("0.5s").crash("leader", duration="0.3s").at("1s").slow("n1", extra="1ms", duration="0.5s").run(until="2s")
+    return raft, load
+
+
+@pytest.mark.parametrize("options", PARTIAL)
+def test_faults_are_shaded_without_their_rows_in_the_trace(options):
+    expected = dl.plot.fault_intervals(failover()[0], detailed=True)
+    raft, load = failover(**options)
+    for cluster in (raft, dl.load(raft.save())):
+        assert dl.plot.fault_intervals(cluster, detailed=True) == dl.plot.fault_intervals(cluster) == expected
+    for ax in (load.plot(), dl.plot.throughput(raft)):
+        assert len(expected) == 2 and {fault.label for fault in expected} <= set(texts(ax))
+
+
+@pytest.mark.parametrize("options", PARTIAL)
+@pytest.mark.parametrize("read", [dl.plot.fault_intervals, dl.plot.role_changes])
+def test_a_list_from_a_partial_trace_warns(read, options):
+    with pytest.warns(dl.AssumptionWarning, match="trace"):
+        read(failover(**options)[0].trace)
+
+
+def test_a_diagram_says_that_rows_were_dropped():
+    raft, _ = failover(trace="full", limits={"trace_rows": 50})
+    first = raft.trace.columns["time"][0]
+    assert any("dropped" in text for text in texts(dl.plot.spacetime(raft, (0, 2))))
+    assert not any("dropped" in text for text in texts(dl.plot.spacetime(raft, (first + 1e-6, 2))))

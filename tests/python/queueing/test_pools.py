@@ -132,10 +132,11 @@ def test_the_plot_counts_every_request_by_outcome():
     outcomes, latency, *maps = pool.run(until="3s").plot().figure.axes[:4]
     counts, pending = load.counts(), int(np.isnan(load.columns["latency"]).sum())
     lost = counts["info"] - pending
-    prompt = load.latency.only("ok").values <= 0.15
+    width = outcomes.patches[0].get_data().edges[1]
+    prompt = load.latency.only("ok").values <= width
     assert labels(outcomes) == [
         f"succeeded ({prompt.sum()})",
-        f"waited over 150 ms,\nthen succeeded ({counts['ok'] - prompt.sum()})",
+        f"waited over {1e3 * width:.0f} ms,\nthen succeeded ({counts['ok'] - prompt.sum()})",
         f"failed ({counts['fail']})",
         f"timed out or lost ({lost})",
         f"no response yet ({pending})",

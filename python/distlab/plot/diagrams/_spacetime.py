@@ -21,7 +21,7 @@ from ..common._kind_colours import colours_of
 from ..common._records import NO_NODE, UP, FaultInterval, Trace
 from ..common._sources import TRACE_OFF, trace_of
 from ..common._text import literal_text
-from ..runs._changes import fault_intervals
+from ..runs._changes import traced_faults
 from ._arrows import DENSE, FAINT, Lines, Messages, draw_messages, lines_of, messages_of
 from ._causality import chain_of, cuts_of, event_of, order_of
 from ._contents import Contents, contents_of
@@ -223,10 +223,16 @@ def spacetime(
     if axis == "time":
         style.shade_faults(ax, network_faults(trace, end), fills=False)
     style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
-    style.caption(ax, said.problem, style.seed_text(seed))
+    style.caption(ax, said.problem, _dropped_text(recorded, rows, begin), style.seed_text(seed))
     _label_arrows(ax, messages, lines, [said.fields.get(it) for it in rows.id[messages.row].tolist()], faint, colours)
     _explain(ax, trace, rows, (begin, end), has_events=has_marks or bool(len(messages.sent)))
     return ax
+
+
+def _dropped_text(trace: Any, rows: Trace, begin: float) -> str | None:
+    """Return a caption if the diagram begins where the trace has dropped rows."""
+    count = getattr(trace, "dropped", 0)
+    return f"the trace has dropped {count:,} earlier rows" if count and not (rows.time < begin).any() else None
 
 
 def _colours(rows: Trace, shown: NDArray[np.str_]) -> dict[str | None, str]:
@@ -439,5 +445,5 @@ def _write_notes(ax: Axes, rows: Trace, notes: NDArray[np.int64], lanes: list[in
 
 def network_faults(trace: Any, end: float) -> list[FaultInterval]:
     """Return the faults other than crashes and pauses, which the nodes' lines already show."""
-    faults = style.readable_faults(fault_intervals(trace, end, detailed=bool(getattr(trace, "_timeline", None))))
+    faults = style.readable_faults(traced_faults(trace, end, detailed=bool(getattr(trace, "_timeline", None))))
     return [FaultInterval(*it) for it in faults if not it[2].endswith((" crashed", " paused"))]

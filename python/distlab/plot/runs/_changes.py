@@ -9,6 +9,8 @@ from typing import Any
 import numpy as np
 
 from ..._expect import FLAG, LIST, expect
+from ...checkers import records
+from ...cluster import Cluster
 from ...errors import ParameterError
 from ...units import Duration
 from ..common._records import LEADERSHIP, UP, FaultInterval, Trace
@@ -39,7 +41,12 @@ def fault_intervals(trace: Any, until: Duration = math.inf, *, detailed: bool = 
     Returns
     -------
     list of FaultInterval
-        Ordered by start time.
+        Ordered by start time. A cluster logs its faults at every trace level; if its trace lacks some, all are detailed.
+
+    Warns
+    -----
+    AssumptionWarning
+        If a trace lacks faults, because it was off or has dropped rows.
 
     Examples
     --------
@@ -56,8 +63,19 @@ def fault_intervals(trace: Any, until: Duration = math.inf, *, detailed: bool = 
     if math.isnan(until):
         raise ParameterError("until", until, "a time, or infinity")
     expect(FLAG, detailed=detailed)
+    recorded = trace_of(trace)
+    is_partial = isinstance(recorded, records.Trace) and recorded._lacks() is not None
+    if is_partial and isinstance(trace, Cluster) and not (run := Run.of_faults(trace)).caveat:
+        return run.faults(until)
+    if is_partial and (not detailed or (run := Run.of(recorded)).gaps or not run.spans):
+        recorded._checked("the faults")
+    return traced_faults(recorded, until, detailed=detailed)
+
+
+def traced_faults(trace: Any, until: float, *, detailed: bool) -> list[FaultInterval]:
+    """List the faults that a trace has, for a plot that itself says which rows are missing."""
     if detailed:
-        return Run.of(trace_of(trace)).faults(until)
+        return Run.of(trace).faults(until)
     rows = Trace.of(trace)
     of_nodes: list[tuple[float, float, str, str]] = []
     of_all: list[FaultInterval] = []
@@ -125,6 +143,11 @@ def role_changes(trace: Any, roles: Iterable[str] = LEADERSHIP) -> dict[str, Any
         and paused nodes have the roles ``down`` and ``paused``. Nodes that never take a role, such as clients, are left
         out.
 
+    Warns
+    -----
+    AssumptionWarning
+        If the trace was off or has dropped rows.
+
     Examples
     --------
     >>> import distlab as dl
@@ -134,7 +157,8 @@ def role_changes(trace: Any, roles: Iterable[str] = LEADERSHIP) -> dict[str, Any
     ['leader', 'down']
     """
     expect(LIST, roles=roles)
-    trace = trace_of(trace)
+    if isinstance(trace := trace_of(trace), records.Trace):
+        trace._checked("the changes of roles")
     rows, known = Trace.of(trace), tuple(roles)
     times: list[float] = []
     nodes: list[int] = []

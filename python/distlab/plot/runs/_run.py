@@ -73,7 +73,7 @@ class Run:
     gaps: list[tuple[float, float]] = field(default_factory=list)
     """The periods that were not recorded."""
     caveat: str | None = None
-    """A caption that says that faults may be missing."""
+    """A caption that says what may be missing, other than in the gaps."""
 
     @classmethod
     def of(cls, trace: Any) -> Run:
@@ -85,6 +85,8 @@ class Run:
         members = timeline.get("nodes") or [it for it in rows.names if it in rows.noted] or rows.names
         run = cls(rows.names, list(members), timeline.get("now"), last)
         _Reader(run, rows.first_roles(), rows.is_truncated).read(events, timeline.get("hosts", ()))
+        if getattr(trace, "dropped", 0) and not rows.reporting and not run.gaps:
+            run.caveat = "roles may be missing: the trace has dropped rows"
         return run
 
     @classmethod

@@ -158,7 +158,7 @@ def _of_run(
     ax.spines["left"].set_visible(False)
     remarks = Lanes(ax, run, names).draw(labels=not faults)
     style.shade_faults(ax, faults)
-    style.caption(ax, *remarks, style.seed_text(seed))
+    style.caption(ax, *remarks, run.caveat, style.seed_text(seed))
     if reason is not None:
         nothing_to_draw(ax, reason)
     return ax
