@@ -87,7 +87,7 @@ class Stalls:
 
         Only the time at which a node handles a message is logged, and not its arrival. So the time beyond the mean
         delay of the network counts as waiting, as far as a receiver had a backlog then. A message that never
-        ``arrives`` may have been lost, and has waited only if the backlog lasted for all that time.
+        ``arrives`` may have been lost, and has waited only if a backlog was long enough to hold it for that time.
         """
         if pauses := self.halts(start, end, route[1:]):
             return pauses
@@ -96,8 +96,10 @@ class Stalls:
             return []
         flight = sum(self._delay(route[hop - 1], route[hop], start) for hop in range(1, len(route)))
         excess, stalls = round(max(end - start - flight, 0)), []
-        if not arrives and sum(busy for busy, _ in backlogs) < 0.95 * excess:
-            return []
+        if not arrives:
+            backlogs = [
+                (busy, node) for busy, node in backlogs if busy >= 0.95 * excess and self._is_behind(node, start, end)
+            ]
         for busy, node in sorted(backlogs, reverse=True):
             wait = min(busy, excess) if arrives else excess
             stalls.append((end - wait, end, node))
@@ -131,6 +133,15 @@ class Stalls:
         bins = np.arange(start // width, min(math.ceil(end / width), len(backlog)))
         overlaps = np.minimum((bins + 1) * width, end) - np.maximum(bins * width, start)
         return round(np.minimum(backlog[bins], overlaps).sum())
+
+    def _is_behind(self, node: str, start: int, end: int) -> bool:
+        """Return whether a node held much of what it received from ``start`` to ``end``, as it does behind a message."""
+        width, first, backlog = self._load["width_ns"], self._ids[node] * self._load["bins"], self._backlogs[node]
+        bins = slice(start // width, math.ceil(end / width))
+        received = self._load["received"][first : first + self._load["bins"]][bins]
+        expected = received.sum() * (end - start) / (width * max(len(received), 1))
+        # In a pool's own queue, up to half of the messages are responses, which do not wait.
+        return backlog is not None and bool(backlog[bins].max(initial=0) / width >= expected / 3)
 
     def _backlog(self, node: str) -> NDArray[np.float64] | None:
         """Return the total waiting time at a node in each interval, without the logged tries; None if there is none."""

@@ -223,6 +223,13 @@ def test_a_slow_network_is_blamed_although_the_nodes_are_busy():
     assert stalled(delay, network=network)["db network"] == pytest.approx(4 * 21 + 2 * 40)
 
 
+def test_a_lost_request_does_not_wait_at_a_node_that_is_busy_but_keeps_up():
+    site = system(web=Pool(2, work="1ms", timeout="500ms")).service("1ms", "web.lb0").crash("web.s0")
+    op = site["web"].request("x")
+    site.workload(rate=600, until="0.6s")
+    assert path(site.run(until="1s"), op)["web lost"] > 490
+
+
 def test_the_queue_of_a_request_that_is_shed_or_times_out_there_is_waiting():
     for options in ({"policy": "queue", "timeout": "100ms"}, {"codel": ("5ms", "20ms")}):
         site = system(web=Pool(1, work="60ms", **options))
