@@ -217,7 +217,9 @@ def _mark_point(ax: Axes, result: _Runs, runs: NDArray[np.bool_], x: float, colo
 
     text: dict[str, Any] = {"color": colour, "path_effects": style.halo()}
     if count := result.collapsed(runs):
-        below = sum(line.get_gid() == "collapsed" and abs(line.get_xydata()[0][0] - x) <= near for line in ax.lines)
+        below = sum(
+            line.get_gid() == "collapsed" and abs(np.asarray(line.get_xdata())[0] - x) <= near for line in ax.lines
+        )
         height, cross = 1.025 + 0.13 * below, once(f"runs with {result.reasons()}", "collapsed")
         ax.plot([x], [height], "x", color=colour, transform=ax.get_xaxis_transform(), clip_on=False, **cross)
         ax.update_datalim([(x, 0)], updatey=False)

@@ -10,6 +10,7 @@ import numpy as np
 
 from ..._expect import FLAG, LIST, expect
 from ...checkers import records
+from ...checkers._trace_gaps import Gap
 from ...cluster import Cluster
 from ...errors import ParameterError
 from ...units import Duration
@@ -41,7 +42,7 @@ def fault_intervals(trace: Any, until: Duration = math.inf, *, detailed: bool = 
     Returns
     -------
     list of FaultInterval
-        Ordered by start time. A cluster logs its faults at every trace level; if its trace lacks some, all are detailed.
+        Ordered by start time. A cluster has its faults at every trace level. If its trace lacks some, all are detailed.
 
     Warns
     -----
@@ -63,12 +64,13 @@ def fault_intervals(trace: Any, until: Duration = math.inf, *, detailed: bool = 
     if math.isnan(until):
         raise ParameterError("until", until, "a time, or infinity")
     expect(FLAG, detailed=detailed)
-    recorded = trace_of(trace)
-    is_partial = isinstance(recorded, records.Trace) and recorded._lacks() is not None
-    if is_partial and isinstance(trace, Cluster) and not (run := Run.of_faults(trace)).caveat:
-        return run.faults(until)
-    if is_partial and (not detailed or (run := Run.of(recorded)).gaps or not run.spans):
-        recorded._checked("the faults")
+    if isinstance(recorded := trace_of(trace), records.Trace) and recorded._lacks(
+        among=Gap.ANY if detailed else ~Gap.CLEARED
+    ):
+        if isinstance(trace, Cluster) and not (run := Run.of_faults(trace)).caveat:
+            return run.faults(until)
+        if not detailed or (run := Run.of(recorded)).gaps or not run.spans:  # the timeline may outlast the rows
+            recorded._checked("the faults")
     return traced_faults(recorded, until, detailed=detailed)
 
 

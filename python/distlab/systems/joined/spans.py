@@ -249,7 +249,7 @@ class Spans:
 
 def _tries(logs: PoolLogs, op: int, calls: list[tuple[str, Span]]) -> list[_Try]:
     """Return the tries of a request, each with its visit to a server and the calls that it has made there."""
-    tries = [_Try(*row) for row in sorted(logs.forwards[op])]
+    tries = [_Try(number, reached, left, to, at) for number, reached, left, to, at in sorted(logs.forwards[op])]
     at_server: dict[int, list[_Try]] = {}
     for attempt in tries:
         at_server.setdefault(attempt.server, []).append(attempt)

@@ -132,10 +132,10 @@ class Stalls:
         width = self._load["width_ns"]
         bins = np.arange(start // width, min(math.ceil(end / width), len(backlog)))
         overlaps = np.minimum((bins + 1) * width, end) - np.maximum(bins * width, start)
-        return round(np.minimum(backlog[bins], overlaps).sum())
+        return round(float(np.minimum(backlog[bins], overlaps).sum()))
 
     def _is_behind(self, node: str, start: int, end: int) -> bool:
-        """Return whether a node held much of what it received from ``start`` to ``end``, as it does behind a message."""
+        """Return whether a node held much of what it received from ``start`` to ``end``."""
         width, first, backlog = self._load["width_ns"], self._ids[node] * self._load["bins"], self._backlogs[node]
         bins = slice(start // width, math.ceil(end / width))
         received = self._load["received"][first : first + self._load["bins"]][bins]
