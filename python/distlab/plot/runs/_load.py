@@ -50,9 +50,9 @@ def latency_cdf(
 ) -> Axes:
     """Plot the cumulative distribution of latency: the fraction of operations that completed within a given time.
 
-    An unanswered operation counts for as long as it has waited (the Kaplan-Meier estimate). So the curve of an outage
-    ends below 1, and is dotted up to the longest wait. The quantiles are those of :meth:`distlab.Latency.quantile`;
-    one that is only a lower bound is a triangle.
+    An unanswered operation counts for as long as it has waited (the Kaplan-Meier estimate). If an outage lasts, the
+    curve ends below 1, and is dotted up to the longest wait. The quantiles are those of
+    :meth:`distlab.Latency.quantile`; one that is only a lower bound is a triangle.
 
     Parameters
     ----------
