@@ -47,7 +47,7 @@ class LoadSummary(Savable, dict[str, float]):
         The fraction of the requests that have succeeded, however late; nan without requests. :meth:`Load.within` takes
         a deadline.
     mean, p50, p99 : float
-        The latency in seconds, as :class:`Latency` defines it.
+        The latency in seconds, as :class:`Latency` defines it. A lower bound is printed with ``>=``.
     steady : LoadSummary
         The same entries without the warm-up, as :attr:`Latency.steady` defines it; it is not an entry itself. Both are
         printed if their latencies differ by over 5%. Without a steady state it has no requests, and nan for the rest.
@@ -77,6 +77,7 @@ class LoadSummary(Savable, dict[str, float]):
     _steady: LoadSummary | None = None
     _steady_remark = ""
     _lacks_faults = False  # whether the start differs, but is kept because the times of faults are unknown
+    _lower_bounds: tuple[str, ...] = ()  # the latencies that unanswered requests have raised
     _breakdown: Breakdown | Callable[[], Breakdown] | None = None  # of a system; computed when it is first needed
 
     @property
@@ -90,10 +91,13 @@ class LoadSummary(Savable, dict[str, float]):
         """Return where the time of a :class:`System`'s requests went, as seconds by group, part and activity.
 
         The groups are the 1% of the requests around the ``"median"``, and the slowest 1%, the ``"tail"``; of each, at
-        most 2,000 are sampled. Only the critical path counts, so a group's times add up to its mean latency. The
-        printed summary shows them, and :func:`distlab.plot.latency_breakdown` draws them. The activities are:
+        most 2,000 are sampled. Only the critical path counts, so a group's times add up to its mean latency. An
+        unanswered request counts with its wait so far. The printed summary shows the times, and
+        :func:`distlab.plot.latency_breakdown` draws them. The activities are:
 
-        - ``"waiting"``: in a pool's queue, in a sleep, or for a coalesced miss.
+        - ``"waiting"``: in a pool's queue, in a sleep, or for a coalesced miss; at a node that is paused or whose clock
+          is frozen; or for the processor of a node with ``service=`` or ``slow(extra=)``. A wait at a paused caller
+          belongs to the caller's part.
         - ``"work"``: a server's own work. ``"network"``: the way to a server and back, through its balancer.
         - ``"retries"``: all the time before the retry or hedge that decided the request, wherever earlier tries were.
         - ``"lost"``: the wait for a last try that was lost or dropped, as at a crashed server.
@@ -108,7 +112,8 @@ class LoadSummary(Savable, dict[str, float]):
         -----
         The end of a server's work is not recorded. So a coalesced miss is taken to have had the mean work, and a sleep
         before the first call counts as work unless that is constant. A sleep next to a call of a part without clients
-        counts as network; if the network loses such a call of a backend function, it looks like a sleep.
+        counts as network; if the network loses such a call of a backend function, it looks like a sleep. The
+        wait for a processor is the time beyond the network's mean delay, as far as the receiver had a backlog then.
 
         Examples
         --------
@@ -153,7 +158,7 @@ class LoadSummary(Savable, dict[str, float]):
             if math.isnan(value):
                 return "nan"
             if name in ("mean", "p50", "p99"):
-                return units.duration_text(value)
+                return (">= " if name in self._lower_bounds else "") + units.duration_text(value)
             if name == "availability":  # rounded down, so that 100% means every request
                 return f"{math.floor(round(value * 1e5, 6)) / 1e3:g}%"
             if name == "throughput":
@@ -255,6 +260,10 @@ def _window(
         p50=latency.p50,
         p99=latency.p99,
     )
+    if latency.unanswered:
+        responses = Latency(seconds)
+        plain = {"mean": responses.mean(), "p50": responses.p50, "p99": responses.p99}
+        summary._lower_bounds = tuple(name for name, value in plain.items() if summary[name] != value)
     if explain is not None:
         summary._breakdown = partial(explain, begin_ns, end_ns, now_ns)
     return summary, latency

@@ -16,6 +16,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Any, NoReturn, Self, cast
 
 from ... import units
+from ...checkers._trace_gaps import Gap
 from ...cluster import Cluster, Op
 from ...cluster.faults.fault_effects import ALL_NODES
 from ...cluster.faults.injection import Call
@@ -105,6 +106,8 @@ class Part(_Base):
     _after_run, _annotating_violations = map(_of_system, ("_after_run", "_annotating_violations"))
     _run_with_callbacks, _run_scheduled_code = map(_of_system, ("_run_with_callbacks", "_run_scheduled_code"))
     _may_have_had, _writes_replays, _warned = map(_of_system, ("_may_have_had", "_writes_replays", "_warned"))
+    _trace_lapses, _trace_mark = map(_of_system, ("_trace_lapses", "_trace_mark"))
+    _trace_progress = _of_system("_trace_progress")
     save, live, snapshot, explore = map(_refused, ("save()", "live()", "snapshot()", "explore()"))
     _require_explorable, _require_fault_runs = _refused("model checking"), _refused("a swarm")
 
@@ -257,8 +260,12 @@ class Part(_Base):
     def _sent_by_kind(self) -> Mapping[str, int]:
         if self._system._world.metrics(self._part_index) is not None:
             return super()._sent_by_kind()
-        self._recorded("the message counts of a part that version 0.5.0 has saved", "full")
-        return self._traced_kinds()
+        what = "the message counts of a part that version 0.5.0 has saved"
+        return self._traced_kinds(self._recorded(what, "full", refuse=Gap.LEVEL | Gap.DROPPED))
+
+    def set_trace(self, level: TraceLevel, *, clear: bool = False) -> Self:
+        self._system.set_trace(level, clear=clear)
+        return self
 
 
 class _Placeholder:
