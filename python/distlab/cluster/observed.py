@@ -443,7 +443,7 @@ class Observed(Journal):
 
     def _change_times(self, load: int | None = None) -> tuple[float, ...] | None:
         """Return the times in seconds of the changes that affect a workload, or all requests; None if unknown."""
-        return change_times(cast("Cluster", self), load)
+        return change_times(cast("Cluster", self), load, self._world.fault_log())
 
     def _fault_count(self) -> int:
         """Return the number of faults that were injected or planned, without their repairs. A schedule is one."""

@@ -10,7 +10,6 @@ import numpy as np
 
 from ... import units
 from ...traffic.polyline import Polyline
-from ..faults.plan import named
 
 if TYPE_CHECKING:
     from ..base import Cluster
@@ -20,9 +19,9 @@ _LONG_TRACE = 10_000
 
 
 def change_times(
-    cluster: Cluster, load: int | None = None, parts: Collection[str] | None = None
+    cluster: Cluster, load: int | None, faults: list[tuple[int, Any]] | None, parts: Collection[str] | None = None
 ) -> tuple[float, ...] | None:
-    """Return the times in seconds of faults, reconfigurations and changes of load; None if unknown.
+    """Return the times in seconds of these faults, and of reconfigurations and changes of load; None if unknown.
 
     They are those that affect one workload, or all requests. In a system, ``parts`` has the parts that matter.
     """
@@ -30,13 +29,9 @@ def change_times(
     def matters(name: str) -> bool:
         return parts is None or not name or name.partition(".")[0] in parts
 
-    if (faults := cluster._world.fault_log()) is None:
+    if faults is None:
         return None
-    times: list[float] = []
-    for time_ns, fault in faults:
-        # A fault that names no node hits all of them, but a repair of all links matters only after a fault.
-        if parts is None or (bool(times) if fault == "heal" else any(map(matters, named(fault) or [""]))):
-            times.append(time_ns)
+    times: list[float] = [time_ns for time_ns, _ in faults]
     times += [time_ns for time_ns, part in cluster._reconfigurations if matters(part)]
     workloads = {number: data for number, data in enumerate(cluster._world.workloads()) if matters(data["clients"][0])}
     own = [data for number, data in workloads.items() if load in (None, number)]  # none if it runs outside the world

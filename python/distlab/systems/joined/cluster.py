@@ -29,7 +29,6 @@ from ...cluster.options import ClusterOptions
 from ...cluster.placement import OTHERS
 from ...cluster.replay.journal import journaled
 from ...cluster.workload_options import Clients
-from ...cluster.workloads._changes import change_times
 from ...cluster.workloads.breakdown import Explain
 from ...cluster.workloads.operation import Op
 from ...cluster.workloads.workload import Load, Workload
@@ -46,7 +45,7 @@ from . import latency, names, views
 from .description import Description, callees_of, callers_of, describe_all
 from .fault_load import start_loads
 from .fault_model import DerivedTolerance, fault_groups
-from .graph import connected
+from .graph import changes_around
 from .initial_state import with_initial_state
 from .invariants import predicates_of
 from .originals import Original
@@ -558,7 +557,7 @@ class System(Cluster):
         return with_initial_state(self, history, part._part_name, [part._part_name])
 
     def _change_times(self, load: int | None = None) -> tuple[float, ...] | None:
-        return change_times(self, load, connected(self._callees, self._receiver(load)._part_name))
+        return changes_around(self, self._receiver(load)._part_name, load)
 
     def _receiver(self, load: int | None) -> Part:
         """Return the part to which a workload sends its requests; without one, the first part."""

@@ -9,6 +9,9 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
+from ...cluster.faults.plan import named
+from ...cluster.workloads._changes import change_times
+
 if TYPE_CHECKING:
     from .cluster import System
 
@@ -43,6 +46,19 @@ def connected(callees: Mapping[str, Collection[str]], part: str) -> list[str]:
             other for other in callees if other not in found and (other in callees[name] or name in callees[other])
         ]
     return found
+
+
+def changes_around(system: System, part: str, load: int | None) -> tuple[float, ...] | None:
+    """Return the times in seconds of the faults and other changes that can affect a part; None if unknown."""
+    if (log := system._world.fault_log()) is None:
+        return None
+    parts, faults = connected(system._callees, part), log[:0]
+    for time_ns, fault in log:
+        hit = {node.partition(".")[0] for node in named(fault)}
+        # A fault that names no node hits all of them, but the repair of all links matters only after a fault.
+        if bool(faults) if fault == "heal" else not hit or not hit.isdisjoint(parts):
+            faults.append((time_ns, fault))
+    return change_times(system, load, faults, parts)
 
 
 def tiers_of(parts: Iterable[str], calls: Iterable[tuple[str, str]]) -> dict[str, int]:

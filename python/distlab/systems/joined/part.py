@@ -26,12 +26,11 @@ from ...cluster.faults.tolerance import Tolerance
 from ...cluster.invariants import Invariants
 from ...cluster.options import TraceLevel
 from ...cluster.replay.journal import journaled
-from ...cluster.workloads._changes import change_times
 from ...errors import ParameterError
 from ..load_balancer import LoadBalancer
 from ..load_balancer._filling import warm_time
 from .fault_load import hop_seconds
-from .graph import connected
+from .graph import changes_around, connected
 from .pool import JoinedPool
 from .world import PartWorld
 
@@ -161,8 +160,7 @@ class Part(_Base):
         return f"cluster[{self._part_name!r}]"
 
     def _change_times(self, load: int | None = None) -> tuple[float, ...] | None:
-        number = None if load is None else self._world.load_numbers()[load]
-        return change_times(self._system, number, connected(self._system._callees, self._part_name))
+        return changes_around(self._system, self._part_name, None if load is None else self._world.load_numbers()[load])
 
     def _plan(self, time_ns: int, action: Callable[[Any], object]) -> None:
         if isinstance(action, Call):  # as data, it can be saved
