@@ -17,12 +17,15 @@ from .._saved import Savable, savable, written
 from ..errors import HistoryError, ParameterError, ParameterTypeError
 from ..errors._tla import advises_on_tla
 from ..frames import Columns
+from . import _history_assumptions as assumptions
 from . import _history_columns as tables
 from . import _history_jsonl as jsonl
 from . import _history_sources as sources
 from . import _history_text as texts
 from . import _schedule_history as schedules
 from ._history_columns import COLUMNS, EXACT, ORDER, STATUS
+from ._history_layout import Layout
+from ._run_facts import RunFacts
 from ._schedule_text import looks_like_a_schedule
 from .records import Latency, table
 
@@ -31,9 +34,6 @@ if TYPE_CHECKING:
     from .verdict import Classification, Verdict
 
 __all__ = ["History", "Operation"]
-
-_OF_SYSTEMS = ("unknown_start", "is_sharded", "schedule")
-"""The saved attributes that only the history of a joined system, or of a typed schedule, has."""
 
 Nil = Literal["nothing", "unknown"]
 
@@ -132,13 +132,9 @@ class History(Savable):
     """
 
     _schedule: str | None = None  # the text of the schedule that this history was read from
+    _untimed: assumptions.Untimed | None = None  # the layout of a typed history whose times were assumed
+    _warned: tuple[str, ...] = ()  # the warnings about assumptions so far
     _run_record: Any = None  # the RunRecord (call journal) of the cluster that recorded this history, if known
-    _changes: Any = None  # the Changes of that run, such as its faults
-    _missing_data: str | None = (
-        None  # describes operations that are missing, if any; the history cannot be checked then
-    )
-    _unknown_start: str | None = None  # the reason why the initial state is not known, if it is not
-    _is_sharded = False  # whether the keys are in several stores, each of which counts its own fencing tokens
     _past: NDArray[np.bool_] | None = None  # marks the rows that read a past snapshot
     _stamps: NDArray[np.int64] | None = None  # the timestamp of each row, if any were recorded
 
@@ -163,9 +159,8 @@ class History(Savable):
         self._native: _core.History | None = None
         self._questions = questions  # marks the rows that are read-only queries to a state machine
         self._past, self._stamps = tables.flags(past), tables.timestamps(given.pop("stamp", None))
-        self._initial = initial
+        self._facts = RunFacts(initial, spec)
         self._source = object()
-        self.spec = spec
 
     @classmethod
     def _wrap(
@@ -173,26 +168,38 @@ class History(Savable):
     ) -> History:
         """Wrap a history of the native module."""
         history = cls.__new__(cls)
-        history._columns, history._native, history._initial = None, native, native.initial
-        history.spec, history._source = spec, object()
+        history._columns, history._native = None, native
+        history._facts, history._source = RunFacts(native.initial, spec), object()
         history._questions = native.questions if questions is None else questions
         history._past = native.past
         return history
 
     def _keep_initial_mapping(self, initial: Any) -> History:
         """Keep ``initial`` unconverted if it is a mapping, because its meaning depends on the specification."""
-        if isinstance(initial, Mapping):
-            self._initial = initial
+        return self._with_facts(initial=initial) if isinstance(initial, Mapping) else self
+
+    def _with_facts(self, **facts: Any) -> Self:
+        """Set some fields of the history's :class:`RunFacts`, and return the history."""
+        self._facts = self._facts._replace(**facts)
         return self
+
+    @property
+    def spec(self) -> str | type | None:
+        """The specification that :meth:`check` uses by default, if it is known."""
+        return self._facts.spec
+
+    @spec.setter
+    def spec(self, value: str | type | None) -> None:
+        self._with_facts(spec=value)
 
     @property
     def initial(self) -> Any:
         """The value of registers before the first write."""
-        return self._initial
+        return self._facts.initial
 
     @initial.setter
     def initial(self, value: Any) -> None:
-        self._initial = value
+        self._with_facts(initial=value, unknown_start=self._facts.unknown_start if value is None else None)
         if self._native is not None:
             self._native = self._native.with_initial(value)
         if self._columns is not None:
@@ -210,7 +217,7 @@ class History(Savable):
 
     @classmethod
     @advises_on_tla
-    def parse(cls, text: str, initial: Any = None) -> History:
+    def parse(cls, text: str, initial: Any = None, *, times: Literal["columns", "lockstep"] | None = None) -> History:
         """Create a history from text in a short notation, with one line for each client.
 
         ``W(x,1)``, ``Wx1`` or, as in textbooks, ``W(x)1``, ``W(x)=1`` or ``W(x=1)`` writes 1 to x, and the same forms
@@ -218,9 +225,8 @@ class History(Savable):
 
         ``nil`` or ``NIL`` is the initial value; ``[R(x,0) W(y,1)]`` is a transaction; ``L(m)`` and ``U(m)`` lock and
         unlock; any other kind is written as ``kind(key, argument)=result``. ``@[0,3]`` after an operation says that it
-        lasts from 0 s to 3 s; without it, the i-th operation of a line (from 0) lasts from 2i to 2i + 1, or begins 1 s
-        after the end of the previous one if that is later. ``?`` after an operation means that it is unknown whether it
-        took effect, ``!`` that it failed. Lines may also be separated by ``|``.
+        lasts from 0 s to 3 s. ``?`` after an operation means that it is unknown whether it took effect, ``!`` that it
+        failed. Lines may also be separated by ``|``.
 
         A schedule such as ``r1(X); w2(X); c1`` gives the ``history`` of :func:`distlab.validate`. Text that fits both
         notations, such as ``r1(X) w2(X)``, has operations of the kinds ``r1`` and ``w2``, but is checked as a schedule
@@ -232,6 +238,16 @@ class History(Savable):
             The history.
         initial : object
             The value of registers before the first write (default: 0).
+        times : {"columns", "lockstep"}, optional
+            The times of operations without ``@``:
+
+            - ``"columns"``: time runs to the right, as in a textbook. An operation lasts from its first to its last
+              character, or as long as its bar, as in ``|--W(x,1)--|``. So operations that share a column are
+              concurrent. Rows of a table may have cells between ``|`` or tabs, one for each step.
+            - ``"lockstep"``: the i-th operation of a line (from 0) lasts from 2i to 2i + 1, or begins 1 s after the end
+              of the previous one if that is later.
+
+            The default is lockstep, with an :class:`AssumptionWarning` from a check whose verdict that decides.
 
         Raises
         ------
@@ -245,18 +261,31 @@ class History(Savable):
         ...                         C2: R(x,2)@[4,7]''')
         >>> len(h), h.check("linearizable").ok
         (3, True)
+        >>> dl.History.parse('''P1: W(x)a
+        ...                     P2:        R(x)NIL''', times="columns").check("linearizable").anomaly
+        'stale read'
         """
         if not isinstance(text, str):
             raise HistoryError("text", text, "a string such as 'C1: W(x,1) | C2: R(x,1)'")
         is_schedule = initial is None and looks_like_a_schedule(text)
+        cleaned = texts.lines(texts.clean(text))
+        if times is not None:
+            units.choice(times, "times", ("columns", "lockstep"))
+            if is_schedule and not Layout(cleaned[:1000]).has_rows:  # the steps of a table may be called t1, t2, ...
+                raise ParameterError("times", times, "None for a schedule, whose operations are in the order of time")
+            is_schedule = False
         try:
-            history = cls._wrap(_core.History.parse(texts.lines(texts.clean(text)), initial))
+            history = cls._wrap(
+                (assumptions.parse_columns if times == "columns" else _core.History.parse)(cleaned, initial)
+            )
         except HistoryError:
             if not is_schedule:
                 raise
         else:
             if is_schedule:
                 history._schedule = text
+            elif times is None:
+                history._untimed = assumptions.untimed_text(cleaned, history)
             return history._keep_initial_mapping(initial)
         return cls._of_schedule(text)
 
@@ -277,7 +306,8 @@ class History(Savable):
     def from_ops(cls, ops: Iterable[Any], initial: Any = None) -> History:
         """Create a history from operations: :class:`Operation` objects, tuples in its order, or dicts with its fields.
 
-        Fields may be omitted. The default status is ``ok``, and operations without times run sequentially. An operation
+        Fields may be omitted. The default status is ``ok``, and operations without times run sequentially; a check
+        issues an :class:`AssumptionWarning` if only that order violates its model. An operation
         with only ``invoked`` (or with ``completed`` None or nan) never completed: unless it failed, it counts as
         ``info``, whatever its result. The field ``value`` may replace ``argument`` and ``result``; it is the argument,
         or the result for kinds without an argument. Operations that all come from one history keep their order of
@@ -321,7 +351,11 @@ class History(Savable):
         columns: dict[str, Any] = {name: [row[name] for row in rows] for name in COLUMNS}
         for name in set().union(*(row.keys() for row in rows)) - columns.keys():
             columns[name] = [row.get(name) for row in rows]
-        return cls._from_normalized(columns, initial, np.float64)
+        untimed = columns.pop("is_untimed", None)
+        history = cls._from_normalized(columns, initial, np.float64)
+        if untimed is not None and len(rows) <= assumptions.MAX_OPERATIONS:
+            history._untimed = "list", tuple(map(bool, untimed))
+        return history
 
     @classmethod
     def _from_normalized(cls, columns: dict[str, Any], initial: Any, time: type | None = None) -> History:
@@ -556,8 +590,8 @@ class History(Savable):
             if self._has_integer_times():
                 passed = (column["completed_ns"] - column["invoked_ns"]).astype(np.float64)
                 column["latency"] = np.where(np.isnan(column["completed"]), np.nan, passed)
-        if self._initial is not None and "initial" not in column:
-            column["initial"] = [self._initial] * len(column["invoked"])
+        if self.initial is not None and "initial" not in column:
+            column["initial"] = [self.initial] * len(column["invoked"])
         if self._questions is not None and "question" not in column:
             column["question"] = self._questions
         if self._past is not None and "past" not in column:
@@ -594,14 +628,14 @@ class History(Savable):
                     tables.accesses(requested, executed)
                     for _, requested, executed in zip(columns["kind"], argument, result, strict=False)
                 ]
-            self._native = _core.History.from_columns(columns, self._initial, exact)
+            self._native = _core.History.from_columns(columns, self.initial, exact)
         return self._native
 
     def _for_spec(self, spec: Any) -> History:
         """Return the history as ``spec`` needs it. For a state machine class, get and read are distinct kinds."""
         if isinstance(spec, type) == isinstance(self.spec, type):
             return self
-        return History(self.columns, self._initial, spec if isinstance(spec, type) else None, self._questions)
+        return History(self.columns, self.initial, spec if isinstance(spec, type) else None, self._questions)
 
     def __len__(self) -> int:
         return len(self._native) if self._native is not None else len(self.columns["invoked"])
@@ -639,15 +673,15 @@ class History(Savable):
     def _parts(self) -> dict[str, Any]:
         named = (*COLUMNS, *ORDER, *EXACT, "past", "stamp", "word")
         columns = {name: self.columns[name] for name in named if name in self.columns}
-        spec = _importable(self.spec)
-        origin = {name: value for name in _OF_SYSTEMS if (value := getattr(self, f"_{name}"))}
-        return {"columns": columns, "initial": self._initial, "spec": spec, "questions": self._questions, **origin}
+        facts = self._facts._replace(spec=_importable(self.spec))._asdict()
+        typed = {"schedule": self._schedule, "untimed": self._untimed}
+        return {"columns": columns, "questions": self._questions, **typed, **facts}
 
     @classmethod
     def _made_of(cls, parts: Mapping[str, Any]) -> Self:
-        history = cls(**{name: part for name, part in parts.items() if name not in _OF_SYSTEMS})
-        vars(history).update({f"_{name}": parts[name] for name in _OF_SYSTEMS if name in parts})
-        return history
+        history = cls(parts["columns"], questions=parts.get("questions"))
+        history._schedule, history._untimed = parts.get("schedule"), parts.get("untimed")
+        return history._with_facts(**{name: parts[name] for name in RunFacts._fields if name in parts})
 
     def _without_past_reads(self) -> History:
         """Return the history without its reads of past snapshots, which are exempt from real-time order."""
@@ -656,13 +690,17 @@ class History(Savable):
     def _without_reads(self, mask: NDArray[np.bool_] | list[bool]) -> History:
         """Return the history in which some reads count as failed, so that all operations keep their rows and names."""
         status = np.where(mask, STATUS.index("fail"), self.columns["status"]).astype(np.uint8)
-        return History(self._parts()["columns"] | {"status": status}, self._initial, self.spec, self._questions)
+        history = History(self._parts()["columns"] | {"status": status}, questions=self._questions)
+        history._facts = self._facts
+        return history
 
     @property
     def latency(self) -> Latency:
         """The latencies of the operations."""
-        latency, run = Latency(self.columns["latency"], self.columns), self._run_record
-        return latency if run is None else latency._as_of(run.time, self._changes.times())
+        facts = self._facts
+        latency = Latency(self.columns["latency"], self.columns)._as_of(facts.now, facts.changes, facts.warm)
+        latency._settled = facts.settled
+        return latency
 
     def counts(self) -> dict[str, int]:
         """Return the number of operations with each status: ``"ok"``, ``"fail"`` and ``"info"``."""
@@ -684,6 +722,8 @@ class History(Savable):
     def select(self, rows: Iterable[int]) -> History:
         """Return some of the operations as a new history.
 
+        It keeps the initial value, the specification, the waits of unanswered requests, and the warm-up of the run.
+
         Parameters
         ----------
         rows : iterable of int, or of bool
@@ -696,19 +736,22 @@ class History(Savable):
         >>> len(h.select([2, 0])), len(h.select([op.kind == "write" for op in h]))
         (2, 2)
         """
-        return self._part(tables.selected_rows(rows, len(self)))
+        chosen = tables.selected_rows(rows, len(self))
+        if self._facts.now is not None:  # a few operations cannot show where the warm-up ends
+            self._with_facts(settled=tuple(self.latency._settling()))
+        return self._part(chosen)
 
     def _part(self, rows: list[int], native: _core.History | None = None) -> History:
         """Return the sub-history of ``rows``. ``native`` is its native form, if that already exists."""
         questions = None if self._questions is None else self._questions[rows]
         core = native or self.native.select(rows)
         part = History._wrap(core, self.spec, questions)
-        part._initial = self._initial
+        part._facts = self._facts
         if self._columns is not None and not core.is_transactional:  # shrinking may have dropped accesses
             own = {name: it for name, it in self._columns.items() if name in (*COLUMNS, *ORDER, *EXACT, "word")}
             part._columns = {name: tables.take_rows(column, rows) for name, column in own.items()}
-        part._missing_data, part._unknown_start = self._missing_data, self._unknown_start
-        part._is_sharded = self._is_sharded
+        if self._untimed is not None:
+            part._untimed = self._untimed[0], tuple(self._untimed[1][row] for row in rows)
         part._past = None if self._past is None else tables.flags(self._past[rows])
         part._stamps = None if self._stamps is None else self._stamps[rows]
         return part

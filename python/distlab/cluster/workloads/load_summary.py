@@ -13,9 +13,10 @@ import numpy as np
 from ... import units
 from ..._saved import Savable
 from ..._tables import table_row
-from ...checkers._settling import AMBIGUOUS
+from ...checkers._settling import AMBIGUOUS, UNKNOWN_FAULTS
 from ...checkers.records import Latency, table
 from ...errors import ParameterError
+from ...errors.assumption import warn_assumption
 from ...errors.guesses import missing_attribute
 from .breakdown import Breakdown, Explain, cells_of
 
@@ -46,7 +47,7 @@ class LoadSummary(Savable, dict[str, float]):
         The fraction of the requests that have succeeded, however late; nan without requests. :meth:`Load.within` takes
         a deadline.
     mean, p50, p99 : float
-        The latency in seconds, as :class:`Latency` defines it.
+        The latency in seconds, as :class:`Latency` defines it. A lower bound is printed with ``>=``.
     steady : LoadSummary
         The same entries without the warm-up, as :attr:`Latency.steady` defines it; it is not an entry itself. Both are
         printed if their latencies differ by over 5%. Without a steady state it has no requests, and nan for the rest.
@@ -75,21 +76,28 @@ class LoadSummary(Savable, dict[str, float]):
 
     _steady: LoadSummary | None = None
     _steady_remark = ""
+    _lacks_faults = False  # whether the start differs, but is kept because the times of faults are unknown
+    _lower_bounds: tuple[str, ...] = ()  # the latencies that unanswered requests have raised
     _breakdown: Breakdown | Callable[[], Breakdown] | None = None  # of a system; computed when it is first needed
 
     @property
     def steady(self) -> LoadSummary:
         """The summary of the requests after the warm-up."""
+        if self._lacks_faults:
+            warn_assumption(UNKNOWN_FAULTS)
         return self if self._steady is None else self._steady
 
     def breakdown(self) -> dict[str, dict[str, dict[str, float]]]:
         """Return where the time of a :class:`System`'s requests went, as seconds by group, part and activity.
 
         The groups are the 1% of the requests around the ``"median"``, and the slowest 1%, the ``"tail"``; of each, at
-        most 2,000 are sampled. Only the critical path counts, so a group's times add up to its mean latency. The
-        printed summary shows them, and :func:`distlab.plot.latency_breakdown` draws them. The activities are:
+        most 2,000 are sampled. Only the critical path counts, so a group's times add up to its mean latency. An
+        unanswered request counts with its wait so far. The printed summary shows the times, and
+        :func:`distlab.plot.latency_breakdown` draws them. The activities are:
 
-        - ``"waiting"``: in a pool's queue, in a sleep, or for a coalesced miss.
+        - ``"waiting"``: in a pool's queue, in a sleep, or for a coalesced miss; at a node that is paused or whose clock
+          is frozen; or for the processor of a node with ``service=`` or ``slow(extra=)``. A wait at a paused caller
+          belongs to the caller's part.
         - ``"work"``: a server's own work. ``"network"``: the way to a server and back, through its balancer.
         - ``"retries"``: all the time before the retry or hedge that decided the request, wherever earlier tries were.
         - ``"lost"``: the wait for a last try that was lost or dropped, as at a crashed server.
@@ -104,7 +112,8 @@ class LoadSummary(Savable, dict[str, float]):
         -----
         The end of a server's work is not recorded. So a coalesced miss is taken to have had the mean work, and a sleep
         before the first call counts as work unless that is constant. A sleep next to a call of a part without clients
-        counts as network; if the network loses such a call of a backend function, it looks like a sleep.
+        counts as network; if the network loses such a call of a backend function, it looks like a sleep. The
+        wait for a processor is the time beyond the network's mean delay, as far as the receiver had a backlog then.
 
         Examples
         --------
@@ -149,7 +158,7 @@ class LoadSummary(Savable, dict[str, float]):
             if math.isnan(value):
                 return "nan"
             if name in ("mean", "p50", "p99"):
-                return units.duration_text(value)
+                return (">= " if name in self._lower_bounds else "") + units.duration_text(value)
             if name == "availability":  # rounded down, so that 100% means every request
                 return f"{math.floor(round(value * 1e5, 6)) / 1e3:g}%"
             if name == "throughput":
@@ -174,7 +183,7 @@ class LoadSummary(Savable, dict[str, float]):
         """Return the rows, with a heading and a column for the steady state if that differs."""
         if not self._steady_remark or self._steady is None or not self._steady["requests"]:
             return self._rows()
-        steady = dict(self.steady._rows())
+        steady = dict(self._steady._rows())
         return [["", "all", "steady"], *([name, text, steady.get(name, "")] for name, text in self._rows())]
 
     def __repr__(self) -> str:
@@ -203,15 +212,16 @@ def summarize(
     now_ns: int,
     changes: tuple[float, ...] | None,
     explain: Explain | None = None,
+    warm: float = -math.inf,
 ) -> LoadSummary:
-    """Summarize a time window and its steady part. ``changes`` has the times of faults in seconds, if known."""
+    """Summarize a time window and its steady part. ``changes`` and ``warm`` are as for ``settling``."""
     summary, latency = _window(outcomes, begin_ns, end_ns, until_ns, now_ns, explain)
-    start, reason, is_ambiguous = latency._as_of(units.seconds(now_ns), changes)._settling()
+    start, reason, is_ambiguous, lacks_faults = latency._as_of(units.seconds(now_ns), changes, warm)._settling()
+    if lacks_faults:
+        summary._lacks_faults = True
     if reason:
         summary._steady, _ = _window(outcomes, begin_ns, begin_ns, begin_ns, now_ns, explain)
         summary._steady_remark = f"No steady state: {reason}."
-    elif is_ambiguous:
-        summary._steady_remark = f"{AMBIGUOUS.capitalize()}."
     elif math.isfinite(start):
         start_ns = round(start * units.SECOND)
         # The backlog of the warm-up must not count towards the steady throughput.
@@ -219,6 +229,8 @@ def summarize(
         summary._steady, steady = _window(later, start_ns, end_ns, until_ns, now_ns, explain)
         if latency._differs_from(steady):
             summary._steady_remark = f"The warm-up ends at {units.duration_text(start)}; .steady leaves it out."
+    if is_ambiguous and not summary._steady_remark:
+        summary._steady_remark = f"{AMBIGUOUS.capitalize()}."
     return summary
 
 
@@ -248,6 +260,10 @@ def _window(
         p50=latency.p50,
         p99=latency.p99,
     )
+    if latency.unanswered:
+        responses = Latency(seconds)
+        plain = {"mean": responses.mean(), "p50": responses.p50, "p99": responses.p99}
+        summary._lower_bounds = tuple(name for name, value in plain.items() if summary[name] != value)
     if explain is not None:
         summary._breakdown = partial(explain, begin_ns, end_ns, now_ns)
     return summary, latency

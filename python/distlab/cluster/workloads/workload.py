@@ -24,7 +24,6 @@ from ...traffic.polyline import Floats, Polyline, binned
 from ...traffic.rates import MAX_RATE, ChangingRate, changing, frozen_rate
 from ...traffic.trace import KINDS, RequestTrace, TraceSource, trace_of
 from ...units import Duration, Rate
-from ._changes import changes_of
 from .load_summary import LoadSummary, summarize
 
 if TYPE_CHECKING:
@@ -307,7 +306,9 @@ class Workload(Setting):
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "rate", frozen_rate(self.rate))
-        object.__setattr__(self, "trace", trace_of(self.trace))
+        if (trace := trace_of(self.trace)) is not None:
+            given = {"keys": self.keys, "mix": self.mix, "reads": None if self.reads == Workload.reads else self.reads}
+            object.__setattr__(self, "trace", trace._yielding_to(given)._without_unusable({"kinds": KINDS}))
         self._value_bytes()
         if callable(self.rate) and self.until is not None:
             # The times at which the function must be valid are known only when the workload starts.
@@ -453,11 +454,8 @@ class Load:
 
     @property
     def history(self) -> History:
-        """The history of its operations."""
-        raw = self._cluster._records()
-        history = History._of(raw, raw["load"] == self.number, self._cluster._spec)
-        history._changes = changes_of(self._cluster, self.number)
-        return self._cluster._with_replay(history, f"dl.Load(cluster, {self.number}).history")
+        """The history of its operations. If other clients write the same keys, check the cluster's history instead."""
+        return self._cluster._with_run(self._cluster._load_history(self.number), self.number)
 
     @property
     def columns(self) -> dict[str, Any]:
@@ -479,10 +477,11 @@ class Load:
         statistic. ``latency.only("ok")`` leaves all these out.
         """
         columns = self._compact_columns()
-        return Latency(columns["latency"], columns)._as_of(self._cluster.now, self._change_times())
+        warm = self._cluster._warm_time(self.number)
+        return Latency(columns["latency"], columns)._as_of(self._cluster.now, self._change_times(), warm)
 
     def _change_times(self) -> tuple[float, ...] | None:
-        return changes_of(self._cluster, self.number).times()
+        return self._cluster._change_times(self.number)
 
     @property
     def throughput(self) -> float:
@@ -517,14 +516,14 @@ class Load:
         data, raw, now = world.workloads()[self.number], cast("Mapping[str, Any]", world.outcomes()), world.now
         own = {name: raw[name][raw["load"] == self.number] for name in ("called_ns", "replied_ns", "outcome")}
         begin = max(data["from"], 0 if start is None else nanoseconds(start, "start"))
-        explain = self._cluster._explainer(self.number)
+        explain, warm = self._cluster._explainer(self.number), self._cluster._warm_time(self.number)
         if end is not None:
             if (end_ns := nanoseconds(end, "end")) <= begin:
                 raise ParameterError("end", end, f"a time after the start, {units.seconds(begin):g} s")
-            return summarize(own, begin, end_ns, min(end_ns, now), now, self._change_times(), explain)
+            return summarize(own, begin, end_ns, min(end_ns, now), now, self._change_times(), explain, warm)
         ended = int(own["called_ns"][-1]) if len(own["called_ns"]) == data["limit"] else min(data["until"] or now, now)
         until = max(ended, int(own["replied_ns"].max(initial=0)))
-        return summarize(own, begin, None, until, now, self._change_times(), explain)
+        return summarize(own, begin, None, until, now, self._change_times(), explain, warm)
 
     @property
     def status(self) -> Any:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import inspect
 import itertools
 import random
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from typing import Any, ClassVar, Literal, Self, Unpack, cast
@@ -461,9 +461,15 @@ class Dsm(Cluster):
         weak = self._config["protocol"] in WEAK
         done = self._program_records()
         variables = {at: name for name, at in self._places.items()}
-        history = self._with_replay(build_history(raw, weak, self._initial, done, variables, self._locks))
-        history._missing_data = self._missing_operations(done)
-        return history
+        history = self._with_run(build_history(raw, weak, self._initial, done, variables, self._locks))
+        return history._with_facts(missing_data=self._missing_operations(done))
+
+    def _load_history(self, load: int) -> History:
+        history, values = super()._load_history(load), {*self._initial.values()}
+        if self._runs or len(values) > 1:
+            lacking = "the writes of programs" if self._runs else "the initial values of the variables"
+            return history._with_facts(unknown_start=f"only cluster.history has {lacking}")
+        return history._with_facts(initial=next(iter(values), 0))
 
     def _program_records(self) -> dict[int, Any]:
         """Return the recorded accesses of programs, by the number of each machine that is up."""
@@ -479,8 +485,16 @@ class Dsm(Cluster):
                 return f"the operations of programs on {name} after the first 4,000,000"
         return None
 
+    def _usable(self, options: Mapping[str, Any]) -> Mapping[str, Collection[str]]:
+        """Return the keys and kinds of a trace that a workload with these options can replay."""
+        if options.get("locked"):
+            return {"keys": (), "kinds": (), "clients": ()}
+        given = options.get("variables")
+        names = units.members(given, "variables", "a list of variables") if isinstance(given, Collection) else ()
+        return {"keys": names or self._places or self._free_names("load/x", 6), "kinds": ("read", "update")}
+
     @aliases(machines="clients")
-    @workload_method(unused=("keys", "mix", "width"), recorded=("keys", "kinds"), think=None)
+    @workload_method(unused=("keys", "mix", "width"), recorded=("keys", "kinds"), usable=_usable, think=None)
     def workload(
         self,
         clients: Clients = None,

@@ -32,20 +32,26 @@ from ...cluster.workload_options import Clients
 from ...cluster.workloads.breakdown import Explain
 from ...cluster.workloads.operation import Op
 from ...cluster.workloads.workload import Load, Workload
+from ...distributions import _moments_ns
 from ...errors import LiveError, ParameterError, ParameterTypeError, UnexplorableError
 from ...errors.no_effect import warn_no_effect
 from ...errors.vacuous import quietly
 from ...units import Duration
 from ..load_balancer import LoadBalancer
 from ..load_balancer.settings import listing
+from ..load_balancer.theory import balancer_service
 from ..store import StoreCluster
 from . import latency, names, views
 from .description import Description, callees_of, callers_of, describe_all
 from .fault_load import start_loads
 from .fault_model import DerivedTolerance, fault_groups
+from .graph import changes_around
 from .initial_state import with_initial_state
 from .invariants import predicates_of
+from .originals import Original
 from .part import Part, attributes_of, part_of
+from .pool import JoinedPool
+from .uncalled import warn_of_uncalled_parts
 
 __all__ = ["System"]
 
@@ -60,7 +66,7 @@ class System(Cluster):
 
     Nodes and roles are named ``"db.n0"`` and ``"db.leader"``. In a fault, ``"db"`` means all servers of that part.
     ``system["db"]`` is the part, with the methods of its class; it names its own nodes ``"n0"``, and so on.
-    Time, ``heal()`` and ``metrics`` are those of the whole system, also on a part.
+    Time, ``fingerprint``, ``heal()`` and the trace level are those of the whole system, also on a part.
 
     Parameters
     ----------
@@ -79,6 +85,11 @@ class System(Cluster):
     ------
     ParameterError
         If a part cannot be joined or has a ``seed`` or ``network``, a backend is unknown, or backends form a cycle.
+
+    Warns
+    -----
+    NoEffectWarning
+        After a run, if a part has got no request, or if a cluster in ``parts`` was used in place of ``system[name]``.
 
     Notes
     -----
@@ -104,14 +115,27 @@ class System(Cluster):
 
     _protocol = "system"
     _runs_live = False
-    _kept = ("_callees", "_hop_seconds", "_network_duplicates", "_part_faults", "_saved_parts", "_sites")
+    _kept = (
+        "_callees",
+        "_first_faults",
+        "_hop_seconds",
+        "_network_delays",
+        "_network_duplicates",
+        "_part_faults",
+        "_saved_parts",
+        "_sites",
+    )
     _parts: dict[str, dict[str, Any]]  # the attributes of each part
     _callees: dict[str, tuple[str, ...]]  # the parts that each part may call
     _sites: Mapping[str, int] | None = None  # the regions that the network gives by name
     _hop_seconds: dict[str, float]  # the mean time of one message to each part
+    _network_delays: tuple[float, Mapping[str, Any] | None] | None = None  # the mean latency in ns, and the places
     _network_duplicates: bool
     _part_faults: tuple[tuple[float, Any, list[Any]], ...] = ()  # time, fault that names a part, and its expansion
     _last_derived: tuple[object, Tolerance] | None = None  # the inputs of the fault model, and that model
+    _originals: tuple[Original, ...] = ()  # the clusters that the parts were copied from
+    _first_faults: Mapping[str, float] = {}  # the time of the first fault that names a node of each part
+    _checked_requests = 0  # the number of outside requests at the last search for uncalled parts
     _is_wiring = False  # whether new nodes must wait with their start, in which they may call
 
     def __init__(
@@ -129,15 +153,19 @@ class System(Cluster):
         rules = given.pop("service") if isinstance(service, Mapping) else {}
         super().__init__(described, **{name: given[name] for name in given if name not in ("disk", "service")})
         watching.unused(parts.values())
-        self._hop_seconds, self._network_duplicates = {}, bool(self._world_settings["network"].get("duplicate"))
+        network = self._world_settings["network"]
+        self._hop_seconds, self._network_duplicates = {}, bool(network.get("duplicate"))
+        self._network_delays = _moments_ns(network["latency"])[0], network.get("places")
         self._is_recording = True  # the calls on the parts belong to the constructor
         self._construct_parts(described, given, call_timeout)
         if self._sites:
             names.warn_of_unused_regions(self, self._sites)
-        self._serve({node: takes for name, takes in rules.items() for node in names.members(self, name)})
+        self._serve(by_node := {node: takes for name, takes in rules.items() for node in names.members(self, name)})
         if rules or "places" in self._world_settings["network"]:
-            for pool in (part for part in self._each_part() if isinstance(part, LoadBalancer)):
+            for pool in (part for part in self._each_part() if isinstance(part, JoinedPool)):
                 pool._hop = None  # its constructor has not seen these delays
+                balancers = [f"{pool._part_name}.{name}" for name in pool.balancers]
+                pool._balancer_service = max(pool._balancer_service, balancer_service(by_node, balancers))
         for name, part in described.items():
             if part.options.get("check_invariants", False) is not False:
                 self[name].watch(part.options["check_invariants"])
@@ -147,6 +175,7 @@ class System(Cluster):
         for name, part in described.items():
             if part.tolerance is not None:
                 self[name].tolerance = part.tolerance
+        self._originals = tuple(Original.of(part, name) for name, part in parts.items() if isinstance(part, Cluster))
         if type(self) is System and self._made is not None:
             made = {name: part._replace(tolerance=None) for name, part in described.items()}
             self._made = (made,), {name: value for name, value in self._made[1].items() if name != "parts"}
@@ -225,6 +254,29 @@ class System(Cluster):
         self._world.spawn(nodes, self._parts[name]["_part_index"])
         if sites:
             self._world.wire({"sites": sites})
+
+    # -- mistakes that only a run shows ---------------------------------------------------------------
+
+    def _after_run(self) -> None:
+        super()._after_run()
+        self._check_originals()
+        if not self._is_in_fault_run:  # its workloads reach every part
+            warn_of_uncalled_parts(self)
+
+    def _check_originals(self) -> None:
+        self._originals = tuple(original for original in self._originals if not original.is_settled)
+        for original in self._originals:
+            original.check(has_own_faults=original.name in self._first_faults)
+
+    _require_fault_runs = _check_originals
+
+    def _note_faults(self, faults: Iterable[tuple[float, Any]]) -> None:
+        super()._note_faults(faults := list(faults))
+        first = dict(self._first_faults)
+        for time, fault in faults:
+            for name in (node.partition(".")[0] for node in named(fault)):
+                first[name] = min(time, first.get(name, time))
+        self._first_faults = first
 
     # -- parts and nodes ------------------------------------------------------------------------------
 
@@ -321,8 +373,9 @@ class System(Cluster):
         **options
             ``parts`` names the rows. By default more than four shards share a row, and there are at most ten.
             ``window`` is a pair of times. ``show`` names the columns: ``"requests"`` (arrivals, and successes and
-            failures when they end), ``"latency"`` (of all responses, at the time of their requests), ``"queue"`` (the
-            requests that a pool holds, or that another part has not answered) and ``"hit_rate"``.
+            failures when they end), ``"latency"`` (at the time of the requests, as in :meth:`Load.summary`; lower
+            bounds and failures are marked), ``"queue"`` (the requests that a pool holds, or that another part has not
+            answered) and ``"hit_rate"``.
 
         Examples
         --------
@@ -369,6 +422,9 @@ class System(Cluster):
 
     def _repr_html_(self) -> str:
         return _deferred.widgets.system_html(self)
+
+    def _warm_time(self, load: int | None = None) -> float:
+        return self._receiver(load)._warm_time()
 
     def _explainer(self, load: int) -> Explain:
         return partial(latency.breakdown_of, self, load)
@@ -475,7 +531,9 @@ class System(Cluster):
         """The requests of outside clients to the first part, and to the parts that share its data by ``backend=``."""
         shared = set(self._reached(self.parts[0]))
         sharing = [name for name in self._parts if not shared.isdisjoint(self._reached(name))]
-        if self._is_store(self._front) and not any(self[name]._world.metrics()["calls"] for name in sharing[1:]):
+        if self._is_store(self._front) and not any(
+            self._world.op_count(self[name]._part_index) for name in sharing[1:]
+        ):
             history: History = self._front.history
             return history
         raw = self._raw_history()
@@ -489,7 +547,22 @@ class System(Cluster):
                 warn_no_effect(f"history leaves out the requests sent to {name!r} directly, which have another form")
         history = History._of(raw, chosen, self._spec)
         entries = sorted(set(of_node[np.unique(raw["node"][chosen])].tolist()))
-        return self._with_replay(with_initial_state(self, history, self.parts[0], entries))
+        return self._with_run(with_initial_state(self, history, self.parts[0], entries))
+
+    def _load_history(self, load: int) -> History:
+        part = self._receiver(load)
+        if self._is_store(part):
+            return part._load_history(part._world.load_numbers().index(load))
+        history = super()._load_history(load)._with_facts(spec=self._spec_behind(part._part_name))
+        return with_initial_state(self, history, part._part_name, [part._part_name])
+
+    def _change_times(self, load: int | None = None) -> tuple[float, ...] | None:
+        return changes_around(self, self._receiver(load)._part_name, load)
+
+    def _receiver(self, load: int | None) -> Part:
+        """Return the part to which a workload sends its requests; without one, the first part."""
+        client = self.parts[0] if load is None else self._world.workloads()[load]["clients"][0]
+        return cast("Part", self[client.partition(".")[0]])
 
     # -- faults ---------------------------------------------------------------------------------------
 
@@ -564,6 +637,10 @@ class System(Cluster):
 
     def _machine_use(self, node: str | None) -> Uses:
         return Uses()  # _fault_obstacle asks the node's part
+
+    def _has_workers(self, node: str) -> bool:
+        name, _, local = node.partition(".")
+        return name in self and bool(self[name]._has_workers(local))
 
     def _fault_obstacle(
         self, kind: str, fields: Mapping[str, Any], node: str | None, uses: Uses

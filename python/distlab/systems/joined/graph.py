@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import TYPE_CHECKING
 
 import numpy as np
+
+from ...cluster.faults.plan import named
+from ...cluster.workloads._changes import change_times
 
 if TYPE_CHECKING:
     from .cluster import System
@@ -33,6 +36,29 @@ def calls_of(system: System) -> Calls:
     known = {caller for caller, _ in counts}
     possible = [(name, callee) for name in system.parts if name not in known for callee in system._callees[name]]
     return {**dict.fromkeys(call for call in possible if call[1] != system.parts[0]), **counts}
+
+
+def connected(callees: Mapping[str, Collection[str]], part: str) -> list[str]:
+    """Return a part, and the parts that can affect it, because calls in either direction connect them."""
+    found = [part]
+    for name in found:
+        found += [
+            other for other in callees if other not in found and (other in callees[name] or name in callees[other])
+        ]
+    return found
+
+
+def changes_around(system: System, part: str, load: int | None) -> tuple[float, ...] | None:
+    """Return the times in seconds of the faults and other changes that can affect a part; None if unknown."""
+    if (log := system._world.fault_log()) is None:
+        return None
+    parts, faults = connected(system._callees, part), log[:0]
+    for time_ns, fault in log:
+        hit = {node.partition(".")[0] for node in named(fault)}
+        # A fault that names no node hits all of them, but the repair of all links matters only after a fault.
+        if bool(faults) if fault == "heal" else not hit or not hit.isdisjoint(parts):
+            faults.append((time_ns, fault))
+    return change_times(system, load, faults, parts)
 
 
 def tiers_of(parts: Iterable[str], calls: Iterable[tuple[str, str]]) -> dict[str, int]:

@@ -7,6 +7,7 @@ reference cycle delays the release of a world. Time, faults, the journal and the
 from __future__ import annotations
 
 import inspect
+import math
 import operator
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
@@ -16,8 +17,8 @@ from typing import TYPE_CHECKING, Any, NoReturn, Self, cast
 
 from ... import units
 from ...checkers._trace_gaps import Gap
-from ...checkers.history import History
 from ...cluster import Cluster, Op
+from ...cluster.faults.fault_effects import ALL_NODES
 from ...cluster.faults.injection import Call
 from ...cluster.faults.plan import Plan, named, renamed
 from ...cluster.faults.selection import Target
@@ -25,10 +26,11 @@ from ...cluster.faults.tolerance import Tolerance
 from ...cluster.invariants import Invariants
 from ...cluster.options import TraceLevel
 from ...cluster.replay.journal import journaled
-from ...cluster.workloads._changes import changes_of
 from ...errors import ParameterError
 from ..load_balancer import LoadBalancer
+from ..load_balancer._filling import warm_time
 from .fault_load import hop_seconds
+from .graph import changes_around, connected
 from .pool import JoinedPool
 from .world import PartWorld
 
@@ -66,6 +68,13 @@ class _GrowingWorld(PartWorld):
     def spawn(self, nodes: dict[str, Any]) -> None:
         self._system._spawn(self._name, nodes)
 
+    def node_load(self) -> dict[str, Any]:
+        load, system = super().node_load(), self._system
+        part = system[self._name]
+        is_served = any(node == ALL_NODES or self._is_own(node) for node in system._served_nodes or ())
+        is_timed = isinstance(part, LoadBalancer) or is_served or part._served_nodes
+        return load | {"has_service": bool(is_timed or load["busy_ns"].any())}
+
     def start_nodes(self) -> None:
         if not self._system._is_wiring:
             self._whole.start_nodes()
@@ -95,7 +104,7 @@ class Part(_Base):
     _is_in_fault_run, manual, _run_record = map(_of_system, ("_is_in_fault_run", "manual", "_run_record"))
     _after_run, _annotating_violations = map(_of_system, ("_after_run", "_annotating_violations"))
     _run_with_callbacks, _run_scheduled_code = map(_of_system, ("_run_with_callbacks", "_run_scheduled_code"))
-    _may_have_had, _writes_replays = map(_of_system, ("_may_have_had", "_writes_replays"))
+    _may_have_had, _writes_replays, _warned = map(_of_system, ("_may_have_had", "_writes_replays", "_warned"))
     _trace_lapses, _trace_mark = map(_of_system, ("_trace_lapses", "_trace_mark"))
     _trace_progress = _of_system("_trace_progress")
     save, live, snapshot, explore = map(_refused, ("save()", "live()", "snapshot()", "explore()"))
@@ -146,9 +155,12 @@ class Part(_Base):
             return self._system.run_until(condition, timeout)
         return super().run_until(condition, timeout)
 
-    def _with_replay(self, history: History, code: str = "cluster.history") -> History:
-        history._changes = history._changes or changes_of(self._system)
-        return self._system._with_replay(history, code.replace("cluster", f"cluster[{self._part_name!r}]", 1))
+    @property
+    def _replay_name(self) -> str:
+        return f"cluster[{self._part_name!r}]"
+
+    def _change_times(self, load: int | None = None) -> tuple[float, ...] | None:
+        return changes_around(self._system, self._part_name, None if load is None else self._world.load_numbers()[load])
 
     def _plan(self, time_ns: int, action: Callable[[Any], object]) -> None:
         if isinstance(action, Call):  # as data, it can be saved
@@ -234,15 +246,20 @@ class Part(_Base):
     def __hash__(self) -> int:
         return id(vars(self))
 
+    def _warm_time(self, load: int | None = None) -> float:
+        parts = map(self._system.__getitem__, connected(self._system._callees, self._part_name))
+        return max((warm_time(part) for part in parts if isinstance(part, LoadBalancer)), default=-math.inf)
+
     def _explainer(self, load: int) -> Any:
         return self._system._explainer(self._world.load_numbers()[load])
 
     _require_playable = _refused("the player")
 
     def _sent_by_kind(self) -> Mapping[str, int]:
-        return self._traced_kinds(
-            self._recorded("the message counts of a part", "full", refuse=Gap.LEVEL | Gap.DROPPED)
-        )
+        if self._system._world.metrics(self._part_index) is not None:
+            return super()._sent_by_kind()
+        what = "the message counts of a part that version 0.5.0 has saved"
+        return self._traced_kinds(self._recorded(what, "full", refuse=Gap.LEVEL | Gap.DROPPED))
 
     def set_trace(self, level: TraceLevel, *, clear: bool = False) -> Self:
         self._system.set_trace(level, clear=clear)
@@ -266,7 +283,7 @@ def _class_of(kind: type[Cluster]) -> type[Part]:
 def attributes_of(kind: type[Cluster], index: int, name: str) -> dict[str, Any]:
     """Return the attributes of a part before its constructor has run."""
     own = {"_part_class": kind, "_part_index": index, "_part_name": name}
-    return own | {"_recorded_calls": [], "_steps": [], "_lineage": object()}
+    return own | {"_recorded_calls": [], "_reconfigurations": [], "_steps": [], "_lineage": object()}
 
 
 def part_of(system: System, attributes: dict[str, Any]) -> Part:

@@ -12,6 +12,7 @@ from numpy.typing import NDArray
 from ..._core import World
 from ...cluster.faults.plan import named, renamed
 from ...errors import UnknownNode
+from ...errors.assumption import warn_assumption
 
 _OF_NODES = {
     **dict.fromkeys(("is_up", "has_started", "is_paused", "state", "edit", "status", "object"), 1),
@@ -160,8 +161,17 @@ class PartWorld:
     # -- records --------------------------------------------------------------------------------------
 
     def metrics(self) -> Any:
-        """Return the counters of the whole system, except for that of calls."""
+        """Return the counters of the part's nodes, and of the clients through which other parts call it."""
+        if (own := self._whole.metrics(self._index)) is not None:
+            return own
+        warn_assumption("version 0.5.0 saved no counters for a part, so all but calls are those of the whole system")
         return self._whole.metrics() | {"calls": self._whole.op_count(self._index)}
+
+    def fault_log(self) -> list[tuple[int, Any]] | None:
+        if (log := self._whole.fault_log()) is None:
+            return None
+        faults = self._local_faults({"faults": [fault for _, fault in log], "dropped": 0})
+        return [(time_ns, own) for (time_ns, _), own in zip(log, faults, strict=True) if own]
 
     def clocks(self) -> dict[str, Any]:
         return _select(self._whole.clocks(), self._ids)
@@ -190,7 +200,12 @@ class PartWorld:
         """Return the system's trace with local ids, and which of its rows are about this part alone."""
         trace = self._whole.trace()
         trace |= {end: self._local_ids(trace[end]) for end in ("node", "peer")}
-        return trace, (trace["node"] >= -1) & (trace["peer"] >= -1)
+        is_own, timeline = (trace["node"] >= -1) & (trace["peer"] >= -1), self._whole.timeline()
+        rows = timeline["row"][timeline["kind"] == _FAULT_CHANGE].astype(np.int64) - trace["dropped"]
+        for row, fault, own in zip(rows.tolist(), timeline["faults"], self._local_faults(timeline), strict=True):
+            if fault == "heal" and own is None and 0 <= row < len(is_own):
+                is_own[row] = False
+        return trace, is_own
 
     def trace(self, start: int = 0) -> dict[str, Any]:
         trace, is_own = self._own_rows()
@@ -203,13 +218,23 @@ class PartWorld:
 
     def timeline(self) -> dict[str, Any]:
         timeline, (trace, is_own_row) = self._whole.timeline(), self._own_rows()
-        faults, nodes = list(map(self._local_fault, timeline["faults"])), self._local_ids(timeline["node"])
+        faults, nodes = self._local_faults(timeline), self._local_ids(timeline["node"])
         is_own = nodes >= -1
         is_own[timeline["kind"] == _FAULT_CHANGE] = [fault is not None for fault in faults]
         rows = timeline["row"] - np.searchsorted(np.flatnonzero(~is_own_row) + trace["dropped"], timeline["row"])
         return _select(
             timeline | {"node": np.maximum(nodes, -1), "row": rows, "faults": [*filter(None, faults)]}, is_own
         )
+
+    def _local_faults(self, timeline: Mapping[str, Any]) -> list[Any]:
+        """Return the faults of a timeline with local names, and None for those that do nothing to this part."""
+        faults, is_cut = list(map(self._local_fault, timeline["faults"])), bool(timeline["dropped"])
+        for index, fault in enumerate(faults):
+            if fault == "heal":  # it names no node
+                faults[index], is_cut = fault if is_cut else None, False
+            elif isinstance(fault, Mapping) and not fault.keys().isdisjoint(("partition", "cut", "isolate")):
+                is_cut = True
+        return faults
 
     def _local_fault(self, fault: Any) -> Any:
         """Return a fault with local names, or None if it is not within this part."""
