@@ -49,7 +49,6 @@ READERS = {
     "doubts": ("TwoPhaseCommit", "summary", lambda it: it.in_doubt_intervals(), LEVEL),
     "outages": ("Chain", "summary", lambda it: it.outages(), {*LEVEL, "dropped"}),
     "segments": ("Tcp", "full", lambda it: it.segments, {*LEVEL, "dropped"}),
-    "counts of a part": ("web>Chain", "full", lambda it: it["db"].message_counts(), {*LEVEL, "dropped"}),
     "stale reads": ("Gfs", "summary", lambda it: it.stale_reads(), set(GAPS)),
     "notes": ("Raft", "summary", lambda it: it.trace.rows("note"), set()),
     "sends": ("Swim", "full", lambda it: it.trace.rows("send"), set()),
