@@ -82,12 +82,12 @@ def test_a_copy_of_a_cluster_gives_the_same_answers(name, how):
 
 
 @pytest.mark.parametrize(
-    ("name", "how"), cells(WITH_WORKLOAD, HISTORY_COPIES, every=3, always={("Dsm", "load.history")})
+    ("name", "how"), cells(WITH_WORKLOAD, HISTORY_COPIES, every=3, always={("web>Dsm", "load.history")})
 )
 def test_a_copy_of_a_history_gives_the_same_answers(name, how):
     cluster = stormy(name).run(until=2)  # in an outage, so that requests are unanswered
     if how == "load.history" and len(cluster.history) != len(load_of(cluster)):
-        pytest.skip("the history also has operations of the setup")
+        pytest.skip("the history does not have one operation for each request of the workload")
     expected, answers = read_all(OF_HISTORY, cluster.history), read_all(OF_HISTORY, HISTORY_COPIES[how](cluster))
     assert disagreements(expected, answers, least=0.4) == []
 

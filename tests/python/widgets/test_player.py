@@ -364,7 +364,7 @@ def test_a_message_shows_its_payload(tmp_path):
     script = """
 const it = d.recordings[0].columns;
 return [...it.message_text].map((text, i) => [d.labels[it.message_label[i]], d.texts[text]]);"""
-    texts = dict(in_node(tmp_path, script, payload=show.payload, time=cluster.now))
+    texts = dict(in_node(tmp_path, script, payload=show.payload))
     assert "term: 1\n" in texts["request_vote"]
     assert "entries: " in texts["append_entries"]
 
