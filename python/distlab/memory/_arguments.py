@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from dataclasses import fields, is_dataclass
 from datetime import timedelta
+from numbers import Real
 from typing import Any
 
 import numpy as np
@@ -10,8 +12,9 @@ from numpy.typing import ArrayLike, NDArray
 
 from .._core import nanoseconds
 from .._room import range_fits
-from ..distributions import Constant, Distribution
+from ..distributions import Constant, Distribution, Mixture
 from ..errors import ParameterError, ParameterTypeError
+from ..errors.assumption import warn_assumption
 from ..units import choice as choice
 from ..units import flag as flag
 from ..units import real as real
@@ -76,6 +79,28 @@ def service(value: Any, parameter: str) -> dict[str, Any]:
     if isinstance(value, Distribution):
         return {"random": value.to_data()}
     return {"constant": time(value, parameter)}
+
+
+def warn_of_seconds(options: dict[str, Any]) -> None:
+    """Warn if a distribution among a machine's valid options has numbers that seem to be meant as nanoseconds."""
+    times = {"S": options.get("S"), "write_back_time": getattr(options.get("swap"), "write_back_time", None)}
+    for parameter, value in times.items():
+        if isinstance(value, Distribution) and (seconds := _longest_number(value)) >= 1:
+            warn_assumption(
+                f"{parameter}: numbers in a distribution are seconds, not nanoseconds, so it has a time of "
+                f"{show_number(seconds)} s; write its times with a unit, such as '8ms'"
+            )
+
+
+def _longest_number(value: Any) -> float:
+    """Return the longest duration in a distribution that is given without a unit; 0 if there is none."""
+    if isinstance(value, Mixture):
+        value = [part for _, part in value.parts]
+    elif is_dataclass(value):
+        value = [getattr(value, field.name) for field in fields(value) if field.name not in ("sigma", "shape")]
+    if isinstance(value, list | tuple | np.ndarray):
+        return max(map(_longest_number, value), default=0.0)
+    return float(value) if isinstance(value, Real) and not isinstance(value, np.timedelta64) else 0.0
 
 
 def row(values: Any, parameter: str, allowed: str) -> NDArray[Any]:

@@ -18,6 +18,8 @@ from .._steady_state import MIN_CHANGE
 from .._tables import table
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.assumption import warn_assumption
+from ..errors.no_effect import warn_no_effect
+from ..errors.vacuous import warn_vacuous
 from . import _arguments as arguments
 from ._batches import steady_state, tlb_entries
 from ._pages_or_addresses import typed_addresses, warn_of_pages
@@ -63,12 +65,16 @@ class _Comparison(Savable):
     def steady_emat_ns(self) -> NDArray[np.float64]:
         """The mean access times without the page faults of first touches, in nanoseconds.
 
-        NaN for a machine that evicted pages. :attr:`Replay.steady_emat_ns` covers those, and the warm-up of TLBs.
+        NaN, with a warning, for a machine that evicted pages. :attr:`Replay.steady_emat_ns` covers those, and the
+        warm-up of TLBs.
         If the filling of a TLB takes over 5 % of a machine's time, there is an :class:`distlab.AssumptionWarning`.
         """
         if self._doubt:
             warn_assumption(self._doubt)
-        return self._without_first_touches()
+        steady_ns = self._without_first_touches()
+        if np.isnan(steady_ns[self.evictions > 0]).any():
+            warn_vacuous("the steady EMAT is nan for machines that evicted pages; use Mmu.replay for those")
+        return steady_ns
 
     def _without_first_touches(self) -> NDArray[np.float64]:
         return np.full(self.emat_ns.shape, np.nan) if self._steady_ns is None else self._steady_ns
@@ -233,6 +239,8 @@ def compare_tlbs(
             tlb = Tlb(count, associativity, tlb_policy)
             machines.append((layout, {"tlb": TlbHierarchy(data=tlb, instruction=tlb if split else None)}))
     measured = _measure(addresses, kinds, processes, machines, (len(sizes), len(shapes)), options, ("tlb",))
+    if options.get("policy", "lru") != "lru" and options.get("frames") is None:
+        warn_no_effect("policy has no effect without frames: it replaces pages in memory. For TLBs, set tlb_policy")
     return TlbComparison._of(**measured, entries=np.array(sizes, np.int64), ways=tuple(shapes))
 
 
@@ -371,6 +379,7 @@ def _measure(
     configs = [
         configuration(layout, **(defaults | options | overrides), processes=count) for layout, overrides in machines
     ]
+    arguments.warn_of_seconds(options)
     warn_of_pages(addresses, column, page_bits)
     found = _core.mmu_compare(configs, column, codes, owners)
     for it in found:

@@ -146,7 +146,8 @@ class Mmu:
     t, t2, m : float, str or timedelta
         The time of a lookup in the first-level TLB, of a lookup in the second-level TLB, and of a memory access.
     S : float, str, timedelta or Distribution
-        The time to read a page from a device.
+        The time to read a page from a device. Numbers inside a distribution are seconds: ``dl.Exponential("8ms")`` is
+        ``dl.Exponential(0.008)``.
     minor_fault, walk_cache_time, context_switch : float, str or timedelta
         The time of a minor fault, of a lookup in the walk cache, and of a switch to another process.
     nested : Nested, Geometry or str, optional
@@ -210,6 +211,7 @@ class Mmu:
         given = {name: value for name, value in locals().items() if name not in ("self", "geometry")}
         self.geometry = Geometry.of(getattr(geometry, "geometry", geometry), "geometry")
         self._config = configuration(self.geometry, **given)
+        arguments.warn_of_seconds(given)
         self._core = _core.Mmu(self._config)
 
     # Accesses

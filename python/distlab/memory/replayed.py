@@ -290,6 +290,12 @@ class Replay(Savable):
         return steady_interval(self._batches, confidence_level(confidence)).reported()
 
     def _remark(self) -> str:
+        """Say what the mean of all accesses hides: refused accesses, and a steady state that differs."""
+        refused = self.counters.protection_faults + self.counters.unmapped_faults
+        refusals = f"{refused:,} access{'es' * (refused > 1)} refused" if refused else ""
+        return "; ".join(filter(None, (refusals, self._steady_remark())))
+
+    def _steady_remark(self) -> str:
         """Describe the steady state; empty if the mean of all accesses stands for it."""
         skipped, steady_ns, doubt, *_ = steady_state(self._batches)
         if not self._batches or not self.accesses or math.isclose(steady_ns, self.emat_ns, rel_tol=MIN_CHANGE):

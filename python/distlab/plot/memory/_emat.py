@@ -10,6 +10,7 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from ...errors import ParameterError, ParameterTypeError
+from ...errors.assumption import warn_assumption
 from ...memory import EmatParts, Replay, emat
 from ...memory.access_time import _DEFAULTS, _TIMES, Form, _numbers, _with_hit_rate_as_h
 from ...units import choice, flag, text
@@ -107,6 +108,11 @@ def emat_curve(
     ParameterError, ParameterTypeError
         If a term is unknown or out of range, there are too many arrays, or faults are plotted without ``S``.
 
+    Warns
+    -----
+    AssumptionWarning
+        If the defaults add a TLB to terms that :func:`distlab.memory.emat` reads as a machine without one.
+
     Examples
     --------
     >>> import distlab as dl
@@ -132,6 +138,7 @@ def emat_curve(
         prefix = "formula, " if replays else ""
         cases = {prefix + _setting(family, it, unit): {family: it} for it in values[family].tolist()}
     curves = {label: _parts_of(form, fixed | case | {against: x}) for label, case in cases.items()}
+    _warn_of_assumed_tlb({*terms, against}, form)
     ax = given.axes(ax, (6.4, 3.6))
     if parts:
         _stack(ax, x, curves["formula"], as_bars=against == "n")
@@ -149,6 +156,16 @@ def emat_curve(
         shown.append("simulated with first touches and warm-up: see steady_emat_ns")
     _caption(ax, [*shown, *([] if form == "example" else [f"form {form}"])])
     return ax
+
+
+def _warn_of_assumed_tlb(named: set[str], form: Form) -> None:
+    """Warn if the terms are complete for ``emat``, which reads them as a machine without a TLB."""
+    if "m" in named and named & {"n", "p", "fault_rate"} and not named & {"h", "hit_rate", "t", "h2", "t2"}:
+        levels = "" if "n" in named else f", n={int(form == 'definition')}"
+        warn_assumption(
+            f"the plot assumes a TLB with h={_EXAMPLE['h']:g} and t={_EXAMPLE['t']:g}, but emat() with these terms "
+            f"has none; give h and t, or for no TLB h=0, t=0{levels}"
+        )
 
 
 def _replays(simulated: Any) -> list[Replay]:

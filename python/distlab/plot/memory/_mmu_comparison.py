@@ -65,14 +65,16 @@ def mmu_comparison(found: Any, ax: Axes | None = None, *, value: str | None = No
     title = given.optional_text(title, "title")
     if value is not None:
         choice(value, "value", tuple(_AXIS_LABELS))
+    value = value or ("tlb_miss_ratio" if isinstance(found, TlbComparison) else "emat_ns")
+    steady_ns = found._without_first_touches()
+    # An empty plot has its own warning.
+    results = steady_ns if value == "steady_emat_ns" and np.isnan(steady_ns).all() else getattr(found, value)
     if isinstance(found, TlbComparison):
-        value = value or "tlb_miss_ratio"
-        x, lines, xlabel = found.entries, getattr(found, value).T, "TLB entries"
+        x, lines, xlabel = found.entries, results.T, "TLB entries"
         labels = ["fully associative" if it is None else f"{it} way{'s' * (it > 1)}" for it in found.ways]
         ticks = [f"{it:,}" for it in x.tolist()]
     else:
-        value = value or "emat_ns"
-        x, lines, xlabel = found.page_sizes, getattr(found, value), "page size"
+        x, lines, xlabel = found.page_sizes, results, "page size"
         labels = [f"{it} level{'s' * (it > 1)}" for it in found.levels.tolist()]
         ticks = [size_text(it) for it in x.tolist()]
     ax = given.axes(ax)

@@ -1,0 +1,81 @@
+"""Likely mistakes are pointed out, and correct calls are silent. Any warning that a test does not expect fails it."""
+
+import numpy as np
+import pytest
+from matplotlib.figure import Figure
+
+import distlab as dl
+from distlab.memory import Mmu, Swap, compare_tlbs, emat, generators, paging
+
+ADDRESSES = generators.uniform(2000, pages=32) << 12
+
+
+def axes():
+    return Figure().add_subplot()
+
+
+@pytest.mark.parametrize(("form", "n"), [("example", 0), ("definition", 1)])
+def test_a_curve_warns_of_a_tlb_that_the_formula_would_not_assume(form, n):
+    terms = {"m": 200, "S": "8ms", "fault_rate": [1e-4, 1e-3], "form": form}
+    with pytest.warns(dl.AssumptionWarning, match=f"h=0, t=0, n={n}"):
+        emat.plot(axes(), **terms)
+    np.testing.assert_allclose(emat.plot(axes(), h=0, t=0, n=n, **terms).lines[0].get_ydata(), emat(**terms))
+    with pytest.warns(dl.AssumptionWarning, match="h=0, t=0$"):
+        emat.plot(axes(), against="n", m=100)
+    emat.plot(axes(), against="h", m=100, n=[2, 4])
+
+
+@pytest.mark.parametrize(
+    "time",
+    [
+        dl.Constant(8e6),
+        dl.Exponential(8e6),
+        dl.Empirical(np.array([5000, 9000])),
+        dl.Mixture((9, "1ms"), (1, (5e6, 9e6))),
+        dl.Shifted("1ms", dl.Exponential(8000)),
+    ],
+)
+def test_a_distribution_of_numbers_that_look_like_nanoseconds_warns_once(time):
+    with pytest.warns(dl.AssumptionWarning, match="^S: .* seconds") as caught:
+        Mmu(S=time).copy().replay([0])
+    assert len(caught) == 1
+    with pytest.warns(dl.AssumptionWarning, match="^write_back_time: ") as caught:
+        compare_tlbs(ADDRESSES, [4, 8], swap=Swap(write_back_time=time))
+    assert len(caught) == 1
+
+
+def test_a_distribution_with_units_or_fractions_of_seconds_is_silent():
+    for time in (dl.Exponential("8s"), dl.Exponential(0.008), dl.Pareto("1ms", 2), dl.Mixture((9, "1ms"), (1, 0.1))):
+        Mmu(S=time)
+
+
+def test_the_summary_and_the_plot_of_a_replay_count_refused_accesses():
+    mmu = Mmu(demand=None)
+    mmu.map(0, writable=False)
+    replay = mmu.replay([0, 0, 4096], ["read", "write", "read"], on_fault="count")
+    assert "2 accesses refused" in repr(replay)
+    assert "2 accesses refused" in replay.plot(axes()).texts[-1].get_text()
+    assert "refused" not in repr(mmu.replay([0], on_fault="count"))
+
+
+def test_a_comparison_says_why_a_steady_time_is_nan():
+    with pytest.warns(dl.VacuousWarning, match="Mmu.replay"):
+        assert np.isnan(compare_tlbs(ADDRESSES, [4], frames=16).steady_emat_ns).all()
+    with pytest.warns(dl.VacuousWarning) as caught:
+        compare_tlbs(ADDRESSES, [4], frames=16).plot(axes(), value="steady_emat_ns")
+    assert len(caught) == 1
+    assert np.isfinite(compare_tlbs(ADDRESSES, [4], frames=32).steady_emat_ns).all()
+
+
+def test_the_page_replacement_policy_is_not_taken_for_that_of_the_tlbs():
+    with pytest.warns(dl.NoEffectWarning, match="tlb_policy"):
+        compare_tlbs(ADDRESSES, [4], policy="fifo")
+    compare_tlbs(ADDRESSES, [4], policy="fifo", frames=16)
+
+
+@pytest.mark.parametrize("frames", [[16, 64, 256], [2, 40]])
+def test_an_axis_of_frames_has_several_labels(frames):
+    ax = paging.compare(ADDRESSES >> 12, frames=frames, policies=["lru"]).plot(axes())
+    low, high = ax.get_xlim()
+    labels = [label for label in ax.get_xticklabels(which="both") if low <= label.get_position()[0] <= high]
+    assert sum(bool(label.get_text()) for label in labels) >= 3
