@@ -136,6 +136,7 @@ class History(Savable):
     _warned: tuple[str, ...] = ()  # the warnings about assumptions so far
     _run_record: Any = None  # the RunRecord (call journal) of the cluster that recorded this history, if known
     _past: NDArray[np.bool_] | None = None  # marks the rows that read a past snapshot
+    _requested: NDArray[np.float64] | None = None  # the time of each request, if it may wait for its invocation
     _stamps: NDArray[np.int64] | None = None  # the timestamp of each row, if any were recorded
 
     def __init__(
@@ -675,12 +676,13 @@ class History(Savable):
         columns = {name: self.columns[name] for name in named if name in self.columns}
         facts = self._facts._replace(spec=_importable(self.spec))._asdict()
         typed = {"schedule": self._schedule, "untimed": self._untimed}
-        return {"columns": columns, "questions": self._questions, **typed, **facts}
+        return {"columns": columns, "questions": self._questions, "requested": self._requested, **typed, **facts}
 
     @classmethod
     def _made_of(cls, parts: Mapping[str, Any]) -> Self:
         history = cls(parts["columns"], questions=parts.get("questions"))
         history._schedule, history._untimed = parts.get("schedule"), parts.get("untimed")
+        history._requested = parts.get("requested")
         return history._with_facts(**{name: parts[name] for name in RunFacts._fields if name in parts})
 
     def _without_past_reads(self) -> History:
@@ -697,8 +699,10 @@ class History(Savable):
     @property
     def latency(self) -> Latency:
         """The latencies of the operations."""
-        facts = self._facts
-        latency = Latency(self.columns["latency"], self.columns)._as_of(facts.now, facts.changes, facts.warm)
+        facts, columns = self._facts, self.columns
+        if self._requested is not None:
+            columns = {**columns, "invoked": self._requested, "latency": columns["completed"] - self._requested}
+        latency = Latency(columns["latency"], columns)._as_of(facts.now, facts.changes, facts.warm)
         latency._settled = facts.settled
         return latency
 
@@ -753,6 +757,7 @@ class History(Savable):
         if self._untimed is not None:
             part._untimed = self._untimed[0], tuple(self._untimed[1][row] for row in rows)
         part._past = None if self._past is None else tables.flags(self._past[rows])
+        part._requested = None if self._requested is None else self._requested[rows]
         part._stamps = None if self._stamps is None else self._stamps[rows]
         return part
 

@@ -82,7 +82,8 @@ def test_a_copy_of_a_cluster_gives_the_same_answers(name, how):
 
 
 @pytest.mark.parametrize(
-    ("name", "how"), cells(WITH_WORKLOAD, HISTORY_COPIES, every=3, always={("web>Dsm", "load.history")})
+    ("name", "how"),
+    cells(WITH_WORKLOAD, HISTORY_COPIES, every=3, always={(name, "load.history") for name in ("Dsm", "web>Dsm")}),
 )
 def test_a_copy_of_a_history_gives_the_same_answers(name, how):
     cluster = stormy(name).run(until=2)  # in an outage, so that requests are unanswered

@@ -446,6 +446,8 @@ class Dsm(Cluster):
         releases of locks, and a barrier appears as a lock that every machine acquires twice. Accesses to arrays are not
         included; :attr:`distlab.dsm.Run.races` checks them for data races.
 
+        An operation is invoked when its machine's previous one has ended, but ``latency`` counts from its request.
+
         Examples
         --------
         >>> import distlab as dl

@@ -63,9 +63,14 @@ def build_history(
     ops = ProgramOps.of(done)
     raw, moments = _ranked(raw, ops)
     kinds = np.array([raw["kinds"][it] for it in raw["kind"]], dtype=object)
-    raw, begun = _serialized(raw, ~np.isin(kinds, AT_ONCE))
-    wanted = np.isin(kinds, [*PLAIN, *(LOCKS if weak else ())]) & begun
+    wanted = np.isin(kinds, [*PLAIN, *(LOCKS if weak else ())])
+    requested = raw["called_ns"][wanted] / 1e9
+    raw = _serialized(raw, ~np.isin(kinds, AT_ONCE))
+    if weak:  # a request that its machine has not begun has had no effect, and its process holds no lock
+        is_queued = (raw["process"] > 0) & (raw["replied_index"] < 0)
+        raw["outcome"] = np.where(is_queued, STATUS.index("fail"), raw["outcome"])
     history = History._of(_renumbered(raw), wanted)
+    history._requested = requested
     same = len({*initial.values()}) <= 1
     history.initial = next(iter(initial.values()), 0) if same else 0
     if same and not len(ops.node) and not (weak and np.any(kinds == BARRIER)):
@@ -83,7 +88,11 @@ def build_history(
     for row in rows:
         row["invoked_index"] = order[row["invoked_index"]]
         row["completed_index"] = order.get(row["completed_index"], -1)
-    return History._from_rows(sorted(rows, key=lambda row: row["invoked_index"]), history.initial)
+    rows.sort(key=lambda row: row["invoked_index"])
+    requested = np.array([row.pop("requested", row["invoked"]) for row in rows], np.float64)
+    history = History._from_rows(rows, history.initial)
+    history._requested = requested
+    return history
 
 
 def _ranked(raw: Mapping[str, Any], ops: ProgramOps) -> tuple[dict[str, Any], NDArray[np.float64]]:
@@ -104,26 +113,24 @@ def _ranked(raw: Mapping[str, Any], ops: ProgramOps) -> tuple[dict[str, Any], ND
     return {**raw, "called_index": ranks[:count], "replied_index": replied}, ranks[count + len(answered) :]
 
 
-def _serialized(raw: Mapping[str, Any], queued: Any) -> tuple[dict[str, Any], Any]:
-    """Delay each invocation until the machine's previous operation has ended. Also return which ones have started."""
-    begun = queued.copy()
-    called, called_ns = raw["called_index"].copy(), raw["called_ns"].copy()
-    ended: dict[int, tuple[float, int]] = {}
+def _serialized(raw: Mapping[str, Any], queued: Any) -> dict[str, Any]:
+    """Delay each invocation until the machine's previous operation has ended. If it has not, begin a new process."""
+    called, called_ns, process = raw["called_index"].copy(), raw["called_ns"].copy(), np.zeros_like(raw["process"])
+    ended: dict[int, tuple[float, int, int]] = {}
     rows = np.flatnonzero(queued)
-    rows = rows[np.lexsort((called[rows], raw["node"][rows]))]
+    rows = rows[np.argsort(raw["node"][rows], kind="stable")]
     # A call from another part is invoked only when it is handled, so it can overtake requests that a pause has held.
     is_ok = raw["outcome"][rows] == STATUS.index("ok")
     rows[is_ok] = rows[is_ok][np.lexsort((raw["replied_index"][rows[is_ok]], raw["node"][rows[is_ok]]))]
     for row in rows.tolist():
         node, end = int(raw["node"][row]), float(raw["replied_index"][row])
-        moment, time = ended.get(node, (-1.0, 0))
-        begun[row] = moment < np.inf
-        if begun[row] and moment > called[row]:
+        moment, time, lane = ended.get(node, (-1.0, 0, 0))
+        process[row] = lane
+        if moment > called[row]:
             called[row], called_ns[row] = moment + 0.5, time
-        # An operation that a crash has interrupted never ends, so the machine executes nothing after it.
         has_ended = end >= 0 and raw["outcome"][row] != STATUS.index("info")
-        ended[node] = (end, int(raw["replied_ns"][row])) if has_ended else (np.inf, 0)
-    return {**raw, "called_index": called, "called_ns": called_ns, "process": np.zeros_like(raw["process"])}, begun
+        ended[node] = (end, int(raw["replied_ns"][row]), lane) if has_ended else (-1.0, 0, lane + 1)
+    return {**raw, "called_index": called, "called_ns": called_ns, "process": process}
 
 
 def _renumbered(raw: Mapping[str, Any]) -> dict[str, Any]:
@@ -146,11 +153,13 @@ def _row(
 
 
 def _direct_rows(raw: Mapping[str, Any], chosen: Any, history: History) -> Iterator[dict[str, Any]]:
-    for row, it in zip(chosen.tolist(), history, strict=True):
+    for row, it, requested in zip(chosen.tolist(), history, np.asarray(history._requested).tolist(), strict=True):
         end = float(raw["replied_index"][row])
         moments = (float(raw["called_index"][row]), None if end < 0 else end)
         more = {"argument": it.argument, "result": it.result, "status": STATUS.index(it.status)}
-        yield _row(it.process, it.kind, it.key, moments, it.invoked, **more, completed=it.completed)
+        yield _row(
+            it.process, it.kind, it.key, moments, it.invoked, **more, completed=it.completed, requested=requested
+        )
 
 
 def _program_rows(

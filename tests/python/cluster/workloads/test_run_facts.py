@@ -2,7 +2,9 @@
 
 import copy
 import pickle
+import warnings
 
+import numpy as np
 import pytest
 
 import distlab as dl
@@ -103,6 +105,36 @@ def test_the_history_of_a_workload_has_the_initial_values(make):
     cluster.run(until="2s")
     assert load.history.initial == cluster.history.initial is not None
     assert load.history.check("linearizable").ok is True
+
+
+@pytest.mark.parametrize("values", [(0, 0), (-3, -4)])
+@pytest.mark.parametrize("fault", ["crash", "pause"])
+def test_the_history_of_a_shared_memory_has_the_requests_that_wait_for_their_machine(fault, values):
+    dsm = shared_memory(values)
+    load = dsm.workload(rate=100, until="2s")
+    getattr(dsm.at("1s"), fault)("m0", duration="0.5s").run(until="3s")
+    history = dsm.history
+    requests = history.select([op.process != "beginning" for op in history])
+    assert sorted(np.nan_to_num(requests.latency, nan=-1)) == pytest.approx(sorted(np.nan_to_num(load.latency, nan=-1)))
+    assert (
+        pickle.loads(pickle.dumps(requests)).latency.p99 == pytest.approx(load.latency.p99) and load.latency.p99 > 0.4
+    )
+    assert history.check("linearizable").ok is True
+
+
+@pytest.mark.parametrize(("protocol", "model"), [("treadmarks", "lazy-release"), ("ivy", "linearizable")])
+def test_queued_requests_of_a_shared_memory_violate_nothing(protocol, model):
+    dsm = dl.Dsm(2, protocol=protocol, variables={"x": ("P", 0)}, locks=["A"])
+    for value, machine in enumerate(map(dsm.machine, dsm.nodes), 1):
+        machine.lock("A")
+        machine.write("x", value)
+        machine.read("x")
+        machine.unlock("A")
+    verdicts = []
+    while dsm.history.latency.unanswered and dsm.step():
+        with warnings.catch_warnings(action="ignore", category=dl.VacuousWarning):
+            verdicts.append(dsm.history.check(model).ok)
+    assert len(verdicts) > 8 and all(verdicts) and dsm.history.counts()["ok"] >= 4
 
 
 def test_the_history_of_a_workload_is_not_blamed_for_initial_values_that_differ():
