@@ -57,7 +57,8 @@ def place(ax: Axes, loc: str = "best", **options: Any) -> None:
     if column_width < 0.3 * frame.width and len(made.get_texts()) * 13 * figure.dpi / 72 < frame.height:
         _text.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5), **options)
         return
-    below = offset_copy(ax.transAxes, figure, y=-BELOW, units="points")
+    remarks = sum(it.get_text().count("\n") for it in ax.texts if it.get_gid() == "caption")
+    below = offset_copy(ax.transAxes, figure, y=-BELOW - 13 * remarks, units="points")
     anchor: dict[str, Any] = {"bbox_to_anchor": (0.5, 0), "bbox_transform": below, "borderaxespad": 0}
     made = _text.legend(ax, loc="upper center", ncols=max(int(frame.width / column_width), 1), **anchor, **options)
     if made is not None and figure in OWN_HEIGHTS:

@@ -60,7 +60,7 @@ def caption(ax: Axes, *parts: str | None, remarks: Sequence[str] = ()) -> None:
     """Write the parameters of the run, such as its seed, below the right corner of the axes, and then the remarks."""
     text = "\n".join([", ".join(part for part in parts if part), *remarks]).strip("\n")
     if text:
-        write(ax, text, (1, 0), (0, -36), "axes fraction", ha="right", va="top", color=GREY)
+        write(ax, text, (1, 0), (0, -36), "axes fraction", ha="right", va="top", color=GREY, gid="caption")
 
 
 def notice(ax: Axes, text: str) -> None:
@@ -97,8 +97,8 @@ def seed_text(seed: int | None) -> str | None:
     return None if seed is None else f"seed {seed}"
 
 
-def duration(seconds: float) -> str:
-    """Format a duration with three significant digits, in s, ms, µs or ns.
+def duration(seconds: float, digits: int = 3) -> str:
+    """Format a duration with this many significant digits, in s, ms, µs or ns.
 
     Examples
     --------
@@ -109,7 +109,7 @@ def duration(seconds: float) -> str:
         return f"{seconds:.3g} s"
     for unit, scale in (("s", 1.0), ("ms", 1e-3), ("µs", 1e-6)):
         if abs(seconds) >= 0.9995 * scale:
-            return f"{number_text(seconds / scale, 3)} {unit}"
+            return f"{number_text(seconds / scale, digits)} {unit}"
     return f"{seconds / 1e-9:.3g} ns"
 
 
@@ -131,7 +131,8 @@ def log_durations(axis: Any) -> None:
             return [it for it in MaxNLocator(4).tick_values(low, high) if it > 0]
 
     def write(value: float, _position: int | None = None) -> str:
-        return duration(value)
+        exact = (digits for digits in range(3, 8) if math.isclose(float(f"{value:.{digits}g}"), value))
+        return duration(value, next(exact, 3))  # the ticks of a narrow axis differ in later digits
 
     axis.axes.set(**{f"{axis.axis_name}scale": "log"})
     axis.set_major_locator(Readable(numticks=12))
