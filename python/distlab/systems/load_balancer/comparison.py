@@ -26,6 +26,7 @@ from ...traffic.trace import TraceSource, trace_of
 from ._estimates import QUANTITIES, combined, is_steady, of_run
 from ._runs import Point, Variant, run_all
 from .cluster import LoadBalancer
+from .nodes import mean_work
 from .policy import title_of
 from .replays import replay_variants
 
@@ -64,7 +65,8 @@ class PolicyComparison(Savable):
         too few requests, or if a few very slow ones decide the result. They are from the spread between seeds, or
         within the only run, and hold only where steady.
     is_steady : dict of str to numpy.ndarray
-        False where the runs were too short for queues and caches to fill, or the pool is overloaded.
+        False where the runs were too short for queues and caches to fill, or a queue grows without bound, even that
+        of one server. True where every request failed.
     columns : dict
         One row for each policy and load, for a data frame. ``predicted`` is the mean latency by formula, or nan. With
         ``seeds``, it also has ``is_steady`` and the intervals: ``mean_low``, ``mean_high`` and so on.
@@ -137,7 +139,7 @@ class PolicyComparison(Savable):
                 True,
             ),
             ("no interval (few requests, or a heavy tail), give seeds= for", no_interval, True),
-            ("not steady, raise requests= for", unsteady, self.utilization < 1),
+            ("not steady (raise requests=, unless a server is overloaded):", unsteady, self.utilization < 1),
             ("no steady state (overload, or too few requests):", unsteady, self.utilization >= 1),
         ):
             points = [
@@ -258,20 +260,46 @@ def _at_loads(
         for name, variant in variants.items()
         for rate in rates[name].tolist()
     ]
-    runs = iter(run_all(points, seeds, requests, lambda _pool, load: of_run(load)))
+    runs = iter(run_all(points, seeds, requests, lambda pool, load: (of_run(load), _busiest(pool, requests))))
     found = PolicyComparison(loads, {}, {}, {}, {}, {}, requests, seed, seeds, {name: {} for name in QUANTITIES})
     for name, (_, pool) in variants.items():
-        estimates = [combined(next(runs)) for _ in loads]
+        measured = [next(runs) for _ in loads]
+        estimates = [combined([estimate for estimate, _ in point]) for point in measured]
+        busiest = rates[name] * [max(work for _, work in point) for point in measured]
         for row, quantity in enumerate(QUANTITIES):
             getattr(found, quantity)[name] = np.array([estimate.values[row] for estimate in estimates])
             found.intervals[quantity][name] = np.array([estimate.intervals[row] for estimate in estimates])
         # Without a cache or failures, nothing bounds the queues at full load.
-        predicted = np.where((loads >= 1) & (found.failed[name] == 0) & (not pool.settings.cache), np.inf, np.nan)
+        is_full = (loads >= 1) & (found.failed[name] == 0) & (not pool.settings.cache)
+        predicted = np.where(is_full | (busiest >= 1), np.inf, np.nan)
+        if pool.settings.drop_expired is not None and not pool.settings.cache:
+            # These queues are bounded, so many timeouts prove no growth. The successful requests decide.
+            estimates = [estimate._replace(steady_share=1.0) for estimate in estimates]
         with suppress(ParameterError):  # no formula applies
             found.predictions[name] = pool.prediction(rates[name])
             predicted = found.predictions[name].latency
         found.is_steady[name] = np.array(list(map(is_steady, estimates, predicted, requests / rates[name])))
     return found
+
+
+def _busiest(pool: LoadBalancer, requests: int) -> float:
+    """Return the utilization of the busiest server for each request per second; 0 if the pool can relieve it.
+
+    One server of many can be overloaded without a visible trend in the latencies of all.
+    """
+    settings = pool.settings
+    reliefs = ("capacity", "own_capacity", "codel", "red", "timeout", "retry", "breaker", "ejection", "health_check")
+    if any(getattr(settings, name) for name in (*reliefs, "cache", "bound")):
+        return 0.0
+    if settings.policy in ("random", "round-robin") and settings.fanout == 1 and pool._hop is not None:
+        total = sum(settings.weights.values())
+        shares = {name: it / total * (1 - settings.errors.get(name, 0)) for name, it in settings.weights.items()}
+    elif settings.policy == "hash":
+        shares = {name: it / requests for name, it in pool.served().items()}
+    else:
+        return 0.0
+    works = mean_work(settings)
+    return max((it * works[name] / settings._workers_of(name) for name, it in shares.items() if it), default=0.0)
 
 
 def _variants(policies: Any) -> dict[str, dict[str, Any]]:

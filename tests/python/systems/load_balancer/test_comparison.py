@@ -19,7 +19,7 @@ def drawn(ax, gid):
 def test_queues_that_are_still_filling_are_reported(options):
     found = dl.compare_policies(["random"], [0.9, 0.3], servers=100, requests=10_000, seed=7, **options)
     assert found.is_steady["random"].tolist() == [False, True]
-    assert "not steady, raise requests= for random at 0.9>" in repr(found)
+    assert "not steady (raise requests=, unless a server is overloaded): random at 0.9>" in repr(found)
     assert found._repr_html_().count("(not steady)") == 1
     ax = found.plot()
     assert drawn(ax, "unsteady")[0].get_offsets().tolist() == [[0.9, found.mean["random"][0]]]
@@ -122,3 +122,22 @@ def test_the_repr_names_unanswered_requests_and_missing_intervals():
     work = dl.Mixture((0.999, "5ms"), (0.001, "1s"))
     stalled = dl.compare_policies(["random"], [0.3], servers=1, requests=3_000, work=work)
     assert np.isnan(stalled.intervals["mean"]["random"]).all() and "no interval" in repr(stalled)
+
+
+@pytest.mark.parametrize("errors", [None, {"s1": 0.5}])
+def test_one_overloaded_server_of_many_has_no_steady_state(errors):
+    work = {"s0": dl.Exponential("20ms"), "*": dl.Exponential("10ms")}  # s0 is at 0.59 and at 1.03
+    policies = ["round-robin", "least-connections"]
+    found = dl.compare_policies(policies, [0.3, 0.52], requests=20_000, servers=50, work=work, errors=errors)
+    assert [found.is_steady[name].tolist() for name in policies] == [[True, False], [True, True]]
+
+
+def test_the_owner_of_a_hot_key_has_no_steady_state_at_full_load():
+    found = dl.compare_policies(["hash"], [0.05, 0.101], requests=3_000, keys=1, work="10ms", seed=3)
+    assert found.is_steady["hash"].tolist() == [True, False]
+
+
+def test_dropping_expired_requests_gives_overload_a_steady_state():
+    policies = {"short": {"timeout": "200ms"}, "long": {"timeout": "20s"}}
+    found = dl.compare_policies(policies, [2], requests=10_000, servers=2, drop_expired=True)
+    assert [found.is_steady[name].item() for name in policies] == [True, False]
