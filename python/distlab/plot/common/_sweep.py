@@ -59,7 +59,8 @@ def sweep(
     ``summary().steady``: the mean of the others would hide a collapse. A cross gives the number of those runs, and
     dots show the others. A latency of summaries has a ring if over 1 % of the requests failed or are unanswered.
 
-    An interval ends at 0 if no value is negative, and at 1 if the values look like fractions. The caption says so.
+    An interval ends at 0 if no value is negative, and at 1 if the values look like fractions. The caption says so, and
+    names the parameters that are not shown: the means are over all of their values.
 
     Parameters
     ----------
@@ -196,16 +197,22 @@ def _means(found: Sweep, x: str, y: str, by: str | None, unit: str | None, ax: A
     if ticks is not None:
         ax.set_xticks(positions, ticks)
         ax.set_xlim(-0.5, len(ticks) - 0.5)
-    if by is not None or ax.get_legend_handles_labels()[0]:
-        style.legend(ax)
     if not result.is_known.any():
         nothing_to_draw(ax, f"Every value of {y!r} is nan or missing. Plot another result of the sweep.")
     runs = found.runs // max(len(positions) * len(labels), 1)
     bars = BARS if len(np.unique(found["seed"])) > 1 else "one seed: no intervals"
     bars += f" (cut at {' and '.join(f'{limit:g}' for limit in sorted(limits))})" if limits else ""
     spread = f"shaded: p{SPREAD[0]} to p{SPREAD[1]}"
-    style.caption(ax, f"mean of {runs:,} runs each", bars, spread, remarks=found._remarks_on(y))
+    style.caption(ax, f"mean of {runs:,} runs each", bars, spread, remarks=_remarks(found, y, (x, by)))
+    if by is not None or ax.get_legend_handles_labels()[0]:
+        style.legend(ax)
     return ax
+
+
+def _remarks(found: Sweep, result: str, shown: tuple[str | None, ...]) -> list[str]:
+    """Return the lines below a caption: the parameters that the means mix, and the remarks on the runs."""
+    mixed = [name for name, values in found.grid.items() if len(values) > 1 and name not in (*shown, result)]
+    return [*([f"averaged over all values of {' and '.join(mixed)}"] if mixed else []), *found._remarks_on(result)]
 
 
 def _mark_point(ax: Axes, result: _Runs, runs: NDArray[np.bool_], x: float, colour: str, near: float) -> None:
@@ -284,6 +291,10 @@ def _surface(
         ax.set(xlabel=named["xlabel"], ylabel=named["ylabel"], xticks=[], yticks=[])
         nothing_to_draw(ax, f"Every point has runs with {result.reasons()}. plot({x!r}, by={y!r}) shows the others.")
         return ax
+    remarks = _remarks(found, value, (x, y))
+    if ax is None and (notes or remarks):  # a small map has no room for its caption
+        width = 1.8 + len(columns) * max(0.55, 0.1 * max(map(len, columns)))
+        ax = style.axes(None, (max(width, 6.4), 1.6 + 0.45 * len(rows) + 0.15 * len(remarks)))
     ax = heatmap(columns, rows, surface, ax, **named)  # type: ignore[arg-type]
     box = {"facecolor": "white", "edgecolor": "none", "pad": 0.5}
     for (column, row), note in notes.items():
@@ -292,9 +303,7 @@ def _surface(
         style.write(ax, note, (column, row), (0, below), bbox=box, **look)
     crosses = f"\N{MULTIPLICATION SIGN}: runs with {result.reasons()}" if result.reasons() else None
     has_rings = any(note.endswith("%") for note in notes.values())
-    style.caption(
-        ax, crosses, f"\N{WHITE CIRCLE}: {UNSUCCESSFUL}" if has_rings else None, remarks=found._remarks_on(value)
-    )
+    style.caption(ax, crosses, f"\N{WHITE CIRCLE}: {UNSUCCESSFUL}" if has_rings else None, remarks=remarks)
     return ax
 
 

@@ -39,7 +39,7 @@ def policies(found: Any, ax: Axes | None = None, *, quantity: str = "mean") -> A
 
     Points are measured, and dashed lines are formulas. A point at which requests failed has a ring and their share
     beside it, because its latency is that of the successful requests only. Bars are 95 % confidence intervals. A point
-    that was not steady is crossed out, and has no bar.
+    that was not steady is crossed out, and has no bar. A triangle above the axes means that every request failed.
 
     Parameters
     ----------
@@ -100,7 +100,8 @@ def policies(found: Any, ax: Axes | None = None, *, quantity: str = "mean") -> A
 def _latency_axis(ax: Axes) -> None:
     """Make the vertical axis logarithmic. An interval that reaches almost to zero must not squeeze the points."""
     style.log_durations(ax.yaxis)
-    drawn = np.concatenate([np.asarray(line.get_ydata(), np.float64) for line in ax.lines])
+    lines = [line for line in ax.lines if line.get_gid() != "all failed"]
+    drawn = np.concatenate([np.asarray(line.get_ydata(), np.float64) for line in lines])
     if (drawn > 0).any() and ax.get_ylim()[0] < (lowest := drawn[drawn > 0].min() / 4):
         ax.set_ylim(bottom=lowest)
 
@@ -127,14 +128,16 @@ def _over_time(found: TraceComparison, ax: Axes | None, quantity: str) -> Axes:
 
     ax = given.axes(ax, (8.4, 4.0))
     count = int(np.clip(len(found.times) // REQUESTS_PER_BIN, 1, MAX_BINS))
-    edges = np.linspace(0, found.times[-1] or 1, count + 1)
+    first, last = found.times[[0, -1]]
+    start = first if last / (10 * count) < first < last else 0  # an idle time before the trace would dilute a bin
+    edges = np.linspace(start, last or 1, count + 1)
     rates = np.histogram(found.times, edges)[0] / np.diff(edges)
     peak = f"{rates.max():.3g}" if rates.max() < 999 else f"{rates.max():,.0f}"
-    label = f"arrivals, on their own scale\n(peak {peak} / s)"
+    label = f"arrivals, on their own scale\n(peak {peak} / s over {style.duration(edges[1] - start)})"
     ax.stairs(0.3 * rates / rates.max(), edges, fill=True, color="0.9", transform=ax.get_xaxis_transform(), label=label)
     if quantity == "p99":
         count = min(count, max(len(found.times) // REQUESTS_PER_P99_BIN, MIN_P99_BINS))
-        edges = np.linspace(0, edges[-1], count + 1)
+        edges = np.linspace(start, edges[-1], count + 1)
     cuts, middle = np.searchsorted(found.times, edges[1:-1]), (edges[1:] + edges[:-1]) / 2
     failed, row, scale = found.failed, QUANTITIES.index(quantity), 100 if quantity == "failed" else 1
     for name, colour, marker in zip(found.latency, cycle(style.PALETTE), cycle("osD^v"), strict=False):
@@ -146,7 +149,7 @@ def _over_time(found: TraceComparison, ax: Axes | None, quantity: str) -> Axes:
         if quantity != "failed":
             shares = np.array([means[QUANTITIES.index("failed")] for means, _ in estimates])
             _mark_failures(ax, middle, np.array(values), shares, colour, has_texts=False)
-    ax.set(xlabel="time of the request (s)", ylabel=_LABELS[quantity], xlim=(0, edges[-1]))
+    ax.set(xlabel="time of the request (s)", ylabel=_LABELS[quantity], xlim=(start, edges[-1]))
     if quantity != "failed" and any((values > 0).any() for values in found.latency.values()):
         _latency_axis(ax)
     elif quantity != "failed":
@@ -174,15 +177,18 @@ def _formula(found: Prediction | None, loads: Floats, quantity: str) -> tuple[Fl
 def _mark_failures(
     ax: Axes, loads: Floats, values: Floats, failed: Floats, colour: str, *, has_texts: bool = True
 ) -> None:
+    def once(label: str, gid: str) -> dict[str, Any]:
+        return {"label": None if any(it.get_gid() == gid for it in ax.lines) else label, "gid": gid}
+
+    if (is_lost := failed == 1).any():  # in a row of their own, since within the axes they would seem to be latencies
+        height = 1.02 + 0.03 * sum(it.get_gid() == "all failed" for it in ax.lines)
+        above: dict[str, Any] = {"transform": ax.get_xaxis_transform(), "clip_on": False, "markersize": 5}
+        marks = once("every request failed", "all failed")
+        ax.plot(loads[is_lost], np.full(is_lost.sum(), height), "^", color=colour, **above, **marks)
     for load, value, share in zip(loads, values, failed, strict=True):
-        if share >= 0.001:
-            name = "share of requests failed" if has_texts else "without the requests that failed"
-            label = None if any(it.get_gid() == "failed" for it in ax.lines) else name
-            is_known = bool(np.isfinite(value))
-            at, where = ((load, value), ax.transData) if is_known else ((load, 0.95), ax.get_xaxis_transform())
-            ring: dict[str, Any] = {"markersize": 10, "fillstyle": "none", "gid": "failed", "transform": where}
-            ax.plot(*at, "o", color=style.GREY, label=label, **ring)
-            coords = "data" if is_known else ("data", "axes fraction")
+        if 0.001 <= share < 1:
+            ring = once("share of requests failed" if has_texts else "without the requests that failed", "failed")
+            ax.plot(load, value, "o", color=style.GREY, markersize=10, fillstyle="none", **ring)
             text = f"{share:.1%}" if share < 0.1 else f"{share:.0%}"
             if has_texts:
-                style.write(ax, text, at, (-6, 4), coords, ha="right", color=colour, path_effects=style.halo())
+                style.write(ax, text, (load, value), (-6, 4), ha="right", color=colour, path_effects=style.halo())

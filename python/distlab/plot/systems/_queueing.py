@@ -74,7 +74,8 @@ def prediction(found: Any, ax: Axes | None = None, *, quantity: str = "latency",
             key = ", ".join([name, *(f"{it} = {getattr(model, it)}" for it in varying[1:])])
             curves.setdefault(key, []).append(model)
         for key, models in curves.items():
-            _curve(ax, sorted(models, key=lambda it: getattr(it, x)), x, quantity, key)
+            refusals = _refusals(models, quantity, "up to ")
+            _curve(ax, sorted(models, key=lambda it: getattr(it, x)), x, quantity, key + refusals)
     else:
         _point_on_curve(ax, found._models[0], quantity, name)
     ax.set(xlabel=_AXES[x], ylabel=_QUANTITIES[quantity])
@@ -94,6 +95,14 @@ def prediction(found: Any, ax: Axes | None = None, *, quantity: str = "latency",
 
 def _values(models: Sequence[Model], name: str) -> set[Any]:
     return {getattr(it, name, None) for it in models}
+
+
+def _refusals(models: Sequence[Model], quantity: str, prefix: str = "") -> str:
+    """Return the end of a label with the largest share of requests that a latency leaves out; empty if it is small."""
+    share = np.max(Prediction("", tuple(models), (len(models),)).refused)
+    return (
+        f", {prefix}{units.number_text(100 * share, 2)} % refused" if quantity == "latency" and share >= 0.001 else ""
+    )
 
 
 def _curve(ax: Axes, models: Sequence[Model], x: str, quantity: str, label: str) -> str:
@@ -117,7 +126,8 @@ def _point_on_curve(ax: Axes, model: Model, quantity: str, name: str) -> None:
     else:
         end = max(0.97, model.utilization) if model.stable else 0.97
     models = [at_utilization(model, it) for it in np.linspace(0, end, 100).tolist()]
-    colour = _curve(ax, models, "utilization", quantity, f"{name}: {text} at {model.utilization:.3g}")
+    label = f"{name}: {text} at {model.utilization:.3g}{_refusals([model], quantity)}"
+    colour = _curve(ax, models, "utilization", quantity, label)
     ax.update_datalim([(0, 1), (end, 1)], updatey=False)
     ax.plot([model.utilization], [value], "o", color=colour, markersize=6)
     mark_overloaded(ax, [] if model.stable else [model.utilization], colour)

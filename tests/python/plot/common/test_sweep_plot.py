@@ -43,3 +43,28 @@ def test_a_result_has_its_unit(name, scale, unit, label):
 
 def test_a_built_in_experiment_knows_its_unit():
     assert dl.sweep(dl.election_times, {"nodes": [3]}, seeds=3).plot().get_ylabel() == "value (s)"
+
+
+@pytest.mark.parametrize("shown", [{"x": "x", "by": "y"}, {"x": "x", "y": "y"}], ids=["lines", "heat map"])
+@pytest.mark.parametrize("others", [[1], [1, 2, 3]])
+def test_a_plot_names_the_parameters_that_it_averages_over(shown, others):
+    ax = swept({"x": [1, 2], "y": [1, 2], "other": others}).plot(**shown)
+    assert any("averaged over all values of other" in it.get_text() for it in ax.texts) == (len(others) > 1)
+
+
+def overloaded(rate, capacity, seed):
+    pool = dl.LoadBalancer(2, capacity=capacity, seed=seed)
+    load = pool.workload(rate=rate, limit=600)
+    pool.run()
+    return load.summary().steady
+
+
+@pytest.mark.parametrize("shown", [{"by": "capacity"}, {"y": "capacity"}], ids=["lines", "heat map"])
+def test_a_caption_with_remarks_is_inside_the_figure_and_uncovered(shown):
+    with ThreadPoolExecutor(1) as executor:
+        found = dl.sweep(overloaded, {"rate": [100, 150, 300], "capacity": [5, None]}, seeds=2, executor=executor)
+    ax = found.plot("rate", **shown)
+    ax.figure.draw_without_rendering()
+    (caption,) = (it.get_window_extent() for it in ax.texts if "no steady state at" in it.get_text())
+    assert caption.x0 >= 0 and caption.y0 >= 0
+    assert ax.get_legend() is None or not ax.get_legend().get_window_extent().overlaps(caption)
