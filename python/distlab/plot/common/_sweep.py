@@ -60,6 +60,7 @@ def sweep(
     dots show the others. A latency of summaries has a ring if over 1 % of the requests failed or are unanswered.
 
     An interval ends at 0 if no value is negative, and at 1 if the values look like fractions. The caption says so.
+    It also names the parameters that vary but are not shown: each point averages over their values.
 
     Parameters
     ----------
@@ -204,8 +205,16 @@ def _means(found: Sweep, x: str, y: str, by: str | None, unit: str | None, ax: A
     bars = BARS if len(np.unique(found["seed"])) > 1 else "one seed: no intervals"
     bars += f" (cut at {' and '.join(f'{limit:g}' for limit in sorted(limits))})" if limits else ""
     spread = f"shaded: p{SPREAD[0]} to p{SPREAD[1]}"
-    style.caption(ax, f"mean of {runs:,} runs each", bars, spread, remarks=found._remarks_on(y))
+    style.caption(ax, f"mean of {runs:,} runs each", bars, spread, remarks=_remarks(found, y, (x, by)))
     return ax
+
+
+def _remarks(found: Sweep, result: str, shown: tuple[str | None, ...]) -> list[str]:
+    """Return the remarks on a result's runs, after one that names the parameters that vary but are not shown."""
+    hidden = [name for name, values in found.grid.items() if len(values) > 1 and name not in shown]
+    mixed = " and ".join(f"{len(found.grid[name]):,} values of {name}" for name in hidden)
+    advice = f"; by={hidden[0]!r} separates them" if hidden and None in shown else ""
+    return [*([f"each point averages over {mixed}{advice}"] if hidden else []), *found._remarks_on(result)]
 
 
 def _mark_point(ax: Axes, result: _Runs, runs: NDArray[np.bool_], x: float, colour: str, near: float) -> None:
@@ -292,9 +301,8 @@ def _surface(
         style.write(ax, note, (column, row), (0, below), bbox=box, **look)
     crosses = f"\N{MULTIPLICATION SIGN}: runs with {result.reasons()}" if result.reasons() else None
     has_rings = any(note.endswith("%") for note in notes.values())
-    style.caption(
-        ax, crosses, f"\N{WHITE CIRCLE}: {UNSUCCESSFUL}" if has_rings else None, remarks=found._remarks_on(value)
-    )
+    rings = f"\N{WHITE CIRCLE}: {UNSUCCESSFUL}" if has_rings else None
+    style.caption(ax, crosses, rings, remarks=_remarks(found, value, (x, y)))
     return ax
 
 

@@ -43,3 +43,13 @@ def test_a_result_has_its_unit(name, scale, unit, label):
 
 def test_a_built_in_experiment_knows_its_unit():
     assert dl.sweep(dl.election_times, {"nodes": [3]}, seeds=3).plot().get_ylabel() == "value (s)"
+
+
+def test_the_caption_names_the_parameters_that_are_averaged_over():
+    def caption(ax):
+        return " ".join(text.get_text() for text in ax.texts)
+
+    found = swept({"x": [1, 2], "nodes": [3, 5], "fixed": [1]})
+    assert "averages over 2 values of nodes; by='nodes' separates them" in caption(found.plot("x"))
+    assert "averages" not in caption(found.plot("x", by="nodes")) + caption(found.plot("x", "nodes"))
+    assert "averages over 3 values of z" in caption(swept({"x": [1, 2], "y": [1, 2], "z": [1, 2, 3]}).plot("x", "y"))
