@@ -201,3 +201,26 @@ def test_a_diagram_says_that_rows_were_dropped():
     first = raft.trace.columns["time"][0]
     assert any("dropped" in text for text in texts(dl.plot.spacetime(raft, (0, 2))))
     assert not any("dropped" in text for text in texts(dl.plot.spacetime(raft, (first + 1e-6, 2))))
+
+
+@pytest.mark.parametrize("plot", [dl.plot.latency_series, dl.plot.throughput])
+def test_the_faults_of_workloads_are_shaded_once(plot):
+    loads = {}
+    for name, victim in (("a", "n1"), ("b", "n2")):
+        raft = dl.Raft(3, seed=1)
+        loads[name] = raft.workload(rate=20, until="4s")
+        raft.at("1s").crash("n0", duration="0.5s").at("3s").crash(victim).run(until="4s")
+    labels = [text.get_text() for text in plot(loads).texts if "crashed" in text.get_text()]
+    assert sorted(labels) == ["a: n1 crashed", "b: n2 crashed", "n0 crashed"]
+    assert "n0 crashed" in [text.get_text() for text in plot(loads["a"]).texts]
+
+
+@pytest.mark.parametrize(("errors", "expected"), [(1.0, ["retried", "retried", "failed"]), (0.0, [""])])
+def test_a_waterfall_marks_the_tries_that_a_backend_made_fail(errors, expected):
+    web = Pool(1, work="1ms", backend="db", timeout="1s", retry=dl.Retry("1ms", tries=3))
+    site = dl.System({"web": web, "db": Pool(1, work="1ms", errors=errors)})
+    site.workload(limit=1)
+    ax = site.run().plot_request()
+    rows = zip(ax.get_yticklabels(), ax.texts, strict=False)
+    tries = [text.get_text().partition(", ")[2] for label, text in rows if re.match(r"  \S", label.get_text())]
+    assert tries == expected

@@ -149,21 +149,22 @@ def _log_latencies(axis: Any, latency: Floats, source: Any) -> str | None:
 
 
 def _shade_faults(ax: Axes, sources: list[tuple[str, Any]], given: Faults) -> str | None:
-    """Shade the given faults, or else those of the clusters. One that only some have is named.
+    """Shade the given faults, or else those of the clusters and workloads. One that only some have is named.
 
     Returns a caption if a cluster does not know all its faults.
     """
     if not isinstance(given, tuple) or given:
         style.shade_faults(ax, given)
         return None
-    runs = {prefix: (Run.of_faults(it), it.now) for prefix, it in sources if isinstance(it, Cluster)}
+    clusters = {prefix: it._cluster if isinstance(it, RunningLoad) else it for prefix, it in sources}
+    runs = {prefix: (Run.of_faults(it), it.now) for prefix, it in clusters.items() if isinstance(it, Cluster)}
     own = {prefix: run.faults(now) for prefix, (run, now) in runs.items()}
     named = [
         it if all(it in others for others in own.values()) else (it.start, it.end, prefix + it.label)
         for prefix, faults in own.items()
         for it in faults
     ]
-    style.shade_faults(ax, named)
+    style.shade_faults(ax, list(dict.fromkeys(named)))
     return next(filter(None, (run.caveat for run, _ in runs.values())), None)
 
 
@@ -315,7 +316,7 @@ def latency_series(
     ax : matplotlib.axes.Axes, optional
         The axes to draw on; by default those of a new figure.
     faults : iterable of (start, end, label)
-        The faults to shade; see :func:`fault_intervals`. For a cluster, by default its own.
+        The faults to shade; see :func:`fault_intervals`. For a cluster or a workload, by default those of its run.
     draw : {"auto", "points", "quantiles"}
         "points" draws one point for each operation, "quantiles" the median and the 99th percentile of each time bin,
         as :meth:`distlab.Load.summary` has them for that time. "auto" draws points for up to 5,000 operations.
@@ -453,7 +454,7 @@ def throughput(
     bin_width : duration, optional
         The width of the time bins; a hundredth of the run by default.
     faults : iterable of (start, end, label)
-        The faults to shade; see :func:`fault_intervals`. For a cluster, by default its own.
+        The faults to shade; see :func:`fault_intervals`. For a cluster or a workload, by default those of its run.
     seed : int, optional
         The seed of the run, for the caption.
 

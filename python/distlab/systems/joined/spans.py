@@ -159,6 +159,11 @@ class Spans:
             if is_first:  # further tries are taken to be as long on the network
                 hop = sum(segment.end - segment.start for segment in child.segments if segment.use == NETWORK)
             self._divide_try(child, attempt, op["id"])
+        retry = logs.settings.retry
+        for child, attempt in zip(span.children, tries, strict=True):
+            # Responses are not logged, but without hedging only a failure or a loss leads to another try.
+            if attempt.number < count and not child.problem and retry is not None and retry.hedge is None:
+                child.problem = "retried"
         deciding = _deciding(logs, tries, reply, end, hop)
         rest = LOST if not reply or error == "timeout" else WAITING if error in ("expired", "circuit_open") else NETWORK
         if deciding is None or error == "circuit_open":  # of a success, only if its server's disk was wiped
@@ -170,7 +175,7 @@ class Spans:
         balancer, server = self._node(span, attempt.balancer), self._node(span, attempt.server)
         route = [server, balancer, span.node] if attempt.arrived >= 0 else [balancer, server, balancer, span.node]
         self._travel(child, end, route, LOST if error == "reset" and attempt.ended < 0 else rest)
-        child.problem = child.problem and span.problem
+        child.problem = span.problem if child.problem or error == "error" else ""
         span.extend(min(child.start, end), RETRIES)
         return span.extend(end, child)
 
