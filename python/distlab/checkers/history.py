@@ -699,7 +699,7 @@ class History(Savable):
         """The latencies of the operations."""
         facts = self._facts
         latency = Latency(self.columns["latency"], self.columns)._as_of(facts.now, facts.changes, facts.warm)
-        latency._settled = facts.settled
+        latency._settled, latency._lacks_waits = facts.settled, facts.now is None
         return latency
 
     def counts(self) -> dict[str, int]:

@@ -22,7 +22,7 @@ from .._tables import table as table
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.assumption import AssumptionWarning, warn_assumption
 from ..errors.guesses import missing_attribute
-from ..errors.vacuous import warn_at_caller
+from ..errors.vacuous import quietly, warn_at_caller
 from ..frames import Columns
 from ._history_columns import STATUS
 from ._settling import AMBIGUOUS, UNKNOWN_FAULTS, Settling, of_plain_values, settling
@@ -42,7 +42,8 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
 
     An unanswered request of a cluster takes at least as long as it has waited. If counting those waits gives a higher
     quantile, median, mean or maximum, that lower bound is the result, also through numpy, and ``repr`` marks it with
-    ``>=``. So an outage is not hidden. ``min``, ``sum``, ``std`` and ``var`` count only responses.
+    ``>=``. So an outage is not hidden. ``min``, ``sum``, ``std`` and ``var`` count only responses. So do all
+    statistics of an imported history, which warn if over 1 % of its requests have no response.
 
     Statistics include the warm-up of a run; :attr:`steady` leaves it out. :meth:`interval` gives error bars.
 
@@ -64,6 +65,7 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
     _now: float | None = None  # the time until which the unanswered requests have waited, in seconds; None if unknown
     _changes: tuple[float, ...] | None = None  # the times of faults and similar events, in seconds; None if unknown
     _warm: float = -math.inf  # the time until which caches were filling, in seconds
+    _lacks_waits = False  # whether these are of an imported history, which does not say how long its requests waited
     _settled: tuple[Any, ...] | None = None  # for a selection: the Settling of all operations
 
     def __init__(self, values: NDArray[np.float64], columns: Mapping[str, Any] | None = None) -> None:
@@ -79,6 +81,11 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
         """Return a statistic of the responses or, if it is higher, of those and the waits of unanswered requests."""
         values, answered = np.asarray(self.values), self._answered
         found = statistic(answered if len(answered) else np.array([np.nan]))
+        if self._lacks_waits and len(answered) < 0.99 * len(values):
+            warn_assumption(
+                f"this statistic leaves out the {self.unanswered:,} of {len(values):,} requests without a response, "
+                'since an imported history does not record their waits. Confirm with latency.only("ok", "fail")'
+            )
         if self._now is None or self._columns is None or len(answered) == len(values):
             return found
         waited = np.maximum(self._now - np.asarray(self._columns["invoked"]), 0)
@@ -163,7 +170,7 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
     def _select(self, chosen: NDArray[np.bool_], settled: Settling) -> Latency:
         kept = {name: np.asarray(column)[chosen] for name, column in self._operations().items()}
         selection = Latency(kept["latency"], kept)._as_of(self._now)
-        selection._settled = tuple(settled)
+        selection._settled, selection._lacks_waits = tuple(settled), self._lacks_waits
         return selection
 
     def _settling(self) -> Settling:
@@ -213,7 +220,8 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
         """Return whether the mean, p50 or p99 differ enough to print both."""
         if len(other) in (0, len(self)):
             return False
-        own, others = ([side.mean(), *side.quantile([0.5, 0.99])] for side in (self, other))
+        with quietly():
+            own, others = ([side.mean(), *side.quantile([0.5, 0.99])] for side in (self, other))
         return not np.allclose(own, others, rtol=MIN_CHANGE, atol=0)
 
     def interval(self, q: float | None = None, *, confidence: float = 0.95) -> tuple[float, float]:
@@ -350,6 +358,7 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
         counted = np.asarray(self._operations()["status"])[~np.isnan(self.values)]
         others = f" ({np.count_nonzero(counted)} not ok)" if counted.any() else ""
         waiting = f", {self.unanswered} unanswered" if self.unanswered else ""
+        waiting += " and left out" if waiting and self._lacks_waits else ""
         counts = f"{len(counted)} responses{others} to {len(self)} requests{waiting}"
         remark = self._remark()
         return f"<Latency of {counts}{self._quantiles_text()}{'; ' if remark else ''}{remark}>"
@@ -364,7 +373,8 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
         return AMBIGUOUS if settled.is_ambiguous else ""
 
     def _quantiles_text(self) -> str:
-        found, of_responses = self.quantile([0.5, 0.99]), Latency(self.values).quantile([0.5, 0.99])
+        with quietly():
+            found, of_responses = self.quantile([0.5, 0.99]), Latency(self.values).quantile([0.5, 0.99])
         shown = [
             f"{name} {'' if value == plain else '>= '}{units.duration_text(value)}"
             for name, value, plain in zip(("p50", "p99"), found, of_responses, strict=True)

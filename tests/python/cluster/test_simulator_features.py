@@ -375,4 +375,5 @@ def test_a_pending_request_within_its_deadline_is_not_counted():
     share = [raft.run_for("0.7ms") and load.within("300ms", "0.5s") for _ in range(50)]
     assert share == [1.0] * 50
     raft.partition(["n0"], ["n1"], ["n2"]).run_for("1s")
-    assert load.within("300ms", "0.5s") < 1
+    with pytest.warns(dl.AssumptionWarning, match="can still meet the deadline"):
+        assert load.within("300ms", "0.5s") < 1

@@ -24,6 +24,12 @@ __all__ = ["LoadSummary"]
 
 LATE_SECONDS = 1.0
 
+MIN_OUTAGE_SHARE = 0.05
+"""The share of the time window from which an outage of a closed loop is remarked on."""
+
+MIN_OUTAGE_LATENCIES = 20
+"""The number of median latencies without a success that make an outage."""
+
 
 class LoadSummary(Savable, dict[str, float]):
     """The results of a workload in numbers, as :meth:`Load.summary` returns them.
@@ -45,7 +51,7 @@ class LoadSummary(Savable, dict[str, float]):
         Successful responses per second; nan if no time has passed.
     availability : float
         The fraction of the requests that have succeeded, however late; nan without requests. :meth:`Load.within` takes
-        a deadline.
+        a deadline. A closed loop sends few requests during an outage; the printed summary remarks on a long one.
     mean, p50, p99 : float
         The latency in seconds, as :class:`Latency` defines it. A lower bound is printed with ``>=``.
     steady : LoadSummary
@@ -77,6 +83,8 @@ class LoadSummary(Savable, dict[str, float]):
     _steady: LoadSummary | None = None
     _steady_remark = ""
     _lacks_faults = False  # whether the start differs, but is kept because the times of faults are unknown
+    _has_late_successes = True
+    _hidden_outage = 0.0  # in seconds: the longest time without a success, if a closed loop understates it
     _lower_bounds: tuple[str, ...] = ()  # the latencies that unanswered requests have raised
     _breakdown: Breakdown | Callable[[], Breakdown] | None = None  # of a system; computed when it is first needed
 
@@ -168,16 +176,24 @@ class LoadSummary(Savable, dict[str, float]):
         return [[name, text(name, value)] for name, value in self.items()]
 
     def _remarks(self) -> list[str]:
-        """Return remarks on the steady state, and on late responses that may hide an outage from the availability."""
-        remark = 'The availability counts late responses too; load.within("1s") takes a deadline.'
-        late = [remark] if self["p99"] > LATE_SECONDS and self["ok"] else []
-        return [self._steady_remark, *late] if self._steady_remark else late
+        """Return remarks on the steady state, and on what may hide an outage from the availability."""
+        remarks = [self._steady_remark] if self._steady_remark else []
+        if self["p99"] > LATE_SECONDS and self["ok"] and self._has_late_successes:
+            remarks.append('The availability counts late responses too; load.within("1s") takes a deadline.')
+        if self._hidden_outage:
+            remarks.append(
+                f"No request succeeded for {units.duration_text(self._hidden_outage)}. The availability and latency "
+                "understate this, since waiting clients send nothing; use rate=."
+            )
+        return remarks
 
     def _caveat(self) -> str:
-        """Return the remark of a sweep on the runs that gave such a summary; empty if it is steady."""
-        if not self._steady_remark or self._steady is None:
-            return ""
-        return "warm-up included (return summary().steady)" if self._steady["requests"] else "no steady state"
+        """Return the remark of a sweep on the runs that gave such a summary; empty if there is none."""
+        if self._steady_remark and self._steady is not None and not self._steady["requests"]:
+            return "no steady state"
+        if self._hidden_outage:
+            return "a closed loop understates an outage (use rate=)"
+        return "warm-up included (return summary().steady)" if self._steady_remark and self._steady is not None else ""
 
     def _table(self) -> list[list[str]]:
         """Return the rows, with a heading and a column for the steady state if that differs."""
@@ -213,10 +229,14 @@ def summarize(
     changes: tuple[float, ...] | None,
     explain: Explain | None = None,
     warm: float = -math.inf,
+    *,
+    is_closed: bool = False,
 ) -> LoadSummary:
     """Summarize a time window and its steady part. ``changes`` and ``warm`` are as for ``settling``."""
     summary, latency = _window(outcomes, begin_ns, end_ns, until_ns, now_ns, explain)
     start, reason, is_ambiguous, lacks_faults = latency._as_of(units.seconds(now_ns), changes, warm)._settling()
+    if is_closed and (outage := _hidden_outage(outcomes, begin_ns, until_ns, summary["availability"])):
+        summary._hidden_outage = outage
     if lacks_faults:
         summary._lacks_faults = True
     if reason:
@@ -227,11 +247,32 @@ def summarize(
         # The backlog of the warm-up must not count towards the steady throughput.
         later = {name: column[outcomes["called_ns"] >= start_ns] for name, column in outcomes.items()}
         summary._steady, steady = _window(later, start_ns, end_ns, until_ns, now_ns, explain)
+        if is_closed and (outage := _hidden_outage(later, start_ns, until_ns, summary._steady["availability"])):
+            summary._steady._hidden_outage = outage
         if latency._differs_from(steady):
             summary._steady_remark = f"The warm-up ends at {units.duration_text(start)}; .steady leaves it out."
     if is_ambiguous and not summary._steady_remark:
         summary._steady_remark = f"{AMBIGUOUS.capitalize()}."
     return summary
+
+
+def _hidden_outage(outcomes: Mapping[str, Any], begin_ns: int, until_ns: int, availability: float) -> float:
+    """Return a closed loop's longest time without a success, in seconds, if its availability understates it; else 0."""
+    called, replied = outcomes["called_ns"], outcomes["replied_ns"]
+    is_ok = (outcomes["outcome"] == 0) & (replied >= 0)
+    if not is_ok.any() or until_ns <= begin_ns:
+        return 0.0
+    # The time before the first success is the warm-up.
+    times = np.append(np.sort(replied[is_ok]), until_ns).clip(begin_ns, until_ns)
+    longest = int(np.diff(times).argmax())
+    low, high = times[longest : longest + 2].tolist()
+    share, middle = (high - low) / (until_ns - begin_ns), (low + high) // 2
+    if share < MIN_OUTAGE_SHARE or 1 - availability > share / 2:
+        return 0.0
+    # Clients that only think are no outage: one must have waited, or been turned away.
+    has_tried = (called <= middle) & ((replied < 0) | (replied > middle)) | ~is_ok & (low < called) & (called < high)
+    is_long = high - low > MIN_OUTAGE_LATENCIES * np.median((replied - called)[is_ok])
+    return units.seconds(high - low) if is_long and has_tried.any() else 0.0
 
 
 def _window(
@@ -260,6 +301,8 @@ def _window(
         p50=latency.p50,
         p99=latency.p99,
     )
+    if summary["p99"] > LATE_SECONDS:
+        summary._has_late_successes = bool((seconds[status == 0] > LATE_SECONDS).any())
     if latency.unanswered:
         responses = Latency(seconds)
         plain = {"mean": responses.mean(), "p50": responses.p50, "p99": responses.p99}

@@ -19,6 +19,7 @@ from ...checkers.history import History
 from ...checkers.records import Latency
 from ...distributions import distribution
 from ...errors import ParameterError, ParameterTypeError
+from ...errors.assumption import warn_assumption
 from ...errors.guesses import missing_attribute
 from ...traffic.polyline import Floats, Polyline, binned
 from ...traffic.rates import MAX_RATE, ChangingRate, changing, frozen_rate
@@ -517,13 +518,14 @@ class Load:
         own = {name: raw[name][raw["load"] == self.number] for name in ("called_ns", "replied_ns", "outcome")}
         begin = max(data["from"], 0 if start is None else nanoseconds(start, "start"))
         explain, warm = self._cluster._explainer(self.number), self._cluster._warm_time(self.number)
+        changes, is_closed = self._change_times(), "closed" in data["arrivals"]
         if end is not None:
             if (end_ns := nanoseconds(end, "end")) <= begin:
                 raise ParameterError("end", end, f"a time after the start, {units.seconds(begin):g} s")
-            return summarize(own, begin, end_ns, min(end_ns, now), now, self._change_times(), explain, warm)
+            return summarize(own, begin, end_ns, min(end_ns, now), now, changes, explain, warm, is_closed=is_closed)
         ended = int(own["called_ns"][-1]) if len(own["called_ns"]) == data["limit"] else min(data["until"] or now, now)
         until = max(ended, int(own["replied_ns"].max(initial=0)))
-        return summarize(own, begin, None, until, now, self._change_times(), explain, warm)
+        return summarize(own, begin, None, until, now, changes, explain, warm, is_closed=is_closed)
 
     @property
     def status(self) -> Any:
@@ -552,6 +554,11 @@ class Load:
         float
             From 0 to 1; nan if there were no operations.
 
+        Warns
+        -----
+        AssumptionWarning
+            If overdue operations are left out, as in an outage at the end of the run, and would lower it by over 0.01.
+
         Examples
         --------
         >>> import distlab as dl
@@ -568,12 +575,20 @@ class Load:
             raise ParameterError("end", end, "a time after start")
         raw, now = self._cluster._world.outcomes(), self._cluster._world.now
         called, replied = raw["called_ns"], raw["replied_ns"]
-        counted = (raw["load"] == self.number) & (called >= begin) & ((replied >= 0) | (now - called > most))
-        if until is not None:
-            counted &= called < until
+        chosen = (raw["load"] == self.number) & (called >= begin) & (True if until is None else called < until)
+        counted = chosen & ((replied >= 0) | (now - called > most))
         in_time = counted & (raw["outcome"] == 0) & (replied >= 0) & (replied - called <= most)
-        count = int(counted.sum())
-        return int(in_time.sum()) / count if count else float("nan")
+        count, successes = int(counted.sum()), int(in_time.sum())
+        if successes and len(waits := now - called[chosen & ~counted]):
+            # A healthy run also ends with requests in flight, but few of them are older than most responses.
+            overdue = np.count_nonzero(waits > np.quantile((replied - called)[in_time], 0.9))
+            if successes / count - successes / (count + overdue) > 0.01:
+                warn_assumption(
+                    f"within() leaves out {len(waits):,} unanswered requests that can still meet the deadline. If they "
+                    f"miss it, the fraction is {successes / (count + len(waits)):.3g}. Run the cluster for another "
+                    f"{units.duration_text(units.seconds(most))}, or choose a shorter deadline or an earlier end="
+                )
+        return successes / count if count else float("nan")
 
     def offered(self) -> tuple[Floats, Floats] | None:
         """Return the offered load of an open loop so far, as the points of a line; None for a closed loop.
