@@ -703,7 +703,7 @@ class History(Savable):
         if self._requested is not None:
             columns = {**columns, "invoked": self._requested, "latency": columns["completed"] - self._requested}
         latency = Latency(columns["latency"], columns)._as_of(facts.now, facts.changes, facts.warm)
-        latency._settled = facts.settled
+        latency._settled, latency._lacks_waits = facts.settled, facts.now is None
         return latency
 
     def counts(self) -> dict[str, int]:
