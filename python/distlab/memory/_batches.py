@@ -19,6 +19,10 @@ FILLING_MEMORY = (
     "the steady EMAT leaves out all page faults, but memory was still filling at the end, and may become full; "
     "replay a longer trace, or use frames=None if all pages fit"
 )
+FIRST_PHASE = (
+    "the steady EMAT leaves out a first phase of the trace whose time differs, and not because the TLB or memory was "
+    "filling; replay each phase by itself, or replay the trace twice on one machine and use the second emat_ns"
+)
 
 
 class Batch(NamedTuple):
@@ -38,7 +42,7 @@ class Steady(NamedTuple):
 
     skipped: int = 0
     emat_ns: float = math.nan
-    doubt: str = ""  # FILLING_TLB, FILLING_MEMORY or nothing
+    doubt: str = ""  # FILLING_TLB, FILLING_MEMORY, FIRST_PHASE or nothing
     means_ns: tuple[float, ...] = ()  # of the batches after the warm-up
     filling_ns: float = 0.0  # the part of emat_ns that filled the TLB
 
@@ -121,6 +125,7 @@ def steady_state(batches: Batches) -> Steady:
         first = int(filling[-1]) + 1 if len(filling) else 0
         if first > last:
             return Steady()
+    full = first
     shares = np.cumsum(filling_ns[::-1])[::-1] / np.maximum(np.cumsum(time_ns[::-1])[::-1], 1e-300)
     if shares[first] > _NEGLIGIBLE and len(warm := np.flatnonzero(shares[first : last + 1] <= _NEGLIGIBLE / 10)):
         first += int(warm[0])
@@ -133,7 +138,18 @@ def steady_state(batches: Batches) -> Steady:
     if not doubt and shares[first] > MIN_CHANGE:
         doubt = FILLING_TLB
     emat_ns, means = float(time_ns[first:].sum() / accesses[first:].sum()), time_ns[first:] / accesses[first:]
+    if not doubt and first > full:
+        whole_ns, filled_ns = (float(it[full:].sum() / accesses[full:].sum()) for it in (time_ns, filling_ns))
+        doubt = FIRST_PHASE if _is_outside(means, whole_ns - filled_ns, whole_ns) else ""
     return Steady(int(accesses[:first].sum()), emat_ns, doubt, tuple(means), emat_ns * float(shares[first]))
+
+
+def _is_outside(means: NDArray[np.float64], least: float, most: float) -> bool:
+    """Return whether the mean of batches is outside a range by a relevant amount, and by more than chance explains."""
+    if least / (1 + MIN_CHANGE) <= means.mean() <= most * (1 + MIN_CHANGE):
+        return False
+    low, high, _ = mean_interval(tuple(means), 0.99, is_batched=True)
+    return not (low <= most and least <= high)
 
 
 def steady_interval(batches: Batches, confidence: float) -> Interval:

@@ -16,7 +16,7 @@ from .._tables import table
 from ..errors import ParameterError
 from ..errors.assumption import warn_assumption
 from ._arguments import show_number
-from ._batches import FILLING_TLB, Batch, Batches, steady_interval, steady_state
+from ._batches import FILLING_TLB, FIRST_PHASE, Batch, Batches, steady_interval, steady_state
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -248,7 +248,8 @@ class Replay(Savable):
         Warns
         -----
         AssumptionWarning
-            If the TLB or a limited memory was still filling, so that a longer trace may give another time.
+            If the TLB or a limited memory was still filling, so that a longer trace may give another time; or if
+            the warm-up holds a phase of the program, whose time no filling explains.
 
         Examples
         --------
@@ -306,7 +307,8 @@ class Replay(Savable):
             return "no steady state reached" + (f", {rest} ns without first touches" if has_first_touches else "")
         omitted = ["first touches"] * has_first_touches + [f"a warm-up of {skipped:,} accesses"] * (skipped > 0)
         filling = f", but {'the TLB' if doubt == FILLING_TLB else 'memory'} is still filling" if doubt else ""
-        return f"steady {show_number(steady_ns)} ns without {' and '.join(omitted)}{filling}"
+        caveat = ", which may be a phase of the program" if doubt == FIRST_PHASE else filling
+        return f"steady {show_number(steady_ns)} ns without {' and '.join(omitted)}{caveat}"
 
     @property
     def accesses(self) -> int:

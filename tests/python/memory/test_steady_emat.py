@@ -91,3 +91,19 @@ def test_thrashing_after_a_healthy_start_is_no_warm_up():
     pages[8_000:12_000] = np.arange(4_000)
     replay = Mmu(S=0).replay(pages << 12)
     assert replay.steady_emat_ns == pytest.approx(replay.emat_ns, rel=0.02)
+
+
+@pytest.mark.parametrize("frames", [None, 256])
+def test_a_first_phase_that_is_left_out_as_warm_up_warns(frames):
+    columns, rows = generators.matrix(512, 512, order="column"), generators.matrix(512, 512, passes=2)
+    replay = Mmu(frames=frames).replay(np.concatenate([columns, rows]))
+    for read in (lambda: replay.steady_emat_ns, replay.interval):
+        with pytest.warns(dl.AssumptionWarning, match="phase"):
+            read()
+    assert "phase" in repr(replay)
+
+
+@pytest.mark.parametrize("options", [{"frames": 254}, {"frames": 128}, {"tlb": "skylake"}, {"tlb": Tlb(256)}])
+def test_neither_filling_nor_chance_is_taken_for_a_phase(options):
+    for seed in range(10):
+        assert Mmu(**options).replay(generators.uniform(20_000, pages=256, seed=seed) << 12).steady_emat_ns > 0
