@@ -12,6 +12,7 @@ from numpy.lib.mixins import NDArrayOperatorsMixin
 from numpy.typing import NDArray
 
 from ..errors import ParameterError, ParameterTypeError, SerializationError
+from ..errors.assumption import warn_assumption
 from .traces import MemoryTrace
 
 __all__ = ["Recorder"]
@@ -20,7 +21,8 @@ _READ, _WRITE = 0, 1
 _FIRST_ADDRESS = 1 << 28
 _ALIGNMENT = 4096
 _METADATA = ("shape", "ndim", "size", "dtype", "itemsize", "nbytes", "strides")
-_SINGLE_PASS = ("sum", "prod", "mean", "min", "max", "argmin", "argmax", "copy", "tolist")
+_REDUCTIONS = ("sum", "prod", "mean", "min", "max")
+_SINGLE_PASS = (*_REDUCTIONS, "argmin", "argmax", "copy", "tolist")
 _UNKNOWN = "cannot be recorded; write it as a loop, or use array.copy(), which reads each element once"
 
 
@@ -30,8 +32,9 @@ class Recorder:
     Notes
     -----
     A slice or ``.T`` is a view, whose elements are accessed when it is used. Assignments and arithmetic go through the
-    elements with the last index fastest: for each, they read the operands and then write. Reductions such as ``sum``,
-    and conversions to plain arrays, read each element once. Results are plain arrays, which are not in the trace.
+    elements with the last index fastest: for each, they read the operands and then write. A warning says if numpy
+    would take another order. Reductions such as ``sum`` read each element once, in the order of memory, and conversions
+    to plain arrays with the last index fastest. Results are plain arrays, which are not in the trace.
     Operations with an unknown order of accesses, such as ``sort`` or a product of matrices, raise an error.
 
     Takes 8 bytes for each element, and 13 for each access.
@@ -51,6 +54,7 @@ class Recorder:
         self._arrays: list[NDArray[Any]] = []
         self._next_address = _FIRST_ADDRESS
         self._addresses, self._kinds, self._sizes = array("q"), array("B"), array("I")
+        self._has_warned = False
 
     def array(self, values: NDArray[Any]) -> Any:
         """Return a wrapper of an array that records each access. Writes change ``values``.
@@ -91,6 +95,19 @@ class Recorder:
         self._addresses.append(address)
         self._kinds.append(kind)
         self._sizes.append(size)
+
+    def _check_order(self, *operands: Any) -> None:
+        """Warn if no operand of an elementwise operation has its last index fastest: numpy then follows the strides."""
+        if self._has_warned:
+            return
+        steps = [_steps(operand) for operand in operands if isinstance(operand, np.ndarray) and operand.ndim > 1]
+        in_order = [it == sorted(it, reverse=True) for it in steps if len(it) > 1]
+        if in_order and not any(in_order):
+            self._has_warned = True
+            warn_assumption(
+                "the operation is recorded with the last index fastest, but numpy goes through these arrays in the "
+                "order of memory; apply it to their .T for numpy's order, or write it as a loop"
+            )
 
     def _record(self, shape: tuple[int, ...], reads: Any, writes: Any = ()) -> None:
         """Record, for each index of ``shape``, one access to each of the operands that is a recorded array."""
@@ -134,6 +151,8 @@ class _RecordedArray(NDArrayOperatorsMixin):
         elif not addresses.ndim:
             self._recorder._record_one(addresses, _WRITE, self._values.itemsize)
             return
+        if addresses.ndim > 1 and np.may_share_memory(addresses, self._addresses):  # Index arrays fix the order.
+            self._recorder._check_order(self._values[index], _unwrapped(value))
         self._recorder._record(addresses.shape, [value], [_RecordedArray(self._recorder, self._values, addresses)])
 
     def _read(self) -> NDArray[Any]:
@@ -154,6 +173,7 @@ class _RecordedArray(NDArrayOperatorsMixin):
         if method != "__call__" or "where" in options or ufunc.nout > 1 or (ufunc.signature and not is_dot):
             raise ParameterTypeError("operation", ufunc.__name__, problem=f"this call of {ufunc.__name__} {_UNKNOWN}")
         result = ufunc(*operands, *map(_unwrapped, outputs), **options)
+        self._recorder._check_order(*operands, *map(_unwrapped, outputs))
         self._recorder._record(self.shape if is_dot else np.shape(result), inputs, outputs)
         return outputs[0] if outputs else result
 
@@ -168,7 +188,10 @@ class _RecordedArray(NDArrayOperatorsMixin):
 
     def _single_pass(self, name: str, *args: Any, **options: Any) -> Any:
         result = getattr(self._values, name)(*args, **options)
-        self._read()
+        axes = list(range(self.ndim))
+        if name in _REDUCTIONS:
+            axes.sort(key=lambda axis: -abs(self.strides[axis]))
+        _RecordedArray(self._recorder, self._values.transpose(axes), self._addresses.transpose(axes))._read()
         return result
 
     def __getattr__(self, name: str) -> Any:
@@ -197,6 +220,11 @@ class _RecordedArray(NDArrayOperatorsMixin):
 
     def __repr__(self) -> str:
         return f"<recorded array of {self.dtype}, shape {self.shape}>"
+
+
+def _steps(values: NDArray[Any]) -> list[int]:
+    """Return the distances in bytes along the axes on which the address changes."""
+    return [abs(stride) for stride, length in zip(values.strides, values.shape, strict=True) if stride and length > 1]
 
 
 def _unwrapped(value: Any) -> Any:

@@ -15,6 +15,7 @@ def accesses(recorder):
     return [("rw"[kind], int(address) - BASE) for kind, address in zip(trace.kinds, trace.addresses, strict=True)]
 
 
+@pytest.mark.filterwarnings("ignore:.*order of memory:distlab.AssumptionWarning")
 @pytest.mark.parametrize("dtype", ["i2", "f8"])
 def test_random_indexes_access_the_cells_whose_values_numpy_returns(dtype):
     for seed in range(300):
@@ -58,3 +59,21 @@ def test_operations_that_cannot_be_recorded_are_refused(code):
     arrays = {name: dl.memory.Recorder().array(np.ones((2, 2))) for name in "ab"}
     with pytest.raises((TypeError, ValueError, AttributeError), match=r"cannot be recorded|read-only|same Recorder"):
         exec(code, {"np": np, **arrays})
+
+
+@pytest.mark.parametrize("code", ["a.sum()", "a.T.max()", "np.mean(a, axis=1)"])
+@pytest.mark.parametrize("order", "CF")
+def test_reductions_read_in_the_order_of_memory(code, order):
+    recorder = dl.memory.Recorder()
+    exec(code, {"np": np, "a": recorder.array(np.ones((2, 3), order=order))})
+    assert accesses(recorder) == [("r", offset) for offset in range(0, 48, 8)]
+
+
+@pytest.mark.parametrize("code", ["f + 1", "f[:] = 0", "f += c.T", "c.T * np.ones(2)"])
+def test_an_order_that_numpy_would_not_take_warns_once(code):
+    recorder = dl.memory.Recorder()
+    arrays = {"np": np, **{name: recorder.array(np.ones((2, 2), order=name.upper())) for name in "cf"}}
+    exec("c + 1; c[:] = f; f[:] = c; f + np.ones((2, 2)); f.T + 1; f[:, :1] = 0; f[[1, 0]] = 0; f[0] += 1", arrays)
+    with pytest.warns(dl.AssumptionWarning, match="order of memory") as caught:
+        exec(f"{code}; {code}", arrays)
+    assert len(caught) == 1
