@@ -152,6 +152,8 @@ def integers(values: ArrayLike, parameter: str, dtype: type[np.unsignedinteger[A
 
 def addresses(values: ArrayLike, parameter: str = "addresses") -> NDArray[np.uint64]:
     """Convert addresses to a uint64 array."""
+    if hasattr(values, "objects"):
+        raise ParameterTypeError(parameter, values, "addresses in bytes (paging.simulate takes requests for objects)")
     return integers(values, parameter, np.uint64, "integers from 0 to 2^64 - 1")
 
 
@@ -168,6 +170,8 @@ def kinds(
             found = np.asarray(found.tolist())
     except ValueError:
         raise ParameterTypeError(parameter, values, allowed) from None
+    if not found.ndim:
+        raise ParameterTypeError(parameter, values, f"a sequence with a kind for each of the {length} {of}")
     if found.dtype.kind == "U":
         codes = np.full(found.shape, 255, np.uint8)
         for code, word in enumerate(KINDS):

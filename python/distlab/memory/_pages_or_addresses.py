@@ -48,6 +48,12 @@ def looks_like_pages(column: NDArray[np.uint64]) -> bool:
     return sum(value & 1 for value in values) / len(values) >= 0.2
 
 
+def _is_reference_string(column: NDArray[np.uint64], page_bits: int) -> bool:
+    """Return whether a string that is too short for a sample has several values, some odd, and all in page 0."""
+    values = set(column.tolist()) if len(column) < _MIN_REFERENCES else set()
+    return len(values) >= 3 and not max(values) >> page_bits and any(value & 1 for value in values)
+
+
 def _within(values: list[int], span: range) -> bool:
     """Return whether nine tenths of the sorted values are in a range, which random keys are not."""
     return values[len(values) // 10] in span and values[-1] in span
@@ -55,7 +61,9 @@ def _within(values: list[int], span: range) -> bool:
 
 def warn_of_pages(given: Any, column: NDArray[np.uint64], page_bits: int, parameter: str = "addresses") -> None:
     """Warn if plain numbers that are used as addresses look like pages. Toy machines do have small addresses."""
-    if page_bits >= 10 and not hasattr(given, "addresses") and looks_like_pages(column):
+    if page_bits < 10 or hasattr(given, "addresses"):
+        return
+    if looks_like_pages(column) or _is_reference_string(column, page_bits):
         warn_at_caller(
             f"{parameter}: the values are read as addresses in bytes, but are unaligned like page numbers; "
             f"pass `values << {page_bits}` if they are pages, or dl.memory.MemoryTrace(values) if they are addresses",

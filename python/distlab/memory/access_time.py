@@ -15,6 +15,7 @@ from .._room import fits
 from .._saved import savable
 from .._tables import explanation
 from ..errors import ParameterError, ParameterTypeError
+from ..errors.no_effect import NoEffectWarning
 from ..errors.vacuous import warn_at_caller
 from . import _arguments as arguments
 
@@ -90,7 +91,8 @@ class Emat:
     in any unit, the same for all; the result has that unit. Text such as ``"8ms"`` counts as nanoseconds.
 
     Without a TLB, leave out ``h`` and ``t``: every access then walks ``n`` levels. For demand paging alone, leave out
-    ``n`` too. With the fault rate ``f``, that gives ``m + f S``, or ``(1 - f) m + f S`` with ``form="definition"``.
+    ``n`` too. With the fault rate ``f``, that gives ``m + f S``, or ``(1 - f) m + f S`` with ``form="definition"``. For
+    a data cache alone, give only ``m``, ``cache_hit_rate`` and ``cache_time``.
 
     Parameters
     ----------
@@ -231,8 +233,9 @@ class Emat:
         terms = dict(zip(_DEFAULTS, given, strict=True)) | {"hit_rate": hit_rate, "fault_rate": fault_rate}
         optional = {*_REQUIRED, *_LETTERS}
         named = {name: it for name, it in terms.items() if it is not None or name not in optional}
-        if isinstance(p, float) and p == 1:
-            del named["p"]
+        for name in ("p", "h2", "t2", "cache_hit_rate", "cache_time"):  # Those that are given select the model.
+            if isinstance(value := named[name], float) and value == _DEFAULTS[name]:
+                del named[name]
         columns, shape = _columns(_with_defaults(named, form))
         return _shaped(emat_times(_form(form), columns, _rows(shape)), shape)
 
@@ -372,6 +375,8 @@ def _with_defaults(given: Mapping[str, Any], form: Form, unknown: str | None = N
     if not terms.keys() & {"h", "t"} and terms.keys() & {"n", "p", "fault_rate"}:
         # The definition has no data access after a walk, so its one memory access counts as the walk.
         terms = {"h": 0, "t": 0, "n": int(_form(form) == "definition")} | terms
+    elif not terms.keys() & {"h", "t", "h2", "t2"} and terms.keys() & {"cache_hit_rate", "cache_time"}:
+        terms = {"h": 1, "t": 0, "n": 0} | terms  # In every form, a TLB hit is only the data access.
     if missing := [name for name in _REQUIRED if name not in terms]:
         raise ParameterTypeError(missing[0], problem=f"is missing, and has no default: give {_REQUIRED[missing[0]]}")
     has_fault_time = bool(_numbers("S", terms.get("S", 0)).any())
@@ -388,6 +393,8 @@ def _with_defaults(given: Mapping[str, Any], form: Form, unknown: str | None = N
     elif "p" in terms and has_fault_time and _looks_like_a_fault_rate(p := _numbers("p", terms["p"]).max(initial=0)):
         problem = f"p={p:g} is the page hit rate, so {100 * (1 - p):.9g} % of the page table walks end in a page fault"
         warn_at_caller(f"{problem}; write fault_rate={p:g} for rare faults, or fault_rate={1 - p:.9g}", RuntimeWarning)
+    elif "p" not in terms and _numbers("dirty_fraction", terms.get("dirty_fraction", 0)).any():
+        warn_at_caller("dirty_fraction has no effect without page faults: give fault_rate and S", NoEffectWarning)
     return _DEFAULTS | terms
 
 

@@ -456,7 +456,7 @@ class Mmu:
         """
         if not isinstance(replay, Replay):
             raise ParameterTypeError("replay", replay, "a Replay")
-        return emat_terms(replay.counters, self._config["times"])
+        return emat_terms(replay.counters, replay._times or self._config["times"])
 
     # Address spaces
 

@@ -243,7 +243,7 @@ def emat_calls():
     emat = {"h": 0.5, "t": 1, "m": 100, "n": 2}
     terms = dict.fromkeys([*emat, "S", "write_back", "t2", "cache_time"], TERM)
     terms |= dict.fromkeys(["h", "p", "dirty_fraction", "h2", "cache_hit_rate"], RATE)
-    yield Call(memory.emat, emat, terms, hidden=("hit_rate", "fault_rate"))
+    yield Call(memory.emat, emat | {"p": 0.5}, terms, hidden=("hit_rate", "fault_rate"))
     by_name = {"hit_rate": 0.5, "fault_rate": 0, "t": 1, "m": 100, "n": 2, "S": 8}
     rates = {"hit_rate": RATE, "fault_rate": RATE | OPTIONAL}
     others = tuple(inspect.signature(memory.emat).parameters.keys() - rates)

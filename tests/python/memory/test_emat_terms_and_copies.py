@@ -304,6 +304,6 @@ def test_object_arrays_are_converted_by_content():
 def test_masked_arrays_are_rejected():
     masked = np.ma.array([1, 2, 3], mask=[False, True, False])
     for use in (dl.memory.Mmu().replay, dl.memory.MemoryTrace, dl.hashing.HashRing(3).lookup_many):
-        assert use(np.ma.array([1, 2, 3])) is not None
+        assert use(np.ma.array([0, 8, 16])) is not None
         with pytest.raises(dl.ParameterError, match="masked"):
             use(masked)

@@ -79,3 +79,42 @@ def test_an_axis_of_frames_has_several_labels(frames):
     low, high = ax.get_xlim()
     labels = [label for label in ax.get_xticklabels(which="both") if low <= label.get_position()[0] <= high]
     assert sum(bool(label.get_text()) for label in labels) >= 3
+
+
+@pytest.mark.parametrize("form", ["example", "definition"])
+def test_a_cache_alone_needs_no_tlb(form):
+    terms = {"m": 100, "cache_time": 2, "cache_hit_rate": [0.9, 1], "form": form}
+    np.testing.assert_allclose(emat(**terms), [12, 2])
+    assert emat.solve_for("cache_hit_rate", target=12, m=100, cache_time=2, form=form) == pytest.approx(0.9)
+    with pytest.warns(dl.AssumptionWarning, match="h=1, t=0$"):
+        emat.plot(axes(), **terms)
+    np.testing.assert_allclose(emat.plot(axes(), h=1, t=0, **terms).lines[0].get_ydata(), [12, 2])
+
+
+def test_dirty_pages_without_page_faults_warn():
+    terms = {"m": 200, "n": 0, "S": "8ms", "dirty_fraction": 0.5}
+    with pytest.warns(dl.NoEffectWarning, match="fault_rate"):
+        emat(**terms)
+    assert emat(fault_rate=0.001, **terms) == pytest.approx(12_200)
+    assert emat.solve_for("fault_rate", target=12_200, **terms) == pytest.approx(0.001)
+
+
+@pytest.mark.parametrize("run", [Mmu(frames=3).replay, lambda refs: compare_tlbs(refs, [4])], ids=["replay", "compare"])
+def test_a_short_reference_string_is_not_taken_for_addresses(run):
+    pages = [7, 0, 1, 2, 0, 3, 0, 4]
+    with pytest.warns(RuntimeWarning, match="values << 12"):
+        run(pages)
+    for addresses in (np.array(pages) << 12, dl.memory.MemoryTrace(pages), range(100, 140, 4), [1, 4097, 8193]):
+        run(addresses)
+
+
+def test_the_terms_of_a_replay_have_the_times_of_its_own_machine():
+    replay = Mmu().replay(ADDRESSES)
+    assert emat(**Mmu(m=50).emat_terms(replay)) == pytest.approx(replay.emat_ns)
+
+
+def test_errors_name_a_single_kind_and_a_trace_without_addresses():
+    with pytest.raises(dl.ParameterTypeError, match=r"^kinds: .*each of the 2 addresses.*'write'"):
+        Mmu().replay([0, 8], kinds="write")
+    with pytest.raises(dl.ParameterTypeError, match=r"^addresses: .*paging.simulate"):
+        Mmu().replay(dl.memory.RequestTrace([7, 0]))

@@ -160,11 +160,13 @@ def emat_curve(
 
 def _warn_of_assumed_tlb(named: set[str], form: Form) -> None:
     """Warn if the terms are complete for ``emat``, which reads them as a machine without a TLB."""
-    if "m" in named and named & {"n", "p", "fault_rate"} and not named & {"h", "hit_rate", "t", "h2", "t2"}:
+    has_paging, has_cache = named & {"n", "p", "fault_rate"}, named & {"cache_hit_rate", "cache_time"}
+    if "m" in named and (has_paging or has_cache) and not named & {"h", "hit_rate", "t", "h2", "t2"}:
         levels = "" if "n" in named else f", n={int(form == 'definition')}"
+        advice = f"h=0, t=0{levels}" if has_paging else "h=1, t=0"
         warn_assumption(
             f"the plot assumes a TLB with h={_EXAMPLE['h']:g} and t={_EXAMPLE['t']:g}, but emat() with these terms "
-            f"has none; give h and t, or for no TLB h=0, t=0{levels}"
+            f"has none; give h and t, or for no TLB {advice}"
         )
 
 
