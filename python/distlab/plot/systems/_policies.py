@@ -83,6 +83,8 @@ def policies(found: Any, ax: Axes | None = None, *, quantity: str = "mean") -> A
         if quantity != "failed":
             _mark_failures(ax, loads, values, found.failed[name][order], colour)
     ax.set(xlabel=UTILIZATION, ylabel=_LABELS[quantity])
+    if ax.texts:  # a share of failures stands to the left of its point
+        ax.margins(x=0.12)
     if quantity != "failed" and any((it > 0).any() for it in measured.values()):
         _latency_axis(ax)
     elif quantity != "failed":

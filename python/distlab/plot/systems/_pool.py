@@ -10,6 +10,7 @@ from numpy.typing import NDArray
 
 from ... import units
 from ...errors import ParameterError, ParameterTypeError
+from ...errors.vacuous import quietly
 from ..common import _arguments as given
 from ..common import _style as style
 from ..common._empty import nothing_to_draw
@@ -207,7 +208,8 @@ def _prediction(ax: Axes, pool: LoadBalancer) -> None:
     from ...systems.load_balancer.theory import steady_load, undisturbed_until
 
     try:
-        found, (_, start, end) = pool.prediction(), steady_load(pool)
+        with quietly():  # the line spans only the time in which all workloads run
+            found, (_, start, end) = pool.prediction(), steady_load(pool)
     except ParameterError:  # no formula applies
         pass
     else:
@@ -220,6 +222,21 @@ def _prediction(ax: Axes, pool: LoadBalancer) -> None:
         style.log_durations(ax.yaxis)
     else:
         ax.set_yticks([])
+
+
+def _offered_text(pool: LoadBalancer, *, has_faults: bool) -> str | None:
+    """Return the offered load for the caption, with the parts of the run that it leaves out."""
+    from ...systems.load_balancer.settings import OPERATOR
+
+    if pool._has_load_of_calls() or np.isnan(load := pool.offered_load()):
+        return None
+    text = f"offered load {load:.3g}"
+    if pool._world.has_node(OPERATOR):  # the servers have changed, so the figure may hold for no part of the run
+        text += " on the final servers"
+    elif load >= 1:
+        return f"{text} (overloaded)"
+    omitted = ["faults"] * has_faults + ["retries"] * (pool.settings.retry is not None)
+    return f"{text} without {' and '.join(omitted)}" if omitted else text
 
 
 def _finish(panels: Sequence[Axes], maps: Sequence[Axes], pool: LoadBalancer) -> None:
@@ -245,7 +262,6 @@ def _finish(panels: Sequence[Axes], maps: Sequence[Axes], pool: LoadBalancer) ->
             ax.axvline(time, color=style.ORANGE, linewidth=0.8)
     for ax in panels[:-1]:
         ax.set_xlabel("")
-    load, count = np.nan if pool._has_load_of_calls() else pool.offered_load(), len(pool.servers)
-    offered = None if np.isnan(load) else f"offered load {load:.3g}" + (" (overloaded)" if load >= 1 else "")
+    offered, count = _offered_text(pool, has_faults=bool(faults)), len(pool.servers)
     servers = f"{count:,} server{'s' * (count != 1)}"
     style.caption(panels[-1], servers, pool.policy, offered, run.caveat, style.seed_text(pool.seed))

@@ -64,7 +64,12 @@ def of_run(load: Load) -> Estimate:
     intervals = np.array([np.clip(pair, *bounds) for pair, bounds in zip(ends, BOUNDS, strict=True)])
     responses = load.latency
     invoked = responses._operations()["invoked"]
-    is_settled = is_steady_from(invoked[first], responses._settling(), invoked, latency)
+    if np.isnan(responses.values).any():  # the run is over, so these were lost, and are no growing queue
+        served = {name: responses._operations()[name][~np.isnan(latency)] for name in ("invoked", "latency", "status")}
+        settled = settling(served, responses._changes, responses._warm)
+    else:
+        settled = responses._settling()
+    is_settled = is_steady_from(invoked[first], settled, invoked, latency)
     size = math.ceil(len(latency) / MAX_SERIES)
     bins = latency[: len(latency) // size * size].reshape(-1, size)
     values = statistics(measured)

@@ -65,7 +65,15 @@ from .settings import (
     validated,
     weight_scale,
 )
-from .theory import balancer_service, hop_latency, predict, steady_load, warn_of_busy_balancers, warn_of_early_retries
+from .theory import (
+    balancer_service,
+    hop_latency,
+    overlap_briefly,
+    predict,
+    steady_load,
+    warn_of_busy_balancers,
+    warn_of_early_retries,
+)
 from .unused_options import CUSTOM, unused_among, warn_of_unused
 
 __all__ = ["LoadBalancer"]
@@ -707,13 +715,25 @@ class LoadBalancer(Measured, Cluster):
         ParameterError
             If no formula applies. It names the option that is the reason.
 
+        Warns
+        -----
+        AssumptionWarning
+            If the rates of workloads are added that run together for less than half of the time.
+
         Examples
         --------
         >>> import distlab as dl
         >>> dl.LoadBalancer(10, policy="random").prediction(rate=800)
         <Prediction M/M/1 + network: utilization 0.8, mean latency 54 ms>
         """
-        return predict(self._settings, self._hop, steady_load(self).rate if rate is None else rate)
+        found = predict(self._settings, self._hop, steady_load(self).rate if rate is None else rate)
+        if rate is None and overlap_briefly(self):
+            message = (
+                f"the prediction is for all workloads together ({found.rate:g} requests per second), but they run "
+                "together for less than half of the time. Pass the rate= that you mean"
+            )
+            self._warn_once("prediction", warn_assumption, message)
+        return found
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the outcomes and latency of requests, and the load of each server: :func:`distlab.plot.load_balancer`.

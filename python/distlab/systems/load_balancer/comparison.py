@@ -119,7 +119,7 @@ class PolicyComparison(Savable):
         return _deferred.plot.policies(self, ax, **options)
 
     def __repr__(self) -> str:
-        loads = f"utilization {self.utilization.min():g} to {self.utilization.max():g}"
+        loads = "utilization " + " to ".join(f"{it:g}" for it in sorted({min(self.utilization), max(self.utilization)}))
         seeds = f", {len(self.seeds):,} seeds" if len(self.seeds) > 1 else ""
         parts = [", ".join(self.mean), loads, f"{self.requests:,} requests each{seeds}", *self._remarks()]
         return f"<PolicyComparison of {'; '.join(parts)}>"
@@ -191,7 +191,8 @@ def compare_policies(
         Policies, as names or functions. Or a mapping of labels to policies or to dicts of options, such as
         ``{"stale": {"policy": "two-choices", "report_every": "100ms"}}``.
     utilization : list of float
-        The offered loads, above 0. At 1, the rate equals what all workers can serve without a cache.
+        The offered loads, above 0. At 1, the rate equals what all workers can serve without a cache. Under
+        ``"queue"``, they also idle for a round trip of the network for each request, and so are overloaded earlier.
     requests : int
         The number of requests in each run, from 10 to 10,000,000.
     keys : Keys or int, optional
@@ -291,6 +292,8 @@ def _busiest(pool: LoadBalancer, requests: int) -> float:
     reliefs = ("capacity", "own_capacity", "codel", "red", "timeout", "retry", "breaker", "ejection", "health_check")
     if any(getattr(settings, name) for name in (*reliefs, "cache", "bound")):
         return 0.0
+    if settings.policy == "queue" and settings.backlog is None and pool._hop and not any(settings.errors.values()):
+        return pool._load_at({0: 1.0})
     if settings.policy in ("random", "round-robin") and settings.fanout == 1 and pool._hop is not None:
         total = sum(settings.weights.values())
         shares = {name: it / total * (1 - settings.errors.get(name, 0)) for name, it in settings.weights.items()}

@@ -120,10 +120,10 @@ class Measured:
         """Return the work that open-loop workloads ask for per second, divided by the workers that can do it.
 
         This is the utilization of queueing theory. Above 1, queues grow without limit. Rates that overlap in time are
-        added, and the highest sum counts; a changing rate counts with its mean. Retries and faults are left out,
-        drained servers too, and caches count with their hit rate so far. If ``service=`` makes the balancers the
-        bottleneck, it is their utilization. The result is nan without an open loop. In a system, calls from and to
-        other parts are left out: see :meth:`utilization`.
+        added, and the highest sum counts; a changing rate counts with its mean. Retries and faults are left out.
+        The servers are those that are not drained now, and caches count with their hit rate so far. If ``service=``
+        makes the balancers the bottleneck, it is their utilization. The result is nan without an open loop. In a
+        system, calls from and to other parts are left out: see :meth:`utilization`.
 
         Examples
         --------
@@ -133,7 +133,7 @@ class Measured:
         >>> pool.offered_load()
         1.2
         """
-        return max(map(self._load_at, _overlapping_rates(self._world.workloads())), default=math.nan)
+        return max(map(self._load_at, _overlapping_rates(self._world)), default=math.nan)
 
     def _has_load_of_calls(self) -> bool:
         """Return whether calls from or to other parts occupy workers, which the offered load leaves out."""
@@ -166,7 +166,7 @@ class Measured:
 
     def _highest_rate(self) -> float:
         """Return the most requests per second that open loops send together."""
-        return max((sum(rates.values()) for rates in _overlapping_rates(self._world.workloads())), default=0.0)
+        return max((sum(rates.values()) for rates in _overlapping_rates(self._world)), default=0.0)
 
     def _balancer_load(self, rate: float | None = None) -> float:
         """Return the utilization of the balancers at this rate of requests; by default at the highest."""
@@ -271,16 +271,27 @@ def _rate_now(world: World, number: int, workload: dict[str, Any]) -> float:
     return float(Polyline.of_data(schedule["rate"]).at(elapsed) if schedule else arrivals["rate"])
 
 
-def _overlapping_rates(workloads: list[dict[str, Any]]) -> list[dict[int, float]]:
-    """Return, for the start of each open-loop workload, the rates of those that run then, by their numbers."""
-    spans = {}
-    for number, it in enumerate(workloads):
+def open_loops(world: World) -> dict[int, tuple[float, float, float]]:
+    """Return the start and end in nanoseconds, and the mean rate, of each open-loop workload by its number."""
+    spans, outcomes = {}, None
+    for number, it in enumerate(world.workloads()):
         ((kind, arrivals),) = it["arrivals"].items()
         is_instant = arrivals.get("rate") == MAX_RATE and it["limit"] is not None  # a trace with all times 0
-        if kind != "closed" and not is_instant:
-            rate, start = arrivals["rate"], it["from"]
-            last = math.inf if it["limit"] is None else start + it["limit"] / rate * units.SECOND
-            spans[number] = (start, min(last, it["until"] or math.inf), rate)
+        if kind == "closed" or is_instant:
+            continue
+        rate, start, last = arrivals["rate"], it["from"], math.inf
+        if it["limit"] is not None:  # random arrivals reach it before or after the expected time
+            outcomes = outcomes or world.outcomes()
+            sent = outcomes["called_ns"][outcomes["load"] == number]
+            expected = max(start + it["limit"] / rate * units.SECOND, world.now + 1)
+            last = max(int(sent[-1]), start + 1) if len(sent) >= it["limit"] else expected
+        spans[number] = (start, min(last, it["until"] or math.inf), rate)
+    return spans
+
+
+def _overlapping_rates(world: World) -> list[dict[int, float]]:
+    """Return, for the start of each open-loop workload, the rates of those that run then, by their numbers."""
+    spans = open_loops(world)
     found = (
         {number: rate for number, (start, end, rate) in spans.items() if start <= at < end}
         for at, _, _ in spans.values()

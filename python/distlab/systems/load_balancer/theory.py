@@ -20,6 +20,7 @@ from ...queueing._arrays import each
 from ...queueing._models import Pool
 from ...queueing.formulas import read_rate
 from ...queueing.prediction import Prediction
+from .measurements import open_loops
 from .nodes import mean_work
 from .settings import PoolSettings
 
@@ -168,7 +169,7 @@ def steady_load(pool: LoadBalancer) -> SteadyLoad:
     """Return the total rate of the pool's workloads, and the interval in which they all run."""
     world, rate, start, end = pool._world, 0.0, 0.0, math.inf
     outcomes = world.outcomes()
-    _require(not pool._costs, "cost", "a workload that has one, or a priority", "neither")
+    _require(not pool._costs, "cost", "a cost or a priority", "workloads without a cost or a priority")
     for number, workload in enumerate(world.workloads()):
         is_steady = "poisson" in workload["arrivals"] and world.workload_schedule(number) is None
         _require(is_steady, "rate", None, "a rate, or only workloads with Poisson arrivals at a constant rate")
@@ -183,6 +184,15 @@ def steady_load(pool: LoadBalancer) -> SteadyLoad:
             end = min(end, units.seconds(int(sent[-1])))
     _require(bool(rate) and start < end, "rate", None, "a rate, or workloads that run at the same time")
     return SteadyLoad(rate, start, end)
+
+
+def overlap_briefly(pool: LoadBalancer) -> bool:
+    """Return whether the open loops run together for less than half of the time in which any of them runs."""
+    if len(spans := open_loops(pool._world)) < 2:
+        return False
+    starts, ends, _ = zip(*spans.values(), strict=True)
+    last = max(pool._world.now if math.isinf(end) else end for end in ends)
+    return bool(0 < min(*ends, last) - max(starts) < (last - min(starts)) / 2)
 
 
 def undisturbed_until(pool: LoadBalancer) -> float:
