@@ -22,6 +22,7 @@ from . import _history_columns as tables
 from . import _history_jsonl as jsonl
 from . import _history_sources as sources
 from . import _history_text as texts
+from . import _history_values as values
 from . import _schedule_history as schedules
 from ._history_columns import COLUMNS, EXACT, ORDER, STATUS
 from ._history_layout import Layout
@@ -727,6 +728,7 @@ class History(Savable):
         """Return some of the operations as a new history.
 
         It keeps the initial value, the specification, the waits of unanswered requests, and the warm-up of the run.
+        If it reads a value whose write was left out of a cluster's history, a failed check is unknown.
 
         Parameters
         ----------
@@ -743,7 +745,10 @@ class History(Savable):
         chosen = tables.selected_rows(rows, len(self))
         if self._facts.now is not None:  # a few operations cannot show where the warm-up ends
             self._with_facts(settled=tuple(self.latency._settling()))
-        return self._part(chosen)
+        part = self._part(chosen)
+        if self._facts.now is not None and len(chosen) < len(self) and values.lacks_writes(part.columns, self.columns):
+            part._with_facts(unknown_start="the selection lacks writes that its reads saw")
+        return part
 
     def _part(self, rows: list[int], native: _core.History | None = None) -> History:
         """Return the sub-history of ``rows``. ``native`` is its native form, if that already exists."""

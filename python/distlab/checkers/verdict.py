@@ -19,6 +19,7 @@ from ..errors import BudgetExceeded, ConsistencyViolation, HistoryError, Paramet
 from ..errors.vacuous import quietly, warn_vacuous
 from . import _history_assumptions as assumptions
 from . import _schedule_history as schedules
+from ._history_values import has_siblings
 from ._schedule_text import looks_like_a_schedule
 from .history import History, Operation
 from .records import table
@@ -527,6 +528,8 @@ def _history(given: Any, spec: Any) -> History:
     history: History = given
     if history._schedule and spec is None and history.spec is None and set(history.columns["kind"]) != {"txn"}:
         return History._of_schedule(history._schedule)
+    if spec is None and history.spec is None and has_siblings(history):
+        return history._part(list(range(len(history))))._with_facts(spec="siblings")
     return history
 
 

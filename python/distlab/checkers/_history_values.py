@@ -1,0 +1,65 @@
+"""What the values of a history show about the facts that a selection or an export has lost."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import TYPE_CHECKING, Any
+
+from ._history_columns import STATUS
+
+if TYPE_CHECKING:
+    from .history import History
+
+__all__ = ["has_siblings", "lacks_writes"]
+
+SAMPLE_ROWS = 100
+
+
+def lacks_writes(part: Mapping[str, Any], whole: Mapping[str, Any]) -> bool:
+    """Return whether some rows of a history read a value that only its other rows wrote."""
+    unexplained = _values(part, "r") - _values(part, "w")
+    return bool(unexplained) and not unexplained.isdisjoint(_values(whole, "w"))
+
+
+def _values(columns: Mapping[str, Any], access: str) -> set[tuple[str, str]]:
+    """Return the keys and values that were read (``"r"``) or written (``"w"``), as text."""
+    found: set[tuple[str, str]] = set()
+    for status, *op in _rows(columns):
+        if status != STATUS.index("fail"):
+            for kind, key, value in _accesses(*op):
+                if (kind == "r") == (access == "r") and value is not None:
+                    # A read of siblings or of a list returns several written values.
+                    items = value if kind == "r" and isinstance(value, list) else []
+                    found.update((str(key), str(it)) for it in (value, *items))
+    return found
+
+
+def _rows(columns: Mapping[str, Any]) -> Iterator[tuple[Any, ...]]:
+    return zip(*(columns[name] for name in ("status", "kind", "key", "argument", "result")), strict=True)
+
+
+def _accesses(kind: str, key: Any, argument: Any, result: Any) -> list[Any]:
+    """Return an operation in the form of a transaction's accesses."""
+    if kind == "txn":
+        return list(argument or ())
+    if kind == "cas" and isinstance(argument, list | tuple) and len(argument) == 2:
+        return [("r", key, argument[0]), ("w", key, argument[1])]
+    if kind in ("read", "peek", "dequeue"):
+        return [("r", key, result)]
+    return [("w", key, argument)] if kind in ("write", "append", "enqueue") else []
+
+
+def has_siblings(history: History) -> bool:
+    """Return whether a history was exported from a multi-value store. Exports do not record the specification."""
+    if history._facts.now is not None or history._questions is None:
+        return False
+    sample = history._part(list(range(min(len(history), SAMPLE_ROWS))))  # the columns of a long log are expensive
+    return _returns_siblings(sample.columns) and _returns_siblings(history.columns)
+
+
+def _returns_siblings(columns: Mapping[str, Any]) -> bool:
+    """Return whether even the writes return lists, which are the values that they replace."""
+    return STATUS.index("ok") in columns["status"] and all(
+        kind in ("read", "write", "delete") and (status != STATUS.index("ok") or isinstance(result, list))
+        for status, kind, _, _, result in _rows(columns)
+    )

@@ -1,0 +1,56 @@
+"""A selection or an export of a correct history shows no violation, and that of a wrong one still does."""
+
+import pytest
+
+import distlab as dl
+
+EXPORTS = {
+    "jsonl": lambda history: dl.History.from_jsonl(history.to_jsonl()),
+    "edn": lambda history: dl.History.from_edn(history.to_edn()),
+    "columns": lambda history: dl.History.from_columns(history.columns),
+}
+
+
+def history_of(store, **workload):
+    store.workload(4, rate=100, keys=3, until="1s", **workload)
+    return store.run(until="3s").history
+
+
+@pytest.mark.parametrize("export", EXPORTS)
+@pytest.mark.parametrize("options", [{}, {"versions": "timestamp"}, {"r": 1, "w": 1, "coordinator": "any"}])
+def test_an_exported_history_of_siblings_has_the_same_verdicts(export, options):
+    history = history_of(dl.Dynamo(5, seed=1, **options))
+    imported = EXPORTS[export](history)
+    assert imported.check("eventual").ok
+    assert imported.check().ok == history.check().ok
+    assert imported.classify().strongest == history.classify().strongest
+
+
+@pytest.mark.parametrize("export", EXPORTS)
+def test_a_register_of_lists_is_not_taken_for_siblings(export):
+    raft = dl.Raft(3)
+    ann = raft.client("ann")
+    for value in [1], [2, 3]:
+        raft.run_until(ann.put("x", value))
+        raft.run_until(ann.get("x"))
+    assert EXPORTS[export](raft.history).check().ok
+
+
+@pytest.mark.parametrize(
+    ("store", "model"), [(dl.Raft, "linearizable"), (dl.Dynamo, "causal"), (dl.Transactions, "serializable")]
+)
+def test_a_time_window_without_the_writes_that_it_read_has_no_verdict(store, model):
+    history = history_of(store(3, seed=2), reads=0.9)
+    assert history.check(model).ok
+    verdict = history.select(history.columns["invoked"] > 0.7).check(model)
+    assert verdict.ok is None and "the selection lacks writes" in verdict.reason
+
+
+def test_a_selection_keeps_a_real_violation():
+    chain = dl.Chain(4, reads="weak", network=dl.Network(latency="1ms"))
+    ann = chain.client("ann")
+    for value in 1, 2:
+        chain.run_for("1s").run_until(ann.put("x", value))
+    chain.run_until(ann.execute_at("n0", ("get", "x")))
+    chain.run_until(ann.put("x", 3))
+    assert chain.history.select([0, 1, 2]).check().ok is False
