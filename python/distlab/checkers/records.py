@@ -30,6 +30,9 @@ from ._trace_gaps import SUMMARY_KINDS, Gap, gaps
 
 __all__ = ["Latency", "Trace"]
 
+OVERDUE_MEDIANS = 5
+"""The number of median latencies after which an unanswered request is overdue."""
+
 
 class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
     """The latencies of operations in seconds; nan for operations without a response.
@@ -42,8 +45,9 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
 
     An unanswered request of a cluster takes at least as long as it has waited. If counting those waits gives a higher
     quantile, median, mean or maximum, that lower bound is the result, also through numpy, and ``repr`` marks it with
-    ``>=``. So an outage is not hidden. ``min``, ``sum``, ``std`` and ``var`` count only responses. So do all
-    statistics of an imported history, which warn if over 1 % of its requests have no response.
+    ``>=``, as it does a value that overdue requests may still raise. So an outage is not hidden. ``min``, ``sum``,
+    ``std`` and ``var`` count only responses. So do all statistics of an imported history, which warn if over 1 % of its
+    requests have no response.
 
     Statistics include the warm-up of a run; :attr:`steady` leaves it out. :meth:`interval` gives error bars.
 
@@ -91,6 +95,20 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
         waited = np.maximum(self._now - np.asarray(self._columns["invoked"]), 0)
         # Requests that were only just sent would lower the statistic, although they say nothing about it.
         return np.fmax(found, statistic(np.where(np.isnan(values), waited, values)))
+
+    def _is_lower_bound(self, q: float | None) -> bool:
+        """Return whether unanswered requests have raised a quantile (None: the mean), or overdue ones may still."""
+        if not self.unanswered or self._now is None or self._columns is None:
+            return False
+        responses = Latency(self.values)
+        if (self.mean() != responses.mean()) if q is None else (self.quantile(q) != responses.quantile(q)):
+            return True
+        # A healthy run also ends with requests in flight, but they are young.
+        waited = self._now - np.asarray(self._columns["invoked"])[np.isnan(self.values)]
+        overdue = np.count_nonzero(waited > OVERDUE_MEDIANS * responses.p50)
+        q = 0.99 if q is None else q
+        highest = q * (1 + overdue / len(self._answered))  # among the responses, if the overdue ones end last
+        return bool(highest > 1 or responses.quantile(highest) > (1 + MIN_CHANGE) * responses.quantile(q))
 
     @property
     def unanswered(self) -> int:
@@ -374,10 +392,10 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
 
     def _quantiles_text(self) -> str:
         with quietly():
-            found, of_responses = self.quantile([0.5, 0.99]), Latency(self.values).quantile([0.5, 0.99])
+            found = self.quantile([0.5, 0.99])
         shown = [
-            f"{name} {'' if value == plain else '>= '}{units.duration_text(value)}"
-            for name, value, plain in zip(("p50", "p99"), found, of_responses, strict=True)
+            f"p{100 * q:g} {'>= ' if self._is_lower_bound(q) else ''}{units.duration_text(value)}"
+            for q, value in zip((0.5, 0.99), found, strict=True)
             if not np.isnan(value)
         ]
         return f": {', '.join(shown)}" if shown else ""

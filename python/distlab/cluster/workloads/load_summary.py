@@ -85,7 +85,7 @@ class LoadSummary(Savable, dict[str, float]):
     _lacks_faults = False  # whether the start differs, but is kept because the times of faults are unknown
     _has_late_successes = True
     _hidden_outage = 0.0  # in seconds: the longest time without a success, if a closed loop understates it
-    _lower_bounds: tuple[str, ...] = ()  # the latencies that unanswered requests have raised
+    _lower_bounds: tuple[str, ...] = ()  # the latencies that unanswered requests have raised, or may raise
     _breakdown: Breakdown | Callable[[], Breakdown] | None = None  # of a system; computed when it is first needed
 
     @property
@@ -106,7 +106,8 @@ class LoadSummary(Savable, dict[str, float]):
         - ``"waiting"``: in a pool's queue, in a sleep, or for a coalesced miss; at a node that is paused or whose clock
           is frozen; or for the processor of a node with ``service=`` or ``slow(extra=)``. A wait at a paused caller
           belongs to the caller's part.
-        - ``"work"``: a server's own work. ``"network"``: the way to a server and back, through its balancer.
+        - ``"work"``: a server's own work, which under processor sharing includes the slowdown by other requests.
+        - ``"network"``: the way to a server and back, through its balancer.
         - ``"retries"``: all the time before the retry or hedge that decided the request, wherever earlier tries were.
         - ``"lost"``: the wait for a last try that was lost or dropped, as at a crashed server.
         - ``"inside"``: in a store or in Python nodes, whose messages, queues and retries are not told apart.
@@ -235,7 +236,7 @@ def summarize(
     """Summarize a time window and its steady part. ``changes`` and ``warm`` are as for ``settling``."""
     summary, latency = _window(outcomes, begin_ns, end_ns, until_ns, now_ns, explain)
     start, reason, is_ambiguous, lacks_faults = latency._as_of(units.seconds(now_ns), changes, warm)._settling()
-    if is_closed and (outage := _hidden_outage(outcomes, begin_ns, until_ns, summary["availability"])):
+    if is_closed and (outage := hidden_outage(outcomes, begin_ns, until_ns, summary["availability"])):
         summary._hidden_outage = outage
     if lacks_faults:
         summary._lacks_faults = True
@@ -247,7 +248,7 @@ def summarize(
         # The backlog of the warm-up must not count towards the steady throughput.
         later = {name: column[outcomes["called_ns"] >= start_ns] for name, column in outcomes.items()}
         summary._steady, steady = _window(later, start_ns, end_ns, until_ns, now_ns, explain)
-        if is_closed and (outage := _hidden_outage(later, start_ns, until_ns, summary._steady["availability"])):
+        if is_closed and (outage := hidden_outage(later, start_ns, until_ns, summary._steady["availability"])):
             summary._steady._hidden_outage = outage
         if latency._differs_from(steady):
             summary._steady_remark = f"The warm-up ends at {units.duration_text(start)}; .steady leaves it out."
@@ -256,7 +257,7 @@ def summarize(
     return summary
 
 
-def _hidden_outage(outcomes: Mapping[str, Any], begin_ns: int, until_ns: int, availability: float) -> float:
+def hidden_outage(outcomes: Mapping[str, Any], begin_ns: int, until_ns: int, availability: float) -> float:
     """Return a closed loop's longest time without a success, in seconds, if its availability understates it; else 0."""
     called, replied = outcomes["called_ns"], outcomes["replied_ns"]
     is_ok = (outcomes["outcome"] == 0) & (replied >= 0)
@@ -304,9 +305,8 @@ def _window(
     if summary["p99"] > LATE_SECONDS:
         summary._has_late_successes = bool((seconds[status == 0] > LATE_SECONDS).any())
     if latency.unanswered:
-        responses = Latency(seconds)
-        plain = {"mean": responses.mean(), "p50": responses.p50, "p99": responses.p99}
-        summary._lower_bounds = tuple(name for name, value in plain.items() if summary[name] != value)
+        statistics = {"mean": None, "p50": 0.5, "p99": 0.99}
+        summary._lower_bounds = tuple(name for name, q in statistics.items() if latency._is_lower_bound(q))
     if explain is not None:
         summary._breakdown = partial(explain, begin_ns, end_ns, now_ns)
     return summary, latency

@@ -25,7 +25,7 @@ from ...traffic.polyline import Floats, Polyline, binned
 from ...traffic.rates import MAX_RATE, ChangingRate, changing, frozen_rate
 from ...traffic.trace import KINDS, RequestTrace, TraceSource, trace_of
 from ...units import Duration, Rate
-from .load_summary import LoadSummary, summarize
+from .load_summary import LoadSummary, hidden_outage, summarize
 
 if TYPE_CHECKING:
     from ..base import Cluster
@@ -436,6 +436,12 @@ _LOAD_ADVICE = {
 """The right call for each name that users guess."""
 
 
+def _end_ns(data: Mapping[str, Any], own: Mapping[str, Any], now: int) -> int:
+    """Return the present or, once a workload has ended, the later of its end and its last response."""
+    ended = int(own["called_ns"][-1]) if len(own["called_ns"]) == data["limit"] else min(data["until"] or now, now)
+    return max(ended, int(own["replied_ns"].max(initial=0)))
+
+
 class Load:
     """A running workload, with the latencies and outcomes of its operations.
 
@@ -513,9 +519,7 @@ class Load:
         >>> load.summary(end="2s").availability, load.summary(start="2s").unanswered
         (1.0, 100)
         """
-        world = self._cluster._world
-        data, raw, now = world.workloads()[self.number], cast("Mapping[str, Any]", world.outcomes()), world.now
-        own = {name: raw[name][raw["load"] == self.number] for name in ("called_ns", "replied_ns", "outcome")}
+        data, own, now = self._cluster._world.workloads()[self.number], self._outcomes(), self._cluster._world.now
         begin = max(data["from"], 0 if start is None else nanoseconds(start, "start"))
         explain, warm = self._cluster._explainer(self.number), self._cluster._warm_time(self.number)
         changes, is_closed = self._change_times(), "closed" in data["arrivals"]
@@ -523,9 +527,11 @@ class Load:
             if (end_ns := nanoseconds(end, "end")) <= begin:
                 raise ParameterError("end", end, f"a time after the start, {units.seconds(begin):g} s")
             return summarize(own, begin, end_ns, min(end_ns, now), now, changes, explain, warm, is_closed=is_closed)
-        ended = int(own["called_ns"][-1]) if len(own["called_ns"]) == data["limit"] else min(data["until"] or now, now)
-        until = max(ended, int(own["replied_ns"].max(initial=0)))
-        return summarize(own, begin, None, until, now, changes, explain, warm, is_closed=is_closed)
+        return summarize(own, begin, None, _end_ns(data, own, now), now, changes, explain, warm, is_closed=is_closed)
+
+    def _outcomes(self) -> dict[str, Any]:
+        raw = cast("Mapping[str, Any]", self._cluster._world.outcomes())
+        return {name: raw[name][raw["load"] == self.number] for name in ("called_ns", "replied_ns", "outcome")}
 
     @property
     def status(self) -> Any:
@@ -558,6 +564,7 @@ class Load:
         -----
         AssumptionWarning
             If overdue operations are left out, as in an outage at the end of the run, and would lower it by over 0.01.
+            Or if the workload is a closed loop, and sent too few requests during a long outage to show it.
 
         Examples
         --------
@@ -573,9 +580,9 @@ class Load:
         begin, until = nanoseconds(start, "start"), None if end is None else nanoseconds(end, "end")
         if until is not None and until <= begin:
             raise ParameterError("end", end, "a time after start")
-        raw, now = self._cluster._world.outcomes(), self._cluster._world.now
+        data, raw, now = self._cluster._world.workloads()[self.number], self._outcomes(), self._cluster._world.now
         called, replied = raw["called_ns"], raw["replied_ns"]
-        chosen = (raw["load"] == self.number) & (called >= begin) & (True if until is None else called < until)
+        chosen = (called >= begin) & (True if until is None else called < until)
         counted = chosen & ((replied >= 0) | (now - called > most))
         in_time = counted & (raw["outcome"] == 0) & (replied >= 0) & (replied - called <= most)
         count, successes = int(counted.sum()), int(in_time.sum())
@@ -587,6 +594,13 @@ class Load:
                     f"within() leaves out {len(waits):,} unanswered requests that can still meet the deadline. If they "
                     f"miss it, the fraction is {successes / (count + len(waits)):.3g}. Run the cluster for another "
                     f"{units.duration_text(units.seconds(most))}, or choose a shorter deadline or an earlier end="
+                )
+        if successes and "closed" in data["arrivals"]:
+            last = min(_end_ns(data, raw, now), until or now)
+            if outage := hidden_outage(raw, max(begin, data["from"]), last, successes / count):
+                warn_assumption(
+                    f"no request succeeded for {units.duration_text(outage)}. within() understates this, since the "
+                    "waiting clients of a closed loop send nothing; give the workload a rate="
                 )
         return successes / count if count else float("nan")
 

@@ -32,7 +32,7 @@ def quantile_text(latency: Latency, q: float, separator: str = " ") -> str:
 
 def is_lower_bound(latency: Latency, q: float) -> bool:
     """Return whether the waits of unanswered requests decide a quantile."""
-    return bool(latency.unanswered and latency.quantile(q) != Latency(latency.values).quantile(q))
+    return latency._is_lower_bound(q)
 
 
 def draw_statistic(

@@ -68,3 +68,21 @@ def test_an_imported_history_warns_that_its_latency_leaves_out_an_outage():
     with pytest.warns(dl.AssumptionWarning, match="567 of 765 requests"):
         p99 = latency.p99
     assert latency.only("ok", "fail").p99 == p99
+
+
+def test_a_deadline_warns_that_a_closed_loop_understates_an_outage():
+    load = dead_raft(clients=2)
+    with pytest.warns(dl.AssumptionWarning, match="no request succeeded for 3 s.*rate="):
+        assert load.within("100ms") > 0.99
+    assert load.within("100ms", end="1.9s") == 1
+
+
+def test_a_quantile_that_overdue_requests_may_raise_is_a_lower_bound():
+    store = dl.PrimaryBackup(2, seed=1)
+    load = store.workload(rate=200, until="5s")
+    store.at("1s").pause("n0", duration="1s").at("4.5s").pause("n0", duration="2s").run(until="4.4s")
+    assert ">=" not in repr(load.latency)
+    store.run(until="5s")  # the second stall is still shorter than the first
+    assert "p99 >= 949 ms" in repr(load.latency) and ">= 949 ms" in repr(load.summary())
+    store.run(until="8s")
+    assert load.latency.p99 > 1.9 and ">=" not in repr(load.latency)
