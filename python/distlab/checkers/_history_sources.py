@@ -15,7 +15,7 @@ from . import _history_columns as tables
 from . import _history_text as texts
 from ._history_columns import COLUMNS, OPTIONAL
 
-_READS = ("read", "r", "scan", "count", "holder", "peek", "snapshot")
+READS = ("read", "r", "scan", "count", "holder", "peek", "snapshot")
 
 
 def of_cluster(
@@ -66,8 +66,8 @@ def accessed_keys(
         kind, argument = raw["kinds"][raw["kind"][row]], raw["argument"][row]
         if kind == "txn" and isinstance(argument, list):
             accesses = (access for access in argument if isinstance(access, list | tuple) and len(access) == 3)
-            keys.update(repr(key) for verb, key, _ in accesses if not (only_writes and verb in _READS))
-        elif kind not in administration and not (only_writes and (kind in _READS or raw["reads"][row])):
+            keys.update(repr(key) for verb, key, _ in accesses if not (only_writes and verb in READS))
+        elif kind not in administration and not (only_writes and (kind in READS or raw["reads"][row])):
             keys.add(repr(raw["key"][row]))
     return keys
 

@@ -1,11 +1,15 @@
-"""What the values of a history show about the facts that a selection or an export has lost."""
+"""Infers from the values of a history whether a selection or an export has lost facts that a verdict needs."""
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
+import numpy as np
+
 from ._history_columns import STATUS
+from ._history_sources import READS
 
 if TYPE_CHECKING:
     from .history import History
@@ -14,11 +18,27 @@ __all__ = ["has_siblings", "lacks_writes"]
 
 SAMPLE_ROWS = 100
 
+_NAMED_OR_READ = ("write", "cas", "txn", "append", "enqueue", "query", *READS)
+
 
 def lacks_writes(part: Mapping[str, Any], whole: Mapping[str, Any]) -> bool:
-    """Return whether some rows of a history read a value that only its other rows wrote."""
+    """Return whether some rows of a history may have seen a change that only its other rows made."""
     unexplained = _values(part, "r") - _values(part, "w")
-    return bool(unexplained) and not unexplained.isdisjoint(_values(whole, "w"))
+    if unexplained and not unexplained.isdisjoint(_values(whole, "w")):
+        return True
+    # No result names a delete, an increment or a release, so any earlier one of the same key may have been seen.
+    end, keys = np.nanmax(part["completed"], initial=-np.inf), set(map(str, part["key"]))
+    return not keys.isdisjoint(_unnamed_changes(whole, end) - _unnamed_changes(part, end))
+
+
+def _unnamed_changes(columns: Mapping[str, Any], end: float) -> Counter[str]:
+    """Count by key the changes before ``end`` that leave no value by which a read would show them."""
+    rows = zip(_rows(columns), columns["invoked"], strict=True)
+    return Counter(
+        str(key)
+        for (status, kind, key, _, _), invoked in rows
+        if kind not in _NAMED_OR_READ and status != STATUS.index("fail") and invoked <= end
+    )
 
 
 def _values(columns: Mapping[str, Any], access: str) -> set[tuple[str, str]]:

@@ -137,6 +137,7 @@ class History(Savable):
     _warned: tuple[str, ...] = ()  # the warnings about assumptions so far
     _run_record: Any = None  # the RunRecord (call journal) of the cluster that recorded this history, if known
     _past: NDArray[np.bool_] | None = None  # marks the rows that read a past snapshot
+    _whole: tuple[History, list[int]] | None = None  # of a selection that lacks writes: its source, and its rows there
     _requested: NDArray[np.float64] | None = None  # the time of each request, if it may wait for its invocation
     _stamps: NDArray[np.int64] | None = None  # the timestamp of each row, if any were recorded
 
@@ -728,7 +729,8 @@ class History(Savable):
         """Return some of the operations as a new history.
 
         It keeps the initial value, the specification, the waits of unanswered requests, and the warm-up of the run.
-        If it reads a value whose write was left out of a cluster's history, a failed check is unknown.
+        If it may have seen a write that was left out of a cluster's history, a failed check is unknown, unless it has
+        the culprits of a violation in that history.
 
         Parameters
         ----------
@@ -747,7 +749,8 @@ class History(Savable):
             self._with_facts(settled=tuple(self.latency._settling()))
         part = self._part(chosen)
         if self._facts.now is not None and len(chosen) < len(self) and values.lacks_writes(part.columns, self.columns):
-            part._with_facts(unknown_start="the selection lacks writes that its reads saw")
+            part._with_facts(unknown_start="the selection lacks writes that its operations may have seen")
+            part._whole = self, chosen
         return part
 
     def _part(self, rows: list[int], native: _core.History | None = None) -> History:

@@ -46,6 +46,26 @@ def test_a_time_window_without_the_writes_that_it_read_has_no_verdict(store, mod
     assert verdict.ok is None and "the selection lacks writes" in verdict.reason
 
 
+@pytest.mark.parametrize(
+    "options",
+    [{"machine": "counter"}, {"machine": "lock"}, {"machine": "queue"}, {}],
+    ids=["add", "lock", "queue", "del"],
+)
+def test_a_selection_without_changes_that_no_value_shows_has_no_verdict(options):
+    raft = dl.Raft(3, seed=1, **options)
+    work = {} if options else {"mix": {"read": 2, "update": 1, "delete": 1}, "keys": 2}
+    raft.workload(clients=3, rate=100, until="2s", **work)
+    history = raft.run(until="3s").history
+    assert history.select([op.invoked > 1 if options else op.kind != "delete" for op in history]).check().ok is None
+
+
+def test_the_culprits_of_a_violation_still_fail_alone():
+    raft = dl.Raft(3, seed=1, machine="counter", read_mode="local")
+    raft.workload(clients=5, rate=300, until="2s")
+    history = raft.run(until="3s").history
+    assert history.select(history.check().culprits).check().ok is False
+
+
 def test_a_selection_keeps_a_real_violation():
     chain = dl.Chain(4, reads="weak", network=dl.Network(latency="1ms"))
     ann = chain.client("ann")
