@@ -108,17 +108,25 @@ def tlb_entries(usage: dict[str, Any]) -> int:
     return int(usage["second_tlb_entries"] or usage["itlb_entries"] + usage["dtlb_entries"])
 
 
+def is_memory_filling(batches: Batches) -> bool:
+    """Return whether first touches still slowed the end of a replay in a limited memory that evicted nothing."""
+    last = int(MAX_FILLING * len(batches))
+    late = [Batch(*batch) for batch in batches[last:]]
+    fault_ns, time_ns = sum(batch.fault_ns for batch in late), sum(batch.time_ns for batch in late)
+    return last > 0 and any(batch.can_evict for batch in late) and fault_ns > MIN_CHANGE * (time_ns - fault_ns)
+
+
 def steady_state(batches: Batches) -> Steady:
     """Find the steady state of a replay."""
     if not batches or not batches[0][0]:
         return Steady()
     columns = np.array([Batch(*batch) for batch in batches], np.float64).T
-    accesses, time_ns, fault_ns, faults, evictions, filling_ns, can_evict = columns
+    accesses, time_ns, fault_ns, faults, evictions, filling_ns, _ = columns
     first, last, doubt = 0, int(MAX_FILLING * len(batches)), ""
     if not evictions.any():
         # First touches can be spread over the whole trace, where no truncation would remove them.
         time_ns = time_ns - fault_ns
-        if last and can_evict.any() and fault_ns[last:].sum() > MIN_CHANGE * time_ns[last:].sum():
+        if is_memory_filling(batches):
             doubt = FILLING_MEMORY
     elif fault_ns.any():
         filling = np.flatnonzero((faults > evictions)[: np.flatnonzero(evictions)[0] + 1])

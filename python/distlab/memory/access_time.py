@@ -140,7 +140,8 @@ class Emat:
     Warns
     -----
     RuntimeWarning
-        If ``p`` is so small that it looks like a fault rate, such as 0.001; or if ``fault_rate`` lacks ``S``.
+        If ``p`` is so small that it looks like a fault rate, such as 0.001; if ``fault_rate`` lacks ``S``; or if
+        ``write_back`` looks like a time.
 
     Notes
     -----
@@ -337,7 +338,12 @@ class Emat:
             raise ParameterTypeError(name, terms[name], problem="is the term to solve for, so it cannot be given")
         columns, shape = _columns(_with_defaults(terms | {letter: _DEFAULTS[letter]}, form, unknown=letter), target)
         targets = columns.pop()
-        found = _shaped(emat_solve(_form(form), columns, _rows(shape), letter, targets), shape)
+        solved = emat_solve(_form(form), columns, _rows(shape), letter, targets)
+        if letter == "S":  # With rare faults, the slope loses digits as a difference of two totals.
+            columns[list(_DEFAULTS).index("S")] = np.ones(1)
+            tlb, walk, data, slope = emat_parts(form, columns, _rows(shape))
+            solved = np.divide(np.maximum(targets - (tlb + walk + data), 0), slope, out=solved, where=slope > 0)
+        found = _shaped(solved, shape)
         return 1 - found if term == "fault_rate" else found
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
@@ -395,7 +401,15 @@ def _with_defaults(given: Mapping[str, Any], form: Form, unknown: str | None = N
         warn_at_caller(f"{problem}; write fault_rate={p:g} for rare faults, or fault_rate={1 - p:.9g}", RuntimeWarning)
     elif "p" not in terms and _numbers("dirty_fraction", terms.get("dirty_fraction", 0)).any():
         warn_at_caller("dirty_fraction has no effect without page faults: give fault_rate and S", NoEffectWarning)
+    if _looks_like_a_time(_numbers("write_back", terms.get("write_back", 1)), _numbers("S", terms.get("S", 0))):
+        warn_at_caller("write_back is a multiple of S, but looks like a time: divide it by S", RuntimeWarning)
     return _DEFAULTS | terms
+
+
+def _looks_like_a_time(write_back: _Floats, service: _Floats) -> bool:
+    """Return whether a single multiple of the service time is implausibly large, and about the service time itself."""
+    multiple, time = float(write_back.max(initial=0)), float(service.max(initial=0))
+    return write_back.size == 1 and multiple >= 100 and time / 4 <= multiple <= 4 * time
 
 
 def _looks_like_a_fault_rate(p: float) -> bool:

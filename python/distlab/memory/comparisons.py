@@ -21,7 +21,7 @@ from ..errors.assumption import warn_assumption
 from ..errors.no_effect import warn_no_effect
 from ..errors.vacuous import warn_vacuous
 from . import _arguments as arguments
-from ._batches import steady_state, tlb_entries
+from ._batches import FILLING_MEMORY, batch_count, is_memory_filling, replay_in_batches, steady_state, tlb_entries
 from ._pages_or_addresses import typed_addresses, warn_of_pages
 from .geometry import Geometry
 from .mmu import Mmu, configuration, fault_error
@@ -67,7 +67,8 @@ class _Comparison(Savable):
 
         NaN, with a warning, for a machine that evicted pages. :attr:`Replay.steady_emat_ns` covers those, and the
         warm-up of TLBs.
-        If the filling of a TLB takes over 5 % of a machine's time, there is an :class:`distlab.AssumptionWarning`.
+        There is an :class:`distlab.AssumptionWarning` if a limited memory was still filling at the end, or if the
+        filling of a TLB takes over 5 % of a machine's time.
         """
         if self._doubt:
             warn_assumption(self._doubt)
@@ -104,7 +105,8 @@ class _Comparison(Savable):
         cells = (
             [arguments.show_number(cell) if isinstance(cell, float) else f"{cell:,}" for cell in row] for row in rows
         )
-        return f"<p>{html.escape(repr(self)[1:-1])}</p>" + table(columns, cells)
+        caveat = f"<p>Note: {html.escape(self._doubt)}.</p>" if self._doubt and "steady_emat_ns" in columns else ""
+        return f"<p>{html.escape(repr(self)[1:-1])}</p>" + table(columns, cells) + caveat
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
         """Plot one result against the varied parameters: see :func:`distlab.plot.mmu_comparison`."""
@@ -311,6 +313,8 @@ def compare_geometries(
                     raise ParameterError("memory", memory, f"a multiple of the page size, 2^{width} bytes")
             machines.append((_even_geometry(depth, width, whole), {"frames": frames}))
     measured = _measure(addresses, kinds, processes, machines, (len(depths), len(widths)), options, ("frames",))
+    if options.get("policy", "lru") != "lru" and memory is None:
+        warn_no_effect("policy has no effect without memory: it replaces pages. For TLBs, give Tlb a policy")
     return GeometryComparison._of(**measured, levels=np.array(depths, np.int64), page_bits=np.array(widths, np.int64))
 
 
@@ -395,7 +399,17 @@ def _measure(
         steady_state((summarize_batch(run["replayed"] | {"filled": tlb_entries(run["usage"])}, config),))
         for run, config in zip(found, configs, strict=True)
     ]
-    doubt = "the steady EMAT includes the misses that filled the TLBs; use a longer trace, or Mmu.replay"
+    doubts = []
+    if any(machine.doubt for machine in steady):
+        doubts.append("the steady EMAT includes the misses that filled the TLBs; use a longer trace, or Mmu.replay")
+    # Without evictions, the page faults depend only on the page size, so one machine stands for all of its size.
+    limited = {
+        layout.page_bits: config
+        for (layout, _), config, counters in zip(machines, configs, counted, strict=True)
+        if config["frames"] is not None and not counters.evictions
+    }
+    if any(_memory_is_filling(config, (column, codes, owners)) for config in limited.values()):
+        doubts.append(FILLING_MEMORY.replace("frames=None", "memory=None") if "frames" in varied else FILLING_MEMORY)
     columns = {
         "steady_ns": np.array([machine.emat_ns for machine in steady]),
         "tlb_miss_ratio": np.array([1 - it.tlb_hit_rate for it in counted], np.float64),
@@ -404,5 +418,12 @@ def _measure(
     }
     for name in ("page_faults", "walks", "walk_references", "evictions"):
         columns[name] = np.array([getattr(it, name) for it in counted], np.uint64)
-    common = {"accesses": accesses, "doubt": doubt if any(machine.doubt for machine in steady) else ""}
+    common = {"accesses": accesses, "doubt": ". Also, ".join(doubts)}
     return {name: it.reshape(shape) for name, it in columns.items()} | common
+
+
+def _memory_is_filling(config: dict[str, Any], columns: tuple[Any, Any, Any]) -> bool:
+    """Replay the trace again in batches, since the totals of a comparison do not tell when its page faults occurred."""
+    count = batch_count(len(columns[0]), can_evict=True)
+    data, _, _ = replay_in_batches(_core.Mmu(config), columns, count, False, False, False, False)
+    return is_memory_filling(tuple(summarize_batch(batch, config) for batch in data["batches"]))

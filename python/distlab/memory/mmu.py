@@ -13,6 +13,7 @@ from .. import _core
 from .._saved import Savable
 from ..distributions import Distribution
 from ..errors import MemoryFault, PageFault, ParameterError, ParameterTypeError, ProtectionFault, SerializationError
+from ..errors.no_effect import warn_no_effect
 from . import _arguments as arguments
 from . import _policies
 from ._arguments import Time
@@ -212,6 +213,8 @@ class Mmu:
         self.geometry = Geometry.of(getattr(geometry, "geometry", geometry), "geometry")
         self._config = configuration(self.geometry, **given)
         arguments.warn_of_seconds(given)
+        if frames is None and policy.lower() != "lru":
+            warn_no_effect("policy has no effect without frames: it replaces pages. For TLBs, give Tlb a policy")
         self._core = _core.Mmu(self._config)
 
     # Accesses

@@ -143,3 +143,9 @@ def test_bad_input_is_refused_by_name_before_a_figure_is_made(named, call):
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match=rf"^{named}\b"):
         call()
     assert not plt.get_fignums()
+
+
+def test_a_curve_against_a_time_is_a_straight_line():
+    terms = {"against": "S", "S": "8ms", "h": 0.5, "t": 1, "m": 100, "n": 4}
+    assert dl.memory.emat.plot(fault_rate=0.5, **terms).get_yscale() == "linear"
+    assert dl.memory.emat.plot(fault_rate=[1e-6, 0.5], **terms).get_yscale() == "log"

@@ -79,3 +79,17 @@ def test_faults_without_tlb_misses_warn_and_the_advice_gives_the_textbook_answer
     with pytest.warns(RuntimeWarning, match="no effect with h=1"):
         emat(h=1, t=0, m=200, n=0, fault_rate=0.001, S="8ms")
     assert emat(h=0, t=0, m=200, n=0, fault_rate=0.001, S="8ms") == pytest.approx(8_200, abs=0.5)
+
+
+@pytest.mark.parametrize("form", ["example", "definition", "no_walk_on_fault"])
+def test_the_service_time_of_rare_faults_is_solved_accurately(form):
+    terms = {"h": 0.999, "t": 1, "m": 100, "n": 4, "fault_rate": [1e-6, 1e-4], "dirty_fraction": 0.5, "form": form}
+    target = dl.memory.emat(S=8e6, **terms)
+    assert dl.memory.emat.solve_for("S", target=target, **terms) == pytest.approx(8e6, rel=1e-10)
+
+
+def test_a_time_given_as_the_multiple_write_back_warns():
+    terms = {"m": 100, "S": "8ms", "fault_rate": 0.001, "dirty_fraction": 0.5}
+    with pytest.warns(RuntimeWarning, match="write_back is a multiple of S"):
+        dl.memory.emat(write_back=12e6, **terms)
+    assert dl.memory.emat(write_back=1.5, **terms) == pytest.approx(14_100)

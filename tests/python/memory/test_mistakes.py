@@ -118,3 +118,12 @@ def test_errors_name_a_single_kind_and_a_trace_without_addresses():
         Mmu().replay([0, 8], kinds="write")
     with pytest.raises(dl.ParameterTypeError, match=r"^addresses: .*paging.simulate"):
         Mmu().replay(dl.memory.RequestTrace([7, 0]))
+
+
+def test_a_replacement_policy_without_a_limit_of_memory_warns():
+    with pytest.warns(dl.NoEffectWarning, match="without frames"):
+        dl.memory.Mmu(policy="fifo")
+    with pytest.warns(dl.NoEffectWarning, match="without memory"):
+        dl.memory.compare_geometries([0, 4096], [4], [12], policy="fifo")
+    dl.memory.Mmu(policy="fifo", frames=2)
+    dl.memory.compare_geometries([0, 4096], [4], [12], policy="fifo", memory="8KiB")

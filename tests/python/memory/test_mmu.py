@@ -218,7 +218,7 @@ def both(rng):
             tlb=tlb,
             walk_cache=memory.WalkCache([memory.Tlb(*it) for it in cache]) if cache else None,
             frames=frames,
-            policy=policy,
+            policy=policy if frames else "lru",
             demand=demand,
             t=t,
             t2=t2,

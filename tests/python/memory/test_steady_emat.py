@@ -107,3 +107,19 @@ def test_a_first_phase_that_is_left_out_as_warm_up_warns(frames):
 def test_neither_filling_nor_chance_is_taken_for_a_phase(options):
     for seed in range(10):
         assert Mmu(**options).replay(generators.uniform(20_000, pages=256, seed=seed) << 12).steady_emat_ns > 0
+
+
+@pytest.mark.parametrize(
+    ("compare", "option"),
+    [
+        (lambda trace: dl.memory.compare_tlbs(trace, [16, 64], frames=3_500), "frames"),
+        (lambda trace: dl.memory.compare_geometries(trace, [4], [12], memory=3_500 * 4096), "memory"),
+    ],
+)
+def test_a_comparison_warns_of_a_memory_that_is_still_filling(compare, option):
+    filling = compare(generators.uniform(5_000, pages=4_096) << 12)
+    with pytest.warns(dl.AssumptionWarning, match=f"memory was still filling.*{option}=None"):
+        assert filling.steady_emat_ns.max() < 501
+    assert "still filling" in filling._repr_html_()
+    settled = compare(generators.uniform(5_000, pages=128) << 12)
+    assert settled.steady_emat_ns.min() == pytest.approx(301, rel=0.03) and "filling" not in settled._repr_html_()

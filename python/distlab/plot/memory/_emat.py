@@ -150,6 +150,8 @@ def emat_curve(
     ax.set_xlabel(_TERMS[against] + (f" ({unit})" if against in _TIMES else ""))
     _scale_x(ax, against, np.append(x, measured))
     totals = np.array([sum(it.values()) for it in curves.values()])
+    if against in _TIMES:  # These are straight lines, so only the distance between them calls for a logarithmic axis.
+        totals = totals[:, -1]
     _finish(ax, unit, title, logarithmic=not parts and 0 < 100 * totals.min() < totals.max())
     shown = [_setting(name, it, unit) for name, it in fixed.items() if name in _EXAMPLE or it != _DEFAULTS.get(name)]
     if any(replay._remark() for replay in replays):
