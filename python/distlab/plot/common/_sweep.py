@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import math
 import re
 from collections import Counter
@@ -30,6 +31,9 @@ SPREAD = (10, 90)
 
 MAX_DOTS = 100
 """The most runs that are drawn at a point without a mean."""
+
+MAX_LABEL = 24
+"""The length above which the label of a dataclass is shortened."""
 
 MIN_UNSUCCESSFUL = 0.01
 """The share of failed and unanswered requests from which a latency is marked."""
@@ -176,7 +180,7 @@ def _means(found: Sweep, x: str, y: str, by: str | None, unit: str | None, ax: A
     result, (positions, ticks) = _Runs(found, y, unit), _positions(found.grid[x])
     ax = style.axes(ax)
     at, order = _value_indices(found, x), np.argsort(positions)
-    labels: list[str | None] = [None] if by is None else [f"{by} {_format_value(value)}" for value in found.grid[by]]
+    labels: list[str | None] = [None] if by is None else [f"{by} {text}" for text in _value_texts(found.grid[by])]
     series, limits = np.zeros_like(at) if by is None else _value_indices(found, by), set()
     for number, label in enumerate(labels):
         groups = [(series == number) & (at == place) for place in order]
@@ -197,6 +201,8 @@ def _means(found: Sweep, x: str, y: str, by: str | None, unit: str | None, ax: A
     if ticks is not None:
         ax.set_xticks(positions, ticks)
         ax.set_xlim(-0.5, len(ticks) - 0.5)
+    elif all(isinstance(it, int) for it in found.grid[x]) and ax.get_xscale() == "linear":
+        ax.locator_params(axis="x", integer=True)
     if not result.is_known.any():
         nothing_to_draw(ax, f"Every value of {y!r} is nan or missing. Plot another result of the sweep.")
     runs = found.runs // max(len(positions) * len(labels), 1)
@@ -285,7 +291,7 @@ def _surface(
         elif share := result.unsuccessful(runs):
             notes[column, row] = f"\N{WHITE CIRCLE} {share}"
     named = {"xlabel": _label(x), "ylabel": _label(y), "label": result.label} | options
-    columns, rows = ([_format_value(it) for it in found.grid[name]] for name in (x, y))
+    columns, rows = (_value_texts(found.grid[name]) for name in (x, y))
     if np.isnan(surface).all() and result.is_known.any():
         ax = style.axes(ax)
         ax.set(xlabel=named["xlabel"], ylabel=named["ylabel"], xticks=[], yticks=[])
@@ -334,7 +340,26 @@ def _positions(values: list[Any]) -> tuple[list[float], list[str] | None]:
     """Return x positions and tick labels. Numbers are their own positions; other values are spaced evenly."""
     if all(isinstance(it, int | float) and not isinstance(it, bool) for it in values):
         return [float(it) for it in values], None
-    return [float(it) for it in range(len(values))], [_format_value(it) for it in values]
+    return [float(it) for it in range(len(values))], _value_texts(values)
+
+
+def _value_texts(values: list[Any]) -> list[str]:
+    """Return a label for each value of a parameter. Long ones of settings such as ``Retry`` keep only what differs."""
+
+    def text(value: Any) -> str:
+        if callable(value) and hasattr(value, "__name__"):
+            return str(value.__name__)
+        if len(whole := _format_value(value)) <= MAX_LABEL or not dataclasses.is_dataclass(value):
+            return whole
+        peers = [other for other in values if type(other) is type(value)]
+        names = [field.name for field in dataclasses.fields(value) if field.repr]
+        varied = [name for name in names if len({repr(getattr(other, name)) for other in peers}) > 1]
+        settings = ", ".join(f"{name}={getattr(value, name)}" for name in varied)
+        return settings if varied and len(peers) == len(values) else f"{type(value).__name__}({settings or '…'})"
+
+    texts = [text(value) for value in values]
+    counts = Counter(texts)
+    return [f"{it} #{number}" if counts[it] > 1 else it for number, it in enumerate(texts, 1)]
 
 
 def _format_value(value: Any) -> str:

@@ -68,3 +68,23 @@ def test_a_caption_with_remarks_is_inside_the_figure_and_uncovered(shown):
     (caption,) = (it.get_window_extent() for it in ax.texts if "no steady state at" in it.get_text())
     assert caption.x0 >= 0 and caption.y0 >= 0
     assert ax.get_legend() is None or not ax.get_legend().get_window_extent().overlaps(caption)
+
+
+@pytest.mark.parametrize(
+    ("values", "labels"),
+    [
+        ([None, dl.Retry("10ms", tries=2), dl.Retry("10ms", tries=3)], ["None", "Retry(tries=2)", "Retry(tries=3)"]),
+        ([dl.Network(loss=0.1), dl.Network(loss=0.2)], ["loss=0.1", "loss=0.2"]),
+        ([None, dl.CircuitBreaker()], ["None", "CircuitBreaker(…)"]),
+        ([dl.Raft, swept, lambda: 1, lambda: 2], ["Raft", "swept", "<lambda> #3", "<lambda> #4"]),
+    ],
+)
+def test_labels_of_objects_say_only_what_differs(values, labels):
+    found = swept({"x": values, "n": [1, 2]})
+    for ax in found.plot("x", by="n"), found.plot("x", "n"):
+        assert [tick.get_text() for tick in ax.get_xticklabels()] == labels
+    assert found.plot("n", by="x").get_legend_handles_labels()[1] == [f"x {label}" for label in labels]
+
+
+def test_whole_numbers_get_whole_ticks():
+    assert not (swept({"crashes": [0, 1, 2]}).plot().get_xticks() % 1).any()
