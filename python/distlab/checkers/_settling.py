@@ -70,6 +70,8 @@ def _between_changes(invoked: Floats, latency: Floats, status: NDArray[Any], cha
     """Seek the warm-up before the first change, and an overload after the last one that leaves enough requests."""
     last_request = invoked.max()
     if _piles_up(invoked, latency, is_disturbed=any(time <= last_request for time in changes)):
+        if np.isnan(latency).all():
+            return Settling(math.inf, "no request was answered (an outage, or timeouts shorter than a round trip)")
         return Settling(math.inf, "requests arrive faster than they are answered (overloaded, or too short)")
     last_tenth, answered = invoked[len(invoked) * 9 // 10], ~np.isnan(latency)
     requests = invoked, latency, (status != STATUS.index("ok")) | ~answered

@@ -283,3 +283,10 @@ def test_intervals_widen_for_a_heavy_tail_and_are_seldom_flagged(q, truth):
             low, high = recorded(walk - np.minimum.accumulate(walk) + work).steady.interval(q)
         right, flagged = right + (bool(told) or 0 <= low < truth < high), flagged + bool(told)
     assert right >= 90 and flagged <= 25
+
+
+def test_a_store_that_never_answers_is_not_called_overloaded():
+    raft = dl.Raft(3, seed=1, network=dl.Network(places={"n1": "us", "n2": "asia", "*": "eu"}, between="150ms"))
+    load = raft.workload(rate=20, start="3s", until="8s")
+    raft.run(until="12s")
+    assert "no request was answered" in repr(load.latency) and "overloaded" not in repr(load.latency)
