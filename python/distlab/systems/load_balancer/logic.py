@@ -6,18 +6,24 @@ again from its start with them, as the methods of a ``Service`` are.
 
 from __future__ import annotations
 
+import ast
 import inspect
 import random
+import textwrap
 from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, NamedTuple
+from weakref import WeakSet
 
 from ... import units
 from ..._core import nanoseconds
 from ...errors import CallFailed, ParameterError, ParameterTypeError
-from .policy import function_named
+from ...errors.assumption import warn_assumption
+from ...errors.no_effect import warn_no_effect
+from ...errors.vacuous import QUIET
+from .policy import function_named, title_of
 from .settings import listing
 
 MAX_CALLS = 1_000
@@ -26,6 +32,11 @@ MAX_CALLS = 1_000
 _QUERIES = ("read", "scan", "count", "holder", "peek", "query")
 _CONDITIONAL = ("cas", "acquire", "release")
 _YIELDS = "request.call(...), a list of such calls, or request.sleep(...)"
+
+_MAX_REMEMBERED = 1_000
+_last_runs: dict[tuple[Any, ...], tuple[list[Any], list[str]]] = {}
+"""The results and the steps of each unfinished request's last run. They only serve a warning, and so are no state."""
+_warned: WeakSet[Any] = WeakSet()
 
 
 class _Call(NamedTuple):
@@ -87,10 +98,18 @@ class BackendMachine:
         """Return the next step for a request, given the results of the earlier ones."""
         items, results, seed, time_ns = command
         request, progress = BackendRequest(items, seed, time_ns), _Progress(iter(results), len(results))
-        with closing(function_named(self.name, self.number)(request)) as generator:
+        function, key = function_named(self.name, self.number), (self.name, self.number, seed, time_ns, repr(items))
+        last_results, last_steps = _last_runs.pop(key, ([], []))
+        steps: list[str] = []
+        with closing(function(request)) as generator:
             try:
                 step = next(generator)
                 while progress.remaining or step in ([], ()):
+                    steps.append(repr(step))
+                    # A fork, or a run with the same seed, may have got other results for this request.
+                    differs = len(steps) <= len(last_steps) and steps[-1] != last_steps[len(steps) - 1]
+                    if differs and repr(results[: len(last_results)]) == repr(last_results):
+                        _warn_of_state(function)
                     value = progress.result_of(step)
                     step = generator.throw(value) if isinstance(value, CallFailed) else generator.send(value)
             except StopIteration as end:
@@ -99,6 +118,9 @@ class BackendMachine:
                 return ["fail" if end.value is False and request.kind in _CONDITIONAL else "ok", end.value]
             except CallFailed as error:
                 return ["info" if error.status != "fail" or progress.may_have_written else "fail", None]
+        if len(_last_runs) >= _MAX_REMEMBERED:
+            _last_runs.clear()
+        _last_runs[key] = results, [*steps, repr(step)]
         return self._step_data(step, len(results))
 
     def _step_data(self, step: Any, earlier: int) -> list[Any]:
@@ -150,9 +172,34 @@ def _calls_in(step: Any) -> list[_Call]:
     return list(calls)
 
 
+def _warn_of_state(function: Any) -> None:
+    if function not in _warned and not QUIET.get():
+        _warned.add(function)
+        warn_assumption(
+            f"the backend function {title_of(function)} yielded something else when it ran again for one request, so "
+            "its calls may not be those that you intend. It is run from its start with each result, and must keep no "
+            "state. Take random numbers from request.rng, or keep state in a dl.Node"
+        )
+
+
+def _warn_of_missing_yield(function: Any) -> None:
+    """Warn of a statement that creates a call or a sleep and discards it."""
+    try:
+        definition = ast.parse(textwrap.dedent(inspect.getsource(function))).body[0]
+    except (OSError, TypeError, SyntaxError):
+        return
+    request = next(iter(inspect.signature(function).parameters))
+    for node in ast.walk(definition):
+        is_call = isinstance(node, ast.Expr) and isinstance(node.value, ast.Call)
+        if is_call and (text := ast.unparse(node)).startswith((f"{request}.call(", f"{request}.sleep(")):
+            warn_no_effect(f"{text} has no effect in the backend function {title_of(function)}. Put yield before it")
+            return
+
+
 def check_signature(function: Any) -> None:
-    """Refuse a function that cannot be called with a request."""
+    """Refuse a function that cannot be called with a request, and warn if it lacks a ``yield``."""
     try:
         inspect.signature(function).bind(None)
     except TypeError:
         raise ParameterTypeError("backend", function, "a generator function of one request") from None
+    _warn_of_missing_yield(function)

@@ -1,5 +1,7 @@
 """Backends of pools: stores, shards, caches and users' logic."""
 
+import itertools
+
 import pytest
 
 import distlab as dl
@@ -204,3 +206,54 @@ def test_a_wrong_step_of_a_generator_is_named(step, message):
     site.client("ann").get("x")
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match=message):
         site.run()
+
+
+def test_a_backend_function_with_state_warns_once():
+    turns = itertools.cycle("ab")
+
+    def round_robin(request):
+        return (yield request.call(next(turns)))
+
+    site = dl.System({"web": Pool(1, backend=round_robin), "a": Pool(1), "b": Pool(1)}, seed=1)
+    site.workload(rate=10, until="2s")
+    with pytest.warns(dl.AssumptionWarning, match="round_robin yielded something else") as caught:
+        site.run(until="3s")
+    assert len(caught) == 1
+
+
+def test_forks_that_get_other_results_are_not_taken_for_state():
+    def logic(request):
+        try:
+            yield request.call("db")
+        except dl.CallFailed:
+            yield request.sleep(request.rng.uniform(0.01, 0.02))
+        yield request.call("db", ("read", request.rng.random()))
+        yield request.call("db")
+
+    site = before(Pool(1, work="1ms", workers=8), backend=logic)
+    load = site.workload(rate=100, until="0.5s")
+    failing = site.fork()
+    failing["db"].fail_fast("s0", 0.5)
+    for _ in range(200):
+        site.run_for("3ms")
+        failing.run_for("3ms")
+    assert load.summary().availability == 1
+
+
+def test_a_sleep_or_a_call_without_yield_warns():
+    def sleeps(request):
+        request.sleep("50ms")
+        yield request.call("db")
+
+    def calls(it):
+        if (yield it.call("db")):
+            it.call("log")
+
+    def chooses(request):
+        main, spare = request.call("main"), request.call("spare")
+        yield main if request.key else spare
+
+    for logic in sleeps, calls:
+        with pytest.warns(dl.NoEffectWarning, match="Put yield before it"):
+            Pool(1, backend=logic)
+    Pool(1, backend=chooses)
