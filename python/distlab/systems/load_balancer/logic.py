@@ -6,10 +6,8 @@ again from its start with them, as the methods of a ``Service`` are.
 
 from __future__ import annotations
 
-import ast
 import inspect
 import random
-import textwrap
 from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import dataclass
@@ -21,7 +19,6 @@ from ... import units
 from ..._core import nanoseconds
 from ...errors import CallFailed, ParameterError, ParameterTypeError
 from ...errors.assumption import warn_assumption
-from ...errors.no_effect import warn_no_effect
 from ...errors.vacuous import QUIET
 from .policy import function_named, title_of
 from .settings import listing
@@ -182,24 +179,9 @@ def _warn_of_state(function: Any) -> None:
         )
 
 
-def _warn_of_missing_yield(function: Any) -> None:
-    """Warn of a statement that creates a call or a sleep and discards it."""
-    try:
-        definition = ast.parse(textwrap.dedent(inspect.getsource(function))).body[0]
-    except (OSError, TypeError, SyntaxError):
-        return
-    request = next(iter(inspect.signature(function).parameters))
-    for node in ast.walk(definition):
-        is_call = isinstance(node, ast.Expr) and isinstance(node.value, ast.Call)
-        if is_call and (text := ast.unparse(node)).startswith((f"{request}.call(", f"{request}.sleep(")):
-            warn_no_effect(f"{text} has no effect in the backend function {title_of(function)}. Put yield before it")
-            return
-
-
 def check_signature(function: Any) -> None:
-    """Refuse a function that cannot be called with a request, and warn if it lacks a ``yield``."""
+    """Refuse a function that cannot be called with a request."""
     try:
         inspect.signature(function).bind(None)
     except TypeError:
         raise ParameterTypeError("backend", function, "a generator function of one request") from None
-    _warn_of_missing_yield(function)

@@ -238,22 +238,3 @@ def test_forks_that_get_other_results_are_not_taken_for_state():
         site.run_for("3ms")
         failing.run_for("3ms")
     assert load.summary().availability == 1
-
-
-def test_a_sleep_or_a_call_without_yield_warns():
-    def sleeps(request):
-        request.sleep("50ms")
-        yield request.call("db")
-
-    def calls(it):
-        if (yield it.call("db")):
-            it.call("log")
-
-    def chooses(request):
-        main, spare = request.call("main"), request.call("spare")
-        yield main if request.key else spare
-
-    for logic in sleeps, calls:
-        with pytest.warns(dl.NoEffectWarning, match="Put yield before it"):
-            Pool(1, backend=logic)
-    Pool(1, backend=chooses)
