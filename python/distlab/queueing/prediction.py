@@ -191,7 +191,8 @@ class Prediction(Savable):
             text = f"utilization {self.utilization.min():.3g} to {self.utilization.max():.3g}"
             text = f"{len(self._models):,} cases, {text}" + (f", {overloaded:,} overloaded" if overloaded else "")
         elif not self.stable:
-            text = f"utilization {self.utilization:.3g}, overloaded: the queue grows without bound"
+            state = "but a server is overloaded" if self.utilization < 0.9995 else "overloaded"
+            text = f"utilization {self.utilization:.3g}, {state}: the queue grows without bound"
         else:
             latency = (
                 f"{units.number_text(self.latency, 4)} s"

@@ -71,12 +71,13 @@ def policies(found: Any, ax: Axes | None = None, *, quantity: str = "mean") -> A
         return _over_time(found, ax, quantity)
     ax = given.axes(ax, (7.6, 4.2))
     order = np.argsort(found.utilization)
-    loads, measured = found.utilization[order], getattr(found, quantity)
+    loads, measured, rates = found.utilization[order], getattr(found, quantity), found._unequal_rates()
     for name, colour, marker in zip(measured, cycle(style.PALETTE), cycle("osD^v"), strict=False):
         values = measured[name][order] * (100 if quantity == "failed" else 1)
-        curve = _formula(found.predictions.get(name), found.utilization, quantity)
+        curve = _formula(found.predictions.get(name), found.utilization, quantity, values)
+        label = f"{name} ({rates[name]} at utilization 1)" if rates else name
         line = "none" if curve else "-"
-        ax.plot(loads, values, marker=marker, markersize=4.5, linestyle=line, linewidth=1, color=colour, label=name)
+        ax.plot(loads, values, marker=marker, markersize=4.5, linestyle=line, linewidth=1, color=colour, label=label)
         if curve:
             ax.plot(*curve, "--", linewidth=1.2, color=colour, label=f"formula: {found.predictions[name].model}")
         _mark_uncertainty(ax, found, name, quantity, colour)
@@ -161,7 +162,7 @@ def _over_time(found: TraceComparison, ax: Axes | None, quantity: str) -> Axes:
     return ax
 
 
-def _formula(found: Prediction | None, loads: Floats, quantity: str) -> tuple[Floats, Floats] | None:
+def _formula(found: Prediction | None, loads: Floats, quantity: str, measured: Floats) -> tuple[Floats, Floats] | None:
     """Return the predicted curve over the range of the stable loads, or None if there is no formula."""
     if found is None or not found.stable.any():
         return None
@@ -172,7 +173,8 @@ def _formula(found: Prediction | None, loads: Floats, quantity: str) -> tuple[Fl
         return x, 100 * curve.refused
     with suppress(ParameterError):  # the model predicts only means
         y = curve.latency if quantity == "mean" else curve.quantile(0.5 if quantity == "p50" else 0.99)
-        return (x, y) if np.isfinite(y).all() else None
+        is_shown = y <= 10 * np.nanmax([y[0], *measured])  # a pole must not squeeze the points
+        return (x[is_shown], y[is_shown]) if np.isfinite(y).all() else None
     return None
 
 

@@ -216,6 +216,7 @@ class LoadBalancer(Measured, Cluster):
     A request that a crash or the network loses counts as outstanding until its timeout, or until the balancer's audit
     finds it, after about 3 s or 60 times the mean work. Under ``"queue"`` it blocks a worker until that audit. Under
     that policy, a worker is also idle for one round trip between two requests, which :meth:`offered_load` includes.
+    Several balancers each send a worker one request, and so fill these gaps; the offered load is then a lower bound.
 
     A policy function gets a :class:`RequestView`, and a dict with a :class:`ServerView` of each server that may be
     picked. It must be deterministic: take random numbers from ``request.rng``. To keep state, pass a callable object:

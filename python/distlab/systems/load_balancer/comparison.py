@@ -41,6 +41,9 @@ POLICIES = ("random", "round-robin", "two-choices", "least-connections", "queue"
 UTILIZATION = (0.1, 0.3, 0.5, 0.7, 0.8, 0.9)
 REQUESTS, MAX_REQUESTS = 50_000, 10_000_000
 
+FULL_LOAD = 1 - 1e-6
+"""A utilization of 1, less the rounding of service times to nanoseconds."""
+
 
 @dataclass(frozen=True, eq=False, repr=False)
 class PolicyComparison(Savable):
@@ -67,6 +70,8 @@ class PolicyComparison(Savable):
     is_steady : dict of str to numpy.ndarray
         False where the runs were too short for queues and caches to fill, or a queue grows without bound, even that
         of one server. True where every request failed.
+    rates : dict of str to numpy.ndarray
+        The requests per second. They differ between policies whose pools can serve different rates.
     columns : dict
         One row for each policy and load, for a data frame. ``predicted`` is the mean latency by formula, or nan. With
         ``seeds``, it also has ``is_steady`` and the intervals: ``mean_low``, ``mean_high`` and so on.
@@ -88,8 +93,9 @@ class PolicyComparison(Savable):
     requests: int
     seed: int
     seeds: tuple[int, ...] = ()
-    intervals: dict[str, dict[str, Floats]] = field(default_factory=dict)  # empty in older pickles, as is the next
+    intervals: dict[str, dict[str, Floats]] = field(default_factory=dict)  # empty in older pickles, as are the next
     is_steady: dict[str, NDArray[np.bool_]] = field(default_factory=dict)
+    rates: dict[str, Floats] = field(default_factory=dict)
 
     @property
     def columns(self) -> Columns:
@@ -124,14 +130,21 @@ class PolicyComparison(Savable):
         parts = [", ".join(self.mean), loads, f"{self.requests:,} requests each{seeds}", *self._remarks()]
         return f"<PolicyComparison of {'; '.join(parts)}>"
 
+    def _unequal_rates(self) -> dict[str, str]:
+        """Return the rate of each policy at a utilization of 1, as text; nothing if all are alike."""
+        full = {name: rates[0] / self.utilization[0] for name, rates in self.rates.items()}
+        texts = {name: f"{units.number_text(rate, 4)}/s" for name, rate in full.items()}
+        return texts if len(set(texts.values())) > 1 else {}
+
     def _remarks(self) -> list[str]:
-        """Return remarks that name the points with failures, without an interval, or without a steady state."""
+        """Return remarks on unequal rates, and on points with failures, without an interval, or not steady."""
         unsteady = {name: ~steady for name, steady in self.is_steady.items()}
         no_interval = {
             name: self.is_steady[name] & np.isnan(bounds[:, 0]) & ~np.isnan(self.mean[name])
             for name, bounds in self.intervals.get("mean", {}).items()
         }
-        remarks = []
+        rates = ", ".join(f"{rate} for {name}" for name, rate in self._unequal_rates().items())
+        remarks = [f"unequal arrivals (trace= gives all the same): utilization 1 is {rates}"] if rates else []
         for remark, marks, among in (
             (
                 "latency omits failed or unanswered requests of",
@@ -193,12 +206,13 @@ def compare_policies(
     utilization : list of float
         The offered loads, above 0. At 1, the rate equals what all workers can serve without a cache. Under
         ``"queue"``, they also idle for a round trip of the network for each request, and so are overloaded earlier.
+        A policy with its own ``servers``, ``work`` or ``fanout`` thus gets its own rate; ``trace`` gives all the same.
     requests : int
         The number of requests in each run, from 10 to 10,000,000.
     keys : Keys or int, optional
         The keys of the requests, as for :class:`Workload`.
     seed : int
-        The seed of every run. All policies get the same arrivals and keys, and the servers draw the service times.
+        The seed of every run. Equal pools get the same arrivals and keys, and the servers draw the service times.
     seeds : int or iterable of int, optional
         In place of ``seed``: the seeds of repeated runs, or their number. A request then also has the same service time
         under every policy, except with ``retry``, ``fanout``, ``hit_work``, or unequal work that is not exponential.
@@ -263,6 +277,7 @@ def _at_loads(
     ]
     runs = iter(run_all(points, seeds, requests, lambda pool, load: (of_run(load), _busiest(pool, requests))))
     found = PolicyComparison(loads, {}, {}, {}, {}, {}, requests, seed, seeds, {name: {} for name in QUANTITIES})
+    found.rates.update(rates)
     for name, (_, pool) in variants.items():
         measured = [next(runs) for _ in loads]
         estimates = [combined([estimate for estimate, _ in point]) for point in measured]
@@ -272,13 +287,14 @@ def _at_loads(
             found.intervals[quantity][name] = np.array([estimate.intervals[row] for estimate in estimates])
         # Without a cache or failures, nothing bounds the queues at full load.
         is_full = (loads >= 1) & (found.failed[name] == 0) & (not pool.settings.cache)
-        predicted = np.where(is_full | (busiest >= 1), np.inf, np.nan)
+        predicted = np.where(is_full, np.inf, np.nan)
         if pool.settings.drop_expired is not None and not pool.settings.cache:
             # These queues are bounded, so many timeouts prove no growth. The successful requests decide.
             estimates = [estimate._replace(steady_share=1.0) for estimate in estimates]
         with suppress(ParameterError):  # no formula applies
             found.predictions[name] = pool.prediction(rates[name])
             predicted = found.predictions[name].latency
+        predicted = np.where(busiest >= FULL_LOAD, np.inf, predicted)
         found.is_steady[name] = np.array(list(map(is_steady, estimates, predicted, requests / rates[name])))
     return found
 

@@ -158,7 +158,8 @@ class Measured:
         round_trip = 2 * self._hop[0] if self._hop and settings.policy == "queue" else 0.0  # a worker idles meanwhile
         for name, work in mean_work(settings).items():
             miss_work = ((1 - own) * work if own < 1 else 0) + cost * scales[name]
-            mean = round_trip + hit_work + ((1 - hits) * miss_work if hits < 1 else 0)
+            mean = hit_work + ((1 - hits) * miss_work if hits < 1 else 0)
+            mean = max(mean, (mean + round_trip) / len(settings.balancers))  # at best, other balancers fill the gap
             throughputs += [settings._workers_of(name) / mean if mean else math.inf] if settings.weights[name] else []
         throughput = math.fsum(throughputs)
         of_balancers = self._balancer_load(rate)

@@ -141,3 +141,38 @@ def test_dropping_expired_requests_gives_overload_a_steady_state():
     policies = {"short": {"timeout": "200ms"}, "long": {"timeout": "20s"}}
     found = dl.compare_policies(policies, [2], requests=10_000, servers=2, drop_expired=True)
     assert [found.is_steady[name].item() for name in policies] == [True, False]
+
+
+@pytest.mark.parametrize(("balancers", "latency", "offered"), [(1, "2ms", 1.12), (4, "2ms", 0.8), (2, "10ms", 1.2)])
+def test_several_balancers_fill_the_round_trips_of_a_shared_queue(balancers, latency, offered):
+    options = {"servers": 4, "work": "10ms", "balancers": balancers, "network": dl.Network(latency=latency)}
+    pool = dl.LoadBalancer(policy="queue", **options)
+    load = pool.workload(rate=320, until="10s")
+    pool.run(until="10s")
+    assert pool.offered_load() == offered
+    assert load.counts()["ok"] / len(load) == pytest.approx(min(1, 1 / offered), abs=0.03)
+    assert dl.compare_policies(["queue"], [0.8], requests=4_000, **options).is_steady["queue"][0] == (offered < 1)
+
+
+@pytest.mark.parametrize("own", [{"servers": 5}, {"work": "20ms"}, {"fanout": 2}])
+def test_policies_that_get_unequal_rates_say_so(own):
+    found = dl.compare_policies({"a": "random", "b": {"policy": "random", **own}}, [0.5], requests=100)
+    assert {name: it.tolist() for name, it in found.rates.items()} == {"a": [500], "b": [250]}
+    assert all("/s for a, 500/s for b" in text for text in (repr(found), found._repr_html_()))
+    assert "b (500/s at utilization 1)" in found.plot().get_legend_handles_labels()[1]
+
+
+def test_policies_that_get_equal_rates_have_no_remark():
+    found = dl.compare_policies({"a": "random", "b": {"servers": 5, "workers": 2}}, [0.5], requests=100)
+    assert "unequal" not in repr(found)
+
+
+def test_a_server_at_a_load_of_exactly_one_is_not_steady():
+    found = dl.compare_policies(["random"], [0.3, 0.5], servers=3, workers={"s0": 4, "*": 1}, requests=8_000)
+    assert found.is_steady["random"].tolist() == [True, False]
+
+
+def test_the_pole_of_a_formula_does_not_stretch_the_axis():
+    work = {"s0": dl.Exponential(1 / 150), "s1": dl.Exponential(1 / 50)}
+    found = dl.compare_policies(["random"], [0.3, 0.5], servers=2, work=work, requests=2_000)
+    assert found.plot().get_ylim()[1] < 20 * found.mean["random"].max()
