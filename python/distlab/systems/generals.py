@@ -207,6 +207,7 @@ class Generals(Cluster):
         """Return a new cluster with another configuration."""
         cluster = object.__new__(type(self))
         cluster._config, cluster._traitors, cluster._recorded_calls = config, config["traitors"], []
+        cluster._reconfigurations = []
         cluster._begin(settings, self._nodes(config, scripts))
         return cluster
 

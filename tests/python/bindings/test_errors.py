@@ -27,6 +27,7 @@ EXAMPLES = [
     errors.ClusterHalted("stopped"),
     errors.ManualModeError("by hand"),
     errors.NoEffectWarning("slow() has no effect"),
+    errors.AssumptionWarning("times were assumed"),
     errors.NotSimulated("a subprocess", "a", "Use a thread"),
     errors.InternalError("index out of bounds", 7),
     errors.HistoryError("row 3: status", "maybe", "ok or fail or info"),
