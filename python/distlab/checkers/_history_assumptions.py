@@ -50,6 +50,10 @@ _STATE_TIMES = (
     "Give times, as in W(x,1)@[0,3], or parse with times='columns' if time runs to the right, or with times='lockstep' "
     "to confirm"
 )
+_OMITTED_WRITES = (
+    "the selection lacks writes that its operations may have seen, and is checked as if they had not happened. Check "
+    "the whole history, or select whole keys"
+)
 
 
 class _Meaning(NamedTuple):
@@ -239,9 +243,12 @@ class Checker(NamedTuple):
 def annotate(verdict: Verdict, check: Callable[..., Verdict], name: str | None) -> list[str]:
     """Set the ``assumption`` of a verdict, and return the texts to warn of. ``name`` is the model as it was asked for.
 
-    The histories of runs are left out, since a swarm checks thousands of them.
+    Other times and meanings are not tried on the histories of runs, since a swarm checks thousands of them.
     """
     history = verdict.history
+    if verdict.ok is False and history._facts.lacks_writes:
+        vars(verdict)["assumption"] = _OMITTED_WRITES
+        return [] if QUIET.get() else [_OMITTED_WRITES]
     if verdict.ok is None or QUIET.get() or history._facts.now is not None or len(history) > MAX_OPERATIONS:
         return []
     checker = Checker(check, verdict)

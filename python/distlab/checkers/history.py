@@ -22,11 +22,10 @@ from . import _history_columns as tables
 from . import _history_jsonl as jsonl
 from . import _history_sources as sources
 from . import _history_text as texts
-from . import _history_values as values
 from . import _schedule_history as schedules
 from ._history_columns import COLUMNS, EXACT, ORDER, STATUS
 from ._history_layout import Layout
-from ._run_facts import RunFacts
+from ._run_facts import RunFacts, lacks_writes
 from ._schedule_text import looks_like_a_schedule
 from .records import Latency, table
 
@@ -137,7 +136,6 @@ class History(Savable):
     _warned: tuple[str, ...] = ()  # the warnings about assumptions so far
     _run_record: Any = None  # the RunRecord (call journal) of the cluster that recorded this history, if known
     _past: NDArray[np.bool_] | None = None  # marks the rows that read a past snapshot
-    _whole: tuple[History, list[int]] | None = None  # of a selection that lacks writes: its source, and its rows there
     _requested: NDArray[np.float64] | None = None  # the time of each request, if it may wait for its invocation
     _stamps: NDArray[np.int64] | None = None  # the timestamp of each row, if any were recorded
 
@@ -729,8 +727,7 @@ class History(Savable):
         """Return some of the operations as a new history.
 
         It keeps the initial value, the specification, the waits of unanswered requests, and the warm-up of the run.
-        If it may have seen a write that was left out of a cluster's history, a failed check is unknown, unless it has
-        the culprits of a violation in that history.
+        If it may have seen a write that was left out of a cluster's history, a failed check warns.
 
         Parameters
         ----------
@@ -748,9 +745,8 @@ class History(Savable):
         if self._facts.now is not None:  # a few operations cannot show where the warm-up ends
             self._with_facts(settled=tuple(self.latency._settling()))
         part = self._part(chosen)
-        if self._facts.now is not None and len(chosen) < len(self) and values.lacks_writes(part.columns, self.columns):
-            part._with_facts(unknown_start="the selection lacks writes that its operations may have seen")
-            part._whole = self, chosen
+        if self._facts.now is not None and len(chosen) < len(self) and lacks_writes(part.columns, self.columns):
+            part._with_facts(lacks_writes=True)
         return part
 
     def _part(self, rows: list[int], native: _core.History | None = None) -> History:

@@ -19,7 +19,7 @@ from ..errors import BudgetExceeded, ConsistencyViolation, HistoryError, Paramet
 from ..errors.vacuous import quietly, warn_vacuous
 from . import _history_assumptions as assumptions
 from . import _schedule_history as schedules
-from ._history_values import has_siblings
+from ._run_facts import has_siblings
 from ._schedule_text import looks_like_a_schedule
 from .history import History, Operation
 from .records import table
@@ -512,23 +512,12 @@ def _check(
     if raw is None or raw["ok"] is False:
         raw = read.native.check(model, native_spec, versions, limit, states, bytes_, shrink)
     verdict = _verdict(history, read, raw, time.perf_counter() - began)
-    is_doubtful = verdict.ok is False and history._facts.unknown_start and given["initial"] is None
-    if is_doubtful and not _has_culprits_of_whole(history, model, given["spec"], time_limit):
+    if verdict.ok is False and history._facts.unknown_start and given["initial"] is None:
         why = f"the initial state is unknown, because {history._facts.unknown_start}. Without them: {verdict.reason}"
         verdict = Verdict(None, verdict.model, verdict.algorithm, verdict.states, verdict.seconds, history, why)
         vars(verdict)["_needs_initial_state"] = True
     verdict._options.update({name: it for name, it in given.items() if it is not None})
     return _mark_if_vacuous(verdict, checked, own_spec=not (spec is None or isinstance(spec, str)))
-
-
-def _has_culprits_of_whole(selection: History, model: str, spec: Any, time_limit: units.Duration | None) -> bool:
-    """Return whether a selection has all operations that prove a violation in the history that it was taken from."""
-    if selection._whole is None:
-        return False
-    whole, rows = selection._whole
-    with quietly():
-        verdict = _check(whole, model, spec, time_limit=time_limit)
-    return verdict.ok is False and set(verdict.culprits) <= set(rows)
 
 
 def _history(given: Any, spec: Any) -> History:

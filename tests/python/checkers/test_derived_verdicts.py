@@ -1,5 +1,7 @@
 """A selection or an export of a correct history shows no violation, and that of a wrong one still does."""
 
+import pickle
+
 import pytest
 
 import distlab as dl
@@ -39,11 +41,13 @@ def test_a_register_of_lists_is_not_taken_for_siblings(export):
 @pytest.mark.parametrize(
     ("store", "model"), [(dl.Raft, "linearizable"), (dl.Dynamo, "causal"), (dl.Transactions, "serializable")]
 )
-def test_a_time_window_without_the_writes_that_it_read_has_no_verdict(store, model):
+def test_a_time_window_without_the_writes_that_it_read_says_so(store, model):
     history = history_of(store(3, seed=2), reads=0.9)
     assert history.check(model).ok
-    verdict = history.select(history.columns["invoked"] > 0.7).check(model)
-    assert verdict.ok is None and "the selection lacks writes" in verdict.reason
+    window = history.select(history.columns["invoked"] > 0.7)
+    for selection in (pickle.loads(pickle.dumps(window)), window):
+        with pytest.warns(dl.AssumptionWarning, match="the selection lacks writes"):
+            assert "the selection lacks writes" in selection.check(model).assumption
 
 
 @pytest.mark.parametrize(
@@ -51,19 +55,13 @@ def test_a_time_window_without_the_writes_that_it_read_has_no_verdict(store, mod
     [{"machine": "counter"}, {"machine": "lock"}, {"machine": "queue"}, {}],
     ids=["add", "lock", "queue", "del"],
 )
-def test_a_selection_without_changes_that_no_value_shows_has_no_verdict(options):
+def test_a_selection_without_changes_that_no_value_shows_says_so(options):
     raft = dl.Raft(3, seed=1, **options)
     work = {} if options else {"mix": {"read": 2, "update": 1, "delete": 1}, "keys": 2}
     raft.workload(clients=3, rate=100, until="2s", **work)
     history = raft.run(until="3s").history
-    assert history.select([op.invoked > 1 if options else op.kind != "delete" for op in history]).check().ok is None
-
-
-def test_the_culprits_of_a_violation_still_fail_alone():
-    raft = dl.Raft(3, seed=1, machine="counter", read_mode="local")
-    raft.workload(clients=5, rate=300, until="2s")
-    history = raft.run(until="3s").history
-    assert history.select(history.check().culprits).check().ok is False
+    with pytest.warns(dl.AssumptionWarning, match="the selection lacks writes"):
+        history.select([op.invoked > 1 if options else op.kind != "delete" for op in history]).check()
 
 
 def test_a_selection_keeps_a_real_violation():

@@ -20,7 +20,7 @@ FORWARDERS = [
 
 INDIRECT = {
     ("impl<P: Protocol> Protocol for Snapshot<P>", "on_message"): "self.receive(",
-    ("impl Protocol for Actor", "own_lie"): "lying::apply_function(",
+    ("impl<P: Protocol> Protocol for Snapshot<P>", "weight"): "size_of_message::<P>",
     ("impl Protocol for Actor", "on_message"): ".on_message_in(",
     ("impl Protocol for Actor", "on_timer"): ".on_timer_in(",
     ("impl Protocol for Actor", "accepts_call"): ".accepts_compact(",

@@ -75,7 +75,9 @@ def test_the_p99_of_a_bin_is_that_of_the_summary_and_a_lower_bound_is_marked(nam
 
 
 def test_the_throughput_and_hit_rate_of_a_bin_are_those_of_the_summary_and_the_pool():
-    site = dl.System({"web": Pool(1, work="1ms", hit_work=0, cache=20, backend="db"), "db": Pool(1, work="1ms")}, seed=1)
+    site = dl.System(
+        {"web": Pool(1, work="1ms", hit_work=0, cache=20, backend="db"), "db": Pool(1, work="1ms")}, seed=1
+    )
     load = site.workload(rate=300, keys=40, reads=1)
     site.run(until="2s")
     for ax, expected in (

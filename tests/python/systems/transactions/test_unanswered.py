@@ -52,7 +52,10 @@ def check_unanswered(system, work, operation):
 
 def is_consistent(*transactions):
     """Check a sequence of transactions, given as pairs of accesses and status, for strict serializability."""
-    ops = [(f"p{at}", "txn", None, accesses, None, status) for at, (accesses, status) in enumerate(transactions)]
+    ops = [
+        (f"p{at}", "txn", None, accesses, None, status, at, at + 0.5)
+        for at, (accesses, status) in enumerate(transactions)
+    ]
     return dl.History.from_ops(ops).check("strict-serializable").ok
 
 
