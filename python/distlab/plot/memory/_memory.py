@@ -392,7 +392,8 @@ def _plain_ticks(ax: Axes) -> None:
     def minor_label(value: float) -> str:
         """Label a minor tick only on a short axis, which has too few powers of ten."""
         least, most = ax.get_xlim()
-        span = 100 if f"{value:.0e}"[0] in "25" else 12
+        has_default_ticks = isinstance(ax.xaxis.get_major_locator(), LogLocator)
+        span = 100 if has_default_ticks and f"{value:.0e}"[0] in "25" else 12
         return _whole(value) if most <= span * least else ""
 
     ax.xaxis.set_major_locator(LogLocator(numticks=10))
