@@ -72,8 +72,11 @@ pub fn timeline<'py>(py: Python<'py>, inner: &Inner) -> PyResult<Bound<'py, PyDi
     Ok(columns)
 }
 
-/// Returns the time in nanoseconds and the data of each fault so far, if they are known.
-pub fn fault_log<'py>(py: Python<'py>, inner: &Inner) -> PyResult<Option<Vec<(u64, Bound<'py, PyAny>)>>> {
+/// The time in nanoseconds and the data of each fault.
+pub type FaultLog<'py> = Vec<(u64, Bound<'py, PyAny>)>;
+
+/// Returns the faults so far, if they are known.
+pub fn fault_log<'py>(py: Python<'py>, inner: &Inner) -> PyResult<Option<FaultLog<'py>>> {
     let Some(log) = inner.world.fault_log() else { return Ok(None) };
     log.iter().map(|(time, fault)| Ok(Some((*time, to_python(py, Some(&inner.env.names), fault)?)))).collect()
 }

@@ -717,7 +717,7 @@ impl PyWorld {
         self.0.open()?.metrics(py, part)
     }
 
-    fn fault_log<'py>(&self, py: Python<'py>) -> PyResult<Option<Vec<(Time, Object<'py>)>>> {
+    fn fault_log<'py>(&self, py: Python<'py>) -> PyResult<Option<columns::FaultLog<'py>>> {
         columns::fault_log(py, &*self.0.open()?)
     }
 
