@@ -171,6 +171,13 @@ class Causality(Savable):
     (['n0', 'n1', 'n2'], 0)
     """
 
+    trace: Trace
+    nodes: list[str]
+    unmatched: int
+    node: NDArray[np.int64]
+    place: NDArray[np.int64]
+    send: NDArray[np.int64]
+
     def __init__(self, trace: Trace, memory_bytes: int = BUDGET_BYTES) -> None:
         if trace.level is None and trace.gap:  # a trace of unknown origin
             warn_assumption(f"events of different nodes appear concurrent: {trace.gap}")
@@ -186,7 +193,7 @@ class Causality(Savable):
     def _build(self, trace: Trace, memory_bytes: int) -> None:
         columns = trace.columns
         self.trace = trace
-        self.nodes: list[str] = list(columns["names"])
+        self.nodes = list(columns["names"])
         node_column = np.ascontiguousarray(columns["node"], np.uint32)
         kind = np.ascontiguousarray(columns["kind"], np.uint8)
         id, cause = (np.ascontiguousarray(columns[name], np.uint64) for name in ("id", "cause"))

@@ -8,16 +8,16 @@ from .vacuous import QUIET, warn_at_caller
 __all__ = ["AssumptionWarning", "warn_assumption"]
 
 
-class AssumptionWarning(DistlabError, RuntimeWarning):
+class AssumptionWarning(DistlabError, RuntimeWarning, UserWarning):
     """A result depends on an assumption that may not be yours. The message names it, and the option that states it.
 
-    The result is still returned. To make such calls fail, turn the warning into an error:
-    ``warnings.simplefilter("error", dl.AssumptionWarning)``.
+    It is a ``RuntimeWarning`` and a ``UserWarning``. The result is still returned. To make such calls fail, turn the
+    warning into an error: ``warnings.simplefilter("error", dl.AssumptionWarning)``.
 
     Examples
     --------
     >>> import distlab as dl
-    >>> issubclass(dl.AssumptionWarning, RuntimeWarning)
+    >>> issubclass(dl.AssumptionWarning, RuntimeWarning) and issubclass(dl.AssumptionWarning, UserWarning)
     True
     """
 

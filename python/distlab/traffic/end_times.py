@@ -41,7 +41,7 @@ class EndTimes:
         The doubts so far.
     """
 
-    def __init__(self, records: Records, logged_at: str | None, *, is_time_named: bool) -> None:
+    def __init__(self, records: Records, logged_at: str | None, *, is_time_named: bool = False) -> None:
         self._records, self._is_given = records, logged_at is not None
         self._time = records.header[records.positions["time"]]
         self.warnings: list[str] = []
