@@ -66,9 +66,8 @@ class _Comparison(Savable):
         """The mean access times without the page faults of first touches, in nanoseconds.
 
         NaN, with a warning, for a machine that evicted pages. :attr:`Replay.steady_emat_ns` covers those, and the
-        warm-up of TLBs.
-        There is an :class:`distlab.AssumptionWarning` if a limited memory was still filling at the end, or if the
-        filling of a TLB takes over 5 % of a machine's time.
+        warm-up of TLBs. There is an :class:`distlab.AssumptionWarning` if a limited memory was still filling at the
+        end, or if the filling of a TLB takes over 5 % of a machine's time.
         """
         if self._doubt:
             warn_assumption(self._doubt)
@@ -402,13 +401,7 @@ def _measure(
     doubts = []
     if any(machine.doubt for machine in steady):
         doubts.append("the steady EMAT includes the misses that filled the TLBs; use a longer trace, or Mmu.replay")
-    # Without evictions, the page faults depend only on the page size, so one machine stands for all of its size.
-    limited = {
-        layout.page_bits: config
-        for (layout, _), config, counters in zip(machines, configs, counted, strict=True)
-        if config["frames"] is not None and not counters.evictions
-    }
-    if any(_memory_is_filling(config, (column, codes, owners)) for config in limited.values()):
+    if _any_memory_is_filling([layout for layout, _ in machines], configs, counted, (column, codes, owners)):
         doubts.append(FILLING_MEMORY.replace("frames=None", "memory=None") if "frames" in varied else FILLING_MEMORY)
     columns = {
         "steady_ns": np.array([machine.emat_ns for machine in steady]),
@@ -420,6 +413,19 @@ def _measure(
         columns[name] = np.array([getattr(it, name) for it in counted], np.uint64)
     common = {"accesses": accesses, "doubt": ". Also, ".join(doubts)}
     return {name: it.reshape(shape) for name, it in columns.items()} | common
+
+
+def _any_memory_is_filling(
+    layouts: list[Geometry], configs: list[dict[str, Any]], counted: list[Counters], columns: tuple[Any, Any, Any]
+) -> bool:
+    """Return whether a machine with a limited memory has evicted nothing, and still takes first page faults."""
+    # Without evictions, the page faults depend only on the page size, so one machine stands for all of its size.
+    limited = {
+        layout.page_bits: config
+        for layout, config, counters in zip(layouts, configs, counted, strict=True)
+        if config["frames"] is not None and not counters.evictions
+    }
+    return any(_memory_is_filling(config, columns) for config in limited.values())
 
 
 def _memory_is_filling(config: dict[str, Any], columns: tuple[Any, Any, Any]) -> bool:
