@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any, Self
 
 from .. import _deferred, units
+from ..checkers._trace_gaps import Gap
 from ..cluster import Op
 from ..errors import ParameterError, UnknownNode
 from .store import StoreCluster, machine_spec, operation
@@ -69,6 +70,7 @@ class LeaderCluster(StoreCluster):
 
     def plot_timeline(self, ax: Any = None, **options: Any) -> Any:
         """Plot the role of every server over time: :func:`distlab.plot.timeline`."""
-        columns = self._recorded("the changes of roles").columns
+        is_empty = not len(self._recorded("the changes of roles", accept=Gap.ANY))  # the plot then says so itself
+        columns = self._recorded("the changes of roles", accept=Gap.ANY if is_empty else Gap.CLEARED).columns
         usual = {"faults": _deferred.plot.fault_intervals(columns, self.now), "until": self.now, "seed": self.seed}
         return _deferred.plot.timeline(_deferred.plot.role_changes(columns), ax, **{**usual, **options})

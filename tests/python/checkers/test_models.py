@@ -387,7 +387,7 @@ def test_violations_are_raised_with_their_verdict():
     "figure", ["2.18", *map(slow, ["2.19", "2.22", "2.26", "2.28", "6.1, first set", "6.1, second set"])]
 )
 def test_every_verdict_has_a_plot_and_html(figure):
-    history = dl.History.parse(FIGURES[figure][0])
+    history = dl.History.parse(FIGURES[figure][0], times="lockstep")
     verdicts = history.classify(shrink=True)
     assert verdicts.plot().texts
     assert "<table>" in verdicts._repr_html_()
