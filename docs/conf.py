@@ -162,7 +162,7 @@ def name_bases(app: Any, name: str, it: type, options: Any, bases: list[type]) -
 
 def skip_old_names(app: Any, what: str, name: str, member: Any, skip: bool, options: Any) -> bool | None:
     """Leave the old names of renamed methods out of the reference."""
-    return True if callable(member) and name in import_module("distlab._aliases").RENAMED_METHODS else None
+    return True if callable(member) and name in import_module("distlab._compat._aliases").RENAMED_METHODS else None
 
 
 def summary(path: str) -> str:

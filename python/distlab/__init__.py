@@ -17,7 +17,8 @@ Completion and ``dir(dl)`` offer the common names. ``dl.__all__`` and the refere
 rarer options.
 """
 
-from . import _lazy, _moved
+from ._compat import _moved
+from ._support import _lazy
 
 _moved.install()
 __getattr__, __dir__, __all__ = _lazy.lazy(__name__)

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from . import units
+from ._compat._setting import Setting
 from ._core import nanoseconds
-from ._setting import Setting
 from .errors import ParameterError, ParameterTypeError
 from .units import Duration
 

@@ -10,7 +10,7 @@ from typing import Any, ClassVar
 import numpy as np
 
 from . import units
-from ._saved import Savable
+from ._compat._saved import Savable
 
 __all__ = ["Columns", "alike"]
 

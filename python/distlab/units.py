@@ -20,7 +20,7 @@ from typing import Any, TypeVar
 import numpy as np
 
 from ._core import nanoseconds, signed_nanoseconds
-from ._room import collected
+from ._support._room import collected
 from .errors import ParameterError, ParameterTypeError
 
 Duration = float | str | timedelta | np.timedelta64

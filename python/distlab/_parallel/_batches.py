@@ -14,8 +14,8 @@ from concurrent.futures import BrokenExecutor, Executor, Future, InvalidStateErr
 from contextlib import suppress
 from typing import Any, NamedTuple, Self
 
-from .. import _hash_seed
-from .._process import cores
+from .._support import _hash_seed
+from .._support._process import cores
 from ..errors import ParameterError
 from ..errors.vacuous import warn_at_caller
 from . import _executors

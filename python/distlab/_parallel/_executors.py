@@ -9,7 +9,7 @@ from concurrent.futures import BrokenExecutor, Executor, Future
 from functools import partial
 from typing import Any
 
-from .._process import cores
+from .._support._process import cores
 from ..errors import ParameterTypeError
 from ._workers import WorkerDied
 

@@ -15,7 +15,7 @@ from functools import lru_cache, partial
 from types import CodeType, FunctionType, ModuleType
 from typing import Any
 
-from .._saved import pickled_without_code
+from .._compat._saved import pickled_without_code
 from .._usercode.modules import is_users
 from ..cluster.pickling import Picklable
 

@@ -11,7 +11,7 @@ from contextlib import contextmanager, suppress
 from threading import Event, Thread
 from typing import Self
 
-from .._extras import optional
+from .._support._extras import optional
 
 TERMINAL_SECONDS = 1.0
 LOG_SECONDS = 5.0

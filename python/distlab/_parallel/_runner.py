@@ -11,7 +11,7 @@ from typing import Any, Self
 import numpy as np
 
 from .. import units
-from .._room import collected
+from .._support._room import collected
 from ..errors import ParameterError, ParameterTypeError
 from ._batches import LOCAL, Batches, Done, Work
 from ._progress import progress_bar

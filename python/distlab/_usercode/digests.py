@@ -23,9 +23,9 @@ from types import CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
 from zlib import crc32
 
+from .._compat._moved import stored_module, ungrouped_module
+from .._compat._saved import Savable
 from .._core import encode
-from .._moved import stored_module, ungrouped_module
-from .._saved import Savable
 from ..errors import SerializationError
 from .registry import keeping_nothing
 from .sorted_sets import SortedFrozenSet

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any
 
-from .._process import ProcessLock
+from .._support._process import ProcessLock
 
 __all__ = ["Registry", "keeping_nothing", "numbered"]
 

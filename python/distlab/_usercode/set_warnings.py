@@ -17,7 +17,7 @@ from types import FunctionType
 from typing import Any, NamedTuple
 from weakref import WeakSet
 
-from .. import _hash_seed
+from .._support import _hash_seed
 from . import shared_lists
 from .shared_lists import parsed
 from .walker import functions_of, nested_code

@@ -11,7 +11,7 @@ from itertools import groupby
 from pathlib import Path
 from typing import NamedTuple
 
-from .._printable import printable
+from .._support._printable import printable
 from .modules import is_installed
 
 __all__ = [

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from threading import Event
 
-from .._saved import write_whole
+from .._compat._saved import write_whole
 from . import catalog
 from .catalog import CONFIGURATION, SOLUTION, TESTS, Criterion
 from .process import KeptProcess

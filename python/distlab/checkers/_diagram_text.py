@@ -9,7 +9,7 @@ from itertools import pairwise
 from string import digits
 from typing import NamedTuple
 
-from .._scanner import ARROW, Scanner
+from .._support._scanner import ARROW, Scanner
 
 MAX_EVENTS = 500
 MAX_PROCESSES = 50

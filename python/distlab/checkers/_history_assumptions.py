@@ -11,7 +11,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from .. import _core, _deferred
+from .. import _core
+from .._support import _deferred
 from ..errors import HistoryError, ParameterError, ParameterTypeError
 from ..errors.assumption import warn_assumption
 from ..errors.vacuous import QUIET, quietly

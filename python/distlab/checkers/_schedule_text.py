@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from .._scanner import ARROW, Scanner, plain
+from .._support._scanner import ARROW, Scanner, plain
 
 MAX_TRANSACTIONS = 50
 MAX_OPERATIONS = 200

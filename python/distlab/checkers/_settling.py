@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from .._steady_state import MAX_FILLING, MIN_CHANGE, MIN_SAMPLES, before_outage, has_trend, warm_up
+from .._support._steady_state import MAX_FILLING, MIN_CHANGE, MIN_SAMPLES, before_outage, has_trend, warm_up
 from ._history_columns import STATUS
 
 __all__ = ["AMBIGUOUS", "UNKNOWN_FAULTS", "Settling", "is_steady_from", "of_plain_values", "settling"]

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any, Self
 
 from .. import _core, units
-from .._saved import Savable
+from .._compat._saved import Savable
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from ._trace_gaps import Gap
 

@@ -9,8 +9,9 @@ from typing import TYPE_CHECKING, Any, Self, TypeAlias, cast, overload
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
-from .. import _core, _deferred, units
-from .._saved import Savable
+from .. import _core, units
+from .._compat._saved import Savable
+from .._support import _deferred
 from ..clocks import Relation, Vector
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from ..errors.assumption import warn_assumption

@@ -10,10 +10,11 @@ from dataclasses import dataclass
 from graphlib import TopologicalSorter
 from typing import TYPE_CHECKING, Any, TypeAlias, overload
 
-from .. import _deferred, units
-from .._saved import Savable
-from .._scanner import Scanner, plain
-from .._tables import Block, Explained
+from .. import units
+from .._compat._saved import Savable
+from .._support import _deferred
+from .._support._scanner import Scanner, plain
+from .._support._tables import Block, Explained
 from ..clocks import Relation, Vector
 from ..errors import ParameterError
 from ..errors.vacuous import warn_at_caller

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from .._saved import written
+from .._compat._saved import written
 
 if TYPE_CHECKING:
     from .records import Trace

@@ -11,9 +11,10 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Self
 import numpy as np
 from numpy.typing import NDArray
 
-from .. import _core, _deferred, units
-from .._expect import FLAG, LIST, NONE, PATH, expect
-from .._saved import Savable, savable, written
+from .. import _core, units
+from .._compat._saved import Savable, savable, written
+from .._support import _deferred
+from .._support._expect import FLAG, LIST, NONE, PATH, expect
 from ..errors import HistoryError, ParameterError, ParameterTypeError
 from ..errors._tla import advises_on_tla
 from ..frames import Columns

@@ -13,8 +13,8 @@ from typing import Any
 import numpy as np
 
 from .. import units
-from .._expect import CALLABLE, NONE, expect
-from .._saved import Savable
+from .._compat._saved import Savable
+from .._support._expect import CALLABLE, NONE, expect
 from ..errors import ParameterError, PropertyViolation
 from ..errors.vacuous import warn_vacuous
 

@@ -13,12 +13,13 @@ import numpy as np
 from numpy.lib.mixins import NDArrayOperatorsMixin
 from numpy.typing import NDArray
 
-from .. import _deferred, units
+from .. import units
+from .._compat._saved import Savable, written
 from .._core import Payloads, nanoseconds
-from .._expect import LIST, NONE, PATH, expect
-from .._saved import Savable, written
-from .._steady_state import MIN_CHANGE, Interval, confidence_level, mean_interval, quantile_interval
-from .._tables import table as table
+from .._support import _deferred
+from .._support._expect import LIST, NONE, PATH, expect
+from .._support._steady_state import MIN_CHANGE, Interval, confidence_level, mean_interval, quantile_interval
+from .._support._tables import table as table
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.assumption import AssumptionWarning, warn_assumption
 from ..errors.guesses import missing_attribute

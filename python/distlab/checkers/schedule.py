@@ -8,9 +8,10 @@ from functools import cached_property
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
-from .. import _deferred, units
-from .._saved import Savable
-from .._tables import Block, Explained
+from .. import units
+from .._compat._saved import Savable
+from .._support import _deferred
+from .._support._tables import Block, Explained
 from ..errors import ParameterError, ParameterTypeError
 from . import _schedule_locks as locks
 from . import _schedule_rules as rules

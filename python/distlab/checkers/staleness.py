@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from .._saved import savable
+from .._compat._saved import savable
 from .history import History, Operation
 
 __all__ = ["StaleRead", "stale_reads"]

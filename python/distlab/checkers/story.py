@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from .. import _deferred
-from .._expect import PATH, expect
-from .._saved import Savable, write_whole
+from .._compat._saved import Savable, write_whole
+from .._support import _deferred
+from .._support._expect import PATH, expect
 from ..units import number_text
 from .verdict import Verdict
 

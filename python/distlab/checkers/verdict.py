@@ -12,9 +12,10 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any, NamedTuple, Self
 
-from .. import _core, _deferred, units
-from .._expect import FLAG, INTEGER, MAPPING, NONE, TEXT, expect, instance_of
-from .._saved import Savable, savable
+from .. import _core, units
+from .._compat._saved import Savable, savable
+from .._support import _deferred
+from .._support._expect import FLAG, INTEGER, MAPPING, NONE, TEXT, expect, instance_of
 from ..errors import BudgetExceeded, ConsistencyViolation, HistoryError, ParameterError, ParameterTypeError
 from ..errors.vacuous import quietly, warn_vacuous
 from . import _history_assumptions as assumptions

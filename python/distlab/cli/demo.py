@@ -12,7 +12,7 @@ import numpy as np
 
 import distlab as dl
 
-from .._saved import replacing
+from .._compat._saved import replacing
 from ..plot.common._style import duration
 
 CRASH, PARTITION, POWER_FAILURE, END = 4.0, 9.0, 15.0, 20.0

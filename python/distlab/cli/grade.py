@@ -13,7 +13,7 @@ from threading import Event
 
 from .. import units
 from .._core import available_cores
-from .._extras import MissingExtra
+from .._support._extras import MissingExtra
 from ..assignments import catalog
 from ..assignments.grading import Settings, grade, is_replaceable
 from ..errors import ParameterError

@@ -10,8 +10,8 @@ from collections.abc import Sequence
 from contextlib import closing
 from pathlib import Path
 
+from .._compat._saved import write_whole
 from .._parallel._progress import Progress
-from .._saved import write_whole
 from ..errors import DistlabError, ParameterError, ParameterTypeError
 from ..processes._commands.request import CPU_LIMIT, MAX_PAUSE, SEEDS, TIME_LIMIT, Request
 from ..processes._commands.result import CommandRuns

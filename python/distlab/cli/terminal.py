@@ -7,7 +7,7 @@ import os
 import sys
 from typing import TextIO
 
-from .._printable import printable, shell_command
+from .._support._printable import printable, shell_command
 
 __all__ = ["shell_command", "show", "show_error"]
 

@@ -11,7 +11,7 @@ the process, :meth:`receive` that of receiving a message. Timestamps are immutab
 :class:`RoundTrips` computes retransmission timeouts from measured round-trip times.
 """
 
-from .. import _moved
+from .._compat import _moved
 from ._common import Relation
 from .hybrid import Hybrid
 from .interval import Interval

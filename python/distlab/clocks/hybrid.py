@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import NamedTuple, Self
 
+from .._compat._saved import savable
 from .._core import (
     hybrid_next,
 )
-from .._saved import savable
 from ..errors import ParameterTypeError
 from ._common import checked_count
 

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from .. import units
-from .._expect import NUMBER, expect
-from .._saved import Savable
+from .._compat._saved import Savable
+from .._support._expect import NUMBER, expect
 from ..errors import ClockError, ParameterTypeError
 from ._common import Relation
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import Any, Literal, NamedTuple, Self, cast
 
 from .. import units
+from .._compat._saved import savable
 from .._core import (
     lamport_next,
     lamport_relations,
 )
-from .._expect import INTEGER, TEXT, expect
-from .._saved import savable
+from .._support._expect import INTEGER, TEXT, expect
 from ..errors import ParameterTypeError
 from ._common import Relation, checked_count
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from .._aliases import aliases
+from .._compat._aliases import aliases
+from .._compat._saved import Savable
 from .._core import nanoseconds, round_trip, round_trip_estimate, round_trip_timeout
-from .._expect import LIST, expect
-from .._saved import Savable
+from .._support._expect import LIST, expect
 from ..errors import ParameterError
 from ..units import Duration, seconds
 

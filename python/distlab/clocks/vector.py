@@ -6,13 +6,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, cast
 
 from .. import units
+from .._compat._saved import Savable
 from .._core import (
     vector_merge,
     vector_next,
     vector_relation,
 )
-from .._room import fits
-from .._saved import Savable
+from .._support._room import fits
 from ..errors import ParameterTypeError
 from ._common import Relation, checked_count
 

@@ -4,7 +4,7 @@
 ``workload_options.py`` those of ``workload()``.
 """
 
-from .. import _moved
+from .._compat import _moved
 from .base import Cluster, load
 from .workloads.operation import Op
 

@@ -8,10 +8,11 @@ from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self, Unpack, cast
 
-from .. import _deferred, units
+from .. import units
+from .._compat._saved import refuse_later, write_whole
 from .._core import World, nanoseconds
-from .._room import fits
-from .._saved import refuse_later, write_whole
+from .._support import _deferred
+from .._support._room import fits
 from ..checkers.records import table
 from ..errors import (
     InvariantViolation,

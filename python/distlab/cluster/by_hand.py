@@ -8,7 +8,7 @@ from difflib import get_close_matches
 from typing import TYPE_CHECKING, Any, ClassVar, Self, cast
 
 from .. import units
-from .._aliases import aliases
+from .._compat._aliases import aliases
 from ..errors import ParameterError
 from ..errors.no_effect import warn_no_effect
 from ..units import Duration

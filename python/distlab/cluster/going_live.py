@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, Self, cast
 
-from .. import _deferred
+from .._support import _deferred
 from ..errors import LiveError
 
 if TYPE_CHECKING:

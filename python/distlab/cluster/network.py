@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from .. import units
-from .._setting import Setting
+from .._compat._setting import Setting
 from ..distributions import (
     Constant,
     Distribution,

@@ -12,8 +12,9 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self, cast
 
 import numpy as np
 
-from .. import _deferred, units
+from .. import units
 from .._core import World
+from .._support import _deferred
 from ..checkers._history_sources import accessed_keys
 from ..checkers._trace_gaps import CLEARED, LEVELS, SUMMARY_KINDS, Gap
 from ..checkers.history import History

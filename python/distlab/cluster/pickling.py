@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, cast
 
+from .._compat._saved import is_pickled_by_value
 from .._core import known_classes, saved_body
-from .._saved import is_pickled_by_value
 from ..mapreduce.registry import functions_by_name
 from .nodes import programs
 

@@ -9,9 +9,9 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, Self, cast
 
 from .. import units
+from .._compat._saved import make_known
 from .._core import World, later_version
-from .._extras import optional
-from .._saved import make_known
+from .._support._extras import optional
 from ..errors import ParameterError, ParameterTypeError
 from ..errors._tla import advises_on_tla
 from ..mapreduce.functions import is_task_object

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Any, Literal, cast
 
 import numpy as np
 
-from .. import _deferred
 from .._core import World
-from .._room import fits
+from .._support import _deferred
+from .._support._room import fits
 from ..checkers.causality import Causality
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.vacuous import warn_vacuous

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Self
 
 from .. import units
-from .._aliases import aliases
+from .._compat._aliases import aliases
 from .._core import World, nanoseconds
 from ..distributions import distribution
 from ..errors import ParameterError, ParameterTypeError

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from .._saved import Savable
+from .._compat._saved import Savable
 from ..units import seconds
 
 __all__ = ["Access", "Deadlock", "GoroutineState", "Leak", "LockWait", "Race"]

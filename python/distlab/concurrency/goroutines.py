@@ -8,10 +8,10 @@ import os
 from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Self
 
+from .._compat._saved import savable, sealed, unsealed, write_whole
 from .._core import Go, GoRun, nanoseconds
-from .._expect import CALLABLE, FLAG, INTEGER, NONE, TEXT, expect
-from .._process import cores
-from .._saved import savable, sealed, unsealed, write_whole
+from .._support._expect import CALLABLE, FLAG, INTEGER, NONE, TEXT, expect
+from .._support._process import cores
 from ..errors import ConcurrencyError, ParameterError, ParameterTypeError
 from ..errors.vacuous import warn_vacuous
 from ..units import Duration, choice, count, flag, number_text, positive, seconds, size, text

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
-from .. import _deferred
-from .._saved import Savable, savable
+from .._compat._saved import Savable, savable
+from .._support import _deferred
 from ..errors import BudgetExceeded, ConcurrencyError, ParameterError
 from ..errors.vacuous import warn_vacuous
 from ..units import count

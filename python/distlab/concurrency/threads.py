@@ -6,10 +6,10 @@ from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 from typing import Any, Literal, NamedTuple
 
-from .. import _deferred
+from .._compat._saved import Savable, savable
 from .._core import nanoseconds, schedule_tasks
-from .._expect import INTEGER, LIST, MAPPING, NONE, TEXT, expect
-from .._saved import Savable, savable
+from .._support import _deferred
+from .._support._expect import INTEGER, LIST, MAPPING, NONE, TEXT, expect
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration, choice, count, listed, number_text, positive, seconds, whole
 

@@ -8,9 +8,9 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from .. import _deferred
+from .._compat._saved import Savable
 from .._core import GoRun
-from .._saved import Savable
+from .._support import _deferred
 from ..units import SECOND
 
 __all__ = ["Timeline"]

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
 from .. import units
-from .._aliases import renamed
+from .._compat._aliases import renamed
 from .._core import View
 from ..errors import ParameterTypeError, PropertyViolation, StepImpossible
 from ..errors.vacuous import quietly

@@ -14,10 +14,11 @@ from typing import Any
 
 import numpy as np
 
-from .. import _deferred, units
+from .. import units
+from .._compat._saved import sealed, unsealed, write_whole
 from .._core import decode, load_data, save_data
-from .._expect import INTEGER, LIST, NONE, PATH, TEXT, expect
-from .._saved import sealed, unsealed, write_whole
+from .._support import _deferred
+from .._support._expect import INTEGER, LIST, NONE, PATH, TEXT, expect
 from ..checkers.records import Trace, table
 from ..errors import ParameterError, ParameterTypeError, SaveFileError
 from ..errors._tla import advises_on_tla

@@ -11,11 +11,12 @@ from typing import Any, NamedTuple, cast
 import numpy as np
 from numpy.typing import NDArray
 
-from .. import _core, _deferred, units
-from .._expect import CALLABLE, LIST, expect
-from .._extras import optional
-from .._process import cores
-from .._saved import Savable, savable
+from .. import _core, units
+from .._compat._saved import Savable, savable
+from .._support import _deferred
+from .._support._expect import CALLABLE, LIST, expect
+from .._support._extras import optional
+from .._support._process import cores
 from ..checkers.records import table
 from ..distributions import plain_numbers
 from ..errors import BudgetExceeded, ParameterError, ParameterTypeError, PropertyViolation

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Set
 from functools import partial
 from typing import Any, ClassVar, TypeVar
 
-from .._expect import FLAG, LIST, TEXT, expect
+from .._support._expect import FLAG, LIST, TEXT, expect
 from .._usercode.set_warnings import look_at
 from .._usercode.sorted_sets import sorted_elements
 from ..errors import ParameterError, ParameterTypeError, SpecError, StepImpossible

@@ -31,7 +31,7 @@ from dataclasses import dataclass, fields
 from typing import Any, ClassVar
 
 from .. import units
-from .._saved import Savable
+from .._compat._saved import Savable
 
 __all__ = [
     "EWD840",

@@ -9,7 +9,7 @@ from typing import Any, TypeAlias
 import numpy as np
 import numpy.typing as npt
 
-from .._room import collected
+from .._support._room import collected
 from ..errors import ParameterError, ParameterTypeError
 
 Key: TypeAlias = int | str | bytes | bytearray | uuid.UUID | np.integer[Any]

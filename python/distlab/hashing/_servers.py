@@ -9,7 +9,7 @@ from typing import Any, TypeAlias
 import numpy as np
 
 from .. import units
-from .._room import collected, fits
+from .._support._room import collected, fits
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from ..units import text
 

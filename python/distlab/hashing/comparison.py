@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 import numpy.typing as npt
 
-from .. import _deferred
-from .._room import fits
-from .._saved import Savable
-from .._tables import table
+from .._compat._saved import Savable
+from .._support import _deferred
+from .._support._room import fits
+from .._support._tables import table
 from ..errors import ParameterError, ParameterTypeError
 from ..units import choice
 from ._keys import Keys, reiterable

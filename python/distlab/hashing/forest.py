@@ -10,9 +10,10 @@ from typing import TYPE_CHECKING, Any, Literal
 import numpy as np
 import numpy.typing as npt
 
-from .. import _core, _deferred
-from .._room import fits
-from .._saved import Savable
+from .. import _core
+from .._compat._saved import Savable
+from .._support import _deferred
+from .._support._room import fits
 from ..errors import ParameterError, ParameterTypeError, TreeMismatch, UnknownNode
 from ..frames import Columns
 from ..units import called, text

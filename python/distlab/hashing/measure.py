@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 import numpy.typing as npt
 
-from .. import _deferred
-from .._room import fits
-from .._saved import Savable
+from .._compat._saved import Savable
+from .._support import _deferred
+from .._support._room import fits
 from ..errors import UnknownNode
 
 if TYPE_CHECKING:

@@ -11,9 +11,10 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 import numpy as np
 import numpy.typing as npt
 
-from .. import _core, _deferred
-from .._saved import Savable, savable
-from .._tables import table, table_row
+from .. import _core
+from .._compat._saved import Savable, savable
+from .._support import _deferred
+from .._support._tables import table, table_row
 from ..errors import ParameterError, ParameterTypeError
 from ..units import called, choice, text
 from ._keys import Key

@@ -9,9 +9,10 @@ from typing import TYPE_CHECKING, Any, Literal
 import numpy as np
 import numpy.typing as npt
 
-from .. import _core, _deferred, units
-from .._saved import Savable
-from .._tables import table
+from .. import _core, units
+from .._compat._saved import Savable
+from .._support import _deferred
+from .._support._tables import table
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from ..frames import Columns
 from ..units import Bandwidth, Size, choice, flag, real

@@ -9,9 +9,10 @@ from typing import TYPE_CHECKING, Any, Literal
 import numpy as np
 import numpy.typing as npt
 
-from .. import _core, _deferred
-from .._room import fits
-from .._saved import Savable
+from .. import _core
+from .._compat._saved import Savable
+from .._support import _deferred
+from .._support._room import fits
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from ..units import choice, flag, text
 from ._keys import Key, Keys, column

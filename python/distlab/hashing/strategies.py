@@ -10,10 +10,11 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from .. import _core, _deferred, units
-from .._room import collected
-from .._saved import Savable, savable
-from .._tables import table
+from .. import _core, units
+from .._compat._saved import Savable, savable
+from .._support import _deferred
+from .._support._room import collected
+from .._support._tables import table
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Size, text
 from ._keys import Key, Keys, column

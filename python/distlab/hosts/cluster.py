@@ -9,8 +9,9 @@ from numbers import Integral
 from pathlib import Path
 from typing import Any, NoReturn, Self, Unpack, cast
 
-from .. import _hash_seed, units
+from .. import units
 from .._core import Kernel, World
+from .._support import _hash_seed
 from ..cluster.base import Checkpoint, Cluster
 from ..cluster.faults.injection import Hazard
 from ..cluster.faults.plan import Plan

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any, ClassVar, NoReturn, Self, cast
 
 from .. import _core
-from .._aliases import RENAMED_METHODS
+from .._compat._aliases import RENAMED_METHODS
 from ..checkers.history import History
 from ..cluster import Cluster
 from ..cluster.faults.injection import Call

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 from urllib.parse import quote
 
 from .. import units
-from .._saved import write_whole
+from .._compat._saved import write_whole
 from ..errors import LiveError
 
 __all__ = ["Folder", "Manifest"]

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from itertools import chain, takewhile
 from typing import Any, Self
 
-from .._process import ProcessLock
+from .._support._process import ProcessLock
 from ..errors import ParameterError
 from .functions import has_state
 from .inputs import Split

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from .. import units
-from .._saved import Savable
+from .._compat._saved import Savable
 from ..errors import ParameterError
 
 __all__ = ["OSDI04", "OSDI04_GREP", "OSDI04_SORT", "Hardware"]

@@ -11,10 +11,11 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeVar
 
 import numpy as np
 
-from .. import _deferred, units
-from .._aliases import aliases
+from .. import units
+from .._compat._aliases import aliases
+from .._compat._saved import Savable
 from .._core import Content, nanoseconds
-from .._saved import Savable
+from .._support import _deferred
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration, Size
 from .builtin import built_in

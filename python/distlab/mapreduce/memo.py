@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 from weakref import WeakValueDictionary
 
 from .._core import encode
-from .._process import ProcessLock
+from .._support._process import ProcessLock
 from .._usercode.modules import is_library
 from .._usercode.walker import (
     ATOMS,

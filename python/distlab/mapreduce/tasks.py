@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple, TypeVar
 
 from .. import units
-from .._aliases import aliases
-from .._process import ProcessLock
+from .._compat._aliases import aliases
+from .._support._process import ProcessLock
 from ..errors import ParameterError, ParameterTypeError, SerializationError
 from .builtin import is_trusted
 from .functions import TaskFunctions, for_task, fresh_function, is_task_object

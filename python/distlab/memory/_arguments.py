@@ -11,7 +11,7 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from .._core import nanoseconds
-from .._room import range_fits
+from .._support._room import range_fits
 from ..distributions import Constant, Distribution, Mixture
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.assumption import warn_assumption

@@ -11,7 +11,15 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import _core
-from .._steady_state import MAX_FILLING, MIN_CHANGE, MIN_SAMPLES, Interval, before_outage, mean_interval, warm_up
+from .._support._steady_state import (
+    MAX_FILLING,
+    MIN_CHANGE,
+    MIN_SAMPLES,
+    Interval,
+    before_outage,
+    mean_interval,
+    warm_up,
+)
 from ..errors import ParameterError
 
 FILLING_TLB = "the steady EMAT includes the misses of a TLB that was still filling; replay a longer trace, or twice"

@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias, ge
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
-from .. import _deferred
+from .._compat._saved import savable
 from .._core import emat_parts, emat_solve, emat_times
-from .._room import fits
-from .._saved import savable
-from .._tables import explanation
+from .._support import _deferred
+from .._support._room import fits
+from .._support._tables import explanation
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.no_effect import NoEffectWarning
 from ..errors.vacuous import warn_at_caller

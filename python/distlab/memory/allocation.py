@@ -6,8 +6,8 @@ import copy
 import html
 from typing import TYPE_CHECKING, Any, Literal, Self, TypeAlias
 
-from .. import _deferred
 from .._core import Contiguous, Paged
+from .._support import _deferred
 from ..errors import ParameterError
 from ..units import Size
 from . import _arguments as arguments

@@ -11,11 +11,12 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
-from .. import _core, _deferred
-from .._room import range_fits
-from .._saved import Savable
-from .._steady_state import MIN_CHANGE
-from .._tables import table
+from .. import _core
+from .._compat._saved import Savable
+from .._support import _deferred
+from .._support._room import range_fits
+from .._support._steady_state import MIN_CHANGE
+from .._support._tables import table
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.assumption import warn_assumption
 from ..errors.no_effect import warn_no_effect

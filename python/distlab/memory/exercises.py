@@ -12,7 +12,7 @@ from typing import Any, Literal, TypeAlias
 
 import numpy as np
 
-from .._saved import Savable
+from .._compat._saved import Savable
 from ..errors import ParameterError, ParameterTypeError
 from . import _arguments as arguments
 from . import _policies, paging

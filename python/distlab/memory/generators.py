@@ -18,7 +18,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import _core
-from .._room import fits
+from .._support._room import fits
 from ..errors import ParameterError
 from ..units import Size
 from . import _arguments as arguments

@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from .. import _core, units
-from .._saved import Savable
-from .._tables import explanation
+from .._compat._saved import Savable
+from .._support._tables import explanation
 from ..errors import ParameterError, ParameterTypeError
 from . import _arguments as arguments
 

@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import ArrayLike
 
 from .. import _core
-from .._saved import Savable
+from .._compat._saved import Savable
 from ..distributions import Distribution
 from ..errors import MemoryFault, PageFault, ParameterError, ParameterTypeError, ProtectionFault, SerializationError
 from ..errors.no_effect import warn_no_effect

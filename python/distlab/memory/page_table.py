@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from .. import units
-from .._scanner import Scanner
-from .._tables import explanation
+from .._support._scanner import Scanner
+from .._support._tables import explanation
 from ..errors import ParameterError, SerializationError
 from . import _arguments as arguments
 from ._question_text import number, read_entries

@@ -17,10 +17,11 @@ from typing import TYPE_CHECKING, Any, TypeAlias, overload
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
-from .. import _core, _deferred
-from .._printable import printable
-from .._saved import Savable
-from .._tables import explanation, table
+from .. import _core
+from .._compat._saved import Savable
+from .._support import _deferred
+from .._support._printable import printable
+from .._support._tables import explanation, table
 from ..errors import ParameterError, ParameterTypeError
 from . import _arguments as arguments
 from . import _policies

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Any, ClassVar
 import numpy as np
 from numpy.typing import NDArray
 
-from .. import _deferred
-from .._saved import Savable
-from .._steady_state import MIN_CHANGE, confidence_level
-from .._tables import table
+from .._compat._saved import Savable
+from .._support import _deferred
+from .._support._steady_state import MIN_CHANGE, confidence_level
+from .._support._tables import table
 from ..errors import ParameterError
 from ..errors.assumption import warn_assumption
 from ._arguments import show_number

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from numbers import Integral
 from typing import Any, cast
 
-from .._saved import Savable
+from .._compat._saved import Savable
 from ..errors import ParameterError, ParameterTypeError
 from . import _arguments as arguments
 from .geometry import Geometry

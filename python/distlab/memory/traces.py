@@ -21,9 +21,10 @@ from typing import TYPE_CHECKING, Any, ClassVar, Literal, Protocol, TypeAlias
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
-from .. import _core, _deferred
-from .._saved import Savable, replacing
-from .._tables import table
+from .. import _core
+from .._compat._saved import Savable, replacing
+from .._support import _deferred
+from .._support._tables import table
 from ..errors import ParameterError, ParameterTypeError, TraceError
 from ..errors.vacuous import warn_at_caller
 from . import _arguments as arguments

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
-from .. import _deferred
-from .._saved import Savable
-from .._tables import table
+from .._compat._saved import Savable
+from .._support import _deferred
+from .._support._tables import table
 from . import _arguments as arguments
 
 if TYPE_CHECKING:

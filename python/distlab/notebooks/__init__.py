@@ -1,6 +1,6 @@
 """The notebooks that come with the package, and the function that copies them into a folder."""
 
-from .. import _moved
+from .._compat import _moved
 from .copying import copy
 
 __all__ = ["copy"]

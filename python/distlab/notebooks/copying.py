@@ -6,8 +6,8 @@ import argparse
 from collections.abc import Sequence
 from pathlib import Path
 
-from .._printable import shell_command
-from .._saved import write_whole
+from .._compat._saved import write_whole
+from .._support._printable import shell_command
 
 __all__ = ["copy"]
 

@@ -53,7 +53,7 @@ matplotlib is imported by the first call that draws. Install it with ``pip insta
 
 from __future__ import annotations
 
-from .. import _moved
+from .._compat import _moved
 from .common._bars import bars
 from .common._heatmap import heatmap
 from .common._records import FaultInterval

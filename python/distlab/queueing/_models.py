@@ -15,7 +15,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from .._saved import Savable
+from .._compat._saved import Savable
 
 Floats = NDArray[np.float64]
 Tail = Callable[[float], float]

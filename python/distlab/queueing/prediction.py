@@ -10,9 +10,10 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from numpy.typing import ArrayLike
 
-from .. import _deferred, units
+from .. import units
+from .._compat._saved import Savable
 from .._core import nanoseconds
-from .._saved import Savable
+from .._support import _deferred
 from ..errors import ParameterError
 from ..units import Duration
 from ._arrays import each

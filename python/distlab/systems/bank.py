@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, Unpack
 
-from .. import _deferred, units
-from .._aliases import aliases
+from .. import units
+from .._compat._aliases import aliases
 from .._core import nanoseconds
+from .._support import _deferred
 from ..cluster import Cluster, Op
 from ..cluster.faults.fault_effects import Uses
 from ..cluster.faults.scenarios import Limit

@@ -10,7 +10,8 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any, ClassVar, Literal, Unpack
 
-from .. import _deferred, units
+from .. import units
+from .._support import _deferred
 from ..checkers._trace_gaps import Gap
 from ..checkers.broadcast import BroadcastReport, Deliveries, check_logs, known_nodes
 from ..cluster import Op

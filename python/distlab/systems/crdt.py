@@ -6,8 +6,9 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, ClassVar, Literal, Unpack, cast
 
-from .. import _deferred, units
-from .._room import fits
+from .. import units
+from .._support import _deferred
+from .._support._room import fits
 from ..cluster import Op
 from ..cluster.faults.fault_effects import Uses
 from ..cluster.faults.scenarios import Limit, MutantScenario

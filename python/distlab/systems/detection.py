@@ -8,7 +8,7 @@ from typing import Any, ClassVar
 import numpy as np
 from numpy.typing import NDArray
 
-from .. import _deferred
+from .._support import _deferred
 from ..checkers._trace_gaps import Gap
 from ..cluster import Cluster
 from ..frames import Columns

@@ -8,10 +8,11 @@ from dataclasses import dataclass, replace
 from statistics import fmean, pstdev
 from typing import Any, Literal, Protocol
 
-from .. import _deferred, units
-from .._aliases import aliases, with_new_names
+from .. import units
+from .._compat._aliases import aliases, with_new_names
+from .._compat._setting import Setting
 from .._core import nanoseconds
-from .._setting import Setting
+from .._support import _deferred
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
 

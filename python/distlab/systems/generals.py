@@ -9,9 +9,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, ClassVar, Literal, NamedTuple, Unpack
 
-from .. import _deferred, units
-from .._aliases import aliases
-from .._saved import savable
+from .. import units
+from .._compat._aliases import aliases
+from .._compat._saved import savable
+from .._support import _deferred
 from ..cluster import Cluster
 from ..cluster.faults.fault_effects import Uses
 from ..cluster.faults.scenarios import Limit, MutantScenario

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import ClassVar, Unpack
 
 from .. import units
-from .._aliases import aliases
+from .._compat._aliases import aliases
 from ..cluster.faults.fault_effects import Uses
 from ..cluster.faults.plan import Plan
 from ..cluster.faults.scenarios import Limit, MutantScenario

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import Any, Self
 
-from .. import _deferred, units
+from .. import units
+from .._support import _deferred
 from ..checkers._trace_gaps import Gap
 from ..cluster import Op
 from ..errors import ParameterError, UnknownNode

@@ -7,9 +7,10 @@ from typing import Any, ClassVar, Literal, Unpack
 
 import numpy as np
 
-from .. import _deferred, units
-from .._aliases import aliases
+from .. import units
+from .._compat._aliases import aliases
 from .._core import nanoseconds
+from .._support import _deferred
 from ..checkers._trace_gaps import Gap
 from ..clocks import Lamport
 from ..cluster import Cluster, Op

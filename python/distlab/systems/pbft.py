@@ -9,7 +9,7 @@ from typing import Any, ClassVar, Unpack
 import numpy as np
 
 from .. import units
-from .._aliases import aliases
+from .._compat._aliases import aliases
 from ..cluster import Cluster
 from ..cluster.faults.scenarios import Limit, MutantScenario
 from ..cluster.faults.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar, Literal, Self, Unpack
 
 from .. import units
-from .._aliases import aliases
+from .._compat._aliases import aliases
 from .._core import nanoseconds
 from ..cluster.faults.plan import Plan
 from ..cluster.faults.scenarios import Limit, MutantScenario

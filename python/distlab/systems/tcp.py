@@ -10,10 +10,11 @@ from typing import Any, ClassVar, Literal, NamedTuple, Self, SupportsIndex, Unpa
 
 import numpy as np
 
-from .. import _deferred, units
-from .._aliases import aliases
+from .. import units
+from .._compat._aliases import aliases
+from .._compat._saved import Savable, savable
 from .._core import nanoseconds
-from .._saved import Savable, savable
+from .._support import _deferred
 from ..checkers._trace_gaps import Gap
 from ..checkers.records import Trace
 from ..clocks.round_trips import given_estimate

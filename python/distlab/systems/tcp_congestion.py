@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from .. import _deferred
+from .._support import _deferred
 from ..checkers.records import Trace
 from ..frames import Columns
 

@@ -12,10 +12,11 @@ from typing import Any, NamedTuple, Unpack, overload
 import numpy as np
 from numpy.typing import NDArray
 
-from .. import _deferred, units
-from .._aliases import aliases, with_defaults
+from .. import units
+from .._compat._aliases import aliases, with_defaults
+from .._compat._saved import savable
 from .._core import nanoseconds, stored_value
-from .._saved import savable
+from .._support import _deferred
 from ..checkers._history_columns import INFO, OK
 from ..checkers._schedule_text import looks_like_a_schedule
 from ..checkers.history import History

@@ -13,8 +13,8 @@ from typing import Any
 import numpy as np
 
 from .. import units
+from .._compat._setting import Setting
 from .._core import nanoseconds
-from .._setting import Setting
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration, Rate
 from .polyline import MAX_POINTS, Polyline, sampled

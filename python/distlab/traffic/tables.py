@@ -7,7 +7,7 @@ from typing import Any, cast
 
 import numpy as np
 
-from .._room import collected
+from .._support._room import collected
 from ..errors import DistlabError, ParameterError, ParameterTypeError
 from .columns import AUTO, find_columns, is_guess
 from .records import MAX_ROWS, Batch, Column, Records

@@ -12,7 +12,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import units
-from .._saved import Savable
+from .._compat._saved import Savable
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.no_effect import warn_no_effect
 from ..errors.vacuous import warn_at_caller

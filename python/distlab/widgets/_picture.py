@@ -12,8 +12,8 @@ from types import MappingProxyType
 from typing import Any, ClassVar
 
 from .. import units
-from .._extras import MissingExtra, optional
-from .._saved import written
+from .._compat._saved import written
+from .._support._extras import MissingExtra, optional
 from ..errors.vacuous import warn_vacuous
 from ..plot.common._style import figure_of
 from . import _notebook

@@ -1,7 +1,7 @@
 //! Starts processes that cannot outlive their owner.
 //!
 //! A process that receives `SIGKILL` cannot clean up, so each child has a second process as its parent: the keeper.
-//! `python/distlab/_keeper.py` implements it and describes the protocol; this module is its client. With one keeper
+//! `python/distlab/_support/_keeper.py` implements it and describes the protocol; this module is its client. With one keeper
 //! per child, every orphan that a keeper adopts is known to belong to that child.
 use std::ffi::OsString;
 use std::io::{self, ErrorKind, Read};

@@ -109,7 +109,7 @@ def test_ctrl_c_never_interrupts_a_python_handler(run: Callable[[World], Any]) -
 
 def test_ctrl_c_stops_the_creation_of_a_large_cluster(monkeypatch: pytest.MonkeyPatch) -> None:
     # A small machine would refuse this cluster at once. The interrupt comes before its memory is allocated.
-    monkeypatch.setattr("distlab._room._memory_limit", lambda: 1 << 40)
+    monkeypatch.setattr("distlab._support._room._memory_limit", lambda: 1 << 40)
     assert interrupted(lambda: dl.Raft(1_000_000, trace="off")) < 20
 
 

@@ -5,7 +5,7 @@ import pickle
 import pytest
 
 import distlab as dl
-from distlab._aliases import RENAMED_METHODS
+from distlab._compat._aliases import RENAMED_METHODS
 
 
 def test_old_names_give_the_same_run_and_the_same_saved_data():

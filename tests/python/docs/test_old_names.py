@@ -3,8 +3,8 @@
 import ast
 import re
 
-from distlab._aliases import RENAMED_METHODS
-from distlab._moved import MOVED
+from distlab._compat._aliases import RENAMED_METHODS
+from distlab._compat._moved import MOVED
 from support.paths import ROOT
 
 PAGE = (ROOT / "docs" / "old-names.md").read_text(encoding="utf-8")

@@ -15,7 +15,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
-from distlab._setting import Setting
+from distlab._compat._setting import Setting
 from support.tiers import slow
 
 mpl.use("Agg")

@@ -10,7 +10,7 @@ import sys
 import pytest
 
 import distlab as dl
-from distlab._printable import shell_command
+from distlab._support._printable import shell_command
 from support.paths import ROOT
 
 NOT_FOR_CONSOLES = (

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 import distlab as dl
-from distlab import _deferred
+from distlab._support import _deferred
 
 PACKAGE = Path(dl.__file__).parent
 LOADERS = {
@@ -66,7 +66,7 @@ def deferred_names(source):
         match node:
             case ast.Attribute(ast.Name("_deferred"), name):
                 (late if node in in_functions else early).add(name)
-            case ast.ImportFrom("_deferred" | "distlab._deferred", names):
+            case ast.ImportFrom(module, names) if (module or "").endswith("_deferred"):
                 early.update(alias.name for alias in names)
     return late, early
 

@@ -14,8 +14,8 @@ from operator import itemgetter
 import pytest
 
 import distlab as dl
+from distlab._compat._moved import REGROUPED, stored_module
 from distlab._core import encode
-from distlab._moved import REGROUPED, stored_module
 from distlab._usercode.digests import identity_of, name_of, saved_name
 from support.paths import RELEASES, ROOT
 

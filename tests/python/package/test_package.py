@@ -39,7 +39,7 @@ import distlab as dl
 print(time.process_time() - before, *(it for it in sys.modules if it.startswith("distlab")))"""
     costs, modules = zip(*(run(script).split(maxsplit=1) for _ in range(5)), strict=True)
     assert min(map(float, costs)) < 0.05
-    assert set(modules[0].split()) == {"distlab", "distlab._lazy", "distlab._moved"}
+    assert set(modules[0].split()) == {f"distlab{name}" for name in ("", "._compat", "._compat._moved", "._support", "._support._lazy")}
 
 
 @pytest.mark.thorough
@@ -96,7 +96,10 @@ loaded()
 try: dl.HashRing
 except AttributeError as error: str(error)
 loaded()"""
-    assert run(script).splitlines() == ["distlab._lazy distlab._moved", "distlab._lazy distlab._moved distlab._names"]
+    assert run(script).splitlines() == [
+        "distlab._support._lazy distlab._compat._moved",
+        "distlab._support._lazy distlab._compat._moved distlab._support._names",
+    ]
 
 
 @pytest.mark.parametrize("jedi", [slow(True), False])

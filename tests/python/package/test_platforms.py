@@ -9,7 +9,7 @@ import psutil
 import pytest
 
 import distlab as dl
-from distlab import _room
+from distlab._support import _room
 from distlab.cli.commands import main
 from support.paths import PYTHON_TESTS, ROOT
 from support.platforms import NEEDED_BY, SUPPORTED

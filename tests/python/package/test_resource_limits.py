@@ -18,7 +18,8 @@ RUNNER = """
 import contextlib, itertools, json, os, sys
 import numpy as np
 import distlab as dl
-from distlab import _room, clocks, hashing, memory
+from distlab._support import _room
+from distlab import clocks, hashing, memory
 from support.system import ctrl_c_after, limit_process
 
 B = 10**9

@@ -11,7 +11,7 @@ mpl.use("Agg")
 import matplotlib.pyplot as plt
 
 import distlab as dl
-from distlab._setting import Setting
+from distlab._compat._setting import Setting
 from support.public_calls import MODULES
 
 #: The classes without a plot, by reason. A name covers its subclasses.

@@ -11,7 +11,8 @@ from pathlib import Path
 import pytest
 
 import distlab as dl
-from distlab import _saved, notebooks
+from distlab import notebooks
+from distlab._compat import _saved
 from support.paths import ROOT
 from support.platforms import about
 from support.system import disk_full_at
@@ -190,7 +191,7 @@ def test_every_python_writer_replaces_its_file_atomically():
         for path in PACKAGE.rglob("*.py")
         for name in direct_writes(ast.parse(path.read_text(encoding="utf-8")))
     }
-    assert found == set(DIRECT), "write files with write_whole, written or replacing of distlab._saved"
+    assert found == set(DIRECT), "write files with write_whole, written or replacing of distlab._compat._saved"
 
 
 def test_rust_writes_only_to_drafts_and_to_the_files_of_processes():

@@ -10,7 +10,7 @@ from types import FunctionType
 import pytest
 
 import distlab as dl
-from distlab._saved import sealed
+from distlab._compat._saved import sealed
 from support.paths import RELEASES
 from support.system import disk_full_at
 
@@ -135,7 +135,7 @@ open("found.pickle", "wb").write(pickle.dumps(found.violation))
 def test_unknown_fields_of_a_newer_version_are_not_dropped(monkeypatch):
     later = sealed("Network", dl.Network(loss=0.1)._parts() | {"jitter": "5ms"})
     open_again, (cls, _) = dl.Network().__reduce_ex__(5)
-    monkeypatch.setattr("distlab._saved.later_version", lambda saved: "9.0.0")
+    monkeypatch.setattr("distlab._compat._saved.later_version", lambda saved: "9.0.0")
     with pytest.raises(dl.SaveFileError, match=r"distlab 9\.0\.0, and has jitter"):
         open_again(cls, later)
     assert pickle.loads(pickle.dumps(dl.Network(loss=0.1))) == dl.Network(loss=0.1)

@@ -12,7 +12,7 @@ from functools import cache
 from typing import Any
 
 import distlab as dl
-from distlab._aliases import RENAMED_METHODS
+from distlab._compat._aliases import RENAMED_METHODS
 
 MODULES = {
     "": dl,

@@ -9,7 +9,7 @@ import time
 from contextlib import contextmanager
 from unittest import mock
 
-from distlab import _room
+from distlab._support import _room
 
 if sys.platform != "win32":
     import resource

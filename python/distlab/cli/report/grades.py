@@ -11,9 +11,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import quote
 
+from ..._compat._saved import write_whole
 from ..._core import __version__
-from ..._printable import printable
-from ..._saved import write_whole
+from ..._support._printable import printable
 from ...assignments.grading import Result, Settings
 from ...widgets._pages.page import Html, banner, join, note, row, table, tag, write_page
 

@@ -7,7 +7,7 @@ from typing import Any
 
 import numpy as np
 
-from ..._printable import printable
+from ..._support._printable import printable
 from ...checkers.records import Trace
 from ...plot.common._records import FaultInterval
 from ...widgets import spacetime

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import distlab as dl
 
 from ... import _core, units
+from ..._compat._saved import written
 from ..._parallel._progress import Progress
-from ..._saved import written
 from .. import store
 from ..status import Status
 from .logs import following

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import distlab as dl
 
-from ..._process import cores
+from ..._support._process import cores
 from ...errors import ParameterError, ParameterTypeError
 from ...processes.workload import latency_distribution
 from .. import store

@@ -1,5 +1,5 @@
 """Faults: the methods that inject them, fault plans and their shrinking, and fault models."""
 
-from ... import _moved
+from ..._compat import _moved
 
 _moved.keep_names(__name__)

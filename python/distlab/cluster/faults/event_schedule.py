@@ -10,8 +10,8 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from ... import units
+from ..._compat._saved import Savable
 from ..._core import nanoseconds
-from ..._saved import Savable
 from ...errors import ParameterError, ParameterTypeError
 from ..workloads.requests import request_data
 

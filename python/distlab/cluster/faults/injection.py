@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Any, Self
 import numpy as np
 
 from ... import units
-from ..._aliases import RenamedMethods, aliases
+from ..._compat._aliases import RenamedMethods, aliases
+from ..._compat._setting import Setting
 from ..._core import nanoseconds
-from ..._setting import Setting
 from ...distributions import distribution
 from ...errors import ParameterError, ParameterTypeError
 from ...errors.guesses import missing_attribute

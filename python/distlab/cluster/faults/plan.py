@@ -11,10 +11,11 @@ from operator import itemgetter
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, Self, SupportsIndex, TypeVar, overload
 
-from ... import _deferred, units
+from ... import units
+from ..._compat._saved import Savable, write_whole
 from ..._core import nanoseconds, paired_faults, shrink_plan
-from ..._expect import CALLABLE, FLAG, PATH, expect
-from ..._saved import Savable, write_whole
+from ..._support import _deferred
+from ..._support._expect import CALLABLE, FLAG, PATH, expect
 from ...checkers.records import table
 from ...errors import DistlabError, NoEffectWarning, ParameterError, ParameterTypeError, SaveFileError, UnknownNode
 from ...errors._tla import advises_on_tla

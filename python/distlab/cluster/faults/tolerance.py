@@ -10,7 +10,7 @@ from itertools import islice
 from typing import Any
 
 from ... import units
-from ..._saved import Savable
+from ..._compat._saved import Savable
 from ...distributions import distribution
 from ...errors import ParameterError, ParameterTypeError
 from ...units import Duration, choice, count, flag, listed

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from ... import units
+from ..._compat._saved import Savable
 from ..._core import World
-from ..._expect import CALLABLE, NONE, expect
-from ..._saved import Savable
+from ..._support._expect import CALLABLE, NONE, expect
 from ...errors import ParameterError, ParameterTypeError
 from .remembering import Remembered
 

@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING, Any, Self
 import numpy as np
 from numpy.typing import NDArray
 
-from ... import _deferred, units
+from ... import units
+from ..._compat._saved import Savable
 from ..._core import World, nanoseconds
-from ..._saved import Savable
+from ..._support import _deferred
 from ...checkers.records import table
 from ...errors import ParameterError, UnknownNode
 from ...frames import Columns

@@ -8,7 +8,7 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Literal
 
 from ... import units
-from ..._saved import Savable
+from ..._compat._saved import Savable
 from ...errors import ParameterError, ParameterTypeError
 
 if TYPE_CHECKING:

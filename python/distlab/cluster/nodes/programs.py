@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any
 
-from ... import _deferred
+from ..._support import _deferred
 from ..._usercode.digests import name_of
 from ..._usercode.registry import Registry, numbered
 from ...errors import ParameterError

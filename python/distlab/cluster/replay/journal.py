@@ -10,7 +10,7 @@ from itertools import takewhile
 from typing import TYPE_CHECKING, Any, Concatenate, NamedTuple, ParamSpec, Self, TypeVar, cast
 
 from ... import units
-from ..._aliases import normalized
+from ..._compat._aliases import normalized
 from ...errors import InvariantViolation, ParameterError, ParameterTypeError, UnknownNode
 from ...errors.vacuous import quietly
 from ..faults import watching

@@ -19,7 +19,7 @@ from itertools import count
 from pathlib import Path
 from typing import Any
 
-from ..._aliases import with_new_names
+from ..._compat._aliases import with_new_names
 from ..._usercode.modules import is_installed, is_users
 from ..._usercode.syntax import parse
 from ..._usercode.walker import closure_of

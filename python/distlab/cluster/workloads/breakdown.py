@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import NotRequired, TypedDict
 
 from ... import units
-from ..._printable import printable
+from ..._support._printable import printable
 
 ACTIVITIES = ("waiting", "work", "network", "retries", "lost", "inside")
 WAITING, WORK, NETWORK, RETRIES, LOST, INSIDE = ACTIVITIES

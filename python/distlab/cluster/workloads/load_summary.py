@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ... import units
-from ..._saved import Savable
-from ..._tables import table_row
+from ..._compat._saved import Savable
+from ..._support._tables import table_row
 from ...checkers._settling import AMBIGUOUS, UNKNOWN_FAULTS
 from ...checkers.records import Latency, table
 from ...errors import ParameterError

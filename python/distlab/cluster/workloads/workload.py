@@ -11,10 +11,11 @@ from typing import TYPE_CHECKING, Any, cast
 
 import numpy as np
 
-from ... import _deferred, units
+from ... import units
+from ..._compat._setting import Setting
 from ..._core import nanoseconds
-from ..._room import collected
-from ..._setting import Setting
+from ..._support import _deferred
+from ..._support._room import collected
 from ...checkers.history import History
 from ...checkers.records import Latency
 from ...distributions import distribution

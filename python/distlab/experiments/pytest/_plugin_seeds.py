@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from ..._printable import shell_command
+from ..._support._printable import shell_command
 
 PROJECT_FILES = (
     "pytest.toml",

@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from ... import _deferred
-from ..._saved import write_whole, written
+from ..._compat._saved import write_whole, written
+from ..._support import _deferred
 from ..._usercode.watchdog import was_stopped
 from ...checkers._trace_gaps import Gap
 from ...cluster.faults.watching import watching

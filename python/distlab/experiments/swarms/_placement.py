@@ -16,13 +16,13 @@ from functools import partial
 from threading import Event
 from typing import Any
 
-from ... import _hash_seed
 from ..._parallel._batches import Work
 from ..._parallel._effects import require_unobserved, trap_effects
 from ..._parallel._reachable import Snapshot, require_unpatched
 from ..._parallel._runner import HERE, Runner
 from ..._parallel._workers import CAN_FORK, Declined, WorkerDied, Workers, decline
-from ..._process import cores
+from ..._support import _hash_seed
+from ..._support._process import cores
 from ...cluster import Cluster
 from ..services.doubts import Doubts
 from ._tally import OnExecutor, Search, Tally, tallies_of

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ..._saved import Savable
+from ..._compat._saved import Savable
 from ...cluster import Cluster
 
 __all__ = ["Evidence"]

@@ -10,10 +10,11 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
 
-from ... import _deferred, units
-from ..._expect import FLAG, expect
+from ... import units
+from ..._compat._saved import Savable
 from ..._parallel._progress import progress_bar
-from ..._saved import Savable
+from ..._support import _deferred
+from ..._support._expect import FLAG, expect
 from ..._usercode.tracebacks import clipped, frames_of, node_notes
 from ..._usercode.watchdog import was_stopped
 from ...checkers._trace_gaps import LEVELS

@@ -10,12 +10,12 @@ from typing import Any, NamedTuple
 import distlab
 
 from ... import units
-from ..._aliases import with_defaults
+from ..._compat._aliases import with_defaults
+from ..._compat._saved import Savable, savable
 from ..._core import nanoseconds
-from ..._expect import FLAG, INTEGER, expect
-from ..._lazy import homes
 from ..._parallel._progress import progress_bar
-from ..._saved import Savable, savable
+from ..._support._expect import FLAG, INTEGER, expect
+from ..._support._lazy import homes
 from ...checkers.records import table
 from ...cluster import Cluster
 from ...cluster.faults.scenarios import Limit

@@ -7,12 +7,13 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from ... import _deferred, units
-from ..._aliases import with_defaults
+from ... import units
+from ..._compat._aliases import with_defaults
+from ..._compat._saved import Savable, savable
 from ..._core import nanoseconds
-from ..._expect import FLAG, INTEGER, LIST, NONE, expect
 from ..._parallel._progress import progress_bar
-from ..._saved import Savable, savable
+from ..._support import _deferred
+from ..._support._expect import FLAG, INTEGER, LIST, NONE, expect
 from ...checkers.records import table
 from ...cluster import Cluster
 from ...cluster.faults.scenarios import MutantScenario

@@ -11,13 +11,14 @@ from contextlib import closing
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING, Any, Self
 
-from ... import _deferred, units
-from ..._aliases import aliases
+from ... import units
+from ..._compat._aliases import aliases
+from ..._compat._saved import Savable
 from ..._core import nanoseconds
-from ..._expect import CALLABLE, FLAG, INTEGER, LIST, MAPPING, NONE, expect
 from ..._parallel._executors import checked
 from ..._parallel._runner import UNLIMITED, Runner
-from ..._saved import Savable
+from ..._support import _deferred
+from ..._support._expect import CALLABLE, FLAG, INTEGER, LIST, MAPPING, NONE, expect
 from ...checkers.records import table
 from ...cluster import Cluster
 from ...cluster.invariants import Invariants, selection

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from ... import units
-from ..._saved import Savable, savable
+from ..._compat._saved import Savable, savable
 from ..._usercode.syntax import function_at
 from ...checkers.records import table
 from ...cluster.faults.groups import MIN_NODES, MULTI_NODE

@@ -19,8 +19,8 @@ from typing import Any
 import numpy as np
 
 from ... import units
-from ..._moved import ungrouped_module
-from ..._saved import Savable
+from ..._compat._moved import ungrouped_module
+from ..._compat._saved import Savable
 from ..._usercode.digests import identity_of, name_of
 from ..._usercode.modules import is_users
 from ..._usercode.walker import ATOMS, closure_of, items_of, reduced, unfold, wrapped_by

@@ -9,10 +9,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ... import units
-from ..._aliases import aliases
+from ..._compat._aliases import aliases
 from ..._core import nanoseconds
-from ..._expect import FLAG, INTEGER, expect
-from ..._room import fits
+from ..._support._expect import FLAG, INTEGER, expect
+from ..._support._room import fits
 from ...cluster.network import Disk, Exponential, Network
 from ...systems.raft import Raft
 from ...units import Duration

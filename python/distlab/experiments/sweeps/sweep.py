@@ -16,12 +16,13 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ... import _deferred, units
-from ..._expect import FLAG, INTEGER, LIST, MAPPING, NONE, PATH, expect
+from ... import units
 from ..._parallel._batches import Done
 from ..._parallel._executors import checked
 from ..._parallel._runner import HERE, Runner, seed_list
-from ..._room import collected, fits
+from ..._support import _deferred
+from ..._support._expect import FLAG, INTEGER, LIST, MAPPING, NONE, PATH, expect
+from ..._support._room import collected, fits
 from ...checkers.records import table
 from ...errors import ParameterError, ParameterTypeError
 from ...frames import Columns, alike

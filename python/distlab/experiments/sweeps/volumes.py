@@ -8,12 +8,13 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from ... import _deferred, units
-from ..._aliases import aliases
+from ... import units
+from ..._compat._aliases import aliases
+from ..._compat._saved import savable
 from ..._core import nanoseconds, volumes_throughput, volumes_unavailable
-from ..._expect import INTEGER, LIST, NONE, TEXT, expect
-from ..._room import fits
-from ..._saved import savable
+from ..._support import _deferred
+from ..._support._expect import INTEGER, LIST, NONE, TEXT, expect
+from ..._support._room import fits
 from ...errors import ParameterError
 from ...units import Duration
 

@@ -4,6 +4,6 @@
 each host its own ``/tmp``, ``/etc/hosts`` and statistics, without namespaces or privileges.
 """
 
-from ... import _moved
+from ..._compat import _moved
 
 _moved.keep_names(__name__)

@@ -9,7 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ... import units
-from ..._expect import INTEGER, NONE, Kind, expect
+from ..._support._expect import INTEGER, NONE, Kind, expect
 from ...errors import ParameterError, ParameterTypeError
 from . import _style as style
 

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ..._aliases import aliases
-from ..._expect import CALLABLE, LIST, NONE, NUMBER, TEXT, expect
+from ..._compat._aliases import aliases
+from ..._support._expect import CALLABLE, LIST, NONE, NUMBER, TEXT, expect
 from ...errors import ParameterError, ParameterTypeError
 from ...units import number_text, text
 from . import _arguments as given

@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ... import units
-from ..._saved import savable
+from ..._compat._saved import savable
 from ...checkers.records import Latency
 from ...cluster import Cluster
 from ...cluster.workloads.workload import Load as RunningLoad

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 
 from ... import units
-from ..._extras import MissingExtra as MissingExtra
-from ..._extras import optional
+from ..._support._extras import MissingExtra as MissingExtra
+from ..._support._extras import optional
 from ...errors import ParameterTypeError
 from ...units import number_text
 from . import _legends, _text

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ..._expect import NONE, TEXT, expect, instance_of
-from ..._steady_state import replication_interval
+from ..._support._expect import NONE, TEXT, expect, instance_of
+from ..._support._steady_state import replication_interval
 from ...errors import ParameterError
 from . import _arguments as given
 from . import _style as style

@@ -11,7 +11,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ... import units
-from ..._expect import FLAG, INTEGER, LIST, NONE, TEXT, expect
+from ..._support._expect import FLAG, INTEGER, LIST, NONE, TEXT, expect
 from ...checkers import records
 from ...errors import DistlabError, ParameterError, ParameterTypeError
 from ..common import _arguments as given

@@ -8,7 +8,7 @@ from typing import Any
 
 import numpy as np
 
-from ..._expect import FLAG, LIST, expect
+from ..._support._expect import FLAG, LIST, expect
 from ...checkers import records
 from ...checkers._trace_gaps import Gap
 from ...cluster import Cluster

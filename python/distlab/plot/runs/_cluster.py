@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, cast
 
 from ... import units
-from ..._expect import FLAG, MAPPING, NONE, expect, instance_of
+from ..._support._expect import FLAG, MAPPING, NONE, expect, instance_of
 from ...cluster.nodes.portrait import LogSummary, NodeSummary
 from ..common import _arguments as given
 from ..common import _style as style

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from ..._expect import CALLABLE, INTEGER, NONE, TEXT, expect
+from ..._support._expect import CALLABLE, INTEGER, NONE, TEXT, expect
 from ...errors import DistlabError, ParameterTypeError
 from ..common import _arguments as given
 from ..common import _style as style

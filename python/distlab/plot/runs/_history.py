@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 import numpy as np
 
-from ..._expect import LIST, MAPPING, NONE, expect, instance_of
+from ..._support._expect import LIST, MAPPING, NONE, expect, instance_of
 from ...checkers.history import History, Operation
 from ...checkers.verdict import Classification, Verdict
 from ...errors import ParameterError

@@ -10,7 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ... import units
-from ..._expect import INTEGER, LIST, MAPPING, NONE, NUMBER, expect
+from ..._support._expect import INTEGER, LIST, MAPPING, NONE, NUMBER, expect
 from ...checkers.records import Latency
 from ...cluster import Cluster
 from ...cluster.workloads.workload import Load as RunningLoad

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from ... import units
-from ..._expect import FLAG, INTEGER, NONE, expect
+from ..._support._expect import FLAG, INTEGER, NONE, expect
 from ...cluster.nodes.portrait import LogSummary
 from ...errors import ParameterError, ParameterTypeError
 from ..common import _arguments as given

@@ -16,7 +16,7 @@ import numpy as np
 
 from ... import units
 from ..._core import nanoseconds
-from ..._expect import LIST, NONE, NUMBER, expect
+from ..._support._expect import LIST, NONE, NUMBER, expect
 from ...checkers.records import Trace
 from ...cluster import Cluster
 from ...errors import ParameterError

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from ..._core import nanoseconds
-from ..._expect import LIST, expect
+from ..._support._expect import LIST, expect
 from ...cluster import Cluster
 from ...cluster.faults.plan import Plan, named
 from ...errors.assumption import warn_assumption

@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 
 from ... import units
 from ..._core import nanoseconds
-from ..._expect import LIST, NONE, NUMBER, expect
+from ..._support._expect import LIST, NONE, NUMBER, expect
 from ...errors import ParameterError, UnknownNode
 from ..common import _arguments as given
 from ..common import _style as style

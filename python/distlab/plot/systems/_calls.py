@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, cast
 
 import numpy as np
 
-from ..._expect import LIST, expect
+from ..._support._expect import LIST, expect
 from ...cluster import Cluster
 from ...errors import ParameterError, ParameterTypeError
 from ..common import _arguments as given

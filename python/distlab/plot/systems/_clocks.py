@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Literal
 import numpy as np
 from numpy.typing import NDArray
 
-from ..._expect import FLAG, NONE, TEXT, expect
+from ..._support._expect import FLAG, NONE, TEXT, expect
 from ...errors import ParameterError, ParameterTypeError
 from ...systems.timekeeping import ClockErrors
 from ...units import number_text

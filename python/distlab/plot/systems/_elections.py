@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Literal
 import numpy as np
 from numpy.typing import ArrayLike
 
-from ..._expect import MAPPING, NONE, expect
+from ..._support._expect import MAPPING, NONE, expect
 from ...errors import ParameterError
 from ..common import _arguments as given
 from ..common import _style as style

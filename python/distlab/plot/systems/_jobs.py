@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from ..._expect import MAPPING, NONE, expect
+from ..._support._expect import MAPPING, NONE, expect
 from ...errors import ParameterError, ParameterTypeError
 from ..common import _arguments as given
 from ..common import _style as style

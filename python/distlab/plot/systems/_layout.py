@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from ..._expect import LIST, NONE, expect
+from ..._support._expect import LIST, NONE, expect
 from ...errors import ParameterError, ParameterTypeError
 from ..common import _arguments as given
 from ..common import _style as style

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
-from ..._expect import MAPPING, NONE, TEXT, expect
+from ..._support._expect import MAPPING, NONE, TEXT, expect
 from ...errors import ParameterTypeError
 from ..common import _arguments as given
 from ..common import _style as style

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ... import units
-from ..._printable import printable
+from ..._support._printable import printable
 from ...errors import ParameterError
 from ..common import _arguments as given
 from ..common import _style as style

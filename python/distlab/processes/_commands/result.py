@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Literal
 
-from ..._printable import printable, shell_command
+from ..._support._printable import printable, shell_command
 from .causes.cause import Cause
 from .failed_tests import rate_table
 from .messages import MAX_LENGTH, normalized

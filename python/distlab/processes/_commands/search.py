@@ -12,7 +12,7 @@ from ..._parallel._batches import Work
 from ..._parallel._progress import Progress
 from ..._parallel._runner import Runner
 from ..._parallel._workers import WorkerDied
-from ..._process import cores
+from ..._support._process import cores
 from .messages import is_port_in_use
 from .result import MAX_LISTED, CommandRuns, SeedRun
 from .shrinking import Shrinker

@@ -8,10 +8,11 @@ from typing import Any, ClassVar, Unpack
 
 import numpy as np
 
-from ... import _deferred, units
-from ..._aliases import aliases
+from ... import units
+from ..._compat._aliases import aliases
 from ..._core import nanoseconds
-from ..._expect import INTEGER, LIST, expect
+from ..._support import _deferred
+from ..._support._expect import INTEGER, LIST, expect
 from ...checkers._trace_gaps import Gap
 from ...cluster import Cluster, Op
 from ...cluster.faults.scenarios import MutantScenario

@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Any, ClassVar, Unpack
 
 from ... import units
-from ..._aliases import aliases
+from ..._compat._aliases import aliases
 from ...cluster.faults.plan import Plan
 from ...cluster.faults.scenarios import Limit, MutantScenario
 from ...cluster.network import Network

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import ClassVar, Unpack
 
 from ... import units
-from ..._aliases import aliases
+from ..._compat._aliases import aliases
 from ...cluster.faults.scenarios import Limit
 from ...cluster.faults.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES
 from ...cluster.options import ClusterOptions

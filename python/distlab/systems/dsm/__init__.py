@@ -1,6 +1,6 @@
 """Distributed shared memory (lecture notes 2.8; Li and Hudak 1989; Keleher et al. 1994)."""
 
-from ... import _moved
+from ..._compat import _moved
 from .arrays import Array
 from .cluster import Dsm, speed_up
 from .costs import TREADMARKS, Costs

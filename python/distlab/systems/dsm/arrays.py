@@ -10,7 +10,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ..._saved import Savable
+from ..._compat._saved import Savable
 from ...errors import ParameterError, ParameterTypeError
 
 __all__ = ["Array", "belongs"]

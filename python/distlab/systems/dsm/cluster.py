@@ -13,10 +13,11 @@ from typing import Any, ClassVar, Literal, Self, Unpack, cast
 import numpy as np
 from numpy.typing import ArrayLike
 
-from ... import _deferred, units
-from ..._aliases import aliases, with_new_names
+from ... import units
+from ..._compat._aliases import aliases, with_new_names
 from ..._core import Content, World, nanoseconds
-from ..._expect import CALLABLE, LIST, MAPPING, NONE, TEXT, expect
+from ..._support import _deferred
+from ..._support._expect import CALLABLE, LIST, MAPPING, NONE, TEXT, expect
 from ...checkers.history import History
 from ...cluster import Cluster
 from ...cluster.faults.scenarios import Limit, MutantScenario

@@ -9,7 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ... import _core
-from ..._saved import savable
+from ..._compat._saved import savable
 from ...errors import ParameterError
 from ...memory.traces import MemoryTrace
 

@@ -10,8 +10,9 @@ from weakref import WeakKeyDictionary
 
 import numpy as np
 
-from ... import _deferred, units
-from ..._saved import Savable
+from ... import units
+from ..._compat._saved import Savable
+from ..._support import _deferred
 from ...errors import ParameterError
 from ...units import Duration
 from .arrays import Array

@@ -1,6 +1,6 @@
 """Dynamo: a leaderless, eventually consistent key-value store with tunable quorums (lecture notes, 2.12)."""
 
-from ... import _moved
+from ..._compat import _moved
 from .client import DynamoClient, DynamoOp
 from .cluster import Dynamo
 from .versions import Version, VersionContext

@@ -9,7 +9,8 @@ from typing import Any, ClassVar, Self, Unpack
 
 import numpy as np
 
-from ... import _deferred, units
+from ... import units
+from ..._support import _deferred
 from ...checkers._history_columns import STATUS
 from ...checkers.history import History, Operation
 from ...checkers.staleness import StaleRead

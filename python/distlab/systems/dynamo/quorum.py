@@ -12,11 +12,12 @@ from typing import TYPE_CHECKING, Any, ClassVar
 import numpy as np
 from numpy.typing import NDArray
 
-from ... import _deferred, units
+from ... import units
+from ..._compat._saved import Savable
 from ..._core import nanoseconds, quorum_trials
-from ..._room import fits
-from ..._saved import Savable
-from ..._tables import explanation, html_of
+from ..._support import _deferred
+from ..._support._room import fits
+from ..._support._tables import explanation, html_of
 from ...checkers.records import Latency
 from ...distributions import Exponential, Mixture, Pareto, Shifted, distribution
 from ...errors import ParameterError

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ..._saved import Savable, savable
+from ..._compat._saved import Savable, savable
 
 __all__ = ["Version", "VersionContext", "actor_name", "clock_of", "has_write", "name_of", "short_version", "version_of"]
 

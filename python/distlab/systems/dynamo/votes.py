@@ -10,9 +10,9 @@ from typing import Any
 import numpy as np
 
 from ... import units
-from ..._saved import Savable
-from ..._scanner import ARROW, Scanner
-from ..._tables import Block, Explained
+from ..._compat._saved import Savable
+from ..._support._scanner import ARROW, Scanner
+from ..._support._tables import Block, Explained
 from ...errors import ParameterError
 
 __all__ = ["Availability"]

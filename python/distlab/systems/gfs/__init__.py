@@ -1,6 +1,6 @@
 """The Google File System (lecture notes 2.11; Ghemawat, Gobioff and Leung 2003)."""
 
-from ... import _moved
+from ..._compat import _moved
 from .chunks import Chunk, Region
 from .client import GfsClient, GfsOp
 from .cluster import Gfs

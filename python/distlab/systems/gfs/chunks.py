@@ -7,8 +7,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import pairwise
 from typing import Any, NamedTuple
 
+from ..._compat._saved import savable
 from ..._core import Content
-from ..._saved import savable
 
 __all__ = ["Chunk", "Region", "regions"]
 

@@ -7,7 +7,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
 from ... import units
-from ..._aliases import aliases
+from ..._compat._aliases import aliases
 from ..._core import Content
 from ...cluster import Op
 from ...errors import ParameterError, ParameterTypeError

@@ -8,9 +8,10 @@ from typing import Any, ClassVar, Literal, Unpack, cast
 
 import numpy as np
 
-from ... import _deferred, units
-from ..._aliases import aliases
+from ... import units
+from ..._compat._aliases import aliases
 from ..._core import Content, nanoseconds
+from ..._support import _deferred
 from ...checkers._trace_gaps import Gap
 from ...checkers.history import History
 from ...cluster import Cluster

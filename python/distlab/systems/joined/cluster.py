@@ -11,9 +11,10 @@ from typing import Any, NoReturn, Self, Unpack, cast
 
 import numpy as np
 
-from ... import _deferred, units
+from ... import units
 from ..._core import World
-from ..._room import fits
+from ..._support import _deferred
+from ..._support._room import fits
 from ...checkers.history import History
 from ...cluster import Cluster
 from ...cluster.base import NODE_BYTES, _class_of_protocol

@@ -9,7 +9,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from ..._steady_state import mean_interval, quantile_interval, replication_interval
+from ..._support._steady_state import mean_interval, quantile_interval, replication_interval
 from ...checkers._settling import is_steady_from, settling
 from ...cluster.workloads.workload import Load
 

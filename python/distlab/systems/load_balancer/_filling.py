@@ -9,7 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ... import units
-from ..._steady_state import MIN_SAMPLES
+from ..._support._steady_state import MIN_SAMPLES
 
 if TYPE_CHECKING:
     from .measurements import Measured

@@ -11,8 +11,8 @@ import numpy as np
 
 from ..._parallel._batches import Work
 from ..._parallel._runner import HERE, Runner
-from ..._process import cores
-from ..._room import fits
+from ..._support._process import cores
+from ..._support._room import fits
 from ...cluster.workloads.workload import Load
 from ...distributions import Distribution, Exponential
 from .cluster import FIRST_CLIENT, LoadBalancer

@@ -12,7 +12,8 @@ from typing import Any, ClassVar, Literal, Self, Unpack
 
 from numpy.typing import ArrayLike
 
-from ... import _deferred, units
+from ... import units
+from ..._support import _deferred
 from ...checkers.records import table
 from ...cluster import Cluster
 from ...cluster.faults.fault_effects import NO_DISK, Uses

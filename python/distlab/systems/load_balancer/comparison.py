@@ -11,9 +11,10 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ... import _deferred, units
+from ... import units
+from ..._compat._saved import Savable
 from ..._parallel._runner import seed_list
-from ..._saved import Savable
+from ..._support import _deferred
 from ...checkers.records import table
 from ...cluster.network import Network
 from ...cluster.workloads.workload import Keys

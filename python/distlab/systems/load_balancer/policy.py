@@ -11,8 +11,8 @@ from types import MethodType
 from typing import Any, NamedTuple
 
 from ... import units
+from ..._compat._saved import Savable, savable
 from ..._core import encode, machine_class, state_machine
-from ..._saved import Savable, savable
 from ..._usercode.registry import Registry, numbered
 from ...errors import ParameterError, ParameterTypeError, SerializationError
 from ...mapreduce.functions import has_state

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ... import units
-from ..._setting import Setting
+from ..._compat._setting import Setting
 from ...units import Duration
 
 __all__ = ["CircuitBreaker", "HealthCheck", "OutlierEjection"]

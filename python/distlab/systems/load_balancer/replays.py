@@ -11,9 +11,10 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ... import _deferred, units
-from ..._room import fits
-from ..._saved import Savable
+from ... import units
+from ..._compat._saved import Savable
+from ..._support import _deferred
+from ..._support._room import fits
 from ...checkers.records import table
 from ...frames import Columns
 from ...traffic.trace import RequestTrace

@@ -9,8 +9,8 @@ from typing import Any, TypeVar
 import numpy as np
 
 from ... import units
+from ..._compat._saved import Savable
 from ..._core import nanoseconds
-from ..._saved import Savable
 from ...distributions import Distribution, in_seconds
 from ...errors import ParameterError, ParameterTypeError
 from ..rpc.retry import DEFAULT_TRIES, Retry

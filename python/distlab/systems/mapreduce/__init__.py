@@ -1,6 +1,6 @@
 """MapReduce on a simulated GFS cluster (Dean and Ghemawat 2004; lecture notes 2.10)."""
 
-from ... import _moved
+from ..._compat import _moved
 from .cluster import MapReduce
 from .run import JobOp, Rates, Tasks
 

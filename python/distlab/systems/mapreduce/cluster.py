@@ -9,9 +9,10 @@ from functools import lru_cache
 from itertools import zip_longest
 from typing import Any, ClassVar, Unpack
 
-from ... import _deferred, units
-from ..._aliases import aliases
+from ... import units
+from ..._compat._aliases import aliases
 from ..._core import Content
+from ..._support import _deferred
 from ...cluster.contents import Generated
 from ...cluster.faults.scenarios import Limit, MutantScenario
 from ...cluster.faults.tolerance import CRASHES, DELAYS, LOSSES, Tolerance

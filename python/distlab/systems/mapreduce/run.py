@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from ... import _deferred, units
+from ... import units
+from ..._support import _deferred
 from ...cluster import Op
 from ...errors import ParameterError
 from ...frames import Columns

@@ -1,6 +1,6 @@
 """Raft: consensus by an elected leader that replicates its log (lecture notes 2.3; Ongaro and Ousterhout 2014)."""
 
-from ... import _moved
+from ..._compat import _moved
 from .client import Client
 from .cluster import Raft
 from .compaction import Compaction, LogSnapshot

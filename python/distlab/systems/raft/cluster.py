@@ -8,7 +8,7 @@ from typing import Any, Self, Unpack
 import numpy as np
 
 from ... import units
-from ..._aliases import aliases
+from ..._compat._aliases import aliases
 from ...checkers.history import History
 from ...cluster import Cluster, Op
 from ...cluster.faults.fault_effects import Uses

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from ... import units
+from ..._compat._saved import savable
+from ..._compat._setting import Setting
 from ..._core import encode
-from ..._saved import savable
-from ..._setting import Setting
 from ...errors import ParameterError, ParameterTypeError
 from ...units import Duration, Size
 from ..store import contents

@@ -7,8 +7,8 @@ from dataclasses import dataclass
 from typing import Any, TypeAlias
 
 from ... import _core, units
-from ..._expect import FLAG, LIST, MAPPING, expect
-from ..._saved import Savable
+from ..._compat._saved import Savable
+from ..._support._expect import FLAG, LIST, MAPPING, expect
 from ...errors import ParameterError, ParameterTypeError
 
 __all__ = ["Member", "Membership", "committed_index", "vote_result"]

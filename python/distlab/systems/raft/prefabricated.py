@@ -7,7 +7,7 @@ from dataclasses import asdict
 from typing import Any, NamedTuple, Self
 
 from ... import units
-from ..._saved import savable
+from ..._compat._saved import savable
 from ...errors import ParameterError, ParameterTypeError
 from ..store import operation
 from .compaction import LogSnapshot

@@ -1,6 +1,6 @@
 """Primary-backup, chain and active replication, and the cluster and client that they share."""
 
-from ... import _moved
+from ..._compat import _moved
 from .cluster import ReplicaClient, ReplicatedCluster
 
 __all__ = ["ReplicaClient", "ReplicatedCluster"]

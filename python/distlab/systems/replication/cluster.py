@@ -9,7 +9,7 @@ from typing import Any, ClassVar, Self, Unpack, cast
 import numpy as np
 
 from ... import units
-from ..._aliases import aliases
+from ..._compat._aliases import aliases
 from ...checkers._trace_gaps import Gap
 from ...checkers.history import History
 from ...cluster import Cluster, Op

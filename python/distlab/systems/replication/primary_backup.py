@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Unpack
 
 from ... import units
-from ..._aliases import aliases
+from ..._compat._aliases import aliases
 from ...cluster.options import ClusterOptions
 from ...errors import ParameterError
 from ...units import Duration

@@ -1,6 +1,6 @@
 """Remote procedure calls with four delivery semantics, traced layer by layer (lecture notes 1.2.1 and 1.4.2)."""
 
-from ... import _moved
+from ..._compat import _moved
 from .cluster import Rpc, RpcCall, RpcClient
 from .retry import Retry
 from .service import Question, Service

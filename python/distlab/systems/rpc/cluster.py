@@ -8,9 +8,10 @@ from contextlib import contextmanager
 from dataclasses import replace
 from typing import Any, ClassVar, Literal, Self, Unpack
 
-from ... import _deferred, units
-from ..._aliases import aliases
+from ... import units
+from ..._compat._aliases import aliases
 from ..._core import decode, encode_state, machine_class, nanoseconds, state_machine
+from ..._support import _deferred
 from ...checkers._trace_gaps import Gap
 from ...cluster import Cluster, Op
 from ...cluster.faults.fault_effects import Uses

@@ -15,7 +15,7 @@ from weakref import WeakValueDictionary
 import numpy as np
 
 from ... import units
-from ..._aliases import aliases
+from ..._compat._aliases import aliases
 from ..._core import nanoseconds
 from ...errors import CallFailed, ParameterTypeError
 from ...units import Duration

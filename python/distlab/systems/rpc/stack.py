@@ -7,8 +7,9 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from ... import _deferred, units
-from ..._saved import Savable, savable
+from ... import units
+from ..._compat._saved import Savable, savable
+from ..._support import _deferred
 from ...checkers._trace_gaps import Gap
 from ...checkers.records import Trace, table
 

@@ -1,6 +1,6 @@
 """Spanner: externally consistent transactions over replicated groups, using TrueTime (lecture notes, 2.13)."""
 
-from ... import _moved
+from ..._compat import _moved
 from .client import SpannerClient, SpannerRead, SpannerSteps, SpannerTransaction
 from .cluster import HeldLock, InDoubt, KeyVersion, Spanner
 from .rules import SafeTime, WoundWait, commit_stamp, misordered, outcome, safe_time, wound_wait

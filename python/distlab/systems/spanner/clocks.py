@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ... import units
-from ..._aliases import renamed
+from ..._compat._aliases import renamed
 from ..._core import nanoseconds
 from ...errors import ParameterError, ParameterTypeError
 from ..sizes import MAX_PEERS

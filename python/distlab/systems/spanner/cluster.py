@@ -11,9 +11,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ... import units
-from ..._aliases import aliases
+from ..._compat._aliases import aliases
+from ..._compat._saved import savable
 from ..._core import nanoseconds
-from ..._saved import savable
 from ...checkers.history import History
 from ...cluster import Cluster, Op
 from ...cluster.faults.scenarios import Limit

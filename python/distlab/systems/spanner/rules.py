@@ -7,7 +7,7 @@ from numbers import Real
 from typing import Any, NamedTuple
 
 from ... import _core, units
-from ..._saved import savable
+from ..._compat._saved import savable
 from ...cluster import Cluster
 from ...errors import ParameterError, ParameterTypeError
 

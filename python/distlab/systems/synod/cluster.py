@@ -6,8 +6,9 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar, Self, Unpack
 
-from ... import _deferred, units
+from ... import units
 from ..._core import stored_value
+from ..._support import _deferred
 from ...cluster import Op
 from ...cluster.faults.fault_effects import Uses
 from ...cluster.faults.scenarios import Limit, MutantScenario

@@ -1,6 +1,6 @@
 """The accuracy of clocks: drifting clocks, samples of a cluster's clocks, and tests of clock synchronization."""
 
-from ... import _moved
+from ..._compat import _moved
 from .accuracy import (
     ClockErrors,
     ClockOffset,

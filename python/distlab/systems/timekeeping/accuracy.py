@@ -9,10 +9,11 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from ... import _deferred, units
+from ... import units
+from ..._compat._saved import Savable, savable
 from ..._core import nanoseconds
-from ..._expect import FLAG, LIST, NONE, expect, instance_of
-from ..._saved import Savable, savable
+from ..._support import _deferred
+from ..._support._expect import FLAG, LIST, NONE, expect, instance_of
 from ...cluster import Cluster
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...units import Duration

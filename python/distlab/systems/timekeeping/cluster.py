@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, Unpack
 
-from ... import _deferred, units
+from ... import units
 from ..._core import nanoseconds
+from ..._support import _deferred
 from ...cluster import Cluster
 from ...cluster.faults.tolerance import ALL, CRASHES, DELAYS, LOSSES, Tolerance
 from ...cluster.options import ClusterOptions

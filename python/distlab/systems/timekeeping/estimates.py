@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ... import units
+from ..._compat._saved import Savable
 from ..._core import nanoseconds
-from ..._saved import Savable
-from ..._tables import Block, Explained
+from ..._support._tables import Block, Explained
 from ...errors import ParameterError
 
 __all__ = ["BerkeleyAverage", "CristianEstimate"]

@@ -8,7 +8,7 @@ from numbers import Integral
 from typing import Any, ClassVar, Unpack
 
 from ... import units
-from ..._aliases import aliases
+from ..._compat._aliases import aliases
 from ..._core import nanoseconds
 from ...cluster.faults.scenarios import Limit
 from ...errors import ParameterError, ParameterTypeError, UnknownNode

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any, ClassVar, Unpack
 
 from ... import units
-from ..._aliases import aliases
+from ..._compat._aliases import aliases
 from ..._core import nanoseconds
 from ...clocks import Interval
 from ...cluster import Op

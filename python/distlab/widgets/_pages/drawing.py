@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterable, Sequence
 from unicodedata import east_asian_width
 
-from ..._printable import printable
+from ..._support._printable import printable
 from .page import Html, join, tag
 
 Point = tuple[float, float]

@@ -9,8 +9,8 @@ from html import escape
 from pathlib import Path
 from typing import Literal
 
-from ..._printable import printable
-from ..._saved import written
+from ..._compat._saved import written
+from ..._support._printable import printable
 from .style import FRAGMENT_CLASS, FRAGMENT_STYLE, PAGE_STYLE
 
 Outcome = Literal["valid", "invalid", "unknown"]

@@ -218,7 +218,7 @@ fn qualname(key: &str) -> &str {
 
 fn register(class: &Bound<'_, PyType>, shape: Shape) -> PyResult<Arc<Class>> {
     // The key is saved and is part of fingerprints, so a class of the package keeps it when it moves to another module.
-    let moved = class.py().import("distlab._moved")?;
+    let moved = class.py().import("distlab._compat._moved")?;
     let module: String = moved.call_method1("stored_module", (class.module()?,))?.extract()?;
     let key = format!("{module}:{}", class.qualname()?.to_str()?);
     let reference = PyWeakrefReference::new(class)?;

@@ -365,7 +365,7 @@ fn packing(name: &str) -> Packing {
     }
 }
 
-/// Writes `count` rows in chunks. `path` is a temporary file from `distlab._saved.replacing`, which renames
+/// Writes `count` rows in chunks. `path` is a temporary file from `distlab._compat._saved.replacing`, which renames
 /// or removes it.
 fn save(
     py: Python<'_>,

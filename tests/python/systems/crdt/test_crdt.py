@@ -175,7 +175,7 @@ def test_committed_fingerprints(kind, ship, fingerprint):
 
 @pytest.mark.parametrize(("nodes", "inserts", "length"), [(3, 1, 10**7), (200, 1, 10**5), (3, 20, 10**5)])
 def test_a_text_that_cannot_fit_into_memory_is_refused(nodes, inserts, length, monkeypatch):
-    monkeypatch.setattr("distlab._room._memory_limit", lambda: 10**9)
+    monkeypatch.setattr("distlab._support._room._memory_limit", lambda: 10**9)
     text = dl.Crdt("rga", nodes)
     with pytest.raises(dl.OutOfMemory, match=f"text = .* characters at {nodes} replicas needs about"):
         for _ in range(inserts):

@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any
 import distlab as dl
 
 from .... import units
+from ...._compat._saved import write_whole, written
 from ...._core import Router, nanoseconds
-from ...._saved import write_whole, written
 from ...._usercode.tracebacks import wording
 from ....cluster.faults.crash_points import CrashSearch
 from ....cluster.faults.plan import Plan, from_core

@@ -58,7 +58,7 @@ struct PyLive(Py<PyWorld>);
 
 /// Returns the interpreter at `path`, with this package's script for keepers.
 pub(super) fn interpreter(path: PathBuf) -> PyResult<Interpreter> {
-    let keeper_script = Python::attach(|py| py.import("distlab._keeper")?.filename()?.extract())?;
+    let keeper_script = Python::attach(|py| py.import("distlab._support._keeper")?.filename()?.extract())?;
     Ok(Interpreter { path, keeper_script })
 }
 

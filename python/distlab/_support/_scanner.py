@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import unicodedata
 
-from .errors import ParameterError
+from ..errors import ParameterError
 
 ARROW = r"(?:-{1,3}>|=>|[\u2192\u21d2\u27f6\u21a6]|\\to\b|\\rightarrow\b)"
 """The pattern of an arrow to the right."""

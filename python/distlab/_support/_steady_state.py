@@ -13,10 +13,10 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
-from . import units
-from .errors import ParameterError
-from .errors.assumption import warn_assumption
-from .errors.vacuous import warn_vacuous
+from .. import units
+from ..errors import ParameterError
+from ..errors.assumption import warn_assumption
+from ..errors.vacuous import warn_vacuous
 
 __all__ = [
     "Interval",

@@ -17,7 +17,7 @@ from ._lazy import homes
 @cache
 def _full_names() -> dict[str, str]:
     listed = homes(splitext(__file__)[0] + ".pyi")
-    return {name: ".".join(filter(None, (__package__, *home))) for name, home in listed.items()}
+    return {name: ".".join(filter(None, ("distlab", *home))) for name, home in listed.items()}
 
 
 def __getattr__(name: str) -> ModuleType:

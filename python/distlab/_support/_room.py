@@ -10,7 +10,7 @@ from itertools import islice
 from pathlib import Path
 from typing import Any, TypeVar
 
-from .errors import OutOfMemory, ParameterError
+from ..errors import OutOfMemory, ParameterError
 
 __all__ = ["MAX_YIELDED", "collected", "fits", "range_fits"]
 

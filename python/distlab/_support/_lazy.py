@@ -32,7 +32,7 @@ def lazy(package: str) -> tuple[Callable[[str], Any], Callable[[], list[str]], l
     module = sys.modules[package]
     origins = _origins(package)
     # The top-level package has a type of its own, which pickles and digests rely on.
-    if package != __package__ and any(name == home.rpartition(".")[2] for name, (home, _) in origins.items()):
+    if package != "distlab" and any(name == home.rpartition(".")[2] for name, (home, _) in origins.items()):
         module.__class__ = _KeepsFunctions
 
     def find(name: str) -> Any:
@@ -49,7 +49,7 @@ def lazy(package: str) -> tuple[Callable[[str], Any], Callable[[], list[str]], l
 
         from ._names import COMMON
 
-        if package == __package__:
+        if package == "distlab":
             return sorted({*COMMON, *(name for name in (*vars(module), *origins) if name.startswith("__"))})
         modules = (it.name for it in iter_modules(module.__path__) if not it.name.startswith("__"))
         return sorted({*vars(module), *origins, *modules})

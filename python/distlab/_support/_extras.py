@@ -5,7 +5,7 @@ from __future__ import annotations
 from importlib import import_module
 from typing import Any
 
-from .errors import DistlabError
+from ..errors import DistlabError
 
 
 class MissingExtra(DistlabError, ImportError):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import threading
 
-from . import _core
+from .. import _core
 
 __all__ = ["ProcessLock", "cores"]
 

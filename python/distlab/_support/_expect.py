@@ -13,8 +13,8 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from . import units
-from .errors import ParameterError, ParameterTypeError
+from .. import units
+from ..errors import ParameterError, ParameterTypeError
 
 
 class Kind(NamedTuple):

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from functools import wraps
 from typing import Any, ParamSpec, Self, TypeVar
 
-from .errors import ParameterError, ParameterTypeError
+from ..errors import ParameterError, ParameterTypeError
 
 __all__ = ["RENAMED_METHODS", "RenamedMethods", "aliases", "normalized", "renamed", "with_defaults", "with_new_names"]
 

@@ -73,6 +73,11 @@ MOVED = {
 """The current name of each module that has moved. The modules inside a package move with it."""
 
 _GROUPS = {
+    ("", "_compat"): "_aliases _moved _saved _setting",
+    ("", "_support"): (
+        "_deferred _expect _extras _hash_seed _keeper _lazy _names _printable _process _room _scanner _steady_state "
+        "_tables"
+    ),
     ("hosts", "hosts.scheduler"): (
         "current descriptors finalizers forced_exit generator_hooks incarnation loop modules output process resolver "
         "silence stuck tasks threads transport unwinding variations winsock working_directory"
@@ -137,7 +142,7 @@ _GROUPS = {
 
 REGROUPED = {
     "cluster.arrivals": "traffic",
-    **{f"{old}.{name}": f"{new}.{name}" for (old, new), names in _GROUPS.items() for name in names.split()},
+    **{f"{old}.{name}".lstrip("."): f"{new}.{name}" for (old, new), names in _GROUPS.items() for name in names.split()},
 }
 """Like ``MOVED``, for the modules whose old names saves and digests keep storing."""
 
@@ -163,7 +168,7 @@ SPLIT = {
 }
 """For each package that once had code in its ``__init__.py``, the modules that contain that code now."""
 
-_PREFIX = f"{__package__}."
+_PREFIX = "distlab."
 
 
 def keep_names(package: str) -> None:
@@ -250,6 +255,10 @@ class _AliasLoader(Loader):
     def exec_module(self, module: ModuleType) -> None:
         module.__spec__ = self.spec  # the import system has replaced it with the spec of the old name
 
+    def get_code(self, name: str) -> Any:
+        """Return the module's code, for ``python -m`` with the old name."""
+        return self.module.__loader__.get_code(self.module.__name__)  # type: ignore[union-attr]
+
 
 class _Package(ModuleType):
     """The type of the top-level package. It keeps ``distlab.explore`` a function after ``import distlab.explore``."""
@@ -270,4 +279,4 @@ def install() -> None:
     """Register the finder for old module names."""
     if _finder not in sys.meta_path:
         sys.meta_path.insert(0, _finder)
-    sys.modules[__package__].__class__ = _Package
+    sys.modules["distlab"].__class__ = _Package

@@ -19,9 +19,9 @@ from threading import local
 from types import FunctionType
 from typing import Any, NamedTuple, Self, TypeVar, cast
 
-from ._core import encode, later_version, load_data, save_data
+from .._core import encode, later_version, load_data, save_data
+from ..errors import SaveFileError
 from ._moved import stored_module
-from .errors import SaveFileError
 
 __all__ = [
     "Savable",
@@ -332,3 +332,7 @@ def _restore(cls: type, make: Callable[[Any], Any], saved: Any) -> Any:
         return make(parts)
     except (AttributeError, KeyError, TypeError) as error:
         raise SaveFileError(f"this saved {cls.__name__} has parts that this version does not know: {error}") from error
+
+
+# Pickles name these by their module, and the format fixes that name.
+_opened.__module__ = _opened_tuple.__module__ = _code_at.__module__ = _WithCode.__module__ = stored_module(__name__)

@@ -1,0 +1,1 @@
+"""Helpers that know no system: lazy imports, argument checks, text, output analysis and child processes."""

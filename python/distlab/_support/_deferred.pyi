@@ -1,0 +1,16 @@
+from .. import cluster  # a saved counterexample contains its cluster
+from .. import plot  # results have plot() methods
+from .. import systems  # load() finds the class of a saved cluster
+from .. import widgets  # a failed test writes a player; stories and failed verdicts are shown as HTML
+from ..checkers import exports, staleness, verdict  # methods of Trace and History delegate to them
+from ..live import cluster as live_cluster  # live() starts the processes
+from ..plot.diagrams import _questions as question_plots  # plot() of typed diagrams and schedules
+from ..plot.systems import _systems as system_plots  # each system's plot() draws its own picture
+from ..plot.systems import _tiers as tier_plots  # System.plot()
+from ..plot.systems import _waterfall as request_plots  # System.plot_request()
+from ..systems.dsm import programs as dsm_programs  # the only system whose nodes run programs
+
+__all__ = [
+    "cluster", "dsm_programs", "exports", "live_cluster", "plot", "question_plots", "request_plots", "staleness",
+    "system_plots", "systems", "tier_plots", "verdict", "widgets",
+]
