@@ -1,8 +1,8 @@
 //! The errors of the simulator.
 use distlab_data::{Deserialize, Serialize};
 
-use super::invalid::Invalid;
-use super::protocol::{Label, NodeId, Time};
+use crate::invalid::Invalid;
+use crate::{Label, NodeId, Time};
 
 /// The reason why a world rejected a call or stopped running.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -74,7 +74,7 @@ impl Error {
         Self::Parameter(Invalid::new(name, value, allowed))
     }
 
-    pub(super) fn unknown(id: NodeId, count: usize) -> Self {
+    pub(crate) fn unknown(id: NodeId, count: usize) -> Self {
         Self::UnknownNode { id: id.0, count: count as u32 }
     }
 }

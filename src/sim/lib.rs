@@ -1,102 +1,93 @@
-//! The protocol interface ([`Protocol`], [`Cx`]) and the deterministic discrete-event simulator that runs
-//! protocols ([`World`]).
-mod backlog;
-mod by_key;
-mod bytes;
-mod chunked;
-mod clock;
-mod disk;
-mod distribution;
+//! The protocol interface, and the deterministic discrete-event simulator that runs protocols.
+//!
+//! A [`Protocol`] is the state of one node, with a handler for each input: a start, a message, a timer or a client's
+//! request. A handler acts only through its context [`Cx`], which sends messages, arms timers, writes to the disk and
+//! responds. A [`World`] holds the nodes and a queue of events in virtual time. Its loop (`world/run.rs`) takes the
+//! next event and calls the handler of its node. Its backend (`world/port.rs`) turns the handler's effects into later
+//! events. The world is a plain value, so cloning it forks a run, and the same seed gives the same run.
+//!
+//! To write a protocol, read [`Protocol`] and [`Cx`]. To change the simulator, start at `world/run.rs`.
+//!
+//! | folder | contents | main types |
+//! |---|---|---|
+//! | `interface` | the traits that a protocol implements, and its context | [`Protocol`], [`Cx`], [`Storage`], [`Monitor`] |
+//! | `world` | the event loop, and a file for each thing that a world can do | [`World`], [`Config`] |
+//! | `machine` | one node's state, clock, timers and disk | [`Node`], [`Clock`], [`DiskModel`] |
+//! | `network` | the latency, loss and bandwidth of links | [`Network`] |
+//! | `faults` | faults as data, and random plans of them | [`Fault`], [`Nemesis`] |
+//! | [`workload`] | generators of requests | [`workload::Workload`] |
+//! | `recorders` | the records of a run, which never affect it | [`History`], [`Trace`], [`Metrics`], [`Fingerprint`] |
+//! | `random` | seeded streams, and distributions | [`Rng`], [`Distribution`] |
+//! | `values` | data whose type is not known in advance | [`Value`], [`Bytes`], [`Json`] |
+//! | `collections` | maps and lists that are cheap to clone | [`SortedMap`], [`Chunked`] |
+//!
+//! The folders are private: the public items have their paths directly in this crate.
+mod collections;
 mod error;
-pub mod extended;
-mod fault;
-mod file_system;
-mod fingerprint;
-mod ghost;
-mod hashed;
-mod history;
+mod faults;
+mod interface;
 mod invalid;
-#[doc(hidden)]
-pub mod joining;
-mod json;
-mod label;
-pub mod lie;
-mod links;
-mod metrics;
-mod monitor;
-mod nemesis;
+mod machine;
 mod network;
-mod node;
-mod node_load;
 mod old_names;
-mod operation;
-mod pair_set;
 #[doc(hidden)]
 pub mod parallel;
-mod payloads;
-mod protocol;
-mod queue;
-mod random_duration;
-mod rng;
-pub mod schedule;
-pub mod sorted;
-mod states;
-mod storage;
-mod timeline;
-mod timers;
-mod trace;
-mod transfer;
-mod trials;
-mod value;
+mod random;
+mod recorders;
+mod values;
 pub mod workload;
 mod world;
 
-pub use bytes::Bytes;
-pub use chunked::{Chunked, make_mut};
-pub use clock::Clock;
-pub use disk::{DiskModel, HeldOutput, SyncStatus};
-pub use distribution::Distribution;
+pub use collections::chunked::{Chunked, make_mut};
+pub use collections::hashed::Hashed;
+pub use collections::sorted::{self, SharedMap, SortedMap, SortedSet};
 pub use error::{Error, Violation};
-pub use fault::{Crash, Fault, Weather};
+pub use faults::fault::{Crash, Fault, Weather};
+pub use faults::lie::LieKind;
+pub use faults::nemesis::{FaultKind, Hazard, Nemesis, Scope};
+pub use faults::{lie, schedule};
+pub use interface::context::{Backend, Cx, Part};
+pub use interface::effect::{Choice, Effect, Input, Order, Work};
+pub use interface::ghost::{Ghost, When};
+pub use interface::ids::{Label, NodeId, OpId, Reading, Span, Time};
 #[doc(hidden)]
-pub use file_system::{DiskConditions, FileSystemCall};
-pub use fingerprint::Fingerprint;
-pub use ghost::{Ghost, When};
-pub use hashed::Hashed;
-pub use history::{EventPositions, History, NO_LOAD, Op};
+pub use interface::joining;
+pub use interface::monitor::{Broken, EachWrite, Monitor, NodeView, Step, StepKind, View};
+pub use interface::operation::{Access, KvRequest, Operation, Outcome, Request, Verb};
+pub use interface::protocol::{Data, Protocol, Status, TimeEstimate};
+pub use interface::storage::{Storage, Whole};
 pub use invalid::Invalid;
-pub use json::Json;
-pub use label::label;
-pub use lie::LieKind;
-pub use links::{Channels, ScriptedFate};
-pub use metrics::{Kinds, Metrics};
-pub use nemesis::{FaultKind, Hazard, Nemesis, Scope};
-pub use network::{Network, Places};
-pub use node::Node;
-pub use node_load::{LoadReport, NodeLoad, Usage};
-pub use operation::{Access, KvRequest, Operation, Outcome, Request, Verb};
-pub use protocol::{
-    Backend, Broken, Choice, Cx, Data, EachWrite, Effect, Input, Label, Monitor, NodeId, NodeView, OpId,
-    Order, Part, Protocol, Reading, Span, Status, Step, StepKind, Storage, Time, TimeEstimate, View, Whole,
-    Work,
-};
-pub use random_duration::RandomDuration;
-pub use rng::{Probability, Purpose, Rng};
-pub use sorted::{SharedMap, SortedMap, SortedSet};
-pub use timeline::{Change, ChangeKind, RoleChanges, Timeline};
-pub use trace::{NO_NODE, Row, RowKind, Trace, TraceLevel};
-pub use trials::{Plan, Trial, cancellable_trials, trials};
-pub use value::{Value, basic};
+pub use machine::clock::Clock;
+pub use machine::disk::{DiskModel, HeldOutput, SyncStatus};
+#[doc(hidden)]
+pub use machine::file_system::{DiskConditions, FileSystemCall};
+pub use machine::node::Node;
+pub use network::links::{Channels, ScriptedFate};
+pub use network::model::{Network, Places};
+pub use random::distribution::Distribution;
+pub use random::random_duration::RandomDuration;
+pub use random::rng::{Probability, Purpose, Rng};
+pub use recorders::fingerprint::Fingerprint;
+pub use recorders::history::{EventPositions, History, NO_LOAD, Op};
+pub use recorders::metrics::{Kinds, Metrics};
+pub use recorders::node_load::{LoadReport, NodeLoad, Usage};
+pub use recorders::timeline::{Change, ChangeKind, RoleChanges, Timeline};
+pub use recorders::trace::{NO_NODE, Row, RowKind, Trace, TraceLevel};
+pub use values::bytes::Bytes;
+pub use values::extended;
+pub use values::json::Json;
+pub use values::label::label;
+pub use values::value::{Value, basic};
 pub use world::{
-    ArmedTimer, Config, Delivery, Handoff, Invariants, Limits, NodeSnapshot, Pending, PendingKind, Restored,
-    Service, World, WorldSnapshot, with_node_names,
+    ArmedTimer, Config, Delivery, Handoff, Invariants, Limits, NodeSnapshot, Pending, PendingKind, Plan,
+    Restored, Service, Trial, World, WorldSnapshot, cancellable_trials, trials, with_node_names,
 };
 
 // The details for pictures and the parts of joined worlds, which only the built-in protocols and the bindings use.
 #[doc(hidden)]
 pub use {
-    payloads::Payloads,
-    states::{StateRecorder, States, TracedState},
+    recorders::payloads::Payloads,
+    recorders::states::{StateRecorder, States, TracedState},
     world::{Activity, TimerKind, WorldPart, size_of_message},
 };
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use distlab_data::{Deserialize, Serialize};
 
 use crate::invalid::Invalid;
-use crate::rng::Rng;
+use crate::random::rng::Rng;
 
 /// A distribution over the keys `k0`, `k1`, … The names follow YCSB (Cooper et al. 2010). Unlike in YCSB,
 /// popular keys are not scattered: a lower number means a more popular key.
@@ -199,7 +199,7 @@ pub(super) fn name(index: u64) -> Arc<str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rng::Purpose;
+    use crate::random::rng::Purpose;
     use crate::workload::tests::check_frequencies;
 
     fn source(keys: Keys) -> KeySource {

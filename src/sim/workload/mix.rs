@@ -2,9 +2,9 @@
 use distlab_data::{Deserialize, Serialize};
 
 use super::keys::Keys;
+use crate::interface::operation::{Access, Verb};
 use crate::invalid::Invalid;
-use crate::operation::{Access, Verb};
-use crate::rng::Rng;
+use crate::random::rng::Rng;
 
 /// The relative weights of the kinds of request in a workload.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -171,7 +171,7 @@ impl Kinds {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rng::Purpose;
+    use crate::random::rng::Purpose;
     use crate::workload::tests::check_frequencies;
 
     #[test]

@@ -17,12 +17,12 @@ pub use mix::{Mix, Ycsb};
 use schedule::Timetable;
 pub use schedule::{RateCurve, RequestTrace, Schedule};
 
-use super::distribution::{Distribution, rounded};
-use super::invalid::Invalid;
-use super::operation::{Access, KvRequest, Request, Verb};
-use super::protocol::{NodeId, Span, Time};
-use super::rng::{Purpose, Rng};
-use super::value::Value;
+use crate::interface::operation::{Access, KvRequest, Request, Verb};
+use crate::invalid::Invalid;
+use crate::random::distribution::{Distribution, rounded};
+use crate::random::rng::{Purpose, Rng};
+use crate::values::value::Value;
+use crate::{NodeId, Span, Time};
 
 /// The description of a workload.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -8,11 +8,11 @@ use std::sync::Arc;
 use distlab_data::{Deserialize, Serialize};
 
 use super::Workload;
-use crate::distribution::{Distribution, rounded};
+use crate::Time;
+use crate::interface::operation::{Access, Verb};
 use crate::invalid::Invalid;
-use crate::operation::{Access, Verb};
-use crate::protocol::Time;
-use crate::rng::Rng;
+use crate::random::distribution::{Distribution, rounded};
+use crate::random::rng::Rng;
 
 /// Replaces the constant rate of an open-loop [`Workload`]. Its times count from the start of the workload.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

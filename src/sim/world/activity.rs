@@ -2,9 +2,9 @@
 //!
 //! The record is off by default, is not saved, and does not affect the run.
 use super::World;
-use crate::fault::Fault;
-use crate::node::Machine;
-use crate::protocol::{Label, NodeId, Protocol, Span, Time};
+use crate::faults::fault::Fault;
+use crate::machine::node::Machine;
+use crate::{Label, NodeId, Protocol, Span, Time};
 
 /// The maximum number of kinds of timers of one node. All further ones count as the kind `*`.
 const MAX_KINDS: usize = 64;

@@ -1,7 +1,7 @@
 //! Background activity, such as keep-alive probes on idle connections. It never ends, so a run without a
 //! deadline stops when nothing else is left.
 use super::{Event, World};
-use crate::protocol::{Input, NodeId, Protocol, Time};
+use crate::{Input, NodeId, Protocol, Time};
 
 impl<P: Protocol> World<P> {
     /// Returns `true` if the next event is a background timer, and all other events are background activity too.

@@ -1,8 +1,8 @@
 //! The behavior of callers whose node fails: they back off from refusals, and repeat calls that a crash has lost.
 use super::{Core, Event};
-use crate::label::label;
-use crate::protocol::{Input, NodeId, OpId, Protocol, Time};
+use crate::values::label::label;
 use crate::workload::Arrival;
+use crate::{Input, NodeId, OpId, Protocol, Time};
 
 /// Number of consecutive refusals in one instant after which a closed-loop client backs off.
 const MAX_INSTANT_REFUSALS: u32 = 100;

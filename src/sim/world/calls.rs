@@ -13,9 +13,9 @@ use distlab_data::{Deserialize, Serialize};
 use super::parts::{Joined, Member};
 use super::port::Port;
 use super::{Core, Event, World};
-use crate::joining::{CallResult, Calls, Carriers, Envelope, Origin, PartId};
-use crate::node::Machine;
-use crate::transfer::Transfer;
+use crate::interface::joining::{CallResult, Calls, Carriers, Envelope, Origin, PartId};
+use crate::machine::node::Machine;
+use crate::network::transfer::Transfer;
 use crate::{Cx, Error, Input, NO_LOAD, NodeId, Op, OpId, Order, Outcome, Protocol, RowKind, Value};
 
 /// A call whose result has not reached its caller.

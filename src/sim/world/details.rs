@@ -1,10 +1,10 @@
 //! Records the details that pictures need: the contents of messages, and the states of nodes.
 use super::port::serialized_size;
 use super::{Core, World};
-use crate::disk::HeldOutput;
-use crate::payloads::Payloads;
-use crate::protocol::{NodeId, Protocol};
-use crate::states::{Handled, StateRecorder, States, TracedState};
+use crate::machine::disk::HeldOutput;
+use crate::recorders::payloads::Payloads;
+use crate::recorders::states::{Handled, StateRecorder, States, TracedState};
+use crate::{NodeId, Protocol};
 
 /// The size in bytes above which a message may stand for more data than it holds, and so is measured.
 const LARGE_MESSAGE: u64 = 1024;

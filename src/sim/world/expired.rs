@@ -2,7 +2,7 @@
 //! handler runs, such a timer can still be cancelled or armed again, which withdraws the waiting input.
 use super::{Core, Event, World};
 use crate::SortedMap;
-use crate::protocol::{Input, NodeId, Protocol};
+use crate::{Input, NodeId, Protocol};
 
 /// The sequence numbers of the `Event::Served` entries that hold a timer, by node and timer.
 pub(super) type ExpiredTimers<P> = SortedMap<(NodeId, <P as Protocol>::Timer), u64>;

@@ -4,12 +4,12 @@
 //! queues a [`Handoff`], and its caller reports the node's output with the methods of this file. A world with
 //! external nodes cannot be saved or model-checked.
 use super::{Event, World};
-use crate::fault::Fault;
-use crate::history::Op;
-use crate::label::label;
-use crate::protocol::{Input, NodeId, OpId, Protocol, Time};
-use crate::trace::{NO_NODE, RowKind};
-use crate::transfer::Transfer;
+use crate::faults::fault::Fault;
+use crate::network::transfer::Transfer;
+use crate::recorders::history::Op;
+use crate::recorders::trace::{NO_NODE, RowKind};
+use crate::values::label::label;
+use crate::{Input, NodeId, OpId, Protocol, Time};
 
 /// An event that the caller of the world must execute.
 #[derive(Clone, Debug)]

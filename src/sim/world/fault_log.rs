@@ -4,9 +4,9 @@
 //! it grows with the fault plan, and not with the run.
 use super::World;
 use crate::Chunked;
-use crate::fault::Fault;
-use crate::protocol::{Protocol, Time};
-use crate::timeline::ChangeKind;
+use crate::faults::fault::Fault;
+use crate::recorders::timeline::ChangeKind;
+use crate::{Protocol, Time};
 
 impl<P: Protocol> World<P> {
     /// Returns the faults and repairs in the order of their injection. One that was aimed at a role has the node that

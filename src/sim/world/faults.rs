@@ -1,17 +1,17 @@
 //! Fault injection: validates faults and applies them to the world.
 use super::{Event, Handoff, World};
-use crate::backlog::Slowdown;
-use crate::clock::Wander;
 use crate::error::Error;
-use crate::fault::{Crash, Fault};
-use crate::file_system::DISK_ERROR;
-use crate::joining::PartId;
-use crate::node::Omission;
-use crate::node_load::Levels;
-use crate::protocol::{NodeId, Protocol, StepKind, Storage, Time};
-use crate::rng::Probability;
-use crate::timeline::Change;
-use crate::trace::{NO_NODE, RowKind};
+use crate::faults::fault::{Crash, Fault};
+use crate::interface::joining::PartId;
+use crate::machine::backlog::Slowdown;
+use crate::machine::clock::Wander;
+use crate::machine::file_system::DISK_ERROR;
+use crate::machine::node::Omission;
+use crate::random::rng::Probability;
+use crate::recorders::node_load::Levels;
+use crate::recorders::timeline::Change;
+use crate::recorders::trace::{NO_NODE, RowKind};
+use crate::{NodeId, Protocol, StepKind, Storage, Time};
 
 impl<P: Protocol> World<P> {
     /// Injects `fault` at the current time.

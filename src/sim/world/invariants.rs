@@ -5,11 +5,9 @@ use distlab_data::{Deserialize, Serialize};
 
 use super::{Core, World};
 use crate::error::{Error, Violation};
-use crate::history::Op;
-use crate::node::Node;
-use crate::protocol::{
-    Broken, Monitor, NodeId, NodeView, OpId, Protocol, Step, StepKind, Storage, Time, View,
-};
+use crate::machine::node::Node;
+use crate::recorders::history::Op;
+use crate::{Broken, Monitor, NodeId, NodeView, OpId, Protocol, Step, StepKind, Storage, Time, View};
 
 /// Selects the invariants to check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -91,6 +89,15 @@ impl<P: Protocol> World<P> {
         change(&mut watch.monitor);
         self.core.completed = watch.monitor.reads_responses().then(Vec::new);
         (0..self.nodes.len() as u32).try_for_each(|id| self.check_invariants(NodeId(id), StepKind::Edited))
+    }
+
+    /// Calls `visit` with the monitor and a view of the nodes, if invariants are being checked.
+    #[doc(hidden)]
+    pub fn show_monitor(&mut self, visit: impl FnOnce(&mut P::Monitor, &View<'_, P>)) {
+        let Some(watch) = &mut self.watch else { return };
+        let (nodes, now) = (&self.nodes, self.core.now);
+        let get = &|id: NodeId| nodes.get(id.index()).map(|node| node_view(node, now));
+        visit(&mut watch.monitor, &View { len: nodes.len() as u32, now: Some(now), get });
     }
 
     /// Returns a copy of the monitor and the selection of invariants, if invariants are being checked.

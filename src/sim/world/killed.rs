@@ -2,7 +2,7 @@
 //! process's connections and refuse new ones.
 use super::World;
 use super::port::Port;
-use crate::protocol::{Cx, Effect, NodeId, Protocol};
+use crate::{Cx, Effect, NodeId, Protocol};
 
 impl<P: Protocol> World<P> {
     /// Calls [`Protocol::on_kill`] if the node is running, and marks its process as killed.

@@ -6,10 +6,10 @@ use distlab_data::variants;
 
 use super::World;
 use crate::error::Error;
-use crate::joining::PartId;
-use crate::label::label;
-use crate::protocol::{NodeId, Protocol};
+use crate::interface::joining::PartId;
+use crate::values::label::label;
 use crate::{Data, Node};
+use crate::{NodeId, Protocol};
 
 /// The name of a kind in traces, and a minimal value of that kind if one is valid.
 type Kind<T> = (&'static str, Option<T>);

@@ -2,13 +2,13 @@
 use super::kinds::has_kind;
 use super::{Core, World};
 use crate::error::Error;
-use crate::fault::Fault;
-use crate::joining::PartId;
-use crate::lie::{self, LieKind};
-use crate::node::{Lie, Machine};
-use crate::protocol::{NodeId, Protocol};
-use crate::rng::Probability;
-use crate::trace::RowKind;
+use crate::faults::fault::Fault;
+use crate::faults::lie::{self, LieKind};
+use crate::interface::joining::PartId;
+use crate::machine::node::{Lie, Machine};
+use crate::random::rng::Probability;
+use crate::recorders::trace::RowKind;
+use crate::{NodeId, Protocol};
 
 /// The number of sent messages that a node keeps for replay.
 const REPLAY_BUFFER: usize = 32;

@@ -2,10 +2,10 @@
 use super::port::Port;
 use super::{Event, World};
 use crate::error::Error;
-use crate::label::label;
-use crate::protocol::{Input, NodeId, OpId, Protocol, Span, StepKind, Time};
-use crate::trace::RowKind;
-use crate::transfer::{Stage, Transit};
+use crate::network::transfer::{Stage, Transit};
+use crate::recorders::trace::RowKind;
+use crate::values::label::label;
+use crate::{Input, NodeId, OpId, Protocol, Span, StepKind, Time};
 
 /// A pending event.
 #[derive(Clone, Debug, PartialEq, Eq)]

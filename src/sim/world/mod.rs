@@ -19,6 +19,7 @@ mod manual;
 mod notices;
 mod parts;
 mod port;
+pub(crate) mod queue;
 mod remote;
 mod restore;
 mod roles;
@@ -30,6 +31,7 @@ mod snapshot;
 mod tests;
 mod timeline;
 mod transit;
+mod trials;
 mod workloads;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -47,24 +49,25 @@ pub use port::size_of_message;
 pub use restore::Restored;
 pub use service::Service;
 pub use snapshot::{ArmedTimer, NodeSnapshot, WorldSnapshot};
+pub use trials::{Plan, Trial, cancellable_trials, trials};
 
-use super::disk::DiskModel;
-use super::distribution::Distribution;
-use super::error::{Error, Violation};
-use super::fault::Fault;
-use super::fingerprint::Fingerprint;
-use super::history::{History, NO_LOAD, Op};
-use super::links::{Links, ScriptedFate};
-use super::metrics::Metrics;
-use super::network::Network;
-use super::node::Node;
-use super::node_load::{NodeLoad, Recorder};
-use super::protocol::{Input, NodeId, OpId, Protocol, Storage, Time};
-use super::queue::{MAX_PENDING, Queue};
-use super::trace::{NO_NODE, Row, RowKind, Trace, TraceLevel};
-use super::transfer::{Transfer, Transits};
-use super::workload::Generator;
+use crate::error::{Error, Violation};
+use crate::faults::fault::Fault;
+use crate::machine::disk::DiskModel;
+use crate::machine::node::Node;
+use crate::network::links::{Links, ScriptedFate};
+use crate::network::model::Network;
+use crate::network::transfer::{Transfer, Transits};
+use crate::random::distribution::Distribution;
+use crate::recorders::fingerprint::Fingerprint;
+use crate::recorders::history::{History, NO_LOAD, Op};
+use crate::recorders::metrics::Metrics;
+use crate::recorders::node_load::{NodeLoad, Recorder};
+use crate::recorders::trace::{NO_NODE, Row, RowKind, Trace, TraceLevel};
+use crate::workload::Generator;
+use crate::world::queue::{MAX_PENDING, Queue};
 use crate::{Chunked, Payloads, SortedMap, SortedSet, States};
+use crate::{Input, NodeId, OpId, Protocol, Storage, Time};
 
 /// The configuration of a [`World`].
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -180,7 +183,7 @@ enum Event<P: Protocol> {
     /// `node` is notified that incarnation `life` of the node `of` has crashed.
     Notice { node: NodeId, incarnation: u32, of: NodeId, life: u32 },
     /// A step of a schedule is due.
-    Step(Box<crate::schedule::Step<P::Call>>),
+    Step(Box<crate::faults::schedule::Step<P::Call>>),
     /// An envelope passes between a host and its guest.
     Local { from: NodeId, to: NodeId, msg: P::Msg },
     /// The call between parts with this number times out.

@@ -5,7 +5,7 @@ use distlab_data::{Deserialize, Serialize};
 
 use super::{Event, World};
 use crate::SortedMap;
-use crate::protocol::{NodeId, Protocol, Time};
+use crate::{NodeId, Protocol, Time};
 
 /// The subscriptions to crash notifications.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]

@@ -10,7 +10,7 @@ use distlab_data::{Deserialize, Serialize};
 
 use super::calls::OpenCall;
 use super::{Core, Service, World};
-use crate::joining::{Origin, PartId};
+use crate::interface::joining::{Origin, PartId};
 use crate::{
     Chunked, DiskModel, Distribution, Error, Fault, History, Metrics, NodeId, Op, OpId, Protocol, SortedMap,
     Time, Value,

@@ -2,21 +2,21 @@
 use super::kinds::has_kind;
 use super::transit::Route;
 use super::{Core, Event};
-use crate::disk::{HeldOutput, SyncStatus};
-use crate::fault::Fault;
-use crate::file_system::{DISK_ERROR, DiskConditions, FileSystemCall};
-use crate::ghost::When;
-use crate::joining::{Calls, Origin};
-use crate::label::label;
-use crate::links::Fate;
-use crate::node::Machine;
-use crate::node_load::LoadReport;
-use crate::operation::Outcome;
-use crate::protocol::{Backend, Choice, Effect, Label, NodeId, OpId, Order, Protocol, Span, Work};
-use crate::random_duration::RandomDuration;
-use crate::rng::Rng;
-use crate::trace::{NO_NODE, RowKind};
-use crate::transfer::Transfer;
+use crate::faults::fault::Fault;
+use crate::interface::ghost::When;
+use crate::interface::joining::{Calls, Origin};
+use crate::interface::operation::Outcome;
+use crate::machine::disk::{HeldOutput, SyncStatus};
+use crate::machine::file_system::{DISK_ERROR, DiskConditions, FileSystemCall};
+use crate::machine::node::Machine;
+use crate::network::links::Fate;
+use crate::network::transfer::Transfer;
+use crate::random::random_duration::RandomDuration;
+use crate::random::rng::Rng;
+use crate::recorders::node_load::LoadReport;
+use crate::recorders::trace::{NO_NODE, RowKind};
+use crate::values::label::label;
+use crate::{Backend, Choice, Effect, Label, NodeId, OpId, Order, Protocol, Span, Work};
 
 /// The backend of one node for the duration of one handler call.
 pub(super) struct Port<'a, P: Protocol> {

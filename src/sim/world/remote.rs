@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use super::World;
 use crate::error::Error;
-use crate::fault::Weather;
-use crate::history::History;
-use crate::metrics::Metrics;
-use crate::protocol::{NodeId, Protocol, Time};
-use crate::trace::{Row, RowKind};
+use crate::faults::fault::Weather;
+use crate::recorders::history::History;
+use crate::recorders::metrics::Metrics;
+use crate::recorders::trace::{Row, RowKind};
+use crate::{NodeId, Protocol, Time};
 
 impl<P: Protocol> World<P> {
     /// Makes `node` remote from now on. Its inputs are handed off at once, even while it is paused or slow.

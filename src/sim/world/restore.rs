@@ -2,14 +2,14 @@
 //! recorded state.
 use super::port::Port;
 use super::{Event, World};
-use crate::disk::HeldOutput;
 use crate::error::Error;
-use crate::label::label;
-use crate::links::Channels;
-use crate::node_load::Levels;
-use crate::protocol::{Input, NodeId, Protocol, Span};
-use crate::trace::RowKind;
-use crate::transfer::Transits;
+use crate::machine::disk::HeldOutput;
+use crate::network::links::Channels;
+use crate::network::transfer::Transits;
+use crate::recorders::node_load::Levels;
+use crate::recorders::trace::RowKind;
+use crate::values::label::label;
+use crate::{Input, NodeId, Protocol, Span};
 
 /// The state from which a node continues after [`World::restore`].
 #[derive(Clone, Debug)]

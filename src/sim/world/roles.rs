@@ -13,10 +13,10 @@ use distlab_data::{Deserialize, Serialize};
 
 use super::World;
 use crate::error::Error;
-use crate::fault::Fault;
-use crate::protocol::{NodeId, Protocol};
-use crate::timeline::role_in;
-use crate::trace::{NO_NODE, RowKind};
+use crate::faults::fault::Fault;
+use crate::recorders::timeline::role_in;
+use crate::recorders::trace::{NO_NODE, RowKind};
+use crate::{NodeId, Protocol};
 
 const EXCEPT: &str = " except ";
 const AMONG: &str = " among ";

@@ -6,13 +6,13 @@ use super::port::{Port, size_of_message};
 use super::transit::Route;
 use super::{Core, Event, World};
 use crate::error::Error;
-use crate::fingerprint::HasherPair;
-use crate::label::label;
-use crate::protocol::{Cx, Input, Label, NodeId, OpId, Protocol, StepKind, Time};
-use crate::states::Handled;
-use crate::timeline::RoleChanges;
-use crate::timers::Due;
-use crate::trace::{NO_NODE, RowKind};
+use crate::machine::timers::Due;
+use crate::recorders::fingerprint::HasherPair;
+use crate::recorders::states::Handled;
+use crate::recorders::timeline::RoleChanges;
+use crate::recorders::trace::{NO_NODE, RowKind};
+use crate::values::label::label;
+use crate::{Cx, Input, Label, NodeId, OpId, Protocol, StepKind, Time};
 
 impl<P: Protocol> World<P> {
     /// Executes the next event, advancing time to it. Returns `false` if there is none, or if only

@@ -3,12 +3,12 @@ use distlab_data::{Deserialize, Serialize};
 
 use super::{Core, Event, World};
 use crate::error::Error;
-use crate::history::{NO_LOAD, Op};
-use crate::label::label;
-use crate::protocol::{NodeId, Protocol, Time};
-use crate::schedule::{Control, MessageLog, SentMessage, Step, Wanted};
-use crate::trace::RowKind;
+use crate::faults::schedule::{Control, MessageLog, SentMessage, Step, Wanted};
+use crate::recorders::history::{NO_LOAD, Op};
+use crate::recorders::trace::RowKind;
+use crate::values::label::label;
 use crate::workload::Arrival;
+use crate::{NodeId, Protocol, Time};
 
 /// The state of the schedule that is being executed.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -3,12 +3,12 @@
 use distlab_data::{Deserialize, Serialize};
 
 use super::{Core, Event, World};
-use crate::backlog::{Job, Slowdown};
-use crate::distribution::Distribution;
 use crate::error::Error;
-use crate::joining::PartId;
-use crate::label::label;
-use crate::protocol::{Input, NodeId, Protocol, Time};
+use crate::interface::joining::PartId;
+use crate::machine::backlog::{Job, Slowdown};
+use crate::random::distribution::Distribution;
+use crate::values::label::label;
+use crate::{Input, NodeId, Protocol, Time};
 
 /// A rule that sets the service time of matching inputs.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -1,10 +1,10 @@
 //! A snapshot of a world as plain data, which is the initial state for model checking.
 use super::invariants::Invariants;
 use super::{Event, World};
-use crate::disk::HeldOutput;
 use crate::error::Error;
-use crate::history::History;
-use crate::protocol::{Input, NodeId, OpId, Protocol, Reading, Storage, Time};
+use crate::machine::disk::HeldOutput;
+use crate::recorders::history::History;
+use crate::{Input, NodeId, OpId, Protocol, Reading, Storage, Time};
 
 /// The state of a world between two events, without the times of pending events.
 #[derive(Clone, Debug)]

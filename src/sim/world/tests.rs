@@ -296,7 +296,7 @@ fn disk_work_is_sequential_and_independent_of_the_clock() {
 fn a_sync_queues_behind_disk_work() {
     let sync = Distribution::Constant(5 * MS);
     let disk = DiskModel { speed: Some(100_000_000), sync, ..DiskModel::default() };
-    let mut own = crate::disk::Disk::<Carrier>::new(crate::Rng::from(1));
+    let mut own = crate::machine::disk::Disk::<Carrier>::new(crate::Rng::from(1));
     assert_eq!(own.work(1_000_000, &disk, 0, 1), 10 * MS);
     own.wrote(0, &disk);
     assert_eq!(own.begin_sync(&disk, MS, 2), Some(14 * MS));

@@ -1,8 +1,8 @@
 //! Records the starts and roles of nodes in the trace's [`Timeline`](crate::Timeline).
 use super::World;
-use crate::fault::Fault;
-use crate::protocol::{NodeId, Protocol};
-use crate::timeline::{Change, ChangeKind};
+use crate::faults::fault::Fault;
+use crate::recorders::timeline::{Change, ChangeKind};
+use crate::{NodeId, Protocol};
 
 impl<P: Protocol> World<P> {
     /// Records which nodes are up, paused or slow, their roles, and the cut links. Call it after the trace

@@ -4,13 +4,13 @@
 //! Each hop is a FIFO queue that a message joins when its first byte arrives, so no message waits for one
 //! that has not arrived yet. A message passes an idle hop without an extra event.
 use super::{Core, Event, World};
-use crate::label::label;
-use crate::links::Fate;
-use crate::metrics::Metrics;
-use crate::node::Machine;
-use crate::protocol::{NodeId, Protocol};
-use crate::trace::RowKind;
-use crate::transfer::{Stage, Transfer, Transit, transfer_time};
+use crate::machine::node::Machine;
+use crate::network::links::Fate;
+use crate::network::transfer::{Stage, Transfer, Transit, transfer_time};
+use crate::recorders::metrics::Metrics;
+use crate::recorders::trace::RowKind;
+use crate::values::label::label;
+use crate::{NodeId, Protocol};
 
 /// The claimed sender and the receiver of a message.
 pub(super) type Route = (NodeId, NodeId);

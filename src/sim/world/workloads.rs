@@ -1,11 +1,11 @@
 //! Runs workloads: submits the generated requests to clients at their arrival times.
 use super::{Event, World};
 use crate::error::Error;
-use crate::history::Op;
-use crate::node::Node;
-use crate::operation::{Access, Request, Verb};
-use crate::protocol::{NodeId, OpId, Protocol};
+use crate::interface::operation::{Access, Request, Verb};
+use crate::machine::node::Node;
+use crate::recorders::history::Op;
 use crate::workload::{Arrival, Generator, KvMix, Schedule, Workload};
+use crate::{NodeId, OpId, Protocol};
 
 impl<P: Protocol> World<P> {
     /// Starts a workload. Returns its index, which its operations carry in the history.

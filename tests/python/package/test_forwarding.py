@@ -6,8 +6,8 @@ import pytest
 
 from support.paths import ROOT
 
-PROTOCOL = ("sim/protocol.rs", "pub trait Protocol")
-STORAGE = ("sim/storage.rs", "pub trait Storage")
+PROTOCOL = ("sim/interface/protocol.rs", "pub trait Protocol")
+STORAGE = ("sim/interface/storage.rs", "pub trait Storage")
 
 FORWARDERS = [
     (PROTOCOL, "protocols/union.rs", "impl Protocol for AnyNode"),
@@ -15,7 +15,7 @@ FORWARDERS = [
     (PROTOCOL, "py/cluster/actor.rs", "impl Protocol for Actor"),
     (STORAGE, "protocols/union.rs", "impl Storage for AnyDisk"),
     (STORAGE, "py/cluster/actor.rs", "impl Storage for Disk"),
-    (("sim/protocol.rs", "pub trait Backend"), "sim/protocol.rs", "Backend<Q> for Lifted"),
+    (("sim/interface/context.rs", "pub trait Backend"), "sim/interface/context.rs", "Backend<Q> for Lifted"),
 ]
 
 INDIRECT = {

@@ -96,10 +96,8 @@ loaded()
 try: dl.HashRing
 except AttributeError as error: str(error)
 loaded()"""
-    assert run(script).splitlines() == [
-        "distlab._support._lazy distlab._compat._moved",
-        "distlab._support._lazy distlab._compat._moved distlab._support._names",
-    ]
+    first = "distlab._compat distlab._compat._moved distlab._support distlab._support._lazy"
+    assert run(script).splitlines() == [first, f"{first} distlab._support._names"]
 
 
 @pytest.mark.parametrize("jedi", [slow(True), False])

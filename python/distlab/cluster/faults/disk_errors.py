@@ -1,6 +1,7 @@
 """The faults that give errors to the file operations of hosts, and their form in the simulator.
 
-The simulator's released types have no variant for ``disk_error``. It is an omission there: see ``sim/file_system.rs``.
+The simulator's released types have no variant for ``disk_error``. It is an omission there: see
+``sim/machine/file_system.rs``.
 """
 
 from __future__ import annotations

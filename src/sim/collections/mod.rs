@@ -1,0 +1,6 @@
+//! Collections that are cheap to compile, clone and hash, for the state of nodes and worlds.
+mod by_key;
+pub(crate) mod chunked;
+pub(crate) mod hashed;
+pub(crate) mod pair_set;
+pub mod sorted;

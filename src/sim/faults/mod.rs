@@ -1,0 +1,7 @@
+//! Faults as data, and their sources: random plans, falsified messages, and schedules of events.
+//!
+//! The world applies them, in `world/faults.rs`.
+pub(crate) mod fault;
+pub mod lie;
+pub(crate) mod nemesis;
+pub mod schedule;

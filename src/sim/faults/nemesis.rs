@@ -1,0 +1,917 @@
+//! The nemesis (Jepsen's term for a fault injector): generates a random plan of faults before a run.
+//!
+//! A plan depends only on the nemesis, the seed and the nodes, and not on events in the run. It can therefore
+//! be saved, inspected, shrunk and replayed. Every fault is repaired by the end of the plan, so that a test
+//! can then check whether the system recovers.
+use distlab_data::{Deserialize, Serialize};
+
+use super::fault::{Fault, Weather};
+use super::lie::LieKind;
+use crate::invalid::Invalid;
+use crate::random::distribution::Distribution;
+use crate::random::rng::{Probability, Purpose, Rng};
+use crate::{NodeId, Span, Time};
+
+/// A generator of random fault plans: it specifies which faults occur, how often and for how long.
+///
+/// ```
+/// use distlab_sim::{Distribution, FaultKind, Hazard, Nemesis, NodeId, Scope};
+/// let second = 1_000_000_000;
+/// let crashes = Hazard {
+///     strike: FaultKind::Crash { torn: 0.5.try_into().unwrap() },
+///     scope: Scope::Each,
+///     every: Distribution::Exponential { mean: 20 * second }, // mean time between failures
+///     lasts: Distribution::Exponential { mean: second },      // mean time to repair
+///     role: None,
+/// };
+/// let nemesis = Nemesis { hazards: vec![crashes], until: 60 * second, ..Nemesis::default() };
+/// let nodes: Vec<NodeId> = (0..5).map(NodeId).collect();
+/// let plan = nemesis.plan(7, &nodes).unwrap();
+/// assert!(plan.iter().all(|(at, _)| *at <= 60 * second));
+/// ```
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Nemesis {
+    /// The sources of faults, which are independent of each other.
+    pub hazards: Vec<Hazard>,
+    /// The maximum number of nodes that are crashed, wiped or paused at the same time. `None` means a
+    /// minority of the given nodes.
+    pub most_down: Option<u32>,
+    /// Failure domains: groups of nodes that fail together, such as racks or regions.
+    pub zones: Vec<Vec<NodeId>>,
+    /// The time from which faults may occur.
+    pub from: Time,
+    /// The time by which all faults are repaired.
+    pub until: Time,
+}
+
+/// A source of faults: a random process of fault episodes, each of which ends with a repair.
+///
+/// An episode is skipped if it conflicts with an active one. No node has the same fault twice at a time, no
+/// more nodes are down than allowed, and a fault that cuts several links never overlaps with other cuts.
+#[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Hazard {
+    /// The kind of fault to inject.
+    pub strike: FaultKind,
+    /// The rule that selects the affected nodes.
+    #[serde(default)]
+    pub scope: Scope,
+    /// The time between the starts of two episodes. With [`Scope::Each`] and [`Scope::EachZone`], it is
+    /// measured from the previous repair.
+    pub every: Distribution,
+    /// The time from the start of an episode to its repair.
+    pub lasts: Distribution,
+    /// If set, each episode targets the node that has this role at that time, instead of a random node.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<String>,
+}
+
+/// The rule by which a hazard selects its targets.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Scope {
+    /// Each episode hits one random target.
+    #[default]
+    Any,
+    /// Every target fails independently of the others.
+    Each,
+    /// Each episode hits all nodes of one random zone.
+    Zone,
+    /// Every zone fails as a whole, independently of the others.
+    EachZone,
+    /// Each episode hits a random subset of up to a third of the nodes.
+    Third,
+}
+
+impl Scope {
+    fn by_zone(self) -> bool {
+        matches!(self, Self::Zone | Self::EachZone)
+    }
+}
+
+/// The kind of fault that a [`Hazard`] injects.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+pub enum FaultKind {
+    /// A node loses power, and later recovers.
+    Crash {
+        /// The probability that the first lost write is torn.
+        #[serde(default)]
+        torn: Probability,
+    },
+    /// A node crashes and restarts with an empty disk.
+    Wipe,
+    /// A node is paused, and later resumed.
+    Pause,
+    /// A node is slow.
+    Slow {
+        /// The multiplier of the service time.
+        factor: f64,
+        /// The time added to the service time of each input, in nanoseconds.
+        #[serde(default)]
+        extra: Time,
+    },
+    /// A node drops some of its messages (omission faults).
+    Omit {
+        /// The probability that an outgoing message is dropped.
+        #[serde(default)]
+        send: Probability,
+        /// The probability that an incoming message is dropped.
+        #[serde(default)]
+        receive: Probability,
+    },
+    /// A node is cut off from all others.
+    Isolate,
+    /// A clock jumps, and later jumps back.
+    ClockJump {
+        /// The maximum size of the jump in either direction, in nanoseconds.
+        most: u32,
+    },
+    /// A clock runs fast or slow.
+    ClockDrift {
+        /// The maximum absolute drift, in parts per billion.
+        most_ppb: u32,
+    },
+    /// A clock stops.
+    ClockFreeze,
+    /// A disk acknowledges syncs without making the writes durable.
+    DiskLie {
+        /// The probability that a sync is acknowledged falsely.
+        probability: Probability,
+    },
+    /// A disk is slow.
+    DiskSlow {
+        /// The multiplier of the sync latency.
+        factor: f64,
+        /// The time added to each sync, in nanoseconds.
+        #[serde(default)]
+        extra: Time,
+    },
+    /// A disk is full.
+    DiskFull,
+    /// A link is cut, and later restored.
+    Cut {
+        /// Whether only one direction is cut.
+        #[serde(default)]
+        oneway: bool,
+    },
+    /// One direction of a link loses, duplicates, corrupts or delays messages.
+    Weather(Weather),
+    /// All links lose, duplicate, corrupt or delay messages.
+    Storm(Weather),
+    /// The network is partitioned into two random groups or, with a zone scope, into one zone and the rest.
+    Partition,
+    /// A node's process crashes without a power loss, so its writes are not lost.
+    ProcessCrash,
+    /// The nodes form a ring in which each reaches only its nearest neighbors. Every node sees a majority,
+    /// but no two see the same one.
+    Ring,
+    /// The network is partitioned into two halves, with one node that reaches both.
+    Bridge,
+    /// A node sends falsified messages (a Byzantine fault).
+    Lie {
+        /// The way in which messages are falsified.
+        how: LieKind,
+        /// The probability that a message is falsified.
+        rate: Probability,
+    },
+}
+
+/// The kind of target that a fault applies to.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Target {
+    Node,
+    Link,
+    Everything,
+}
+
+/// A resource that a fault episode occupies. Episodes with conflicting resources never overlap.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Resource {
+    /// One aspect of a node's state, named after the fault that changes it, such as `"slow"`. Crashes, wipes
+    /// and pauses share the aspect [`UP`].
+    Node(NodeId, &'static str),
+    /// The cut state of the link between two nodes, in both directions.
+    Link(NodeId, NodeId),
+    /// The cut state of several links.
+    Links,
+    /// The injected link faults of one link, or of all links.
+    Weather(Option<(NodeId, NodeId)>),
+    /// One aspect of the node that has the hazard's role when the episode starts. The first of the hazard's
+    /// targets stands for it.
+    Role(NodeId, &'static str),
+}
+
+impl Resource {
+    /// Returns the node that is down while this resource is occupied, if any.
+    fn down(self) -> Option<NodeId> {
+        if let Self::Node(node, UP) | Self::Role(node, UP) = self { Some(node) } else { None }
+    }
+
+    fn conflicts_with(self, other: Self) -> bool {
+        match (self, other) {
+            (Self::Links, Self::Link(..) | Self::Links) | (Self::Link(..), Self::Links) => true,
+            (Self::Link(a, b), Self::Link(c, d)) => (a, b) == (c, d) || (a, b) == (d, c),
+            _ => self == other,
+        }
+    }
+}
+
+/// A fault episode that has not yet been checked for conflicts. It consists of one or more faults with their
+/// repairs.
+struct Candidate {
+    at: Time,
+    repaired_at: Time,
+    injections: Vec<Injection>,
+}
+
+struct Injection {
+    resource: Resource,
+    fault: Fault,
+    repair: Fault,
+}
+
+/// The name of the resource that crashes, wipes and pauses occupy: whether the node is running.
+const UP: &str = "up";
+
+impl Nemesis {
+    /// The maximum expected number of episodes per hazard.
+    const MAX_EPISODES: Time = 100_000;
+
+    /// Generates the plan for `nodes` and `seed`: faults and their repairs, sorted by time.
+    ///
+    /// # Errors
+    /// Returns an error that names the first invalid parameter.
+    pub fn plan(&self, seed: u64, nodes: &[NodeId]) -> Result<Vec<(Time, Fault)>, Invalid> {
+        self.plan_in_groups(seed, nodes, &[], &[])
+    }
+
+    /// Like [`plan`](Self::plan), for nodes with different fault models.
+    ///
+    /// `targets` has the nodes that each hazard may hit. A storm on only some nodes hits the messages that they send.
+    /// Each of `budgets` is a group of nodes and the most of them that are down at once; groups may overlap.
+    #[doc(hidden)]
+    pub fn plan_in_groups(
+        &self,
+        seed: u64,
+        nodes: &[NodeId],
+        targets: &[Vec<NodeId>],
+        budgets: &[(Vec<NodeId>, usize)],
+    ) -> Result<Vec<(Time, Fault)>, Invalid> {
+        self.check(nodes)?;
+        let mut candidates = Vec::new();
+        for (index, hazard) in self.hazards.iter().enumerate() {
+            let targets = targets.get(index).map_or(nodes, Vec::as_slice);
+            let is_storm = matches!(hazard.strike, FaultKind::Storm(_));
+            self.check_hazard(hazard, if is_storm { nodes } else { targets })
+                .map_err(|error| error.within(&format!("hazards[{index}]")))?;
+            self.candidates(
+                hazard,
+                targets,
+                targets.len() < nodes.len(),
+                |target| Rng::stream(seed, Purpose::Nemesis, index as u32, target),
+                &mut candidates,
+            );
+        }
+        candidates.sort_by_key(|it| it.at); // stable, so ties keep the order of the hazards
+        Ok(self.admitted(candidates, nodes.len(), budgets))
+    }
+
+    /// Appends all episodes of `hazard` to `candidates`, ignoring conflicts. Each independent failure process
+    /// has its own random stream. `is_partial` says that there are nodes besides `nodes`, which must be spared.
+    fn candidates(
+        &self,
+        hazard: &Hazard,
+        nodes: &[NodeId],
+        is_partial: bool,
+        stream: impl Fn(u32) -> Rng,
+        candidates: &mut Vec<Candidate>,
+    ) {
+        for (index, targets) in self.processes(hazard, nodes).into_iter().enumerate() {
+            let mut rng = stream(index as u32);
+            let mut at = self.from;
+            loop {
+                at = at.saturating_add(hazard.every.sample(&mut rng));
+                if at >= self.until {
+                    break;
+                }
+                let repaired_at = at.saturating_add(hazard.lasts.sample(&mut rng)).min(self.until);
+                let target = match hazard.scope {
+                    Scope::Third => &up_to_a_third(nodes, &mut rng),
+                    _ => &targets[rng.below(targets.len() as u64) as usize],
+                };
+                let injections = match &hazard.strike {
+                    FaultKind::Storm(weather) if is_partial => {
+                        nodes.iter().map(|from| link_faults(Some(*from), None, weather)).collect()
+                    }
+                    _ => hazard.injections(target, nodes, &mut rng),
+                };
+                candidates.push(Candidate { at, repaired_at, injections });
+                if matches!(hazard.scope, Scope::Each | Scope::EachZone) {
+                    at = repaired_at;
+                }
+            }
+        }
+    }
+
+    /// Returns the independent failure processes of `hazard`. Each is a list of possible targets, and each
+    /// target is a list of nodes.
+    fn processes(&self, hazard: &Hazard, nodes: &[NodeId]) -> Vec<Vec<Vec<NodeId>>> {
+        match hazard.scope {
+            Scope::Any | Scope::Third => vec![hazard.strike.targets(nodes)],
+            Scope::Each => hazard.strike.targets(nodes).into_iter().map(|target| vec![target]).collect(),
+            Scope::Zone => vec![self.zones.clone()],
+            Scope::EachZone => self.zones.iter().map(|zone| vec![zone.clone()]).collect(),
+        }
+    }
+
+    /// Drops the candidates that conflict with earlier ones, and returns the remaining faults and repairs
+    /// sorted by time.
+    fn admitted(
+        &self,
+        candidates: Vec<Candidate>,
+        nodes: usize,
+        budgets: &[(Vec<NodeId>, usize)],
+    ) -> Vec<(Time, Fault)> {
+        let most_down = self.most_down.map_or(nodes.saturating_sub(1) / 2, |it| it as usize);
+        let mut occupied: Vec<(Time, Resource)> = Vec::new();
+        let mut plan = Vec::new();
+        for Candidate { at, repaired_at, injections } in candidates {
+            occupied.retain(|(until, _)| *until > at);
+            let stopped = || injections.iter().filter_map(|injection| injection.resource.down());
+            let down = || occupied.iter().filter_map(|(_, resource)| resource.down()).chain(stopped());
+            let is_exceeded = |(group, most): &(Vec<NodeId>, usize)| {
+                stopped().any(|node| group.contains(&node))
+                    && down().filter(|node| group.contains(node)).count() > *most
+            };
+            // The faults of one episode, such as the isolation of a zone, may share a resource.
+            let conflict = occupied
+                .iter()
+                .any(|(_, resource)| injections.iter().any(|it| it.resource.conflicts_with(*resource)));
+            if conflict
+                || (stopped().next().is_some() && down().count() > most_down)
+                || budgets.iter().any(is_exceeded)
+            {
+                continue;
+            }
+            for Injection { resource, fault, repair } in injections {
+                occupied.push((repaired_at, resource));
+                plan.push((at, fault));
+                plan.push((repaired_at, repair));
+            }
+        }
+        plan.sort_by_key(|(at, _)| *at); // stable, so a repair precedes later faults at the same time
+        plan
+    }
+
+    fn check(&self, nodes: &[NodeId]) -> Result<(), Invalid> {
+        if self.until <= self.from {
+            let seen = format!("{} ns, with from {} ns", self.until, self.from);
+            return Err(Invalid::new("until", seen, "a time after from"));
+        }
+        let mut zoned = self.zones.concat();
+        zoned.sort_unstable();
+        let twice = zoned.windows(2).any(|pair| pair[0] == pair[1]);
+        if twice || self.zones.iter().any(Vec::is_empty) || zoned.iter().any(|it| !nodes.contains(it)) {
+            let ids =
+                self.zones.iter().map(|zone| zone.iter().map(|it| it.0).collect()).collect::<Vec<Vec<u32>>>();
+            return Err(Invalid::new(
+                "zones",
+                format_args!("{ids:?}"),
+                "non-empty, disjoint groups of the given nodes",
+            ));
+        }
+        Ok(())
+    }
+
+    fn check_hazard(&self, hazard: &Hazard, nodes: &[NodeId]) -> Result<(), Invalid> {
+        hazard.every.check().map_err(|error| error.within("every"))?;
+        hazard.lasts.check().map_err(|error| error.within("lasts"))?;
+        let shortest = (self.until - self.from).div_ceil(Self::MAX_EPISODES);
+        if let Some(mean) = hazard.every.mean_ns().filter(|mean| *mean < shortest as f64) {
+            let allowed = "a mean of at least 1/100,000 of the time between `from` and `until`";
+            return Err(Invalid::new("every", format_args!("{mean} ns on average"), allowed));
+        }
+        let strike = &hazard.strike;
+        let (fewest, allowed) = match (strike, strike.target(), hazard.scope) {
+            (FaultKind::Ring, ..) => (4, "four or more: a ring of three nodes is fully connected"),
+            (FaultKind::Bridge, ..) | (_, _, Scope::Third) => (3, "three or more"),
+            (_, Target::Node, _) => (1, "at least one node, or two for faults of links"),
+            _ => (2, "at least one node, or two for faults of links"),
+        };
+        if nodes.len() < fewest {
+            return Err(Invalid::new("nodes", nodes.len(), allowed));
+        }
+        let of_nodes = strike.target() == Target::Node;
+        if hazard.scope == Scope::Third && !of_nodes {
+            return Err(Invalid::new("scope", "third", "'third' only for faults of nodes"));
+        }
+        if let Some(role) = hazard.role.as_ref().filter(|_| !of_nodes || hazard.scope != Scope::Any) {
+            return Err(Invalid::new("role", role, "a role only for faults that hit one node at a time"));
+        }
+        let by_zone = of_nodes || *strike == FaultKind::Partition;
+        if hazard.scope.by_zone() && (!by_zone || self.zones.is_empty()) {
+            return Err(Invalid::new(
+                "scope",
+                "zone",
+                "'zone' only if zones are given, and only for nodes and partitions",
+            ));
+        }
+        if *strike == FaultKind::Partition
+            && hazard.scope.by_zone()
+            && self.zones.iter().any(|it| it.len() == nodes.len())
+        {
+            return Err(Invalid::new(
+                "zones",
+                "a zone that contains all nodes",
+                "for partitions, zones that leave out at least one node",
+            ));
+        }
+        match strike {
+            FaultKind::Slow { factor, .. } | FaultKind::DiskSlow { factor, .. }
+                if !(*factor > 0.0 && *factor < f64::INFINITY) =>
+            {
+                Err(Invalid::new("factor", factor, "a finite number above 0"))
+            }
+            &FaultKind::ClockDrift { most_ppb: most @ 1_000_000_000.. } => {
+                Err(Invalid::new("most_ppb", most, "below 1,000,000,000: a clock does not run backwards"))
+            }
+            FaultKind::Weather(Weather { delay: Some(delay), .. })
+            | FaultKind::Storm(Weather { delay: Some(delay), .. }) => {
+                delay.check().map_err(|error| error.within("delay"))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Hazard {
+    /// Returns the faults and repairs of one episode at `target`.
+    fn injections(&self, target: &[NodeId], nodes: &[NodeId], rng: &mut Rng) -> Vec<Injection> {
+        match (&self.strike, target) {
+            (FaultKind::Partition, zone) if self.scope.by_zone() => {
+                let others = nodes.iter().filter(|it| !zone.contains(it)).copied().collect();
+                vec![partition(vec![zone.to_vec(), others])]
+            }
+            (FaultKind::Partition, all) => vec![partition(random_halves(all, rng))],
+            (FaultKind::Ring, all) => ring(all, rng),
+            (FaultKind::Bridge, all) => vec![partition(bridge(all, rng))],
+            (FaultKind::Storm(weather), _) => vec![link_faults(None, None, weather)],
+            (FaultKind::Weather(weather), &[from, to]) => vec![link_faults(Some(from), Some(to), weather)],
+            (&FaultKind::Cut { oneway }, &[from, to]) => vec![Injection {
+                resource: Resource::Link(from, to),
+                fault: Fault::Cut { from, to, oneway },
+                repair: Fault::Mend { from, to, oneway },
+            }],
+            (strike, hit) => {
+                let injection = |&node| self.redirect_to_role(node, nodes[0], strike.at_node(node, rng));
+                hit.iter().map(injection).collect()
+            }
+        }
+    }
+
+    /// Redirects `injection` to the node with the hazard's role, if the hazard has one. `stand_in` is the
+    /// placeholder node in its faults, which is replaced when they are injected.
+    fn redirect_to_role(&self, stand_in: NodeId, first_target: NodeId, injection: Injection) -> Injection {
+        let Some(role) = &self.role else { return injection };
+        let resource = match injection.resource {
+            Resource::Node(_, aspect) => Resource::Role(first_target, aspect),
+            resource => resource,
+        };
+        let fault = Fault::Whoever { role: role.clone(), stand_in, fault: Box::new(injection.fault) };
+        Injection { resource, repair: fault.repair().unwrap_or(injection.repair), fault }
+    }
+}
+
+impl FaultKind {
+    fn target(&self) -> Target {
+        match self {
+            Self::Cut { .. } | Self::Weather(_) => Target::Link,
+            Self::Storm(_) | Self::Partition | Self::Ring | Self::Bridge => Target::Everything,
+            _ => Target::Node,
+        }
+    }
+
+    /// Returns all possible targets, each as the list of nodes involved.
+    fn targets(&self, nodes: &[NodeId]) -> Vec<Vec<NodeId>> {
+        match self.target() {
+            Target::Node => nodes.iter().map(|&node| vec![node]).collect(),
+            Target::Everything => vec![nodes.to_vec()],
+            Target::Link => {
+                let both_ways = *self == Self::Cut { oneway: false };
+                let pairs = nodes.iter().flat_map(|&a| nodes.iter().map(move |&b| (a, b)));
+                pairs.filter(|(a, b)| a != b && (!both_ways || a < b)).map(|(a, b)| vec![a, b]).collect()
+            }
+        }
+    }
+
+    fn at_node(&self, node: NodeId, rng: &mut Rng) -> Injection {
+        let (aspect, fault, repair) = match *self {
+            Self::Crash { torn } => {
+                let torn = rng.happens(torn);
+                let fault = Fault::Crash { node, lose_unsynced: true, torn, corrupt: false };
+                (UP, fault, Fault::Recover { node })
+            }
+            Self::ProcessCrash => {
+                let fault = Fault::Crash { node, lose_unsynced: false, torn: false, corrupt: false };
+                (UP, fault, Fault::Recover { node })
+            }
+            Self::Wipe => (UP, Fault::Wipe { node }, Fault::Recover { node }),
+            Self::Pause => (UP, Fault::Pause { node }, Fault::Resume { node }),
+            Self::Slow { factor, extra } => {
+                ("slow", Fault::Slow { node, factor, extra }, Fault::Slow { node, factor: 1.0, extra: 0 })
+            }
+            Self::Omit { send, receive } => {
+                let omit = |send, receive| Fault::Omit { node, send, receive, peer: None, kind: None };
+                ("omit", omit(send, receive), omit(Probability::NEVER, Probability::NEVER))
+            }
+            Self::Lie { ref how, rate } => {
+                let lie = |how| Fault::Lie { node, how, peer: None, kind: None, rate };
+                ("falsehood", lie(how.clone()), lie(LieKind::Truth))
+            }
+            Self::ClockJump { most } => {
+                let by = up_to(most, rng);
+                ("jump", Fault::ClockJump { node, by }, Fault::ClockJump { node, by: -by })
+            }
+            Self::ClockDrift { most_ppb } => {
+                let drift = |ppb| Fault::ClockDrift { node, ppb };
+                ("drift", drift(up_to(most_ppb, rng)), drift(0))
+            }
+            Self::ClockFreeze => ("freeze", Fault::ClockFreeze { node }, Fault::ClockThaw { node }),
+            Self::DiskLie { probability } => {
+                let lie = |probability| Fault::DiskLie { node, probability };
+                ("lie", lie(probability), lie(Probability::NEVER))
+            }
+            Self::DiskSlow { factor, extra } => {
+                let slow = |factor, extra| Fault::DiskSlow { node, factor, extra };
+                ("disk", slow(factor, extra), slow(1.0, 0))
+            }
+            Self::DiskFull => {
+                ("full", Fault::DiskFull { node, full: true }, Fault::DiskFull { node, full: false })
+            }
+            Self::Isolate => {
+                return Injection {
+                    resource: Resource::Links,
+                    fault: Fault::Isolate { node },
+                    repair: Fault::Heal,
+                };
+            }
+            Self::Cut { .. }
+            | Self::Weather(_)
+            | Self::Storm(_)
+            | Self::Partition
+            | Self::Ring
+            | Self::Bridge => unreachable!("{self:?} hits no single node"),
+        };
+        Injection { resource: Resource::Node(node, aspect), fault, repair }
+    }
+}
+
+fn link_faults(from: Option<NodeId>, to: Option<NodeId>, weather: &Weather) -> Injection {
+    let fault = |weather| Fault::Weather { from, to, weather };
+    Injection {
+        resource: Resource::Weather(from.zip(to)),
+        fault: fault(weather.clone()),
+        repair: fault(Weather::default()),
+    }
+}
+
+fn partition(groups: Vec<Vec<NodeId>>) -> Injection {
+    Injection { resource: Resource::Links, fault: Fault::Partition { groups }, repair: Fault::Heal }
+}
+
+/// Returns the nodes in random order.
+fn shuffled(nodes: &[NodeId], rng: &mut Rng) -> Vec<NodeId> {
+    let mut nodes = nodes.to_vec();
+    for i in (1..nodes.len()).rev() {
+        nodes.swap(i, rng.below(i as u64 + 1) as usize);
+    }
+    nodes
+}
+
+fn up_to_a_third(nodes: &[NodeId], rng: &mut Rng) -> Vec<NodeId> {
+    let count = 1 + rng.below(nodes.len() as u64 / 3) as usize;
+    let mut hit = shuffled(nodes, rng);
+    hit.truncate(count);
+    hit.sort_unstable();
+    hit
+}
+
+/// Splits all nodes but one into two random halves. The remaining node is the bridge, which reaches both.
+fn bridge(nodes: &[NodeId], rng: &mut Rng) -> Vec<Vec<NodeId>> {
+    let mut nodes = shuffled(nodes, rng);
+    nodes.pop();
+    let mut halves = vec![nodes.split_off(nodes.len() / 2), nodes];
+    halves.iter_mut().for_each(|half| half.sort_unstable());
+    halves
+}
+
+/// Arranges the nodes in a random ring and cuts the links between distant nodes, so that each node still
+/// reaches a majority.
+fn ring(nodes: &[NodeId], rng: &mut Rng) -> Vec<Injection> {
+    let nodes = shuffled(nodes, rng);
+    let (count, near) = (nodes.len(), (nodes.len() / 2).div_ceil(2));
+    let mut injections = Vec::new();
+    for (i, &from) in nodes.iter().enumerate() {
+        for (j, &to) in nodes.iter().enumerate().skip(i + 1) {
+            if (j - i).min(count + i - j) > near {
+                let fault = Fault::Cut { from, to, oneway: false };
+                injections.push(Injection {
+                    resource: Resource::Links,
+                    fault,
+                    repair: Fault::Mend { from, to, oneway: false },
+                });
+            }
+        }
+    }
+    injections
+}
+
+/// Splits the nodes into two random non-empty groups. All sizes are equally likely.
+fn random_halves(nodes: &[NodeId], rng: &mut Rng) -> Vec<Vec<NodeId>> {
+    let mut nodes = shuffled(nodes, rng);
+    let mut halves = [nodes.split_off(1 + rng.below(nodes.len() as u64 - 1) as usize), nodes];
+    halves.iter_mut().for_each(|half| half.sort_unstable());
+    halves.into()
+}
+
+/// Draws uniformly from `-max..=max`.
+fn up_to(max: u32, rng: &mut Rng) -> i64 {
+    rng.within(Span { min: 0, max: 2 * u64::from(max) }) as i64 - i64::from(max)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::{Just, Strategy, any, prop, prop_assert, prop_assert_eq, prop_oneof, proptest};
+
+    use super::*;
+
+    const SECOND: Time = 1_000_000_000;
+
+    fn nodes(n: u32) -> Vec<NodeId> {
+        (0..n).map(NodeId).collect()
+    }
+
+    fn hazard(strike: FaultKind, scope: Scope) -> Hazard {
+        let [every, lasts] = [2 * SECOND, SECOND].map(|mean| Distribution::Exponential { mean });
+        Hazard { strike, scope, every, lasts, role: None }
+    }
+
+    fn nemesis(hazards: Vec<Hazard>) -> Nemesis {
+        let zones = vec![vec![NodeId(0), NodeId(1)], vec![NodeId(2), NodeId(3)]];
+        Nemesis { hazards, zones, from: 5 * SECOND, until: 60 * SECOND, ..Nemesis::default() }
+    }
+
+    /// Checks that a plan is sorted and within its time bounds, that every fault is repaired, that no fault
+    /// is active twice, and that no heal ends another episode's cut. Returns the maximum number of nodes that
+    /// were down at once.
+    fn check_plan(plan: &[(Time, Fault)], nemesis: &Nemesis) -> usize {
+        let (mut due, mut most_down): (Vec<(Time, Fault)>, _) = (Vec::new(), 0);
+        let mut last = nemesis.from;
+        for (at, fault) in plan {
+            assert!((last..=nemesis.until).contains(at), "{fault:?} at {at}, after {last}");
+            last = *at;
+            if let Some(index) = due.iter().position(|(_, it)| it == fault) {
+                due.remove(index);
+                continue;
+            }
+            let repair = fault.repair().unwrap_or_else(|| panic!("{fault:?} repairs nothing"));
+            let links = |it: &Fault| matches!(it, Fault::Heal | Fault::Mend { .. });
+            for (since, other) in &due {
+                let together = *since == *at && repair == Fault::Heal; // all nodes of a zone are isolated at once
+                assert!(*other != repair || together, "{fault:?} twice at {at}");
+                let heals = repair == Fault::Heal || *other == Fault::Heal;
+                assert!(!(heals && links(other) && links(&repair)) || together, "{fault:?} overlaps at {at}");
+            }
+            due.push((*at, repair));
+            let down = |(_, it): &&(Time, Fault)| matches!(it, Fault::Recover { .. } | Fault::Resume { .. });
+            most_down = most_down.max(due.iter().filter(down).count());
+        }
+        assert!(due.is_empty(), "never repaired: {due:?}");
+        most_down
+    }
+
+    fn p(p: f64) -> Probability {
+        p.try_into().unwrap()
+    }
+
+    fn strikes() -> Vec<FaultKind> {
+        let weather = Weather { loss: p(0.3), ..Weather::default() };
+        vec![
+            FaultKind::Crash { torn: p(0.5) },
+            FaultKind::Wipe,
+            FaultKind::ProcessCrash,
+            FaultKind::Pause,
+            FaultKind::Slow { factor: 10.0, extra: 5 },
+            FaultKind::Omit { send: p(0.5), receive: p(0.1) },
+            FaultKind::Isolate,
+            FaultKind::ClockJump { most: 1_000_000_000 },
+            FaultKind::ClockDrift { most_ppb: 1_000_000 },
+            FaultKind::ClockFreeze,
+            FaultKind::DiskLie { probability: p(0.5) },
+            FaultKind::DiskSlow { factor: 100.0, extra: 0 },
+            FaultKind::DiskFull,
+            FaultKind::Cut { oneway: false },
+            FaultKind::Cut { oneway: true },
+            FaultKind::Weather(weather.clone()),
+            FaultKind::Storm(weather),
+            FaultKind::Partition,
+            FaultKind::Ring,
+            FaultKind::Bridge,
+            FaultKind::Lie { how: LieKind::Replay, rate: p(0.5) },
+        ]
+    }
+
+    #[test]
+    fn the_same_seed_gives_the_same_plan() {
+        let nemesis = nemesis(strikes().into_iter().map(|it| hazard(it, Scope::Any)).collect());
+        let plan = |seed| nemesis.plan(seed, &nodes(5)).unwrap();
+        assert_eq!(plan(7), plan(7));
+        assert_ne!(plan(7), plan(8));
+    }
+
+    #[test]
+    fn every_fault_kind_is_injected_and_repaired_in_every_scope() {
+        for strike in strikes() {
+            for scope in [Scope::Any, Scope::Each, Scope::Zone, Scope::EachZone, Scope::Third] {
+                let nemesis = nemesis(vec![hazard(strike.clone(), scope)]);
+                match nemesis.plan(7, &nodes(5)) {
+                    Ok(plan) => {
+                        check_plan(&plan, &nemesis);
+                        assert!(plan.len() >= 20, "{strike:?} {scope:?}: {} faults", plan.len());
+                    }
+                    Err(error) => {
+                        assert!(
+                            error.to_string().contains("only for nodes") || scope == Scope::Third,
+                            "{error}"
+                        );
+                    }
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn at_most_a_minority_is_down_by_default() {
+        let crashes = vec![
+            hazard(FaultKind::Crash { torn: p(0.0) }, Scope::Each),
+            hazard(FaultKind::Pause, Scope::Any),
+        ];
+        let down = |most_down, n| {
+            let nemesis = Nemesis { most_down, ..nemesis(crashes.clone()) };
+            check_plan(&nemesis.plan(7, &nodes(n)).unwrap(), &nemesis)
+        };
+        assert_eq!((down(None, 4), down(None, 5), down(None, 7)), (1, 2, 3));
+        assert_eq!((down(Some(0), 5), down(Some(4), 5)), (0, 4));
+    }
+
+    #[test]
+    fn a_zone_goes_down_as_one() {
+        let nemesis = nemesis(vec![hazard(FaultKind::Crash { torn: p(0.0) }, Scope::Zone)]);
+        let plan = nemesis.plan(7, &nodes(5)).unwrap();
+        for pair in plan.chunks(2) {
+            assert_eq!(pair[0].0, pair[1].0);
+            assert!(nemesis.zones.contains(&[pair[0].1.nodes(), pair[1].1.nodes()].concat()), "{pair:?}");
+        }
+        assert_eq!(check_plan(&plan, &nemesis), 2);
+    }
+
+    /// Returns the number of nodes that each node reaches under `faults`, including itself.
+    fn reached(faults: &[&Fault], n: u32) -> Vec<usize> {
+        let apart = |a: NodeId, b: NodeId| {
+            faults.iter().any(|fault| match fault {
+                Fault::Cut { from, to, .. } => [(a, b), (b, a)].contains(&(*from, *to)),
+                Fault::Partition { groups } => {
+                    let of = |node| groups.iter().position(|it| it.contains(&node));
+                    matches!((of(a), of(b)), (Some(a), Some(b)) if a != b)
+                }
+                _ => panic!("{fault:?}"),
+            })
+        };
+        nodes(n).into_iter().map(|a| nodes(n).into_iter().filter(|&b| !apart(a, b)).count()).collect()
+    }
+
+    #[test]
+    fn ring_nodes_reach_a_majority_and_the_bridge_node_reaches_all() {
+        for n in 4..10 {
+            for strike in [FaultKind::Ring, FaultKind::Bridge] {
+                let nemesis = Nemesis { zones: vec![], ..nemesis(vec![hazard(strike.clone(), Scope::Any)]) };
+                let plan = nemesis.plan(7, &nodes(n)).unwrap();
+                let at = plan[0].0;
+                let faults: Vec<&Fault> = plan.iter().filter(|it| it.0 == at).map(|it| &it.1).collect();
+                let mut reached = reached(&faults, n);
+                reached.sort_unstable();
+                let (n, majority) = (n as usize, n as usize / 2 + 1);
+                match strike {
+                    FaultKind::Ring => {
+                        assert!(reached[0] >= majority && reached[n - 1] < n, "{n}: {reached:?}")
+                    }
+                    _ => {
+                        assert!(reached[n - 1] == n && reached[n - 2] <= majority, "{n}: {reached:?}");
+                    }
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn faults_and_repairs_of_a_role_both_name_the_role() {
+        let crash = hazard(FaultKind::Crash { torn: p(0.0) }, Scope::Any);
+        let nemesis = nemesis(vec![Hazard { role: Some("leader".into()), ..crash.clone() }]);
+        let plan = nemesis.plan(7, &nodes(5)).unwrap();
+        assert!(plan.len() > 10 && check_plan(&plan, &nemesis) == 0);
+        assert!(plan.iter().all(|(_, it)| matches!(it, Fault::Whoever { role, .. } if role == "leader")));
+    }
+
+    #[test]
+    fn zones_fail_independently() {
+        let mut crashes = hazard(FaultKind::Wipe, Scope::EachZone);
+        crashes.every = Distribution::Exponential { mean: SECOND };
+        let nemesis = Nemesis { most_down: Some(4), ..nemesis(vec![crashes]) };
+        assert_eq!(check_plan(&nemesis.plan(7, &nodes(5)).unwrap(), &nemesis), 4);
+    }
+
+    #[test]
+    fn failure_rate_and_repair_time_match_their_distributions() {
+        let one = Hazard {
+            every: Distribution::Exponential { mean: 9 * SECOND },
+            ..hazard(FaultKind::Pause, Scope::Each)
+        };
+        let nemesis = Nemesis { until: 20_000 * SECOND, most_down: Some(4), ..nemesis(vec![one]) };
+        let plan = nemesis.plan(7, &nodes(4)).unwrap();
+        let expected = 4.0 * 2_000.0; // each node alternates between 9 s up and 1 s down
+        let strikes = plan.len() as f64 / 2.0;
+        // The number of renewals has a lower variance than in a Poisson process.
+        assert!((strikes - expected).abs() < 5.0 * expected.sqrt(), "{strikes}");
+        let sign = |fault: &Fault| if matches!(fault, Fault::Pause { .. }) { -1.0 } else { 1.0 };
+        let down: f64 = plan.iter().map(|(at, fault)| sign(fault) * *at as f64).sum();
+        let mean = down / strikes / SECOND as f64;
+        assert!((mean - 1.0).abs() < 5.0 / strikes.sqrt(), "{mean}");
+    }
+
+    #[test]
+    fn adding_a_hazard_does_not_change_the_others() {
+        let crash = hazard(FaultKind::Crash { torn: p(0.5) }, Scope::Any);
+        let alone = nemesis(vec![crash.clone()]).plan(7, &nodes(5)).unwrap();
+        let both = nemesis(vec![crash, hazard(FaultKind::Partition, Scope::Any)]).plan(7, &nodes(5)).unwrap();
+        let is_crash = |it: &Fault| matches!(it, Fault::Crash { .. } | Fault::Recover { .. });
+        let crashes: Vec<_> = both.iter().filter(|(_, fault)| is_crash(fault)).cloned().collect();
+        assert!(alone == crashes && both.len() > crashes.len());
+    }
+
+    #[test]
+    fn errors_name_the_invalid_parameter() {
+        let fine = nemesis(vec![hazard(FaultKind::Wipe, Scope::Any)]);
+        let with = |strike, scope| nemesis(vec![hazard(strike, scope)]);
+        let led =
+            |strike, scope| nemesis(vec![Hazard { role: Some("leader".into()), ..hazard(strike, scope) }]);
+        let often = Hazard { every: Distribution::Constant(5), ..hazard(FaultKind::Wipe, Scope::Any) };
+        let endless = Hazard { lasts: Distribution::Exponential { mean: 0 }, ..often.clone() };
+        let all = Nemesis { zones: vec![nodes(5)], ..with(FaultKind::Partition, Scope::Zone) };
+        let cases = [
+            (Nemesis { until: 5, ..fine.clone() }, "until is 5 ns, with from 5000000000 ns"),
+            (Nemesis { zones: vec![nodes(2), nodes(1)], ..fine.clone() }, "zones is [[0, 1], [0]]"),
+            (Nemesis { zones: vec![nodes(6)], ..fine.clone() }, "zones is [[0, 1, 2, 3, 4, 5]]"),
+            (nemesis(vec![often]), "hazards[0].every is 5 ns on average"),
+            (nemesis(vec![endless]), "hazards[0].lasts.mean is 0 ns"),
+            (with(FaultKind::Storm(Weather::default()), Scope::Zone), "hazards[0].scope is zone"),
+            (Nemesis { zones: vec![], ..with(FaultKind::Wipe, Scope::Zone) }, "hazards[0].scope is zone"),
+            (all, "hazards[0].zones is a zone that contains all nodes"),
+            (with(FaultKind::Slow { factor: 0.0, extra: 0 }, Scope::Any), "hazards[0].factor is 0"),
+            (with(FaultKind::Storm(Weather::default()), Scope::Third), "hazards[0].scope is third"),
+            (led(FaultKind::Partition, Scope::Any), "hazards[0].role is leader"),
+            (led(FaultKind::Pause, Scope::Each), "hazards[0].role is leader"),
+            (
+                with(FaultKind::ClockDrift { most_ppb: u32::MAX }, Scope::Any),
+                "hazards[0].most_ppb is 4294967295",
+            ),
+        ];
+        for (nemesis, message) in cases {
+            let error = nemesis.plan(7, &nodes(5)).unwrap_err().to_string();
+            assert!(error.starts_with(message), "{error}");
+        }
+        let links = with(FaultKind::Cut { oneway: false }, Scope::Any);
+        let lone = Nemesis { zones: vec![], ..links }.plan(7, &nodes(1)).unwrap_err().to_string();
+        assert!(lone.starts_with("hazards[0].nodes is 1"), "{lone}");
+    }
+
+    proptest! {
+        #[test]
+        fn any_plan_is_in_order_repaired_and_within_its_limits(
+            picked in prop::collection::vec((prop::sample::select(strikes()), any::<bool>()), 1..6),
+            n in 4..8_u32,
+            most_down in prop_oneof![Just(None), (0..8_u32).prop_map(Some)],
+            seed: u64,
+        ) {
+            let scope = |each| if each { Scope::Each } else { Scope::Any };
+            let hazards = picked.into_iter().map(|(strike, each)| hazard(strike, scope(each))).collect();
+            let nemesis = Nemesis { most_down, zones: vec![], ..nemesis(hazards) };
+            let plan = nemesis.plan(seed, &nodes(n)).unwrap();
+            let allowed = most_down.unwrap_or((n - 1) / 2) as usize;
+            prop_assert!(check_plan(&plan, &nemesis) <= allowed);
+            let json = serde_json::to_string(&nemesis).unwrap();
+            prop_assert_eq!(serde_json::from_str::<Nemesis>(&json).unwrap(), nemesis);
+        }
+    }
+}

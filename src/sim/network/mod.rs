@@ -1,0 +1,4 @@
+//! The network: its parameters, the fate of each message on its link, and transfer times.
+pub(crate) mod links;
+pub(crate) mod model;
+pub(crate) mod transfer;

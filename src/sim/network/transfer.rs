@@ -1,0 +1,171 @@
+//! Transfer times under bandwidth limits. A message passes through a sequence of hops, and each hop is a FIFO
+//! queue.
+use distlab_data::{Deserialize, Serialize};
+
+use crate::{NodeId, Time};
+
+/// The times at which the first and the last byte of a message pass a point in the network.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Transfer {
+    pub(crate) first: Time,
+    pub(crate) last: Time,
+}
+
+impl Transfer {
+    /// Returns a transfer whose bytes all pass at `time`.
+    #[inline]
+    pub(crate) const fn at(time: Time) -> Self {
+        Self { first: time, last: time }
+    }
+
+    /// Queues the message at a hop that is free from `free_at` on and needs `duration` to transmit it.
+    /// Updates `free_at`, and returns the times at which the message leaves. Forwarding is cut-through: the
+    /// first byte does not wait for the last to arrive, and is delayed only as much as the last byte and the
+    /// hop's bandwidth require.
+    #[inline]
+    pub(crate) fn through(self, free_at: &mut Time, duration: Time) -> Self {
+        *free_at = self.first.max(*free_at).saturating_add(duration);
+        let last = self.last.max(*free_at);
+        Self { first: (self.first.saturating_add(last - self.last)).min(last - duration.min(last)), last }
+    }
+
+    /// Returns the same transfer, delayed by `by` nanoseconds.
+    #[inline]
+    pub(crate) fn later(self, by: Time) -> Self {
+        Self { first: self.first.saturating_add(by), last: self.last.saturating_add(by) }
+    }
+
+    /// Returns the time from the first byte to the last.
+    #[inline]
+    pub(crate) fn duration(self) -> Time {
+        self.last - self.first
+    }
+}
+
+/// Returns the time to transfer `bytes` at `bytes_per_second`, in nanoseconds.
+pub(crate) fn transfer_time(bytes: u64, bytes_per_second: u64) -> Time {
+    match bytes.checked_mul(1_000_000_000) {
+        Some(product) => product / bytes_per_second,
+        None => {
+            let duration = u128::from(bytes) * 1_000_000_000 / u128::from(bytes_per_second);
+            u64::try_from(duration).unwrap_or(Time::MAX)
+        }
+    }
+}
+
+/// A node's network interface: the time at which each direction finishes transmitting its queued messages.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Interface {
+    pub(crate) sends_until: Time,
+    pub(crate) receives_until: Time,
+}
+
+/// The progress of a message in transit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Stage {
+    /// The message is queued at the sender's interface.
+    Waits,
+    /// The message is on its way to the receiver's interface.
+    Reaches,
+    /// The message has passed or been queued at every hop, and is delivered when its last byte arrives.
+    Whole,
+}
+
+/// The state of a message that crosses bandwidth-limited hops.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Transit {
+    /// The actual sender, even if the message has a spoofed one.
+    pub(crate) from: NodeId,
+    pub(crate) to: NodeId,
+    pub(crate) stage: Stage,
+    pub(crate) size: u64,
+    /// The times of the first and last byte at the current hop.
+    pub(crate) passing: Transfer,
+    /// The time at which the last byte leaves the sender.
+    pub(crate) left_at: Time,
+    /// Whether the sender lost power before `left_at`. The message is then never delivered.
+    pub(crate) torn: bool,
+}
+
+/// A slab of all messages in transit, indexed by transit number.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Transits {
+    all: Vec<Option<Transit>>,
+    free: Vec<u32>,
+}
+
+impl Transits {
+    pub(crate) fn add(&mut self, transit: Transit) -> u32 {
+        match self.free.pop() {
+            Some(number) => {
+                self.all[number as usize] = Some(transit);
+                number
+            }
+            None => {
+                self.all.push(Some(transit));
+                self.all.len() as u32 - 1
+            }
+        }
+    }
+
+    pub(crate) fn take(&mut self, number: u32) -> Transit {
+        self.free.push(number);
+        self.all[number as usize].take().expect("the transit number is in use")
+    }
+
+    pub(crate) fn get(&self, number: u32) -> Transit {
+        self.all[number as usize].expect("the transit number is in use")
+    }
+
+    /// Marks the messages that `node` has not finished sending as torn (never delivered), after a power loss.
+    /// Returns their receivers.
+    pub(crate) fn tear(&mut self, node: NodeId, now: Time) -> Vec<NodeId> {
+        let cut_short = self.all.iter_mut().flatten().filter(|it| it.from == node && it.left_at > now);
+        let torn = cut_short.map(|it| {
+            it.torn = true;
+            it.to
+        });
+        torn.collect()
+    }
+
+    /// Returns the time at which `node`'s interface finishes receiving the messages queued there, ignoring
+    /// torn ones, or 0 if there are none.
+    pub(crate) fn received_until(&self, node: NodeId) -> Time {
+        let coming = |it: &&Transit| it.to == node && it.stage == Stage::Whole && !it.torn;
+        self.all.iter().flatten().filter(coming).map(|it| it.passing.last).max().unwrap_or(0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_hop_is_a_fifo_queue_with_cut_through() {
+        let mut free_at = 0;
+        let slow = Transfer { first: 10, last: 90 };
+        assert_eq!(
+            slow.through(&mut free_at, 20),
+            slow,
+            "the message arrives more slowly than the hop transmits"
+        );
+        assert_eq!(free_at, 30);
+        assert_eq!(slow.through(&mut free_at, 20), slow, "the hop has capacity for a second message");
+        assert_eq!(
+            slow.through(&mut free_at, 60),
+            Transfer { first: 30, last: 110 },
+            "a third message is delayed"
+        );
+        free_at = 30;
+        assert_eq!(Transfer::at(15).through(&mut free_at, 20), Transfer { first: 30, last: 50 });
+        assert_eq!(Transfer::at(70).later(5).through(&mut free_at, 20).duration(), 20);
+    }
+
+    #[test]
+    fn transfer_time_is_exact_and_saturates() {
+        assert_eq!(transfer_time(1_000_000, 12_500_000), 80_000_000);
+        assert_eq!(transfer_time(u64::MAX, 1), Time::MAX);
+        assert_eq!(transfer_time(320_000_000_000, 12_500_000), 25_600_000_000_000);
+        assert_eq!(transfer_time(0, 1), 0);
+    }
+}

@@ -1,0 +1,484 @@
+//! The event queue. It orders 16-byte keys and stores the events in a separate slab, so sorting never moves
+//! an event and each comparison is a single integer comparison.
+use distlab_data::{Deserialize, Serialize};
+
+use crate::Time;
+use crate::machine::backlog::NewTimes;
+
+/// The number of key bits that hold the event's slab index.
+const SLOT_BITS: u32 = 24;
+/// The number of key bits that hold the event's sequence number.
+const NUMBER_BITS: u32 = 40;
+
+/// The maximum number of pending events.
+pub const MAX_PENDING: usize = 1 << SLOT_BITS;
+/// The exclusive upper bound of sequence numbers in one world.
+pub const MAX_NUMBERS: u64 = 1 << NUMBER_BITS;
+
+/// The time (64 bits), sequence number (40 bits) and slab index (24 bits) of an event, packed so that keys
+/// compare as integers.
+type Key = u128;
+
+#[inline]
+fn key(at: Time, number: u64, slot: u32) -> Key {
+    (Key::from(at) << 64) | (Key::from(number) << SLOT_BITS) | Key::from(slot)
+}
+
+#[inline]
+fn time_of(key: Key) -> Time {
+    (key >> 64) as Time
+}
+
+#[inline]
+fn number_of(key: Key) -> u64 {
+    (key as u64) >> SLOT_BITS
+}
+
+#[inline]
+fn slot_of(key: Key) -> usize {
+    (key as usize) & (MAX_PENDING - 1)
+}
+
+/// A bucket with at most this many keys is moved to `Queue::front`, the sorted list of the smallest keys,
+/// without being split.
+const SMALL_BUCKET: usize = 24;
+/// A queue with at most this many keys keeps all of them in `Queue::front`, which is cheaper than using
+/// buckets.
+const SMALL_QUEUE: usize = 512;
+/// A key whose position in the sorted front is at most this index is inserted by linear search, which is
+/// faster there than binary search.
+const LINEAR_SEARCH: usize = 32;
+/// The maximum number of keys in `Queue::front`. Beyond it, the keys are redistributed over the buckets.
+const MAX_FRONT: usize = 1024;
+
+/// A priority queue of events, ordered by (time, sequence number).
+///
+/// The smallest keys are in `front`, a short sorted list. All others are in buckets, indexed by the highest
+/// bit in which they differ from `base` (a radix heap: Ahuja, Mehlhorn, Orlin and Tarjan 1990). When the
+/// front is empty, the lowest bucket is redistributed over lower buckets until one is small enough to become
+/// the front. Keys are only copied sequentially between arrays, so the queue stays fast with a hundred
+/// thousand events, where a binary heap would miss the cache at every level. A queue of a few hundred events
+/// uses only the front.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(bound(serialize = "T: Serialize + Clone", deserialize = "T: Deserialize<'de>"))]
+#[serde(from = "Saved<T>", into = "Saved<T>")]
+pub struct Queue<T> {
+    /// All keys up to `limit`, sorted. Empty only if the whole queue is empty.
+    front: Front,
+    limit: Key,
+    /// A lower bound of all keys in the buckets.
+    base: Key,
+    buckets: Vec<Vec<Key>>,
+    /// A bitmap of the non-empty buckets.
+    filled: u128,
+    slab: Vec<Option<T>>,
+    free: Vec<u32>,
+    numbers: u64,
+    len: usize,
+    /// The slab index at which [`find_slot`](Self::find_slot) starts. Setting it to the last result makes a repeated
+    /// search take constant time.
+    pub(crate) search_from: usize,
+}
+
+/// The serialized form of a [`Queue`].
+#[derive(Serialize, Deserialize)]
+struct Saved<T> {
+    events: Vec<(Time, u64, T)>,
+    numbers: u64,
+}
+
+impl<T> From<Saved<T>> for Queue<T> {
+    fn from(saved: Saved<T>) -> Self {
+        let mut queue = Self { numbers: saved.numbers, ..Self::default() };
+        for (at, number, event) in saved.events {
+            queue.push_numbered(at, number, event);
+        }
+        queue
+    }
+}
+
+impl<T: Clone> From<Queue<T>> for Saved<T> {
+    fn from(queue: Queue<T>) -> Self {
+        let events =
+            queue.in_order().into_iter().map(|(at, number, event)| (at, number, event.clone())).collect();
+        Self { events, numbers: queue.numbers }
+    }
+}
+
+impl<T> Default for Queue<T> {
+    fn default() -> Self {
+        Self {
+            front: Front::default(),
+            limit: Key::MAX,
+            base: 0,
+            buckets: vec![Vec::new(); 128],
+            filled: 0,
+            slab: Vec::new(),
+            free: Vec::new(),
+            numbers: 1,
+            len: 0,
+            search_from: 0,
+        }
+    }
+}
+
+impl<T> Queue<T> {
+    /// Allocates the next sequence number. Numbers are unique and start at 1.
+    pub fn number(&mut self) -> u64 {
+        let number = self.numbers;
+        assert!(number < MAX_NUMBERS, "a world numbers at most {MAX_NUMBERS} events");
+        self.numbers += 1;
+        number
+    }
+
+    /// Returns the number of pending events.
+    pub fn len(&self) -> usize {
+        self.len
+    }
+
+    /// Adds `event` at time `at`, and returns its sequence number.
+    #[inline(always)]
+    pub fn push(&mut self, at: Time, event: T) -> u64 {
+        let number = self.number();
+        self.push_numbered(at, number, event);
+        number
+    }
+
+    /// Adds `event` at time `at` with a sequence number that was allocated earlier.
+    #[inline(always)] // the event is then built in its slot
+    pub fn push_numbered(&mut self, at: Time, number: u64, event: T) {
+        let slot = self.allocate(at, number);
+        // The slot is vacant, so no code that drops an event is needed.
+        std::mem::forget(self.slab[slot].replace(event));
+    }
+
+    /// Adds a key, and returns the index of its vacant slot.
+    fn allocate(&mut self, at: Time, number: u64) -> usize {
+        let slot = self.free.pop().unwrap_or_else(|| {
+            assert!(self.slab.len() < MAX_PENDING, "at most {MAX_PENDING} events can be pending");
+            self.slab.push(None);
+            (self.slab.len() - 1) as u32
+        });
+        let key = key(at, number, slot);
+        self.len += 1;
+        if key > self.limit {
+            self.push_to_bucket(key);
+        } else {
+            self.front.add(key);
+            if self.front.keys().len() > MAX_FRONT {
+                self.redistribute(self.keys().collect());
+            }
+        }
+        slot as usize
+    }
+
+    /// Returns the time of the earliest event.
+    pub fn next_at(&self) -> Option<Time> {
+        self.front.keys().first().map(|&it| time_of(it))
+    }
+
+    /// Returns the earliest event.
+    #[inline]
+    pub(crate) fn peek(&self) -> Option<&T> {
+        self.front.keys().first().map(|&it| self.event(it))
+    }
+
+    /// Returns the slab index of any event for which `matches` is true. Takes O(n) time.
+    pub(crate) fn find_slot(&self, matches: impl Fn(&T) -> bool) -> Option<usize> {
+        let start = self.search_from.min(self.slab.len());
+        (start..self.slab.len()).chain(0..start).find(|&slot| self.slab[slot].as_ref().is_some_and(&matches))
+    }
+
+    /// Removes the earliest event, and returns it with its time and sequence number.
+    #[inline(always)] // a call would copy the event once more
+    pub fn pop(&mut self) -> Option<(Time, u64, T)> {
+        let &first = self.front.keys().first()?;
+        self.front.drop_first();
+        if self.front.keys().is_empty() {
+            self.refill();
+        }
+        Some((time_of(first), number_of(first), self.take(first)))
+    }
+
+    /// Removes the event with the given sequence number, and returns it with its time. Takes O(n) time.
+    pub fn remove(&mut self, number: u64) -> Option<(Time, T)> {
+        let matches = |key: &Key| number_of(*key) == number;
+        if let Some(at) = self.front.keys().iter().position(matches) {
+            let key = self.front.keys()[at];
+            self.front.remove(at);
+            if self.front.keys().is_empty() {
+                self.refill();
+            }
+            return Some((time_of(key), self.take(key)));
+        }
+        let found = |(bucket_index, bucket): (usize, &Vec<Key>)| {
+            Some((bucket_index, bucket.iter().position(matches)?))
+        };
+        let (bucket_index, at) = self.buckets.iter().enumerate().find_map(found)?;
+        let key = self.buckets[bucket_index].swap_remove(at);
+        if self.buckets[bucket_index].is_empty() {
+            self.filled &= !(1 << bucket_index);
+        }
+        Some((time_of(key), self.take(key)))
+    }
+
+    /// Moves each event that has a new time and for which `applies` is true. Takes O(n) time.
+    pub(crate) fn reschedule(&mut self, times: &NewTimes, applies: fn(&T) -> bool) {
+        if times.is_empty() || self.len == 0 {
+            return;
+        }
+        let moved = |old: Key| match times.get(&number_of(old)) {
+            Some(&at) if applies(self.event(old)) => key(at, number_of(old), slot_of(old) as u32),
+            _ => old,
+        };
+        self.redistribute(self.keys().map(moved).collect());
+    }
+
+    /// Returns the next sequence number, without allocating it.
+    pub(crate) fn next_number(&self) -> u64 {
+        self.numbers
+    }
+
+    /// Returns the event with the given sequence number, and its time. Takes O(n) time.
+    pub fn get(&self, number: u64) -> Option<(Time, &T)> {
+        let key = self.keys().find(|&it| number_of(it) == number)?;
+        Some((time_of(key), self.event(key)))
+    }
+
+    /// Returns a mutable reference to the event with the given sequence number. Takes O(n) time.
+    pub fn get_mut(&mut self, number: u64) -> Option<&mut T> {
+        let key = self.keys().find(|&it| number_of(it) == number)?;
+        self.slab[slot_of(key)].as_mut()
+    }
+
+    /// Returns all events in order, with their times and sequence numbers.
+    pub fn in_order(&self) -> Vec<(Time, u64, &T)> {
+        let mut keys: Vec<Key> = self.keys().collect();
+        keys.sort_unstable();
+        keys.into_iter().map(|it| (time_of(it), number_of(it), self.event(it))).collect()
+    }
+
+    fn keys(&self) -> impl Iterator<Item = Key> {
+        self.front.keys().iter().chain(self.buckets.iter().flatten()).copied()
+    }
+
+    fn event(&self, key: Key) -> &T {
+        self.slab[slot_of(key)].as_ref().expect("the key's slab entry is occupied")
+    }
+
+    fn take(&mut self, key: Key) -> T {
+        let slot = slot_of(key);
+        self.len -= 1;
+        self.free.push(slot as u32);
+        self.slab[slot].take().expect("the key's slab entry is occupied")
+    }
+
+    fn push_to_bucket(&mut self, key: Key) {
+        debug_assert!(key > self.base);
+        let bucket_index = 127 - (key ^ self.base).leading_zeros();
+        self.buckets[bucket_index as usize].push(key);
+        self.filled |= 1 << bucket_index;
+    }
+
+    /// Prefetches the events that are due soon by reading them in one loop, so that their cache misses
+    /// overlap. An event may extend into the cache line in which the next slab entry starts, so that entry is
+    /// read too.
+    fn prefetch(&self, keys: &[Key]) {
+        let near = |&key: &Key| self.slab[slot_of(key)..].iter().take(2).filter(|it| it.is_some()).count();
+        std::hint::black_box(keys.iter().map(near).sum::<usize>());
+    }
+
+    /// Moves the smallest keys from the buckets to the front, or all keys if there are few.
+    fn refill(&mut self) {
+        if self.len <= SMALL_QUEUE {
+            self.limit = Key::MAX;
+            if std::mem::take(&mut self.filled) == 0 {
+                return; // the common case when a single message bounces between two nodes
+            }
+            return self.front.extend(self.buckets.iter_mut().flat_map(|it| it.drain(..)));
+        }
+        while self.front.keys().len() < SMALL_BUCKET && self.filled != 0 {
+            let bucket_index = self.filled.trailing_zeros();
+            let mut lowest = std::mem::take(&mut self.buckets[bucket_index as usize]);
+            self.filled &= !(1 << bucket_index);
+            if lowest.len() <= SMALL_BUCKET {
+                self.prefetch(&lowest);
+                self.limit = self.limit.max(*lowest.iter().max().expect("the bucket is not empty"));
+                self.front.extend(lowest.drain(..));
+                self.buckets[bucket_index as usize] = lowest;
+                return;
+            }
+            // Move the smallest key to the front. As the new base, it spreads the others over lower buckets.
+            let least = *lowest.iter().min().expect("the bucket is not empty");
+            self.base = least;
+            self.limit = least;
+            self.front.add(least);
+            lowest.drain(..).filter(|&key| key != least).for_each(|key| self.push_to_bucket(key));
+            self.buckets[bucket_index as usize] = lowest;
+        }
+    }
+
+    /// Redistributes all `keys` over the buckets, after the front has grown too large or times have changed.
+    #[cold]
+    fn redistribute(&mut self, mut keys: Vec<Key>) {
+        self.front.clear();
+        self.buckets.iter_mut().for_each(Vec::clear);
+        self.filled = 0;
+        let least = keys.iter().copied().min().expect("the front is not empty");
+        (self.base, self.limit) = (least, least);
+        self.front.add(least);
+        keys.retain(|&key| key != least);
+        keys.into_iter().for_each(|key| self.push_to_bucket(key));
+    }
+}
+
+/// A sorted list of keys, smallest first. Insertions near either end move only a few keys.
+#[derive(Clone, Debug, Default)]
+struct Front {
+    keys: Vec<Key>,
+    /// The number of popped keys at the start of `keys`, whose slots can be reused.
+    popped: usize,
+}
+
+impl Front {
+    #[inline]
+    fn keys(&self) -> &[Key] {
+        &self.keys[self.popped..]
+    }
+
+    #[inline]
+    fn add(&mut self, key: Key) {
+        let keys = &self.keys[self.popped..];
+        if keys.last().is_none_or(|last| *last < key) {
+            if self.keys.len() == self.keys.capacity() && self.popped > self.keys.len() / 2 {
+                self.compact();
+            }
+            return self.keys.push(key);
+        }
+        if self.popped == 0 || keys.get(LINEAR_SEARCH).is_some_and(|it| *it < key) {
+            return self.add_far(key);
+        }
+        // Messages are usually due before their timeouts, so shift the few smaller keys into a popped slot.
+        self.popped -= 1;
+        let mut keys = &mut self.keys[self.popped..];
+        // Shift four keys at a time, and the last three without branches: a loop's exit would be
+        // mispredicted.
+        while let Some(eight) = keys.first_chunk_mut::<8>() {
+            if eight[4] > key {
+                let at = eight[1..4].iter().filter(|it| **it < key).count();
+                let stay = [eight[at + 1], eight[at + 2], eight[at + 3]];
+                eight.copy_within(1..4, 0);
+                eight[at] = key;
+                return eight[at + 1..at + 4].copy_from_slice(&stay);
+            }
+            eight.copy_within(1..5, 0);
+            keys = &mut keys[4..];
+        }
+        let mut at = 0;
+        while let Some(&next) = keys.get(at + 1).filter(|it| **it < key) {
+            keys[at] = next;
+            at += 1;
+        }
+        keys[at] = key;
+    }
+
+    #[inline(never)]
+    fn add_far(&mut self, key: Key) {
+        let keys = self.keys();
+        let at = self.popped + keys.partition_point(|it| *it < key);
+        if self.popped > 0 && at - self.popped < self.keys.len() - at {
+            self.keys.copy_within(self.popped..at, self.popped - 1);
+            self.popped -= 1;
+            self.keys[at - 1] = key;
+        } else {
+            self.keys.insert(at, key);
+        }
+    }
+
+    /// Adds keys in any order.
+    fn extend(&mut self, keys: impl Iterator<Item = Key>) {
+        self.compact();
+        self.keys.extend(keys);
+        self.keys.sort_unstable();
+    }
+
+    fn compact(&mut self) {
+        self.keys.drain(..self.popped);
+        self.popped = 0;
+    }
+
+    fn drop_first(&mut self) {
+        self.popped += 1;
+    }
+
+    fn remove(&mut self, at: usize) {
+        self.keys.remove(self.popped + at);
+    }
+
+    fn clear(&mut self) {
+        self.keys.clear();
+        self.popped = 0;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn pops_in_order_of_time_then_number(times in prop::collection::vec(0u64..50, 0..200), removed in prop::collection::vec(any::<prop::sample::Index>(), 0..20)) {
+            let mut queue = Queue::default();
+            let mut expected: Vec<(Time, u64)> = times.iter().map(|&at| (at, queue.push(at, at))).collect();
+            for index in removed {
+                if expected.is_empty() { break }
+                let (at, number) = expected.swap_remove(index.index(expected.len()));
+                prop_assert_eq!(queue.remove(number), Some((at, at)));
+                prop_assert_eq!(queue.remove(number), None);
+            }
+            expected.sort_unstable();
+            let listed: Vec<(Time, u64)> = queue.in_order().into_iter().map(|(at, number, _)| (at, number)).collect();
+            prop_assert_eq!(&listed, &expected);
+            let saved: Queue<Time> = postcard::from_bytes(&postcard::to_stdvec(&queue).unwrap()).unwrap();
+            prop_assert_eq!(saved.in_order(), queue.in_order());
+            let popped: Vec<(Time, u64)> = std::iter::from_fn(|| queue.pop()).map(|(at, number, _)| (at, number)).collect();
+            prop_assert_eq!(popped, expected);
+        }
+
+        /// Compares the queue with a `BTreeSet`. As in a world, no event is pushed before the time of the
+        /// last pop.
+        #[test]
+        fn agrees_with_a_sorted_set(script in prop::collection::vec((any::<bool>(), 0u32..30, 0u64..1 << 20), 1..3_000), burst in 0u64..10_000) {
+            let (mut queue, mut plain, mut now) = (Queue::default(), std::collections::BTreeSet::new(), 0);
+            for i in 0..burst { plain.insert((1 << 40, queue.push(1 << 40, i))); }
+            for (push, shift, ahead) in script {
+                if push {
+                    let at = now + (ahead >> (shift % 20));
+                    plain.insert((at, queue.push(at, 0)));
+                } else {
+                    let popped = queue.pop().map(|(at, number, _)| (at, number));
+                    prop_assert_eq!(popped, plain.pop_first());
+                    now = popped.map_or(now, |(at, _)| at);
+                }
+                prop_assert_eq!(queue.next_at(), plain.first().map(|it| it.0));
+                prop_assert_eq!(queue.len(), plain.len());
+            }
+        }
+    }
+
+    #[test]
+    fn an_oversized_front_is_redistributed() {
+        let mut queue = Queue::default();
+        queue.push(1 << 50, 0);
+        let mut expected: Vec<Time> = (0..20_000u64).map(|i| (i * 7_919) % 100_003).collect();
+        for &at in &expected {
+            queue.push(at, 1);
+        }
+        assert!(queue.front.keys().len() <= MAX_FRONT);
+        expected.sort_unstable();
+        let popped: Vec<Time> = std::iter::from_fn(|| queue.pop()).map(|it| it.0).collect();
+        assert_eq!(popped[..20_000], expected);
+    }
+}
