@@ -530,6 +530,9 @@ class World:
     def violations(self) -> list[tuple[str, str, str]]:
         """Return the property, the check and the description of each violation that a memory holds."""
 
+    def compare_logs(self, each_step: bool = False) -> bool:
+        """Compare the skipped entries of logs, and return whether there is a violation. With ``each_step``, later steps skip none."""
+
     def save_memories(self) -> dict[str, bytes]:
         """Return the serialized memory of each property."""
 

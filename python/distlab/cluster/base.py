@@ -406,6 +406,7 @@ class Cluster(
 
     def _after_run(self) -> None:
         """Report the problems that only running can show."""
+        self._compare_logs()
         self._verify_places()
         self._warn_of_idle_clients()
         self._check_roles()

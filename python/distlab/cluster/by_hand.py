@@ -35,6 +35,7 @@ class ByHand(Journal):
 
     if TYPE_CHECKING:
 
+        def _compare_logs(self) -> None: ...
         def _check_service(self, takes: Any, node: str | None, kind: str | None) -> None: ...
 
     def _annotating_violations(self) -> AbstractContextManager[None]:
@@ -187,7 +188,9 @@ class ByHand(Journal):
             The maximum number of events to process. It is an error if more are pending.
         """
         with self._annotating_violations():
-            return self._world.settle(units.count(max_events, "max_events", least=0))
+            events = self._world.settle(units.count(max_events, "max_events", least=0))
+        self._compare_logs()
+        return events
 
     @journaled
     def edit(self, node: str, *, state: Any = None, disk: Any = None) -> Self:

@@ -174,10 +174,14 @@ class Monitored(Journal):
         return properties
 
     def _with_memories(self, predicates: Mapping[str, Predicate]) -> dict[str, Predicate]:
-        """Keep the memories that these predicates and the watched ones read. Return the predicates, expanded."""
+        """Prepare for model checking or its replay, which see each change of a log in its own step.
+
+        Keeps the memories that these predicates and the watched ones read, and returns the predicates, expanded.
+        """
         predicates = expanded(predicates)
         if self._native_properties(predicates):
             self._world.load_memories(self._native_properties({**self._checked, **predicates}), {})
+        self._world.compare_logs(each_step=True)
         return predicates
 
     def _violations(self) -> list[tuple[str, str, str]]:
@@ -265,6 +269,11 @@ class Monitored(Journal):
         if self._violated is not None:
             with self._annotating_violations():
                 raise InvariantViolation(*self._violated)
+
+    def _compare_logs(self) -> None:
+        """Check the entries of long logs that the steps since their last full comparison have skipped."""
+        if len(self._stateless) < len(self._checked) and self._world.compare_logs():
+            self._check_now()
 
     def _problem(self, name: str, predicate: Predicate, view: StateView) -> str | None:
         """Evaluate a predicate. Return a description of the violation, or None if it holds."""

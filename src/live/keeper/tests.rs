@@ -15,7 +15,8 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 /// The interpreter itself: `python3` may be a slow wrapper.
 pub(crate) static PYTHON: LazyLock<Interpreter> = LazyLock::new(|| {
     let output = Command::new("python3").args(["-Sc", "import sys; print(sys.executable)"]).output().unwrap();
-    let keeper_script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../python/distlab/_support/_keeper.py").into();
+    let keeper_script =
+        concat!(env!("CARGO_MANIFEST_DIR"), "/../../python/distlab/_support/_keeper.py").into();
     Interpreter { path: String::from_utf8(output.stdout).unwrap().trim_end().into(), keeper_script }
 });
 

@@ -637,6 +637,14 @@ impl ActorMonitor {
     pub fn violations(&self) -> Vec<(String, String, String)> {
         self.memories.iter().flat_map(Memory::violations).collect()
     }
+
+    /// Compares the entries of logs that the latest steps have skipped. With `each_step`, later steps skip none.
+    pub fn compare_logs(&mut self, view: &View<'_, Actor>, each_step: bool) {
+        for memory in &mut self.memories {
+            memory.is_exact |= each_step;
+            with_env(|env| memory.compare_logs(view, env));
+        }
+    }
 }
 
 impl Monitor<Actor> for ActorMonitor {

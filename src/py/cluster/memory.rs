@@ -52,6 +52,8 @@ pub struct Memory {
     violations: Vec<Broken>,
     /// The objects in the last report of each node. They only save work, and are not part of the state.
     seen: Vec<Seen>,
+    /// Whether each step compares logs in full, as model checking and its replays need.
+    pub is_exact: bool,
 }
 
 #[derive(Clone)]
@@ -114,7 +116,7 @@ impl Memory {
             (_, Some(memory)) => State::Python(UserMemory(Owned::new(memory.decode(py)?))),
             (_, None) => State::Python(UserMemory(Owned::new(PyDict::new(py).into_any()))),
         };
-        Ok(Self { property, function, state, violations, seen: Vec::new() })
+        Ok(Self { property, function, state, violations, seen: Vec::new(), is_exact: false })
     }
 
     /// Returns the name of the property, and its serialized memory.
@@ -156,6 +158,28 @@ impl Memory {
         }
     }
 
+    /// Returns `true` if the latest steps have compared only the end of some log.
+    pub fn has_skipped_entries(&self) -> bool {
+        self.seen.iter().any(Seen::has_skipped)
+    }
+
+    /// Compares the logs in full, if the latest steps have not.
+    pub fn compare_logs(&mut self, view: &View<'_, Actor>, env: &HandlerEnv) {
+        let part = self.property.part.and_then(|part| env.parts.get(part));
+        for local in 0..self.seen.len() {
+            if self.seen[local].has_skipped() && !fault::is_pending() {
+                self.seen[local].compare_all_next();
+                self.check(
+                    view,
+                    env,
+                    part.map_or(NodeId(local as u32), |part| part.nodes[local]),
+                    false,
+                    &[],
+                );
+            }
+        }
+    }
+
     fn check_among(
         &mut self,
         view: &View<'_, Actor>,
@@ -186,6 +210,9 @@ impl Memory {
         let is_first = self.seen.is_empty();
         self.seen.resize_with(step.view.len as usize, Seen::default);
         let (seen, object) = (&mut self.seen[node.index()], step.object(node));
+        if self.is_exact {
+            seen.compare_all_next();
+        }
         let reader = |object| Reader::of(function, object, &self.property.keys, step.names);
         match (&mut self.state, object) {
             (State::Python(memory), _) => {
@@ -198,20 +225,22 @@ impl Memory {
                     function.call1((nodes, step.names.get(node), &*memory.0, replies))?.extract()?;
                 found.extend(problem.map(|detail| Broken { invariant: "".into(), detail }));
             }
-            (State::Raft(checker), None) => checker.crash(node, step.has_lost_writes),
+            (State::Raft(checker), None) => {
+                checker.crash(node, step.has_lost_writes);
+                seen.compare_all_next();
+            }
             (State::Paxos(checker), None) => {
                 checker.crash(node, step.has_lost_writes);
                 *seen = Seen::default();
             }
             (State::Raft(checker), Some(object)) => {
-                let Some(reader) = reader(object.clone())? else { return Ok(()) };
+                let Some(reader) = reader(object)? else { return Ok(()) };
                 checker.check(node, reader.raft(seen, &self.property.keys)?, found);
                 if checker.has_commits_without_leader() && self.property.keys.iter().any(|key| key == "role")
                 {
                     let allowed = "'leader' from some node before entries are committed";
                     return Err(bad_value("invariants[status()['role']]", &reader.get("role")?, allowed));
                 }
-                reader.finish(&object, seen)?;
             }
             (State::Paxos(checker), Some(object)) => {
                 for other in (0..step.view.len).map(NodeId).filter(|_| is_first) {
@@ -221,10 +250,9 @@ impl Memory {
                         checker.add_acceptor(other);
                     }
                 }
-                let Some(reader) = reader(object.clone())? else { return Ok(()) };
+                let Some(reader) = reader(object)? else { return Ok(()) };
                 let report = reader.paxos(seen, checker.has_instances())?;
                 checker.check(node, report, found);
-                reader.finish(&object, seen)?;
             }
         }
         Ok(())

@@ -1,11 +1,12 @@
 //! Converts the status of a Python node to a report for the checkers of consensus.
 //!
-//! Only the entries that differ from the node's previous status are converted. To find them, a short collection is
-//! compared entry by entry. A long one is replaced with a collection that records its changes (`_usercode/tracking.py`).
+//! Only the entries that differ from the node's previous status are converted. To find them, each step compares the
+//! last [`TAIL`] entries of a collection. It compares all n entries once in n/8 steps, so the cost of a run stays
+//! linear. Any entry may be rewritten by a bug, so the caller also asks for a full comparison when a run ends.
 use distlab_check::consensus::{PaxosReport, RaftEntry, RaftReport};
 use distlab_py_convert::bridge::Names;
 use distlab_py_convert::errors::{bad_type, bad_value};
-use distlab_py_convert::plain::{Plain, is_tracked};
+use distlab_py_convert::plain::Plain;
 use distlab_sim::{SortedMap, Value};
 use pyo3::intern;
 use pyo3::prelude::*;
@@ -14,52 +15,44 @@ use pyo3::types::{PyDict, PyList, PyString, PyTuple};
 use crate::owner::Owned;
 
 type Object<'py> = Bound<'py, PyAny>;
-type Item<'py> = (Object<'py>, Object<'py>);
 
-/// The length from which tracking a collection is cheaper than comparing it.
-const MIN_TRACKED_LEN: usize = 128;
+/// The number of entries at the end of a collection that each step compares.
+const TAIL: usize = 128;
 
-/// The number of full comparisons for each attempt to track a collection. Some collections cannot be tracked.
-const SCANS_PER_ATTEMPT: u32 = 16;
+/// The number of entries for each step that the full comparisons cost on average.
+const ENTRIES_PER_STEP: usize = 8;
 
 /// The objects in a node's previous status.
 #[derive(Clone, Default)]
 pub struct Seen {
     first_index: i64,
     log: Vec<Known>,
-    log_tracking: Tracking,
-    /// A copy of the log if it is not tracked, and none of its entries can change. Most steps leave the log as it is,
-    /// and Python compares two lists of the same objects many times faster than this module can iterate over one.
+    log_interval: Interval,
+    /// A copy of the log if it is short, and none of its entries can change. Most steps leave the log as it is, and
+    /// Python compares two lists of the same objects many times faster than this module can iterate over one.
     copy: Option<Owned>,
     accepted: Instances,
     chosen: Instances,
 }
 
-/// The state of the tracking of one collection.
+/// The interval between two full comparisons of one collection.
 #[derive(Clone, Default)]
-struct Tracking {
-    /// The version of the collection at the last complete report, if it is tracked.
-    version: Option<u64>,
-    /// Whether the collection has had an entry that can change in place.
-    has_mutable_entries: bool,
-    /// The number of full comparisons of a long collection since the last attempt to track it.
-    scans: u32,
+struct Interval {
+    /// The number of steps since the last full comparison.
+    steps: usize,
+    /// Whether the next comparison must be a full one.
+    is_over: bool,
 }
 
-/// The version of a tracked collection, and the keys or ascending positions that may have changed, if these are known.
-type Changes<K> = (Option<u64>, Option<Vec<K>>);
-
-impl Tracking {
-    /// Returns the [`Changes`] of a collection of `len` entries since the last report, if it is tracked.
-    fn begin<'py>(&mut self, collection: &Object<'py>, len: usize) -> PyResult<Option<Object<'py>>> {
-        let version = self.version.take();
-        if !is_tracked(collection) {
-            self.scans += u32::from(len >= MIN_TRACKED_LEN);
-            return Ok(None);
+impl Interval {
+    /// Counts a step, and returns the number of leading entries that it may skip among the `known` ones.
+    fn skippable(&mut self, known: usize) -> usize {
+        self.steps += 1;
+        if self.is_over || known <= TAIL || self.steps * ENTRIES_PER_STEP > known {
+            *self = Self::default();
+            return 0;
         }
-        collection
-            .call_method1(intern!(collection.py(), "changes_since"), (version, self.has_mutable_entries))
-            .map(Some)
+        known - TAIL
     }
 }
 
@@ -69,7 +62,9 @@ struct Instances {
     /// The instances with their entries, in the order of their first reports.
     entries: Vec<[Known; 2]>,
     positions: SortedMap<Plain, usize>,
-    tracking: Tracking,
+    /// The length of the dict in the previous status.
+    len: usize,
+    interval: Interval,
 }
 
 /// An object in a status.
@@ -201,26 +196,6 @@ impl<'a, 'py> Reader<'a, 'py> {
         Ok(report)
     }
 
-    /// Starts to track the collections of `node` that were compared in full too often.
-    pub fn finish(self, node: &Object<'py>, seen: &mut Seen) -> PyResult<()> {
-        let mut addresses = Vec::new();
-        for (key, tracking) in [
-            ("log", &mut seen.log_tracking),
-            ("accepted", &mut seen.accepted.tracking),
-            ("chosen", &mut seen.chosen.tracking),
-        ] {
-            if tracking.scans >= SCANS_PER_ATTEMPT {
-                tracking.scans = 0;
-                addresses.push(self.get(key)?.as_ptr().addr());
-            }
-        }
-        drop(self); // a collection is replaced only if nothing but the node refers to it
-        for address in addresses {
-            node.py().import("distlab._usercode.tracking")?.call_method1("track", (node, address))?;
-        }
-        Ok(())
-    }
-
     /// Returns the report of a Paxos node. `has_instances` is whether there are several instances, if that is known.
     pub fn paxos(&self, seen: &mut Seen, has_instances: Option<bool>) -> PyResult<PaxosReport> {
         let mut report = PaxosReport::default();
@@ -286,6 +261,18 @@ fn ballot(object: &Object<'_>, depth: u32) -> PyResult<Value> {
 }
 
 impl Seen {
+    /// Returns `true` if a step since the last full comparison has skipped entries.
+    pub fn has_skipped(&self) -> bool {
+        self.log_interval.steps + self.accepted.interval.steps + self.chosen.interval.steps > 0
+    }
+
+    /// Makes the next report compare all entries.
+    pub fn compare_all_next(&mut self) {
+        for interval in [&mut self.log_interval, &mut self.accepted.interval, &mut self.chosen.interval] {
+            interval.is_over = true;
+        }
+    }
+
     /// Adds the entries of `log` to the report, from the first one that has changed.
     fn read_log(&mut self, log: &Object<'_>, report: &mut RaftReport) -> PyResult<()> {
         let list = match (log.cast::<PyList>(), log.cast::<PyTuple>()) {
@@ -293,36 +280,31 @@ impl Seen {
             (_, Ok(tuple)) => tuple.to_list(),
             _ => return Err(bad_type(&place("log"), log, "a list of entries")),
         };
-        let changes = self.log_tracking.begin(log, list.len())?;
-        let (version, touched): Changes<usize> =
-            changes.map_or(Ok((None, None)), |changes| changes.extract())?;
-        if version.is_none() && self.copy.as_deref().is_some_and(|copy| log.eq(copy).unwrap_or(false)) {
+        let common = list.len().min(self.log.len());
+        let skipped = self.log_interval.skippable(common);
+        if self.copy.as_deref().is_some_and(|copy| log.eq(copy).unwrap_or(false)) {
             report.unchanged = self.log.len();
             return Ok(());
         }
         self.copy = None; // in case that an entry is refused
-        let common = list.len().min(self.log.len());
-        let first_changed = match touched {
-            Some(positions) => {
-                positions.into_iter().take_while(|position| *position < common).find(|&position| {
-                    !list.get_item(position).is_ok_and(|entry| self.log[position].matches(&entry))
-                })
-            }
-            None => list.iter().zip(&mut self.log).position(|(entry, known)| !known.matches(&entry)),
+        let mut first_change = |from: usize| {
+            (from..common).find(|&at| !list.get_item(at).is_ok_and(|entry| self.log[at].matches(&entry)))
         };
-        report.unchanged = first_changed.unwrap_or(common);
+        report.unchanged = match first_change(skipped) {
+            // A leader may have replaced more than the tail. Half of that change would look like a violation.
+            Some(position) if position == skipped => first_change(0).unwrap_or(position),
+            found => found.unwrap_or(common),
+        };
         self.log.truncate(report.unchanged);
         for position in report.unchanged..list.len() {
             let entry = list.get_item(position)?;
             let (term, known) = (term_of(&entry)?, Known::new(&entry, "log")?);
             report.entries.push(RaftEntry::new(term, known.encoded.comparable()));
-            self.log_tracking.has_mutable_entries |= known.immutable.is_none();
             self.log.push(known);
         }
-        if version.is_none() && log.is(&list) && self.log.iter().all(|known| known.immutable.is_some()) {
+        if list.len() <= TAIL && log.is(&list) && self.log.iter().all(|known| known.immutable.is_some()) {
             self.copy = Some(Owned::new(list.get_slice(0, list.len()).into_any()));
         }
-        self.log_tracking.version = version;
         Ok(())
     }
 }
@@ -335,11 +317,12 @@ impl Instances {
         has_instances: bool,
         key: &str,
     ) -> PyResult<Vec<(Value, Object<'py>)>> {
-        let (version, pairs) = if has_instances && !entries.is_none() {
+        let pairs = if has_instances && !entries.is_none() {
             let allowed = "a dict by instance, as 'accepted' is";
             self.candidates(entries.cast::<PyDict>().map_err(|_| bad_type(&place(key), entries, allowed))?)?
         } else {
-            (None, vec![(entries.py().None().into_bound(entries.py()), entries.clone())])
+            self.interval = Interval::default();
+            vec![(entries.py().None().into_bound(entries.py()), entries.clone())]
         };
         let (mut changed, mut next) = (Vec::new(), 0);
         for (instance, entry) in pairs {
@@ -358,25 +341,24 @@ impl Instances {
             if !entry.is_none() {
                 changed.push((position, name.encoded.comparable(), entry));
             }
-            self.tracking.has_mutable_entries |= known.immutable.is_none();
             self.positions.insert(name.encoded.clone(), position);
             self.entries.splice(position..self.entries.len().min(next), [[name, known]]);
         }
-        self.tracking.version = version;
         changed.sort_unstable_by_key(|(position, ..)| *position);
         Ok(changed.into_iter().map(|(_, instance, entry)| (instance, entry)).collect())
     }
 
-    /// Returns the version of `entries` if it is tracked, and its items that may have changed.
-    fn candidates<'py>(&mut self, entries: &Bound<'py, PyDict>) -> PyResult<(Option<u64>, Vec<Item<'py>>)> {
-        let changes = self.tracking.begin(entries, entries.len())?;
-        let (version, touched): Changes<Object<'py>> =
-            changes.map_or(Ok((None, None)), |changes| changes.extract())?;
-        let Some(touched) = touched else { return Ok((version, entries.iter().collect())) };
-        let mut items = Vec::new();
-        for instance in touched {
-            items.extend(entries.get_item(&instance)?.map(|entry| (instance, entry)));
+    /// Returns the items of `entries` that this step compares: all, or the new ones and the tail before them.
+    fn candidates<'py>(&mut self, entries: &Bound<'py, PyDict>) -> PyResult<Vec<(Object<'py>, Object<'py>)>> {
+        let (py, known) = (entries.py(), std::mem::replace(&mut self.len, entries.len()));
+        let skipped = self.interval.skippable(known.min(self.len));
+        if skipped == 0 {
+            return Ok(entries.iter().collect());
         }
-        Ok((version, items))
+        let items = py.get_type::<PyDict>().call_method1(intern!(py, "items"), (entries,))?;
+        let backwards = items.call_method0(intern!(py, "__reversed__"))?.try_iter()?.take(self.len - skipped);
+        let mut tail = backwards.map(|item| item?.extract()).collect::<PyResult<Vec<_>>>()?;
+        tail.reverse();
+        Ok(tail)
     }
 }

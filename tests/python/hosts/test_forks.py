@@ -49,7 +49,8 @@ def test_every_method_of_the_simulator_is_logged_refused_or_known_to_change_noth
         python_nodes seed snapshot state status timeline trace workload_schedule workloads
     """.split()  # noqa: SIM905
     unreachable = ["call_out", "explore", "fork", "load", "open", "replay", "restore", "save", "trials"]
-    unreachable += ["adversary_faults", "adversary_steps", "begin_adversary", "load_memories"]  # hosts have neither
+    unreachable += ["adversary_faults", "adversary_steps", "begin_adversary"]  # hosts have no adversary
+    unreachable += ["compare_logs", "load_memories"]  # nor invariants with memory
     reading += ["can_schedule_messages", "save_memories", "take_inputs", "violations"]
     reading += ["machine_state", "missing_states", "next_event_id", "past_states", "payloads", "present_states"]
     reading += ["fault_log", "load_columns", "op_count", "record_activity", "request_kinds", "take_activity"]

@@ -39,7 +39,9 @@ import distlab as dl
 print(time.process_time() - before, *(it for it in sys.modules if it.startswith("distlab")))"""
     costs, modules = zip(*(run(script).split(maxsplit=1) for _ in range(5)), strict=True)
     assert min(map(float, costs)) < 0.05
-    assert set(modules[0].split()) == {f"distlab{name}" for name in ("", "._compat", "._compat._moved", "._support", "._support._lazy")}
+    assert set(modules[0].split()) == {
+        f"distlab{name}" for name in ("", "._compat", "._compat._moved", "._support", "._support._lazy")
+    }
 
 
 @pytest.mark.thorough

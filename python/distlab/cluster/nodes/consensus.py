@@ -96,15 +96,10 @@ class RaftSafety(_Safety):
 
     Notes
     -----
-    So that a step need not compare the whole log, this class and :class:`PaxosSafety` replace a reported list or dict
-    of 128 entries or more with a subclass that records accesses. It is printed, sent, copied and saved as a plain one.
-    If a library bypasses its methods, a full comparison finds the change later: there is one every n/8 steps, for n
-    entries. These stay as they are, and each step compares them whole:
-
-    - the collections of a node whose code uses ``heapq``, ``marshal``, ``yaml`` or ``type(...) is list``;
-    - a collection that the status function builds, or that is of another class;
-    - a collection that something other than the node's attributes refers to;
-    - the entries with a mutable part, such as a list, that the node also keeps elsewhere.
+    Each step compares the last 128 entries of a log, or of a dict of :class:`PaxosSafety`. A longer one, of n entries,
+    is compared in full every n/8 steps of its node, after a restart, and whenever a call such as ``run`` or ``settle``
+    ends. So a change of an old entry is reported later than it happened, and is missed if it is undone before.
+    ``explore`` compares all entries at each step.
 
     Examples
     --------

@@ -607,6 +607,18 @@ impl PyWorld {
         Ok(self.0.open()?.world.monitor().map(ActorMonitor::violations).unwrap_or_default())
     }
 
+    #[pyo3(signature = (each_step = false))]
+    fn compare_logs(&self, py: Python<'_>, each_step: bool) -> PyResult<bool> {
+        let is_due = |memory: &Memory| each_step || memory.has_skipped_entries();
+        if !self.0.open()?.world.monitor().is_some_and(|monitor| monitor.memories.iter().any(is_due)) {
+            return Ok(false);
+        }
+        self.0.enter(py, |world| {
+            world.show_monitor(|monitor, view| monitor.compare_logs(view, each_step));
+            Ok(world.monitor().is_some_and(|monitor| !monitor.violations().is_empty()))
+        })
+    }
+
     fn save_memories<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
         let (inner, saved) = (self.0.open()?, PyDict::new(py));
         for memory in inner.world.monitor().iter().flat_map(|monitor| &monitor.memories) {

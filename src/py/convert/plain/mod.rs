@@ -19,8 +19,7 @@ pub use self::DecodeError as Damaged;
 pub use classes::{ByClass, Class, Shape, give, given, keep, known, named, remember};
 use distlab_sim::Value;
 use pyo3::prelude::*;
-use pyo3::sync::PyOnceLock;
-use pyo3::types::{PyDict, PyList, PyType};
+use pyo3::types::PyType;
 pub use read::{DecodeError, new_object};
 use serde::de::{self, Deserializer, EnumAccess, VariantAccess, Visitor};
 use serde::{Deserialize, Serialize, Serializer};
@@ -40,15 +39,6 @@ const MAX_BYTES: usize = 64 << 20;
 /// Returns `true` if `class` is a dataclass, a named tuple or an enumeration.
 pub(crate) fn is_data_class(class: &Bound<'_, PyType>) -> PyResult<bool> {
     Ok(classes::of(class)?.is_some())
-}
-
-/// Returns `true` for a list or dict of `_usercode/tracking.py`, which stands for a plain one.
-pub fn is_tracked(value: &Bound<'_, PyAny>) -> bool {
-    static TRACKED: PyOnceLock<Py<PyType>> = PyOnceLock::new();
-    let is_subclass = (value.is_instance_of::<PyList>() && !value.is_exact_instance_of::<PyList>())
-        || (value.is_instance_of::<PyDict>() && !value.is_exact_instance_of::<PyDict>());
-    let base = || TRACKED.import(value.py(), "distlab._usercode.tracking", "Tracked");
-    is_subclass && base().and_then(|base| value.is_instance(base)).unwrap_or(false)
 }
 
 /// Returns `value` if its class is exactly `T`. A failed `cast_exact` would make two calls into Python for its error.

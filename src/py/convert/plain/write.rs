@@ -244,8 +244,6 @@ impl Writer {
             self.sorted_set(it)?;
         } else if let Some(content) = content::downcast(it) {
             self.content(it, &content)?;
-        } else if super::is_tracked(it) {
-            self.compound(&it.call_method0(intern!(it.py(), "untracked"))?)?;
         } else {
             self.instance(it)?;
         }

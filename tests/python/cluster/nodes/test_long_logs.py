@@ -1,19 +1,17 @@
-"""The checkers of consensus skip the unchanged entries of long logs, and still see every change in its own step."""
+"""The checkers of consensus compare the end of a long log at each step, and all of it at intervals and at the end."""
 
 import copy
 import heapq
-import pickle
 import random
 from dataclasses import dataclass
-from functools import partial
 
 import pytest
 
 import distlab as dl
-from distlab._usercode.tracking import Tracked, TrackedList
 from support.tiers import scaled
 
-LENGTH = 140
+LENGTH = 300
+TAIL = 128
 
 
 @dataclass
@@ -34,32 +32,32 @@ ENTRIES = {
 class Scripted(dl.Node):
     """Executes the statements that it is sent."""
 
-    def __init__(self, form="tuple", is_dict=False):
-        entries = [ENTRIES[form][0](value) for value in range(LENGTH)]
+    def __init__(self, form="tuple", is_dict=False, length=LENGTH):
+        entries = [ENTRIES[form][0](value) for value in range(length)]
         self.form, self.log, self.alias = form, dict(enumerate(entries)) if is_dict else entries, []
 
     def on_call(self, cx, op, statement):
         new, part = ENTRIES[self.form]
-        exec(statement, {"self": self, "log": self.log, "new": new, "part": part, "copy": copy, "cx": cx, "op": op})
+        names = {"new": new, "part": part, "copy": copy, "heapq": heapq}
+        exec(statement, {"self": self, "log": self.log, "cx": cx, "op": op, **names})
 
 
 def raft_safety():
     return dl.RaftSafety(status=lambda node: {"term": 1, "log": node.log}, checks=["LogMatching"])
 
 
-def idle(cluster):
-    for _ in range(20):
+def safety(is_dict):
+    return dl.PaxosSafety(status=lambda node: {"accepted": {}, "chosen": node.log}) if is_dict else raft_safety()
+
+
+def idle(cluster, steps=LENGTH // 8 + 1):
+    for _ in range(steps):
         cluster.call("n0", "pass")
     return cluster
 
 
-def tracked(form="tuple", is_dict=False):
-    paxos = dl.PaxosSafety(status=lambda node: {"accepted": {}, "chosen": node.log})
-    cluster = dl.Cluster.of(
-        [Scripted(form, is_dict)], manual=True, check_invariants=paxos if is_dict else raft_safety()
-    )
-    assert isinstance(idle(idle(cluster)).node("n0").log, Tracked)
-    return cluster
+def watched(form="tuple", is_dict=False, **options):
+    return dl.Cluster.of([Scripted(form, is_dict, **options)], manual=True, check_invariants=safety(is_dict))
 
 
 COMMON = ["log[7] = new(-1)", "log[7] = new(7)", "del log[7]", "log.pop(7)", "self.log = log.copy()"]
@@ -94,7 +92,7 @@ DICT_READS += ["dict(log)[7]", "{**log}[7]", "(log | {})[7]", "({} | log)[7]"]
 
 def compare_with_plain_collection(form, is_dict, statements):
     """Require a violation exactly when an entry of a plain collection first differs from an earlier one."""
-    cluster, plain, first = tracked(form, is_dict), Scripted(form, is_dict), {}
+    cluster, plain, first = watched(form, is_dict), Scripted(form, is_dict), {}
     for statement in ["pass", *statements]:
         try:
             plain.on_call(None, None, statement)
@@ -104,16 +102,17 @@ def compare_with_plain_collection(form, is_dict, statements):
         if any(first.setdefault(key, repr(entry)) != repr(entry) for key, entry in entries):
             with pytest.raises(dl.InvariantViolation):
                 cluster.call("n0", statement)
+                cluster.settle()
                 pytest.fail(f"missed {statement} in {statements}")
             return
         cluster.call("n0", statement)
-        assert idle(cluster).node("n0").log == plain.log
+        cluster.settle()
 
 
 @pytest.mark.thorough
 @pytest.mark.parametrize("is_dict", [False, True])
 @pytest.mark.parametrize("form", ENTRIES)
-def test_every_change_of_an_old_entry_is_caught_at_once(form, is_dict):
+def test_every_change_of_an_old_entry_is_found(form, is_dict):
     writes, reads = (DICT_WRITES, DICT_READS) if is_dict else (LIST_WRITES, LIST_READS)
     scripts = [[write] for write in writes] + [[f"part({read}).append(0)"] for read in reads]
     scripts += [["self.alias = part(log[7])", "self.alias.append(0)"], ["self.e = log[7]", "part(self.e).append(0)"]]
@@ -129,36 +128,104 @@ def test_random_changes_have_the_verdict_of_a_full_comparison(seed):
     compare_with_plain_collection(rng.choice(list(ENTRIES)), is_dict, rng.choices(choices, k=12))
 
 
-@pytest.mark.parametrize("form", ENTRIES)
-def test_a_step_compares_only_the_entries_that_it_has_touched(form):
-    new = ENTRIES[form][0]
-    log, version = TrackedList(map(new, range(LENGTH))), None
-    for _ in range(20):
-        version, _ = log.changes_since(version, form != "tuple")
-    log[3] = new(3)
-    log.append(new(0))
-    assert log.changes_since(version, form != "tuple")[1] == [3, LENGTH]
+@pytest.mark.parametrize("is_dict", [False, True])
+class TestWhenAChangeIsFound:
+    @pytest.mark.parametrize(("length", "position"), [(TAIL, 0), (LENGTH, LENGTH - TAIL), (LENGTH, LENGTH - 1)])
+    def test_in_its_own_step_at_the_end_of_the_log(self, is_dict, length, position):
+        cluster = idle(watched("dict", is_dict, length=length), 3)
+        with pytest.raises(dl.InvariantViolation):
+            cluster.call("n0", f"part(log[{position}]).append(0)")
+
+    def test_within_the_interval_in_an_old_entry(self, is_dict):
+        cluster = watched(is_dict=is_dict)
+        cluster.call("n0", "log[7] = new(-1)")
+        with pytest.raises(dl.InvariantViolation):
+            idle(cluster)
+
+    @pytest.mark.parametrize("end", ["run()", "run_for('1ms')", "run_until(lambda: False, '1ms')", "fork().run()"])
+    def test_when_a_run_ends(self, is_dict, end):
+        cluster = dl.Cluster.of([Scripted(is_dict=is_dict)], check_invariants=safety(is_dict))
+        cluster.call("n0", "log[7] = new(-1)")
+        with pytest.raises(dl.InvariantViolation):
+            eval(f"cluster.{end}")
+
+    def test_when_the_run_of_a_part_ends(self, is_dict):
+        part = dl.Cluster.of([Scripted(is_dict=is_dict)], check_invariants=safety(is_dict))
+        site = dl.System({"first": dl.Raft(3), "own": part})
+        site["first"].workload(clients=1, rate=1)
+        site["own"].call("n0", "log[7] = new(-1)")
+        with pytest.raises(dl.InvariantViolation):
+            site["own"].run_for("1ms")
+
+    def test_in_a_fault_run(self, is_dict):
+        cluster = dl.Cluster.of([Scripted(is_dict=is_dict)], check_invariants=safety(is_dict))
+        cluster.at("0.5s").do(lambda running: running.call("n0", "log[7] = new(-1)"))
+        with pytest.raises(dl.InvariantViolation, match="LogMatching|OneChosenValue"):
+            dl.endure(cluster, [], until="1s")
+
+    def test_in_its_own_step_by_the_model_checker(self, is_dict):
+        found = watched(is_dict=is_dict).explore(calls={"n0": ["log[7] = new(-1)"]})
+        assert not found.ok
+        with pytest.raises(dl.InvariantViolation):
+            watched(is_dict=is_dict).replay(
+                found.violations[0].actions, calls={"n0": ["log[7] = new(-1)"]}, invariants=True
+            )
 
 
-def test_a_log_that_the_test_refers_to_stays_the_same_object():
-    cluster = dl.Cluster.of([Scripted()], manual=True, check_invariants=raft_safety())
-    log = cluster.node("n0").log
-    assert idle(cluster).node("n0").log is log
+def test_a_leader_may_replace_more_than_the_end_of_a_log():
+    cluster = idle(watched(), 3)
+    cluster.call("n0", "log[7:] = [(2, value) for value in range(len(log))]")
+    with pytest.raises(dl.InvariantViolation, match="entry 8 of term 2"):
+        cluster.call("n0", "log[7:] = [(2, -1 - value) for value in range(len(log))]")
 
 
-def test_a_tracked_log_is_sent_copied_and_saved_as_a_plain_one():
-    found = []
-    for safety in (False, raft_safety()):
-        cluster = dl.Cluster.of([Scripted("dict")], manual=True, check_invariants=safety)
-        cluster.call("n0", "self.disk = {'log': log}")
-        reply = idle(cluster).call("n0", "cx.reply(op, log)").result
-        log = cluster.node("n0").log
-        assert isinstance(log, Tracked) == bool(safety)
-        assert type(pickle.loads(pickle.dumps(log))) is type(cluster.fork().node("n0").log) is list
-        for other in (cluster, cluster.fork(), dl.load(cluster.fork().watch(False).save())):
-            assert other.node("n0").log is other.node("n0").disk["log"]
-        found.append((reply, repr(log), cluster.fingerprint))
-    assert found[0] == found[1]
+def test_many_new_instances_are_checked_in_their_own_step():
+    cluster = dl.Cluster.of([Scripted(is_dict=True)] * 2, manual=True, check_invariants=safety(True))
+    cluster.call("n0", "log.update({key: new(key) for key in range(1000, 2000)})")
+    with pytest.raises(dl.InvariantViolation, match="instance 1000"):
+        cluster.call("n1", "log.update({key: new(-1) for key in range(1000, 2000)})")
+
+
+@pytest.mark.parametrize("is_dict", [False, True])
+def test_checking_leaves_the_collection_alone(is_dict):
+    cluster = watched("dict", is_dict)
+    address = id(cluster.node("n0").log)
+    log = idle(cluster).node("n0").log
+    assert (id(log), type(log)) == (address, dict if is_dict else list)
+
+
+def test_a_change_by_native_code_is_found():
+    cluster = watched()
+    with pytest.raises(dl.InvariantViolation):
+        cluster.call("n0", "heapq.heapreplace(log, new(-1))")
+        cluster.settle()
+
+
+@dataclass
+class CountedEntry:
+    term: int
+    reads = 0
+
+    def __getattribute__(self, name):
+        CountedEntry.reads += 1
+        return object.__getattribute__(self, name)
+
+
+class Appender(dl.Node):
+    def __init__(self):
+        self.log = []
+
+    def on_call(self, cx, op, call):
+        self.log.append(CountedEntry(1))
+
+
+def test_the_cost_grows_with_the_number_of_steps():
+    def reads(steps):
+        cluster, CountedEntry.reads = dl.Cluster.of([Appender()], manual=True, check_invariants=raft_safety()), 0
+        idle(cluster, steps).settle()
+        return CountedEntry.reads
+
+    assert 3.5 < reads(2000) / reads(500) < 5
 
 
 class Reporter(dl.Node):
@@ -206,46 +273,3 @@ def test_deposed_leaders_have_the_verdict_of_the_definition():
         term, length = rng.randrange(1, 9), rng.randrange(7)
         expected = any(committed_in <= term for committed_in in terms[length:])
         assert is_violated(cluster, "n1", report("leader", term, length, 0)) == expected, seed
-
-
-def rewrite_with_heapq(log):
-    heapq.heapreplace(log, (1, (-1,)))
-
-
-class UsesHeap(Scripted):
-    def rewrite(self):
-        rewrite_with_heapq(self.log)
-
-
-class UsesBaseClass(Scripted):
-    def rewrite(self):
-        list.__setitem__(self.log, 0, (1, (-1,)))
-
-
-class ChecksType(Scripted):
-    def rewrite(self):
-        if all(type(log) is list for log in [self.log]):
-            self.log[0] = (1, (-1,))
-
-
-replace_first = partial(heapq.heapreplace)
-
-
-class UsesHeapInPartial(Scripted):
-    def rewrite(self):
-        replace_first(self.log, (1, (-1,)))
-
-
-@pytest.mark.parametrize("kind", [UsesHeap, UsesHeapInPartial, UsesBaseClass, ChecksType])
-def test_code_that_can_tell_a_subclass_from_a_list_keeps_its_list(kind):
-    cluster = idle(idle(dl.Cluster.of([kind()], manual=True, check_invariants=raft_safety())))
-    with pytest.raises(dl.InvariantViolation):
-        cluster.call("n0", "self.rewrite()")
-
-
-@pytest.mark.parametrize("is_dict", [False, True])
-def test_a_change_that_bypasses_the_record_is_found_by_the_next_full_comparison(is_dict):
-    cluster = tracked(is_dict=is_dict)
-    with pytest.raises(dl.InvariantViolation):
-        cluster.call("n0", f"{'dict' if is_dict else 'list'}.__setitem__(log, 7, new(-1))")
-        idle(cluster)
