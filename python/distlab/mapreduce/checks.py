@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from itertools import chain, takewhile
 from typing import Any, Self
@@ -47,11 +47,11 @@ class Checks:
         if isinstance(error, Exception) and (changed := [it for it in self._variables if it.has_changed()]):
             error.add_note(_explanation(changed))
 
-    def run(self, mapped: Sequence[Mapped], reduced: Sequence[Reduced], repeat: Callable[[int], Mapped]) -> None:
-        """Raise an error if the results cannot be reproduced. ``repeat`` reruns a map task, given its number."""
+    def run(self, mapped: Sequence[Mapped], reduced: Sequence[Reduced]) -> None:
+        """Raise an error if the results cannot be reproduced."""
         with self._blaming_variables():
             self._check_partitions(mapped)
-            self._repeat_smallest(mapped, reduced, repeat)
+            self._repeat_smallest(mapped, reduced)
             with _lock:  # resetting the variables would disturb a job in another thread
                 if _active == [self] and (changed := [it for it in self._variables if it.has_changed()]):
                     self._repeat_from_start(mapped, reduced, changed)
@@ -100,14 +100,12 @@ class Checks:
         is_moved = pairs[0] == pairs[1] and _keys(first.pieces) != _keys(second.pieces)
         raise self._differs("partition" if is_moved else "map", self._splits[task].where)
 
-    def _repeat_smallest(
-        self, mapped: Sequence[Mapped], reduced: Sequence[Reduced], repeat: Callable[[int], Mapped]
-    ) -> None:
+    def _repeat_smallest(self, mapped: Sequence[Mapped], reduced: Sequence[Reduced]) -> None:
         """Rerun the smallest map and reduce tasks with output. A plain reduce function gets only the first key."""
         program = self._program
         if nonempty := [at for at, it in enumerate(mapped) if any(it.pieces)]:
             task = min(nonempty, key=lambda at: (self._splits[at].size, at))
-            self._compare(task, mapped[task], repeat(task))
+            self._compare(task, mapped[task], self._map(task))
         filled = [at for at, it in enumerate(reduced) if it.pairs]
         if not filled or program.reduce is unchanged:
             return
@@ -137,7 +135,7 @@ class Checks:
                 if repr(again.pairs) != repr(reduced[task].pairs):
                     raise self._differs("reduce", f"partition {task}")
             _restore(after)
-            self._repeat_smallest(mapped, reduced, self._map)
+            self._repeat_smallest(mapped, reduced)
         finally:
             _restore(after)
 

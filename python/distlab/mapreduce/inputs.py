@@ -8,7 +8,6 @@ from bisect import bisect_left
 from codecs import BOM_UTF8
 from collections.abc import Callable, Iterable, Sequence, Sized
 from dataclasses import dataclass, field, replace
-from hashlib import blake2b
 from typing import Any
 
 from .._core import decode
@@ -49,8 +48,6 @@ class Split:
         A description of the task, for error messages.
     records : list of tuple
         The keys and values of the records.
-    identity : tuple
-        Strings, bytes and integers that are equal for two splits exactly if their records are.
     path : str or None
         The input file; None if the input is sent with the task.
     offset, size : int
@@ -65,23 +62,12 @@ class Split:
 
     where: str
     records: Sequence[Pair] = field(repr=False)
-    identity: tuple[str | bytes | int, ...] = field(repr=False)
     path: str | None = None
     offset: int = 0
     size: int = 0
     is_text: bool = False
     latin1: int = 0
     trailing: int = 0
-
-    @property
-    def digest(self) -> bytes:
-        """A hash of the records, used as a cache key."""
-        found = blake2b(digest_size=16)
-        for part in (*self.identity, self.latin1, self.trailing):
-            data = part if isinstance(part, bytes) else str(part).encode(errors="surrogatepass")
-            found.update(b"%d:" % len(data))
-            found.update(data)
-        return found.digest()
 
     @property
     def read(self) -> Callable[[Any], Any]:
@@ -128,9 +114,8 @@ def splits_of(files: Iterable[File], form: str, chunk_size: int, encoding: str |
         elif form == "file":
             where = f"map task {len(splits)} ({file.path})"
             value = PADDING.sub(b"", text.data.removeprefix(BOM_UTF8))
-            identity = ("file", name, value)
             latin1 = int(text.has_latin1)
-            splits.append(Split(where, [(name, value)], identity, file.path, 0, len(file.data), True, latin1))
+            splits.append(Split(where, [(name, value)], file.path, 0, len(file.data), True, latin1))
         else:
             splits.append(_stored_pairs(file, text, len(splits)))
     return splits
@@ -156,11 +141,10 @@ def _lines(path: str, text: Text, chunk_size: int, before: int) -> list[Split]:
                 records.append((first + len(line) - len(value), value.removesuffix(b"\r").removeprefix(BOM_UTF8)))
             first += len(line) + 1
         where = f"map task {before + number} ({path}, chunk {number})"
-        identity = ("nothing",) if block is None else ("lines", records[0][0] if records else 0, block)
         last = max(stop, first - 1) if records else stop  # its last line may end in another chunk
         latin1 = sum(not is_utf8(it) for _, it in records) if text.has_latin1 else 0
         trailing = len(records) - bisect_left(records, text_end, key=lambda it: it[0])
-        found.append(Split(where, records, identity, path, start, last - start, True, latin1, trailing))
+        found.append(Split(where, records, path, start, last - start, True, latin1, trailing))
     return found
 
 
@@ -186,7 +170,7 @@ def _stored_pairs(file: File, text: Text, number: int) -> Split:
             problem = f"{where}, byte {offset - len(line)}: expected {allowed}, got {line!r}"
             raise ParameterError("data", file.path, allowed, problem) from None
         records.append((key, value))
-    return Split(where, records, ("pairs", repr(records)), file.path, 0, len(file.data), latin1=latin1)
+    return Split(where, records, file.path, 0, len(file.data), latin1=latin1)
 
 
 def given_pairs(pairs: Iterable[Any]) -> list[Split]:
@@ -196,5 +180,5 @@ def given_pairs(pairs: Iterable[Any]) -> list[Split]:
         if not isinstance(pair, tuple | list) or len(pair) != 2:
             raise ParameterTypeError(f"data[{number}]", pair, "a pair (key, value)")
         record = (plain_copy(pair[0], f"data[{number}][0]"), plain_copy(pair[1], f"data[{number}][1]"))
-        found.append(Split(f"map task {number}", [record], ("pairs", repr([record])), None, 0, len(repr(record))))
+        found.append(Split(f"map task {number}", [record], None, 0, len(repr(record))))
     return found

@@ -139,8 +139,9 @@ class Job(Savable):
         For nondeterministic functions, the number of attempts of a task before their exception is raised to the caller.
         The cluster also simulates the failed attempts.
     deterministic : bool
-        Whether the functions always return the same output for the same input. If so, each task is computed once,
-        however often the cluster runs it. Otherwise each attempt is computed separately, with its own random seed.
+        Whether the functions always return the same output for the same input. If so, each task is computed once per
+        submission, however often the cluster runs it. Otherwise each attempt is computed separately, with its own
+        random seed.
 
     Notes
     -----
@@ -389,14 +390,18 @@ class Job(Savable):
 
     def _run(self, splits: list[Split], executor: Any = None) -> LocalRun:
         """Run the job on the given splits, in this process."""
+        return LocalRun(splits, *self._task_results(splits, executor))
+
+    def _task_results(self, splits: list[Split], executor: Any, seed: int = 0) -> tuple[list[Mapped], list[Reduced]]:
+        """Run all map and reduce tasks, and check that a job that is declared deterministic is so."""
         self._check_size(splits)
         with ExitStack() as stack:
             checks = stack.enter_context(Checks(self.program, splits)) if self.deterministic else None
-            mapped = self._mapped(splits, executor)
-            reduced = [self._reduced(it, [task.pieces[it] for task in mapped]) for it in range(self.reduces)]
+            mapped = self._mapped(splits, executor, seed)
+            reduced = [self._reduced(it, [task.pieces[it] for task in mapped], seed) for it in range(self.reduces)]
             if checks is not None:
-                checks.run(mapped, reduced, lambda at: map_task(self.program, splits[at]))
-        return LocalRun(splits, mapped, reduced)
+                checks.run(mapped, reduced)
+        return mapped, reduced
 
     def _check_size(self, splits: list[Split]) -> None:
         """Refuse a number of tasks whose intermediate results would exhaust memory."""
@@ -419,12 +424,12 @@ class Job(Savable):
             return splits_of(sorted(files, key=lambda it: it.path), form or "lines", chunk_size, self.encoding)
         return given_pairs(units.listed(data, "data", "a mapping of names to texts, a list of pairs, or a LocalRun"))
 
-    def _mapped(self, splits: Iterable[Split], executor: Any = None, seed: int = 0) -> list[Mapped]:
+    def _mapped(self, splits: Iterable[Split], executor: Any, seed: int) -> list[Mapped]:
         """Run the map tasks, in this process or on the executor."""
         tasks = [(split, self._seeds(f"map {at}", seed)) for at, split in enumerate(splits)]
         return run_all(partial(_run_map_task, self.program), tasks, executor)
 
-    def _reduced(self, partition: int, pieces: Iterable[list[Pair]], seed: int = 0) -> Reduced:
+    def _reduced(self, partition: int, pieces: Iterable[list[Pair]], seed: int) -> Reduced:
         """Run a reduce task."""
         run = partial(reduce_task, self.program, partition, [it for it in pieces if it])
         return run_with_retries(run, self._seeds(f"reduce {partition}", seed))
@@ -518,8 +523,7 @@ def _bytes(data: Any) -> bytes:
 def partitions(output: list[list[Pair]]) -> list[Split]:
     """Return one split for each output partition of another job."""
     return [
-        Split(f"map task {at} (partition {at} of the job before)", copied(pairs), ("pairs", repr(list(pairs))))
-        for at, pairs in enumerate(output)
+        Split(f"map task {at} (partition {at} of the job before)", copied(pairs)) for at, pairs in enumerate(output)
     ]
 
 

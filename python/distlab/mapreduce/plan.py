@@ -1,34 +1,19 @@
-"""The precomputed results of a job's tasks. Each is computed once, however often a cluster runs the task."""
+"""The results of the tasks of one submission. Each is computed once, however often a cluster runs the task."""
 
 from __future__ import annotations
 
 import json
-from collections import ChainMap
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from functools import partial
 from itertools import chain
 from typing import Any
 
 from .. import units
 from .._core import Content, encode
-from .checks import Checks
 from .inputs import Split
-from .job import Job, run_all, summed
+from .job import Job, summed
 from .keys import Pair, copied, is_plain
-from .memo import TaskCache, task_cache
-from .tasks import (
-    AttemptSeed,
-    Emitted,
-    Mapped,
-    Program,
-    Reduced,
-    combine_and_partition,
-    emit,
-    map_task,
-    reduce_task,
-    run_with_retries,
-)
+from .tasks import AttemptSeed, Mapped, Reduced, map_task, reduce_task, run_with_retries
 
 __all__ = ["Plan", "encode_pairs"]
 
@@ -74,49 +59,6 @@ def _shuffle_size(pairs: Sequence[Pair]) -> int:
         return len(encode_pairs(pairs))
 
 
-@dataclass(frozen=True, eq=False)
-class MapResult:
-    """The result of a map task, before and after combining and partitioning."""
-
-    emitted: Emitted
-    mapped: Mapped
-
-
-def _done(program: Program, split: Split, emitted: Emitted | None) -> MapResult:
-    """Run a map task. If ``emitted`` is given, skip the map function."""
-    emitted = emit(program, split) if emitted is None else emitted
-    return MapResult(emitted, combine_and_partition(program, split, emitted))
-
-
-def _cache_key(split: Split, digest: bytes, uses_path: bool) -> bytes:
-    """Return the key of a task's result. Splits with equal records share it, unless a function asks for their path."""
-    return digest + repr(split.path).encode() if uses_path else digest
-
-
-def _cached(results: Mapping[bytes, MapResult], split: Split, digest: bytes) -> MapResult | None:
-    return results.get(digest) or results.get(_cache_key(split, digest, True))
-
-
-def _map_results(
-    program: Program, splits: list[Split], digests: list[bytes], emitted: TaskCache, mapped: TaskCache, executor: Any
-) -> list[MapResult]:
-    """Return the result of each map task. Only tasks whose results are not cached are run, and equal ones only once."""
-    known = ChainMap[bytes, MapResult]({}, mapped.results)
-    found = [_cached(known, *it) for it in zip(splits, digests, strict=True)]
-    for by_path in (False, True):  # the first round shows which results depend on the path
-        new: dict[bytes, tuple[Split, bytes]] = {}
-        for split, digest, result in zip(splits, digests, found, strict=True):
-            if result is None:
-                new.setdefault(_cache_key(split, digest, by_path), (split, digest))
-        tasks = [
-            (it[0], None if (half := _cached(emitted.results, *it)) is None else half.emitted) for it in new.values()
-        ]
-        for (split, digest), done in zip(new.values(), run_all(partial(_done, program), tasks, executor), strict=True):
-            known[_cache_key(split, digest, done.mapped.uses_path)] = done
-        found = [it or _cached(known, split, digest) for it, split, digest in zip(found, splits, digests, strict=True)]
-    return [it for it in found if it is not None]
-
-
 class Plan:
     """The results of a job's tasks on a given input.
 
@@ -133,55 +75,18 @@ class Plan:
     """
 
     def __init__(self, job: Job, splits: list[Split], executor: Any = None, seed: int = 0) -> None:
-        job._check_size(splits)
         self.job, self.splits, self.seed = job, splits, seed
-        if job.deterministic:
-            self._compute_once(executor)
-        else:
-            self._mapped = job._mapped(splits, executor, seed)
-            self._reduce()
+        self._mapped, self._reduced = job._task_results(splits, executor, seed)
         self._others: dict[Any, Any] = {}
         self._plain: dict[int, bool] = {}  # by the id of a result: whether its pairs are immutable
         self.known: list[dict[str, Any]] | None = None
         self.contents = [Content(encode_pairs(it.pairs)) for it in self._reduced]
         self.sizes = [[(_shuffle_size(piece), len(piece)) for piece in it.pieces] for it in self._mapped]
 
-    def _reduce(self) -> None:
-        self._reduced = [self.job._reduced(it, self._pieces(it), self.seed) for it in range(self.job.reduces)]
-
-    def _compute_once(self, executor: Any) -> None:
-        """Compute the results of a deterministic job. ``map`` is called only for splits that are not yet cached."""
-        program, splits = self.job.program, self.splits
-        functions = (program.map, program.combine, program.partition)
-        with (
-            task_cache([program.map], ("emitted", program.skip)) as emitted,
-            task_cache(functions, ("mapped", program.skip, program.reduces)) as mapped,
-            Checks(program, splits) as checks,
-        ):
-            digests = [it.digest for it in splits]
-            # These references keep the weak cache entries alive.
-            self._done = _map_results(program, splits, digests, emitted, mapped, executor)
-            self._mapped = [it.mapped for it in self._done]
-            self._reduce()
-
-            def repeat(at: int) -> Mapped:
-                return combine_and_partition(
-                    program, splits[at], self._done[at].emitted if emitted.is_checked else emit(program, splits[at])
-                )
-
-            checks.run(self._mapped, self._reduced, repeat)
-            for split, digest, done in zip(splits, digests, self._done, strict=True):
-                emitted.results[_cache_key(split, digest, done.emitted.uses_path)] = done
-                mapped.results[_cache_key(split, digest, done.mapped.uses_path)] = done
-            emitted.is_checked |= any(it.emitted.pairs for it in self._done)
-
     @property
     def output(self) -> list[list[Pair]]:
         """The output pairs of each partition, provided that every map output is fetched exactly once."""
         return [it.pairs for it in self._reduced]
-
-    def _pieces(self, partition: int) -> list[list[Pair]]:
-        return [it.pieces[partition] for it in self._mapped]
 
     def pairs(self, summary: Mapping[str, Any]) -> list[list[Pair]]:
         """Return a copy of a run's output, computed from the map outputs that each reduce task actually fetched."""

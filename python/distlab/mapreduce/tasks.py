@@ -21,13 +21,10 @@ from .keys import ATOMS, Pair, fresh, grouped, order, partitioner, plain_copy, s
 from .stable_hash import with_stable_hash
 
 __all__ = [
-    "Emitted",
     "Mapped",
     "Program",
     "Reduced",
-    "combine_and_partition",
     "count",
-    "emit",
     "input_file",
     "map_task",
     "reduce_task",
@@ -93,10 +90,7 @@ def input_file() -> str | None:
     [[('ann', ['orders.csv', 'users.csv'])]]
     """
     task: _Task | None = getattr(_current, "task", None)
-    if task is None:
-        return None
-    task.uses_path = True
-    return task.path
+    return None if task is None else task.path
 
 
 def unchanged(key: Any, values: list[Any]) -> Iterator[Pair]:
@@ -135,19 +129,10 @@ class Program:
 
 @dataclass
 class _Task:
-    """The running task: its counters, its input file, and whether a function has asked for that file."""
+    """The running task: its counters and its input file."""
 
     counters: Counter[str]
     path: str | None
-    uses_path: bool = False
-
-
-class Emitted(NamedTuple):
-    """The output of the map function on one split, the counters, and whether they may depend on the split's path."""
-
-    pairs: list[Pair]
-    counters: dict[str, int]
-    uses_path: bool
 
 
 class Mapped(NamedTuple):
@@ -156,7 +141,6 @@ class Mapped(NamedTuple):
     pieces: list[list[Pair]]
     counters: dict[str, int]
     failed: int = 0
-    uses_path: bool = False  # whether a function has called input_file()
 
 
 class Reduced(NamedTuple):
@@ -218,22 +202,7 @@ def run_with_retries(run: Callable[[AttemptSeed | None], T], seeds: Iterable[Att
 def map_task(program: Program, split: Split, seed: AttemptSeed | None = None) -> Mapped:
     """Run the map function on the records of a split, and then the combiner."""
     with _running(seed, split.path) as task:
-        return _partitioned(program, split, _emitted(program, split, task.counters), task)
-
-
-def emit(program: Program, split: Split) -> Emitted:
-    """Run the first half of a map task: call the map function."""
-    with _running(None, split.path) as task:
-        pairs = _emitted(program, split, task.counters)
-        return Emitted(pairs, task.counters, task.uses_path)
-
-
-def combine_and_partition(program: Program, split: Split, emitted: Emitted) -> Mapped:
-    """Run the second half of a map task: combine and partition the output of the map function."""
-    with _running(None, split.path) as task:
-        task.counters.update(emitted.counters)
-        task.uses_path = emitted.uses_path
-        return _partitioned(program, split, list(emitted.pairs), task)
+        return _partitioned(program, split, _emitted(program, split, task.counters), task.counters)
 
 
 def _emitted(program: Program, split: Split, counters: Counter[str]) -> list[Pair]:
@@ -258,9 +227,8 @@ def _emitted(program: Program, split: Split, counters: Counter[str]) -> list[Pai
     return emitted
 
 
-def _partitioned(program: Program, split: Split, emitted: list[Pair], task: _Task) -> Mapped:
+def _partitioned(program: Program, split: Split, emitted: list[Pair], counters: Counter[str]) -> Mapped:
     """Apply the combiner to the output of the map function, and partition the result."""
-    counters = task.counters
     with _located(split.where):
         if program.combine is not None:
             counters["combine_input_records"] += len(emitted)
@@ -275,7 +243,7 @@ def _partitioned(program: Program, split: Split, emitted: list[Pair], task: _Tas
     for piece in pieces:
         if len(piece) > 1:
             sort_by_key(piece)
-    return Mapped(pieces, {name: it for name, it in counters.items() if it}, uses_path=task.uses_path)
+    return Mapped(pieces, {name: it for name, it in counters.items() if it})
 
 
 @aliases(chance="seed")
@@ -299,7 +267,7 @@ def _folded(program: Program, name: str, pairs: list[Pair], counters: Counter[st
     for key, values in grouped(pairs):
         records = len(values)
         if not ATOMS.issuperset(map(type, values)):
-            values = [fresh(it) for it in values]  # the function may modify its values, which are shared with the cache
+            values = [fresh(it) for it in values]  # the function may modify its values, which other attempts read too
         with _located(f"key {key!r}"):
             if name == "reduce" and program.sort_values:
                 with units.called("sort_values", "key"):
@@ -402,5 +370,4 @@ def _short(value: Any) -> str:
 
 # The names in version 0.2.0.
 Chance = AttemptSeed
-place = combine_and_partition
 tried = aliases(chances="seeds")(run_with_retries)

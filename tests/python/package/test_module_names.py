@@ -160,9 +160,8 @@ RENAMED = {
     "cluster.lying": {"said": "with_values"},
     "mapreduce.job": {"each": "run_all"},
     "mapreduce.keys": {"travelled": "plain_copy"},
-    "mapreduce.memo": {"Drawer": "TaskCache", "drawer": "task_cache", "recalled": "memoized"},
     "mapreduce.plan": {"written": "encode_pairs"},
-    "mapreduce.tasks": {"place": "combine_and_partition", "tried": "run_with_retries"},
+    "mapreduce.tasks": {"tried": "run_with_retries"},
     "systems.dsm.histories": {"Deeds": "ProgramOps", "judged": "build_history"},
     "systems.dsm.programs": {"given": "encode_arguments"},
 }

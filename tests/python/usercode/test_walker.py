@@ -13,7 +13,6 @@ from distlab._usercode.digests import identity_of
 from distlab._usercode.modules import is_installed
 from distlab._usercode.walker import attributes_of, walk
 from distlab.assignments.module_state import ModuleState
-from distlab.mapreduce.memo import memoized
 from distlab.mapreduce.variables import shared_variables
 
 
@@ -77,12 +76,11 @@ def reaches(root, target):
 def test_every_feature_sees_a_change_behind_a_reference(holder):
     target = []
     root = HOLDERS[holder](target)
-    variables, result, state = shared_variables([root]), memoized([root], None, object), ModuleState()
+    variables, state = shared_variables([root]), ModuleState()
     state.add({__name__: module_with(root=root)})
     assert reaches(root, target) and state.changed() is None
     target.append(1)
     assert [variable.holder for variable in variables if variable.has_changed()] == [target]
-    assert memoized([root], None, object) is not result
     assert state.changed().startswith(f"{__name__}.root")
 
 
@@ -103,7 +101,6 @@ def test_a_long_cycle_is_walked_once():
     first.append(HOLDERS["deep nesting"](first))
     assert len(list(walk([first]))) == 2001
     assert identity_of(closure(first)) != identity_of(closure(HOLDERS["deep nesting"]([])))
-    assert memoized([first], None, object) is memoized([first], None, object)
 
 
 @pytest.mark.parametrize("base", [object, list, dict, set])

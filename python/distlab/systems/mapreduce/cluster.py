@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
 from functools import lru_cache
 from itertools import zip_longest
@@ -20,10 +20,9 @@ from ...cluster.network import Disk, Network
 from ...cluster.replay.journal import journaled
 from ...errors import ParameterError, ParameterTypeError
 from ...mapreduce import Job
-from ...mapreduce.inputs import FORMATS, File, Split, check_input_size, given_pairs, splits_of
+from ...mapreduce.inputs import FORMATS, File, check_input_size, given_pairs, splits_of
 from ...mapreduce.job import checked_executor, partitions
 from ...mapreduce.keys import with_plain_containers
-from ...mapreduce.memo import memoized
 from ...mapreduce.plan import Plan
 from ...mapreduce.registry import keep_functions
 from ...units import Bandwidth, Duration
@@ -40,12 +39,27 @@ MAX_CACHED_TEXT = 2**16
 
 @dataclass
 class Submitted:
-    """A submitted job with its input: file paths, pairs, or the number of another job."""
+    """One submission of a job, with the results of its tasks. Forks of the cluster share this object.
 
-    job: Job
-    data: Any
-    form: str | None
-    plan: Plan | None = None
+    The journal records it in place of the job, so that a repetition of the run gets the same results.
+    """
+
+    definition: Job | Mapping[str, Any]  # the job, or its saved form until the job is needed
+    seed: int  # for the attempts of nondeterministic functions
+    data: Any = None  # the input: file paths, pairs, or the number of another job
+    form: str | None = None
+    plan: Plan | None = None  # in a loaded cluster, None until the results are needed
+    planned_input: Any = None  # identifies the contents of the input for which the plan was computed
+
+    @property
+    def job(self) -> Job:
+        """The job. A saved one is rebuilt only now, because a cluster can be loaded and run without its functions."""
+        if not isinstance(self.definition, Job):
+            self.definition = Job._from_data(self.definition)
+        return self.definition
+
+    def _as_code(self, listed: Callable[..., str]) -> str:
+        return self.job._as_code(listed)
 
 
 class MapReduce(Gfs):
@@ -191,8 +205,12 @@ class MapReduce(Gfs):
 
     def _restore(self) -> None:
         super()._restore()
-        self._jobs = {}
+        self._jobs = {number: self._from_saved(saved) for number, saved in self._saved_jobs.items()}
         self._keep_code()
+
+    def _from_saved(self, saved: Mapping[str, Any]) -> Submitted:
+        """Return a submission from its saved form, without results."""
+        return Submitted(saved["job"], saved.get("seed", self.seed), saved["data"], saved["form"])
 
     def _keep_code(self) -> None:
         keep_functions(name for saved in self._saved_jobs.values() for name in saved["job"]["functions"])
@@ -214,6 +232,13 @@ class MapReduce(Gfs):
         """Submit a job of a fault-injection run. The call is not recorded, because replaying that run repeats it."""
         if self.up("coordinator"):
             number = self._world.call("coordinator", {"map_reduce": {"submit": spec}})
+            # The jobs of one fault run are the same built-in word count, so they share their results.
+            alike = (
+                self._jobs[earlier]
+                for earlier, other in self._saved_jobs.items()
+                if other.get("planned") and other["data"] == saved["data"]
+            )
+            self._jobs = {**self._jobs, number: next(alike, self._from_saved(saved))}
             self._saved_jobs = {**self._saved_jobs, number: {**saved, "planned": True}}
 
     def _check_results(self) -> None:
@@ -253,7 +278,6 @@ class MapReduce(Gfs):
         super().install(files)
         return self
 
-    @journaled
     def submit(
         self,
         job: Job,
@@ -265,6 +289,9 @@ class MapReduce(Gfs):
         executor: Any = None,
     ) -> JobOp:
         """Submit a job. Its functions are called immediately, once per task; the cluster then simulates the tasks.
+
+        Every submission calls the functions. Forks of the cluster share the results, and so does :meth:`again`. To run
+        a job with many seeds or faults, submit it once and :meth:`fork` the cluster for each.
 
         Parameters
         ----------
@@ -305,7 +332,27 @@ class MapReduce(Gfs):
         >>> mr.run_until(turned), turned.output
         (True, [[(1, 'y'), (2, 'x')]])
         """
-        units.instance(job, "job", Job)
+        if isinstance(job, Submitted):  # a repetition of the run, which gets a copy because its input may differ
+            submitted: Submitted = replace(job)
+        else:
+            submitted = Submitted(units.instance(job, "job", Job), self.seed)
+        # The executor is not recorded: it does not affect the run, and may have shut down before a repetition.
+        options = {"input": input, "output": output, "after": after, "format": format}
+        recorded = {name: given for name, given in options.items() if given is not None}
+        with self._written("submit", (submitted,), recorded):
+            return self._submit(submitted, input, output, after, format, executor)
+
+    def _submit(
+        self,
+        submitted: Submitted,
+        input: Any,  # noqa: A002
+        output: str | None,
+        after: JobOp | None,
+        format: str | None,  # noqa: A002
+        executor: Any,
+    ) -> JobOp:
+        """Check the arguments of :meth:`submit`, fill in the submission's input and results, and send the job."""
+        job = submitted.job
         if isinstance(input, JobOp) and after is None:
             input, after = None, input  # noqa: A001
         if after is not None:
@@ -321,20 +368,21 @@ class MapReduce(Gfs):
             for name, it in (("format", format), ("executor", executor)):
                 if it is not None:
                     raise ParameterError(name, it, "None, for a job without data")
-            return self._submit_model(job, input, output, after)
+            return self._submit_model(submitted, input, output, after)
         if executor is not None:
             checked_executor(executor)
         folder = self._free_folder(output)
         data = self._output_of(after) if input is None and after is not None else self._resolve_input(input)
         if form not in (None, "pairs") and (isinstance(data, int) or not all(isinstance(it, str) for it in data)):
             raise ParameterError("format", format, '"pairs", if the input does not consist of files')
-        submitted = self._planned_job(job, data, form, executor)
+        submitted.data, submitted.form = data, form
+        submitted.plan = self._computed(submitted, executor)
         return self._send_job(submitted, self._spec_with_output(submitted, folder, after))
 
-    def _planned_job(self, job: Job, data: Any, form: str | None = None, executor: Any = None) -> Submitted:
+    def _planned_job(self, job: Job, data: Any) -> Submitted:
         """Return a job with its input and the results of its tasks."""
-        submitted = Submitted(job, data, form)
-        submitted.plan = self._computed(submitted, executor)
+        submitted = Submitted(job, self.seed, data)
+        submitted.plan = self._computed(submitted, None)
         return submitted
 
     def _spec_with_output(self, submitted: Submitted, folder: str, after: JobOp | None) -> dict[str, Any]:
@@ -350,7 +398,7 @@ class MapReduce(Gfs):
 
     def _output_of(self, after: JobOp) -> int:
         """Return the number of a job after checking that its output can be used as input."""
-        before = self._submitted(after.number).job
+        before = self._jobs[after.number].job
         if before.model is not None:
             raise ParameterError("after", after, "a job with data, if there is no other input")
         if before.exact and JobOp(self, after.number).output is None:
@@ -371,14 +419,16 @@ class MapReduce(Gfs):
         """Return the saved form of a job, and its complete description for the coordinator."""
         job, folder = submitted.job, spec["output"].get("files", {}).get("folder")
         saved = {"job": job._to_data(), "data": submitted.data, "form": submitted.form, "folder": folder}
+        if job.exact:
+            saved["seed"] = submitted.seed  # a fork may have another seed when it is saved
         return saved, {"reduces": job.reduces, "backups": job.backups, "exact": job.exact, **spec}
 
-    def _submit_model(self, job: Job, data: Any, output: Any, after: JobOp | None) -> JobOp:
+    def _submit_model(self, submitted: Submitted, data: Any, output: Any, after: JobOp | None) -> JobOp:
         """Submit a job without data. Its input is pseudorandom bytes, and its output is discarded."""
         if data is not None or output is not None:
             raise ParameterError("input", data or output, "no files, for a job without data")
-        assert job.model is not None
-        count, size, piece, result, delays = job.model
+        assert submitted.job.model is not None
+        count, size, piece, result, delays = submitted.job.model
         files, number = set(self.files), len(self._saved_jobs)
         while (path := f"/modelled-{number}") in files:
             number += 1
@@ -391,32 +441,30 @@ class MapReduce(Gfs):
             "after": None if after is None else after.number,
             "delays": delays,
         }
-        return self._send_job(Submitted(job, None, None), spec)
+        return self._send_job(submitted, spec)
 
     @property
     def jobs(self) -> list[JobOp]:
         """All jobs that were submitted, in order."""
         return [JobOp(self, number) for number in self._saved_jobs]
 
-    def _submitted(self, number: int) -> Submitted:
-        """Return a job by its number. In a loaded cluster, the job is rebuilt from its saved form."""
-        if number not in self._jobs:
-            saved = self._saved_jobs[number]
-            found = Submitted(Job._from_data(saved["job"]), saved["data"], saved["form"])
-            self._jobs = {**self._jobs, number: found}
-        return self._jobs[number]
-
     def _plan_of(self, number: int) -> Plan:
-        submitted = self._submitted(number)
-        if submitted.plan is None:
-            plan = self._computed(submitted, None)
-            made = self._world.op(number)["call"]["map_reduce"]["submit"]["output"]["files"]["contents"]
-            sums = [[(it.digest, len(it)) for it in contents] for contents in (made, plan.contents)]
-            if sums[0] != sums[1] and not submitted.job.exact:
-                allowed = "the functions and the input that it had when the cluster was saved"
-                raise ParameterError("job", submitted.job, allowed, f"expected {allowed}: its output is different now")
-            submitted.plan = plan
-        return submitted.plan
+        """Return the results of a job's tasks. A save lacks them, so a loaded cluster computes them again."""
+        submitted = self._jobs[number]
+        if submitted.plan is not None:
+            return submitted.plan
+        plan = self._computed(submitted, None)
+        if submitted.job.exact:
+            # These results cannot be verified, so they are kept from other forks, whose input files may differ.
+            self._jobs = {**self._jobs, number: replace(submitted, plan=plan)}
+            return plan
+        made = self._world.op(number)["call"]["map_reduce"]["submit"]["output"]["files"]["contents"]
+        sums = [[(it.digest, len(it)) for it in contents] for contents in (made, plan.contents)]
+        if sums[0] != sums[1]:
+            allowed = "the functions and the input that it had when the cluster was saved"
+            raise ParameterError("job", submitted.job, allowed, f"expected {allowed}: its output is different now")
+        submitted.plan = plan
+        return plan
 
     def _producer(self, path: str) -> Any:
         """Return the saved form of the last job whose output includes this path; None if there is none."""
@@ -486,16 +534,14 @@ class MapReduce(Gfs):
         return list(found)
 
     def _computed(self, submitted: Submitted, executor: Any) -> Plan:
-        """Return the results of a job's tasks. They are memoized across clusters by the functions and the input."""
+        """Call a job's functions and return their results, unless this submission has results for the same input."""
         job, data = submitted.job, submitted.data
-        program = job.program
-        settings = (program.reduces, program.sort_values, program.skip, job.attempts, job.deterministic, job.encoding)
         given: Any
         output: list[list[Any]] = []
         if isinstance(data, int):
             before = self._plan_of(data)
             output = self._output_pairs(data)
-            given = (id(before), before, repr(output) if self._submitted(data).job.exact else None)
+            given = (before, repr(output) if self._jobs[data].job.exact else None)
         elif all(isinstance(it, str) for it in data):
             contents = self._contents(data)
             form = submitted.form or job.format or ("pairs" if all(map(self._producer, data)) else "lines")
@@ -507,22 +553,22 @@ class MapReduce(Gfs):
         else:
             given = repr(data)
 
-        def splits() -> list[Split]:
-            if isinstance(data, int):
-                return partitions(output)
-            if isinstance(given, str):
-                return given_pairs(data)
+        if submitted.plan is not None and submitted.planned_input == given:
+            return submitted.plan
+        submitted.planned_input = given
+        if isinstance(data, int):
+            splits = partitions(output)
+        elif isinstance(given, str):
+            splits = given_pairs(data)
+        else:
             check_input_size(contents.values(), "input")
             files = [File(path, bytes(it)) for path, it in contents.items()]
-            return splits_of(files, form, self._config["chunk_size"], job.encoding)
-
-        if not job.deterministic:
-            return Plan(job, splits(), executor, self.seed)
-        return memoized(program.functions, (settings, given), lambda: Plan(job, splits(), executor))
+            splits = splits_of(files, form, self._config["chunk_size"], job.encoding)
+        return Plan(job, splits, executor, submitted.seed)
 
     def _output_pairs(self, number: int) -> list[list[Any]]:
         """Return the output of a job. With nondeterministic functions, this is the output of the winning attempts."""
-        if self._submitted(number).job.exact:
+        if self._jobs[number].job.exact:
             return JobOp(self, number).output or []
         return self._plan_of(number).output
 
@@ -572,7 +618,7 @@ class MapReduce(Gfs):
             self._plan_of(number),
             self._world.op(number)["call"]["map_reduce"]["submit"]["output"]["files"]["folder"],
         )
-        exact, output = self._submitted(number).job.exact, self._output_pairs(number)
+        exact, output = self._jobs[number].job.exact, self._output_pairs(number)
         return [
             {
                 "path": f"{folder}/part-{at:05}",

@@ -81,7 +81,7 @@ class JobOp(Op):
 
     @property
     def job(self) -> Job:
-        return self._cluster._submitted(self.number).job
+        return self._cluster._jobs[self.number].job
 
     @property
     def output(self) -> list[list[Pair]] | None:

@@ -86,7 +86,7 @@ def test_patterns_stay_in_their_directory():
         assert "".join(word for word, _ in job.output[0]) == expected, pattern
 
 
-def test_functions_are_called_once():
+def test_functions_are_called_once_per_submission():
     calls = []
 
     def noted(at, line):
@@ -101,10 +101,10 @@ def test_functions_are_called_once():
         assert mr.run_until(job)
         assert fork.run_until(job)
         assert fork.jobs[-1].output == job.output
-    assert len(calls) == 36 + 3, "three lines in each file, and one file again to see whether it gives the same"
+    assert len(calls) == 12 * (36 + 3), "three lines in each file, and one file again to check for determinism"
 
 
-def test_functions_with_different_closures_are_cached_separately():
+def test_functions_with_different_closures_have_their_own_results():
     least, found = 1, []
     for least in (1, 2):
 

@@ -1,4 +1,4 @@
-"""Users' MapReduce functions are called once per input, and their exceptions reach the caller."""
+"""Users' MapReduce functions are called once per task, and their exceptions reach the caller."""
 
 import functools
 import random
@@ -90,34 +90,10 @@ def test_a_replay_omits_submissions_that_raised() -> None:
     assert mr.again().fingerprint == mr.fingerprint
 
 
-# -- memoization ------------------------------------------------------------------------------------------
+# -- calls ------------------------------------------------------------------------------------------------
 
 
-def test_each_input_is_mapped_once_across_jobs() -> None:
-    calls = list[str]()
-
-    def noted(at: int, line: str) -> Any:
-        calls.append(line)
-        return words(at, line)
-
-    def count(files: dict[str, str], **options: Any) -> int:
-        calls.clear()
-        op = run(dl.Job(noted, total, **options), files)
-        assert op.output == dl.Job(words, total, **options).local(files).output
-        return len(calls)
-
-    books = {f"/{number}": f"text {number}" for number in range(10)}
-    assert count(books) == 10 + 1, "one again, to see whether it gives the same"
-    assert count(books) == 0
-    assert count({**books, "/x": "new"}) == 1
-    assert count(books, reduces=2) == 0
-    assert count(books, combine=total) == 0
-    assert count({f"/{number}": "same" for number in range(10)}) == 1
-    dl.mapreduce.forget()
-    assert count(books) == 10 + 1
-
-
-def test_maps_and_reduces_are_called_once_for_a_thousand_runs() -> None:
+def test_maps_and_reduces_are_called_once_for_all_forks() -> None:
     calls = {"map": 0, "reduce": 0}
 
     def noted(at: int, line: str) -> Any:
@@ -129,14 +105,14 @@ def test_maps_and_reduces_are_called_once_for_a_thousand_runs() -> None:
         return sum(ones)
 
     books = {f"/{number}": f"w{number % 5} w{number % 3}" for number in range(12)}
-    job = dl.Job(noted, added, reduces=3)
+    origin = dl.MapReduce(machines=4).install(books)
+    origin.submit(dl.Job(noted, added, reduces=3), "/*", "/out")
     for seed in range(30):
-        mr = dl.MapReduce(machines=4, seed=seed).install(books)
-        op = mr.submit(job, "/*", "/out")
+        mr = origin.fork(seed=seed)
         mr.at("1.5s").crash(mr.machines[seed % 4])
-        assert mr.run_until(op, timeout="1h")
+        assert mr.run_until(mr.jobs[0], timeout="1h") and any(mr.jobs[0].output)
     keys = 5
-    assert calls == {"map": len({*books.values()}) + 1, "reduce": keys + 1}, "each once, and one again"
+    assert calls == {"map": len(books) + 1, "reduce": keys + 1}, "each once, and one again"
 
 
 LEAST = 1
@@ -171,7 +147,7 @@ def wrapped(limit: int) -> Callable[..., Any]:
     return by_wrapper
 
 
-def test_changed_dependencies_invalidate_the_cache(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_a_submission_sees_changed_dependencies(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     (tmp_path / "least_of_all.py").write_text("LEAST = 1\ndef keeps(word):\n    return len(word) >= LEAST\n")
     monkeypatch.syspath_prepend(tmp_path)
     (limit := tmp_path / "limit").write_text("1")
@@ -190,19 +166,16 @@ def test_changed_dependencies_invalidate_the_cache(monkeypatch: pytest.MonkeyPat
     assert [len(run(dl.Job(wrapped(it))).output[0]) for it in (1, 3)] == [3, 1]
 
 
-def test_results_of_a_cached_function_are_remembered() -> None:
-    calls = list[str]()
-
+def test_a_function_may_fill_a_cache_of_its_own() -> None:
     @functools.cache
     def upper(word: str) -> str:
         return word.upper()
 
     def shouted(at: int, line: str) -> Any:
-        calls.append(line)
         return [(upper(word), 1) for word in line.split()]
 
     assert run(dl.Job(shouted)).output == run(dl.Job(shouted), seed=2).output == [[("A", 1), ("BB", 1), ("CCC", 1)]]
-    assert len(calls) == 2
+    assert upper.cache_info().misses == 3
 
 
 # -- executors and threads --------------------------------------------------------------------------------
@@ -212,7 +185,6 @@ def test_submit_accepts_an_executor() -> None:
     files = {f"/{number}": f"a b{number % 3} c" for number in range(8)}
     here = run(dl.Job(words, total, combine=total, reduces=3), files)
     for kind in (ProcessPoolExecutor, ThreadPoolExecutor):
-        dl.mapreduce.forget()
         with kind(2) as executor:
             there = run(dl.Job(words, total, combine=total, reduces=3), files, executor=executor)
         assert (there.output, there.counters) == (here.output, here.counters)

@@ -79,6 +79,7 @@ def test_combiner_output_is_partitioned_by_its_new_keys(monkeypatch):
         return tasks.Mapped(pieces, made.counters)
 
     monkeypatch.setattr(jobs_module, "map_task", combined_in_place)
+    monkeypatch.setattr("distlab.mapreduce.checks.map_task", combined_in_place)
     found = sorted(pair for part in job.local(text).output for pair in part)
     assert len(found) > len(expected), "a key is reduced twice"
 

@@ -1,4 +1,4 @@
-"""Memoized MapReduce results stay correct when functions, files or processes change."""
+"""The results of MapReduce jobs stay correct when functions, files or processes change."""
 
 import random
 import subprocess
@@ -29,10 +29,10 @@ class Set:
     least = 1
 
 
-# -- cache keys -------------------------------------------------------------------------------------------
+# -- changed functions ------------------------------------------------------------------------------------
 
 
-def test_a_combiner_is_part_of_the_cache_key():
+def test_jobs_that_differ_only_in_their_combiner_have_their_own_results():
     combined = run(dl.Job(words, total, combine=total))
     plain = run(dl.Job(words, total))
     nothing = run(dl.Job(words, total, combine=lambda word, ones: 0))
@@ -41,7 +41,7 @@ def test_a_combiner_is_part_of_the_cache_key():
     assert nothing.output == nothing.local().output == [[("x", 0), ("y", 0), ("z", 0)]]
 
 
-def test_changes_of_referenced_objects_are_detected():
+def test_a_submission_sees_changes_of_referenced_objects():
     state = {"least": 1, "calls": 0}
     chosen = Set()
 
@@ -61,9 +61,6 @@ def test_changes_of_referenced_objects_are_detected():
     by_itself.least = 1
     functions = (by_class, by_object, by_dict, by_itself)
     assert [len(run(dl.Job(it, total)).output[0]) for it in functions] == [3] * 4
-    calls = state["calls"]
-    assert [len(run(dl.Job(it, total), seed=2).output[0]) for it in functions] == [3] * 4
-    assert state["calls"] == calls, "nothing has changed but what it counts"
     Set.least = state["least"] = by_itself.least = 5
     try:
         assert [run(dl.Job(it, total)).output for it in functions] == [[[]]] * 4

@@ -281,11 +281,10 @@ def with_path(at, line):
 
 
 def test_files_with_equal_contents_keep_their_own_paths():
-    for names in ("ab", "bc"):  # the second job finds results of the first in the cache
-        files = {f"/in/{it}": "x" for it in names}
-        assert run(dl.Job(with_path), files).output == [[("x", path) for path in files]]
-        combined = dl.Job(words, combine=lambda word, ones: dl.mapreduce.input_file())
-        assert run(combined, files).output == [[("x", path) for path in files]]
+    files = {"/in/a": "x", "/in/b": "x"}
+    assert run(dl.Job(with_path), files).output == [[("x", path) for path in files]]
+    combined = dl.Job(words, combine=lambda word, ones: dl.mapreduce.input_file())
+    assert run(combined, files).output == [[("x", path) for path in files]]
 
 
 def test_there_is_no_input_file_outside_of_a_map_task_on_a_file():
