@@ -1,13 +1,14 @@
 """The interface that the clusters of all protocols share: time, network, disks, faults and workloads.
 
 ``base.py`` combines the mixins of this folder. ``options.py`` declares the options of all clusters once, and
-``workload_options.py`` those of ``workload()``.
+``workload_options.py`` those of ``workload()``. ``traits.py`` has the record in which a system declares its properties.
 """
 
 from .._compat import _moved
 from .base import Cluster, load
+from .traits import Traits
 from .workloads.operation import Op
 
-__all__ = ["Cluster", "Op", "load"]
+__all__ = ["Cluster", "Op", "Traits", "load"]
 
 _moved.keep_names(__name__)

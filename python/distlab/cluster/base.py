@@ -32,13 +32,11 @@ from .faults.disk_errors import refuse_disk_errors, with_disk_errors, with_stand
 from .faults.groups import FaultGroup, Limits, is_selective, nemesis_plan, whole
 from .faults.injection import Call, FaultVerbs, Hazard
 from .faults.plan import Plan, from_core, to_core
-from .faults.scenarios import Limit, MutantScenario
 from .faults.tolerance import Tolerance
 from .faults.watching import planned
 from .going_live import GoingLive
 from .invariants import Invariants, Monitored
 from .network import Disk, Network
-from .nodes.portrait import FAULT_VERBS, Verb
 from .observed import Observed
 from .options import (
     ClusterOptions,
@@ -56,6 +54,7 @@ from .replay.repeating import TRACE_LEVEL
 from .running import LATER, PROGRAMS, Repeatable, opened
 from .snapshot import ALGORITHMS, Snapshot, SnapshotAlgorithm, check_channels, check_size
 from .timing import Timed
+from .traits import Traits
 from .wiring import Wiring
 from .workloads.operation import Op
 from .workloads.requests import bound_request, is_named, own_protocol_errors, request_data
@@ -128,25 +127,14 @@ class Cluster(
     3
     """
 
-    _protocol: ClassVar[str] = ""  # name of the protocol, in the subclass of a built-in system
-    _verbs: ClassVar[Mapping[str, Verb]] = FAULT_VERBS  # the actions that the interactive player offers for a node
+    _traits: ClassVar[Traits] = Traits(runs_live=True)
+    _protocol: ClassVar[str] = ""  # short for _traits.protocol, for use in this folder and in the systems
     tolerance: Tolerance = Tolerance()
     """The protocol's fault model: the faults that it tolerates, and what it guarantees under them."""
-    _mutant_scenarios: ClassVar[
-        Mapping[str, MutantScenario]
-    ] = {}  # the scenario that exposes each mutant, if it needs one
-    _breaking_point: ClassVar[Limit | None] = None  # faults just beyond the fault model, which break a guarantee
-    _adds_clients: ClassVar[bool] = False  # whether a workload creates its clients, though there is no client()
-    _forks_by_replay: ClassVar[bool] = False  # whether a fork costs as much as the run so far
-    _min_load_after_repair: ClassVar[int] = 0  # in nanoseconds, for a fault workload that is planned back from its end
-    _has_long_faults: ClassVar[bool] = False  # whether some random faults must outlast timeouts of several seconds
-    _administration: ClassVar[tuple[str, ...]] = ()  # the kinds of operations that are no requests for data
-    _runs_live = True
     _writes_replays = True  # whether invariant violations get replay code, which for a schedule costs more than the run
     _world_settings: Mapping[str, Any] = {}  # the settings that the world was created with; empty if it was loaded
     _loaded: int = 0  # number of workloads started
     _value_offset: int = 0  # added to the values that workloads write, so that those of earlier live runs do not recur
-    _default_trace: ClassVar[TraceLevel] = "summary"  # a subclass that overrides it passes it to this constructor
     # The attributes to save, besides those of base classes.
     _kept: ClassVar[tuple[str, ...]] = ("_asked_before", "_loaded", "_reconfigurations")
     _asked_before: int = 0  # number of operations before the snapshot that this cluster was restored from
@@ -206,8 +194,10 @@ class Cluster(
         """Complete the subclass's signature, and register it so that :func:`load` finds it by its protocol."""
         super().__init_subclass__(**rest)
         expand_options(cls)
-        if protocol := vars(cls).get("_protocol"):
-            _classes.setdefault(protocol, cls)
+        if "_traits" in vars(cls):
+            cls._protocol = cls._traits.protocol
+            if cls._protocol:
+                _classes.setdefault(cls._protocol, cls)
 
     @classmethod
     def of(cls, nodes: Mapping[str, Any] | Sequence[Any], **options: Unpack[ClusterOptions]) -> Cluster:
@@ -314,7 +304,7 @@ class Cluster(
     ) -> Plan:
         """Generate a random fault plan, without scheduling it."""
         given = [Hazard.of(hazard).to_data() for hazard in hazards]
-        refuse_disk_errors(() if self._has_files else (hazard["strike"] for hazard in given))
+        refuse_disk_errors(() if self._traits.has_files else (hazard["strike"] for hazard in given))
         data: dict[str, Any] = {
             "hazards": [with_stand_in(index, hazard) for index, hazard in enumerate(given)],
             "most_down": None if most_down is None else units.count(most_down, "most_down", least=0),
@@ -332,7 +322,9 @@ class Cluster(
                 aimed = fault["whoever"]
                 aimed["role"] = aimed["role"].replace(" #{}", f" #{nodes.index(aimed['stand_in'])}")
         faults = ((units.seconds(at_ns), from_core(fault)) for at_ns, fault in plan)
-        return Plan(((at, with_disk_errors(fault, given)) for at, fault in faults) if self._has_files else faults)
+        return Plan(
+            ((at, with_disk_errors(fault, given)) for at, fault in faults) if self._traits.has_files else faults
+        )
 
     def _fault_models(self) -> list[FaultGroup]:
         """Return a group for each part, or one for all nodes if the fault model has selectors, or else none."""
@@ -351,6 +343,10 @@ class Cluster(
     def _named_parts(self) -> dict[str, Cluster]:
         """Return the parts, whose own guarantees a fault run checks too."""
         return {}
+
+    def _initial_variables(self) -> Mapping[str, Any] | None:
+        """Return the initial value of each key, if this is a store that has only the keys that were declared."""
+        return None
 
     def _planner(self) -> World:
         """Return a world that knows all nodes that a random fault may name."""
@@ -385,7 +381,7 @@ class Cluster(
             raise ParameterTypeError("fault", fault, "a fault as data, such as {'crash': {'node': 'n0'}}")
         with self._written("strike", (fault,), {}):
             fault = in_nanoseconds(fault, "fault")
-            refuse_disk_errors(() if self._has_files else [fault])
+            refuse_disk_errors(() if self._traits.has_files else [fault])
             resolved = to_core(fault, self._world.names, self._roles) if self._roles else fault
             with self._annotating_violations():
                 self._world.apply(resolved)

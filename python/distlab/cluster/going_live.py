@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ClassVar, Self, cast
+from typing import TYPE_CHECKING, Any, Self, cast
 
 from .._support import _deferred
 from ..errors import LiveError
@@ -18,10 +18,6 @@ __all__ = ["GoingLive"]
 
 class GoingLive:
     """The part of :class:`Cluster` that runs its nodes as real processes."""
-
-    _runs_live: ClassVar[bool] = False  # each of the package's classes sets this itself; only users' classes inherit it
-    _simulated_only: ClassVar[Mapping[str, str]] = {}  # the system's own methods that are refused live, with reasons
-    _membership_attributes: ClassVar[tuple[str, ...]] = ()  # lists that are restored when a folder is opened again
 
     def _stored_options(self) -> dict[str, Any]:
         """Return the options that cannot change when a folder is reopened, as JSON values by their parameters."""

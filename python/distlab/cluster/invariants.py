@@ -21,6 +21,7 @@ from .nodes.inspection import attributes_of, has_status
 from .nodes.remembering import Remembered, expanded, native_properties, takes_memory
 from .nodes.state_view import StateView
 from .replay.journal import Journal, journaled
+from .traits import Traits
 
 __all__ = ["Invariants", "Monitored", "invariant", "selection"]
 
@@ -123,14 +124,13 @@ class Monitored(Journal):
     """Checks invariants after every step of a cluster."""
 
     _world: World
-    _protocol: ClassVar[str]
+    _traits: ClassVar[Traits]
     _added: Mapping[str, Predicate] = MappingProxyType({})  # predicates that were passed as arguments, by name
     _checked: Mapping[str, Predicate] = MappingProxyType({})  # predicates that are checked after every step
     _stateless: Mapping[str, Predicate] = MappingProxyType({})  # those of them that have no memory
     _saved_memories: tuple[int, dict[str, bytes]] | None = None  # those in a loaded file, and its number of events
     _state_view: StateView | None = None
     _after_step: Callable[[], None] | None = None  # called after every step, before the predicates
-    _forks_by_replay: ClassVar[bool]
     _is_watched: bool = False  # whether the last call of watch() chose any invariants
     _violated: tuple[Any, ...] | None = None  # arguments of the InvariantViolation that has stopped the cluster
 
@@ -169,7 +169,7 @@ class Monitored(Journal):
 
     def _native_properties(self, predicates: Mapping[str, Predicate]) -> list[dict[str, Any]]:
         properties = native_properties(predicates, self._world)
-        if properties and (self._forks_by_replay or not self._world.python_nodes()):
+        if properties and (self._traits.forks_by_replay or not self._world.python_nodes()):
             raise ParameterError("check_invariants", properties[0]["name"], "no memory: that needs nodes of dl.Node")
         return properties
 
@@ -190,7 +190,7 @@ class Monitored(Journal):
     @_ClassOrInstanceMethod
     def invariants(self: Any) -> list[str]:
         """Return the names of the invariants of this system; for a cluster, also of those written in Python."""
-        built_in = set(World.invariants(self._protocol))
+        built_in = set(World.invariants(self._traits.protocol))
         if isinstance(self, type):
             return sorted(built_in)
         return sorted({*self._predicates(), *(() if self._is_all_python else built_in)})

@@ -5,9 +5,8 @@ from __future__ import annotations
 import math
 import sys
 from collections import Counter
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, ClassVar, Self, cast
 
 import numpy as np
@@ -26,6 +25,7 @@ from .nodes.node_load import NodeLoad
 from .nodes.portrait import LogSummary, NodeSummary, Verb, plain_portrait
 from .options import TraceLevel
 from .replay.journal import Journal
+from .traits import Traits
 from .workloads._changes import change_times
 from .workloads.breakdown import Explain
 
@@ -43,13 +43,8 @@ class Observed(Journal):
 
     _world: World
     _asked_before: int
-    _administration: ClassVar[tuple[str, ...]]
+    _traits: ClassVar[Traits]
     tolerance: Tolerance
-    # The message kinds that message_counts() shows, or None for all. A tuple also sets their order.
-    _request_kinds: ClassVar[Collection[str] | None] = None
-    _counts_from_trace: ClassVar[bool] = False  # whether clearing a full trace also resets message_counts()
-    _roles_taken: ClassVar[tuple[str, ...]] = ()  # the roles that nodes announce in notes; the first is the initial one
-    _role_names: ClassVar[Mapping[str, str]] = MappingProxyType({})  # roles that plots name otherwise than status()
     _kept: ClassVar[tuple[str, ...]] = ("_trace_lapses", "_trace_mark")
     _trace_lapses: Mapping[str, float] = {}  # as Trace._lapses; forks share it, so it is replaced and never changed
     _trace_mark: tuple[int, int] | None = None  # the result of _trace_progress() at the last set_trace
@@ -135,7 +130,7 @@ class Observed(Journal):
 
     def _verbs_of(self, node: str) -> Mapping[str, Verb]:
         """Return the actions that the player offers for a node."""
-        return cast("Cluster", self)._verbs
+        return self._traits.verbs
 
     def _host_of(self, node: str) -> str:
         """Return the node at which pictures show this one: itself, unless it is a guest in a system."""
@@ -271,7 +266,7 @@ class Observed(Journal):
         >>> pair.message_counts()
         {'request': 1, 'forward': 2, 'ack': 2, 'answer': 1}
         """
-        shown = None if units.flag(all_kinds, "all_kinds") else self._request_kinds
+        shown = None if units.flag(all_kinds, "all_kinds") else self._traits.request_kinds
         counts = self._sent_by_kind()
         order = shown if isinstance(shown, tuple) else counts
         return {kind: counts[kind] for kind in order if kind in counts and (shown is None or kind in shown)}
@@ -333,7 +328,7 @@ class Observed(Journal):
 
     def _sent_by_kind(self) -> Mapping[str, int]:
         """Count all messages: from the counters or the trace, if one of them is complete."""
-        if self._counts_from_trace and not (trace := self.trace)._lacks("full"):
+        if self._traits.counts_from_trace and not (trace := self.trace)._lacks("full"):
             return self._traced_kinds(trace)
         metrics = self._world.metrics()
         if sum(metrics["kinds"].values()) == metrics["sent"]:
@@ -381,8 +376,8 @@ class Observed(Journal):
     def _timeline(self) -> dict[str, Any]:
         """Return the simulator's timeline, and the facts about the cluster that a plot of it needs."""
         timeline: dict[str, Any] = dict(self._world.timeline())
-        timeline["roles"] = [self._role_names.get(it, it) for it in timeline["roles"]]
-        timeline["noted_roles"] = list(self._roles_taken)
+        timeline["roles"] = [self._traits.role_names.get(it, it) for it in timeline["roles"]]
+        timeline["noted_roles"] = list(self._traits.roles_taken)
         timeline["declared_roles"] = list(cast("Cluster", self)._declared_roles)
         timeline["now"] = self._world.now / units.SECOND
         with suppress(AttributeError):  # an invariant may be violated while the constructor runs
@@ -422,8 +417,8 @@ class Observed(Journal):
     def _alone(self, history: History, raw: Mapping[str, Any], load: int) -> History:
         """Mark the history of a workload if it may have seen the writes of other clients, which it cannot explain."""
         own, others = np.flatnonzero(raw["load"] == load), np.flatnonzero(raw["load"] != load)
-        if written := accessed_keys(raw, others.tolist(), self._administration, only_writes=True):
-            used = accessed_keys(raw, own.tolist(), self._administration, only_writes=False)
+        if written := accessed_keys(raw, others.tolist(), self._traits.administration, only_writes=True):
+            used = accessed_keys(raw, own.tolist(), self._traits.administration, only_writes=False)
             if "scan" in history.columns["kind"] or not written.isdisjoint(used):
                 history._with_facts(unknown_start="only cluster.history has the writes of other workloads and clients")
         return history

@@ -97,7 +97,7 @@ def expand_options(cls: Any) -> None:
     added = list_forwarded_options(cls.__init__, base.__init__)
     if "trace" in added:
         signature = cls.__init__.__signature__
-        trace = signature.parameters["trace"].replace(default=cls._default_trace)
+        trace = signature.parameters["trace"].replace(default=cls._traits.default_trace)
         cls.__init__.__signature__ = signature.replace(parameters=(signature.parameters | {"trace": trace}).values())
     if added and cls.__doc__ and base.__doc__:
         cls.__doc__ = documented(inspect.cleandoc(cls.__doc__), entries(inspect.cleandoc(base.__doc__)), added)

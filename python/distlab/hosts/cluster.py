@@ -12,6 +12,7 @@ from typing import Any, NoReturn, Self, Unpack, cast
 from .. import units
 from .._core import Kernel, World
 from .._support import _hash_seed
+from ..cluster import Traits
 from ..cluster.base import Checkpoint, Cluster
 from ..cluster.faults.injection import Hazard
 from ..cluster.faults.plan import Plan
@@ -135,10 +136,7 @@ class Hosts(Cluster):
     b'hello'
     """
 
-    _adds_clients = True
-    _has_files = True
-    _forks_by_replay = True
-    _has_long_faults = True
+    _traits = Traits(forks_by_replay=True, adds_clients=True, has_files=True, has_long_faults=True)
 
     def __init__(
         self,

@@ -96,7 +96,7 @@ class LiveCluster(Refusals):
 
     def _join(self, nodes: Mapping[str, Any]) -> None:
         self._require_open()
-        servers = [name for name, it in nodes.items() if "client" not in it[self._protocol]]
+        servers = [name for name, it in nodes.items() if "client" not in it[self._traits.protocol]]
         _check_count(len(self._hosts) + len(servers))
         if servers and (remote := remote_address(list(self._hosts.values()))):
             raise LiveError(f"a new server would listen on loopback, which {remote} cannot reach: add it before live()")
@@ -171,7 +171,7 @@ def start(original: Cluster, path: str | os.PathLike[str] | None, hosts: Any) ->
     _check_count(len(_processes(original)))
     payload, source = payload_of(original), original.fork()
     # A fork shares lists with its original. One deep copy of all keeps the references between them.
-    attributes = {*source._saved_attributes(), *source._membership_attributes}
+    attributes = {*source._saved_attributes(), *source._traits.membership_attributes}
     vars(source).update(deepcopy({name: getattr(source, name) for name in attributes}))
     cluster = object.__new__(_live_class(cast("type", type(original))))
     vars(cluster).update(vars(source), _lineage=object(), _folder=(folder := Folder(path)))
@@ -201,7 +201,8 @@ def start(original: Cluster, path: str | os.PathLike[str] | None, hosts: Any) ->
 @cache
 def _live_class(system: type[Cluster]) -> type[LiveCluster]:
     """Return the subclass of a system's class whose instances are live."""
-    members: dict[str, Any] = {name: refused(getattr(system, name), it) for name, it in system._simulated_only.items()}
+    reasons = system._traits.simulated_only
+    members: dict[str, Any] = {name: refused(getattr(system, name), reason) for name, reason in reasons.items()}
     members |= {"_simulated_class": system, "__doc__": system.__doc__, "__module__": __name__}
     return cast("type[LiveCluster]", type(system.__name__, (LiveCluster, system), members))
 
@@ -233,7 +234,7 @@ def _identity(cluster: Cluster) -> dict[str, Any]:
 
     return {
         "version": _core.__version__,
-        "protocol": cluster._protocol or ", ".join(map(protocol_of, nodes)),
+        "protocol": cluster._traits.protocol or ", ".join(map(protocol_of, nodes)),
         "nodes": nodes,
         "state machine": getattr(cluster._spec, "__name__", cluster._spec),
     }
@@ -250,7 +251,7 @@ def _check_data(original: Cluster, stored: Manifest, folder: Folder, hosts: Mapp
 
 
 def _membership(cluster: Cluster) -> dict[str, list[Any]]:
-    return {name: deepcopy(getattr(cluster, name)) for name in cluster._membership_attributes}
+    return {name: deepcopy(getattr(cluster, name)) for name in cluster._traits.membership_attributes}
 
 
 def _rejoin(source: ClientCluster, stored: Manifest, folder: Folder) -> None:
@@ -260,8 +261,8 @@ def _rejoin(source: ClientCluster, stored: Manifest, folder: Folder) -> None:
         if own != earlier:
             problem = f"has {earlier!r} where this cluster has {own!r}: create the clients after live()"
             raise LiveError(f"the list of nodes in the folder {folder.path} {problem}")
-    client = {source._protocol: {"client": source._new_client()}}
-    for name in stored.membership.keys() & set(source._membership_attributes):
+    client = {source._traits.protocol: {"client": source._new_client()}}
+    for name in stored.membership.keys() & set(source._traits.membership_attributes):
         getattr(source, name)[:] = stored.membership[name]  # in place: the live cluster and `client` share the lists
     # An owner that was killed while it added a server has stored its name, but not yet the membership.
     source._servers += [it for it in stored.processes if it not in source._non_clients()]

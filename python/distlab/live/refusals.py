@@ -33,9 +33,9 @@ def require_startable(cluster: Cluster) -> None:
     if sys.platform == "win32":
         raise LiveError("live clusters need Linux or macOS; on Windows, use WSL")
     system = next(it for it in type(cluster).__mro__ if it.__module__.partition(".")[0] == "distlab")
-    if not vars(system).get("_runs_live"):
+    if "_traits" not in vars(system) or not system._traits.runs_live:  # an inherited record is about another class
         import_all()
-        names = sorted(other.__name__ for other in _classes.values() if vars(other).get("_runs_live"))
+        names = sorted(other.__name__ for other in _classes.values() if other._traits.runs_live)
         supported = f"{', '.join(names)} and Cluster.of"
         raise LiveError(f"{system.__name__} has not been tested as real processes: live() is for {supported}")
     refuse_options({"manual": world.manual, "check_invariants": cluster._is_watched})

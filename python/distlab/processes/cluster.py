@@ -16,6 +16,7 @@ from typing import Any, Literal, Self, Unpack
 
 from .. import units
 from .._core import Router
+from ..cluster import Traits
 from ..cluster.base import Cluster
 from ..cluster.faults.plan import Plan, from_core, named
 from ..cluster.network import Network
@@ -104,8 +105,7 @@ class Processes(RealTime):
     (True, 'hello')
     """
 
-    _default_trace = "full"
-    _adds_clients = True
+    _traits = Traits(default_trace="full", adds_clients=True)
     _log_index: LogIndex | None = None
     _paths: FixedPaths | None = None
 
@@ -139,7 +139,7 @@ class Processes(RealTime):
         }
         self._folder = self._temporary_folder() if folder is None else prepared_folder(folder)
         options["network"] = replace(self._network, count_kinds=True)
-        options.setdefault("trace", self._default_trace)
+        options.setdefault("trace", self._traits.default_trace)
         super().__init__(dict.fromkeys(self._servers), **options)
         environment = {} if self._has_real_clock else node_environment(words)
         try:

@@ -9,7 +9,7 @@ from .. import units
 from .._compat._aliases import aliases
 from .._core import nanoseconds
 from .._support import _deferred
-from ..cluster import Cluster, Op
+from ..cluster import Cluster, Op, Traits
 from ..cluster.faults.fault_effects import Uses
 from ..cluster.faults.scenarios import Limit
 from ..cluster.faults.tolerance import CLOCKS, DELAYS, Tolerance
@@ -64,10 +64,13 @@ class Bank(Cluster):
     (True, 300)
     """
 
-    _protocol = "bank"
-    _machine_parts = ()
-    _breaking_point = Limit(
-        ("lossy",), options={"nodes": 3, "balance": 100}, check=lambda bank: _check_total(bank, 300)
+    _traits = Traits(
+        protocol="bank",
+        machine_parts=(),
+        breaking_point=Limit(
+            ("lossy",), options={"nodes": 3, "balance": 100}, check=lambda bank: _check_total(bank, 300)
+        ),
+        picture="_systems.draw_bank",
     )
     tolerance = Tolerance(hazards=(*DELAYS, *CLOCKS), load={"rate": 40.0})
 
@@ -175,7 +178,7 @@ class Bank(Cluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw("bank", self, ax, **options)
+        return _deferred.system_plots.draw(self, ax, **options)
 
 
 def _check_total(bank: Bank, money: int) -> None:

@@ -14,7 +14,7 @@ from .. import units
 from .._support import _deferred
 from ..checkers._trace_gaps import Gap
 from ..checkers.broadcast import BroadcastReport, Deliveries, check_logs, known_nodes
-from ..cluster import Op
+from ..cluster import Op, Traits
 from ..cluster.faults.scenarios import Limit, MutantScenario
 from ..cluster.faults.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
 from ..cluster.faults.watching import watching
@@ -72,6 +72,20 @@ def broadcast_next(group: Broadcast, node: str) -> None:
     group.broadcast(node, f"{node}.{group.status(node)['broadcast'] + 1}")
 
 
+REQUEST_KINDS = ("data", "echo", "ready")
+
+MUTANT_SCENARIOS = {
+    "no_retransmission": MutantScenario(within=("lossy", "partition")),
+    "no_dedup": MutantScenario(within=()),
+    "no_relay": MutantScenario(within=()),
+    "no_majority": MutantScenario({"reliability": "uniform"}, within=()),
+    "trust_sender": MutantScenario({"reliability": "byzantine"}, begin=equivocate, within=()),
+    "no_holdback": MutantScenario({"order": "fifo"}, within=("partition",)),
+    "no_dependencies": MutantScenario({"order": "causal"}, within=("partition",)),
+    "deliver_uncommitted": MutantScenario({"order": "total"}, within=("isolate",)),
+}
+
+
 class Broadcast(ReadableCluster):
     """A group in which each node can broadcast messages to all nodes, including itself.
 
@@ -115,13 +129,17 @@ class Broadcast(ReadableCluster):
     (['question'], {'data': 12}, True)
     """
 
-    _protocol = "broadcast"
+    _traits = Traits(
+        protocol="broadcast",
+        request_kinds=REQUEST_KINDS,
+        machine_parts=("disk",),
+        breaking_point=Limit(("lie",)),
+        mutant_scenarios=MUTANT_SCENARIOS,
+        picture="_systems.draw_broadcast",
+        verbs={**FAULT_VERBS, "broadcast": Verb("up", broadcast_next)},
+    )
     _checks_deliveries = True  # check_broadcast() calls its check()
-    _machine_parts = ("disk",)
-    _request_kinds = ("data", "echo", "ready")
     _kept = ("_members", "_order", "_reliability")
-    _verbs: ClassVar[Mapping[str, Verb]] = {**FAULT_VERBS, "broadcast": Verb("up", broadcast_next)}
-    _breaking_point = Limit(("lie",))
     tolerance = Tolerance(
         hazards=(*CRASHES, *DELAYS, *LOSSES, "duplicates", *CLOCKS),
         most_down=ALL,
@@ -129,17 +147,7 @@ class Broadcast(ReadableCluster):
         idle=("unacknowledged", "held_back"),
         load={"rate": 20.0},
     )
-    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
-        "no_retransmission": MutantScenario(within=("lossy", "partition")),
-        "no_dedup": MutantScenario(within=()),
-        "no_relay": MutantScenario(within=()),
-        "no_majority": MutantScenario({"reliability": "uniform"}, within=()),
-        "trust_sender": MutantScenario({"reliability": "byzantine"}, begin=equivocate, within=()),
-        "no_holdback": MutantScenario({"order": "fifo"}, within=("partition",)),
-        "no_dependencies": MutantScenario({"order": "causal"}, within=("partition",)),
-        "deliver_uncommitted": MutantScenario({"order": "total"}, within=("isolate",)),
-    }
-    mutants: ClassVar[tuple[str, ...]] = tuple(_mutant_scenarios)
+    mutants: ClassVar[tuple[str, ...]] = tuple(MUTANT_SCENARIOS)
 
     def __init__(
         self,
@@ -230,7 +238,7 @@ class Broadcast(ReadableCluster):
         return ReadableState(node, data, facts)
 
     def _content_text(self, kind: str, fields: Any) -> str:
-        if kind not in self._request_kinds:
+        if kind not in REQUEST_KINDS:
             return "" if kind == "ack" else super()._content_text(kind, fields)
         after = f", after {' '.join(map(id_text, fields['after']))}" if fields["after"] else ""
         return f"{id_text(fields['id'])} {short(fields['payload'])}{after}"
@@ -356,7 +364,7 @@ class Broadcast(ReadableCluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw("broadcast", self, ax, **options)
+        return _deferred.system_plots.draw(self, ax, **options)
 
 
 def _default_timeout(network: Any) -> int:

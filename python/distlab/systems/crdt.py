@@ -9,7 +9,7 @@ from typing import Any, ClassVar, Literal, Unpack, cast
 from .. import units
 from .._support import _deferred
 from .._support._room import fits
-from ..cluster import Op
+from ..cluster import Op, Traits
 from ..cluster.faults.fault_effects import Uses
 from ..cluster.faults.scenarios import Limit, MutantScenario
 from ..cluster.faults.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
@@ -52,6 +52,17 @@ def _write_simultaneously(register: Crdt) -> None:
         register.update(node, "set", node)
 
 
+MUTANT_SCENARIOS = {
+    "merge_by_sum": MutantScenario({"kind": "g-counter"}),
+    "merge_by_union": MutantScenario(),
+    "ignore_ties": MutantScenario({"kind": "lww-register", "ship": "operations"}, begin=_write_simultaneously),
+    "drop_tombstones": MutantScenario({"kind": "2p-set"}),
+    "apply_twice": MutantScenario({"kind": "pn-counter", "ship": "operations"}),
+    "skip_causal_order": MutantScenario({"kind": "mv-register", "ship": "operations"}),
+    "send_before_sync": MutantScenario({"ship": "operations", "disk": Disk(sync="20ms")}, within=("crash",)),
+}
+
+
 class Crdt(ReadableCluster):
     """Replicas of a conflict-free replicated data type (CRDT): each accepts updates on its own, and all converge.
 
@@ -86,11 +97,17 @@ class Crdt(ReadableCluster):
     {'milk'}
     """
 
-    _protocol = "crdt"
-    _machine_parts = ("disk", "clock")
+    _traits = Traits(
+        protocol="crdt",
+        machine_parts=("disk", "clock"),
+        breaking_point=Limit(("wipe",)),
+        mutant_scenarios=MUTANT_SCENARIOS,
+        can_be_part=True,
+        is_one_object=True,
+        picture="_systems.draw_crdt",
+    )
     _kept = ("_kind",)
     _characters = 0  # inserted by update(); deleted characters stay in memory as tombstones
-    _breaking_point = Limit(("wipe",))
     tolerance = Tolerance(
         hazards=(*CRASHES, *DELAYS, *LOSSES, *CLOCKS, "duplicates"),
         most_down=ALL,
@@ -99,16 +116,7 @@ class Crdt(ReadableCluster):
         load={"rate": 40.0},
         amid={"with unacknowledged updates": Amid("peers_behind")},
     )
-    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
-        "merge_by_sum": MutantScenario({"kind": "g-counter"}),
-        "merge_by_union": MutantScenario(),
-        "ignore_ties": MutantScenario({"kind": "lww-register", "ship": "operations"}, begin=_write_simultaneously),
-        "drop_tombstones": MutantScenario({"kind": "2p-set"}),
-        "apply_twice": MutantScenario({"kind": "pn-counter", "ship": "operations"}),
-        "skip_causal_order": MutantScenario({"kind": "mv-register", "ship": "operations"}),
-        "send_before_sync": MutantScenario({"ship": "operations", "disk": Disk(sync="20ms")}, within=("crash",)),
-    }
-    mutants: ClassVar[tuple[str, ...]] = tuple(_mutant_scenarios)
+    mutants: ClassVar[tuple[str, ...]] = tuple(MUTANT_SCENARIOS)
     kinds: ClassVar[tuple[str, ...]] = tuple(OPERATIONS)
 
     def __init__(
@@ -300,7 +308,7 @@ class Crdt(ReadableCluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw("crdt", self, ax, **options)
+        return _deferred.system_plots.draw(self, ax, **options)
 
 
 def _argument(kind: str, operation: str, arguments: tuple[Any, ...]) -> Any:

@@ -10,7 +10,7 @@ from numpy.typing import NDArray
 
 from .._support import _deferred
 from ..checkers._trace_gaps import Gap
-from ..cluster import Cluster
+from ..cluster import Cluster, Traits
 from ..frames import Columns
 from ..units import number_text
 
@@ -118,6 +118,7 @@ class Quality(Columns):
 class DetectingCluster(Cluster):
     """The base class of clusters whose nodes record their suspicions in the trace."""
 
+    _traits = Traits(picture="_systems.draw_detection")
     _suspects: ClassVar[str] = "suspects"  # the label of the trace note with which a suspicion starts
     _is_told = False  # whether the detector is perfect, and so reports a crash even after the restart
 
@@ -158,7 +159,7 @@ class DetectingCluster(Cluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw("detection", self, ax, **options)
+        return _deferred.system_plots.draw(self, ax, **options)
 
 
 def _relevant_events(columns: Mapping[str, Any], labels: tuple[str, ...]) -> Any:

@@ -13,7 +13,7 @@ from .. import units
 from .._compat._aliases import aliases
 from .._compat._saved import savable
 from .._support import _deferred
-from ..cluster import Cluster
+from ..cluster import Cluster, Traits
 from ..cluster.faults.fault_effects import Uses
 from ..cluster.faults.scenarios import Limit, MutantScenario
 from ..cluster.faults.tolerance import Tolerance
@@ -136,15 +136,16 @@ class Generals(Cluster):
     {'g1': 'attack', 'g2': 'attack', 'g3': 'attack'}
     """
 
-    _protocol = "generals"
-    _machine_parts = ()
-    _breaking_point = Limit(options={"nodes": 4}, weaker={"nodes": 3}, promise="a traitor among four")
+    _traits = Traits(
+        protocol="generals",
+        machine_parts=(),
+        breaking_point=Limit(options={"nodes": 4}, weaker={"nodes": 3}, promise="a traitor among four"),
+        mutant_scenarios={"count_all": MutantScenario({"nodes": 7, "rounds": 2})},
+        picture="_systems.draw_generals",
+    )
     tolerance = Tolerance(heals="24h", idle=("undecided",))  # its only faults are its traitors
     _kept = ("_anybody", "_config", "_settings", "_traitors")
     mutants: ClassVar[tuple[str, ...]] = ("trust_commander", "count_all")
-    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
-        "count_all": MutantScenario({"nodes": 7, "rounds": 2}),
-    }
     _traitors: list[str]
     _anybody: int | None = None  # the number of traitors, if the user did not name them
     _config: dict[str, Any]
@@ -382,7 +383,7 @@ class Generals(Cluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw("generals", self, ax, **options)
+        return _deferred.system_plots.draw(self, ax, **options)
 
 
 def _behavior(lie: Any, names: list[str], rounds: int) -> tuple[Any, dict[str, list[str]]]:

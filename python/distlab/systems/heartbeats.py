@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import ClassVar, Unpack
 
@@ -16,12 +16,27 @@ from ..cluster.options import ClusterOptions
 from ..units import Duration
 from ._limits import allow_recovery, identical, limited_names, loss_of, narrow
 from .detection import DetectingCluster
-from .detectors import Detector, Phi, Timeout, Told, detection_ns, detector_and_heartbeat
+from .detectors import DETECTOR_MEANINGS, Detector, Phi, Timeout, Told, detection_ns, detector_and_heartbeat
 
 __all__ = ["Heartbeats"]
 
 MAX_NODES = 1_400
 """The maximum number of nodes. Each pair of nodes has a timer and a heartbeat in flight in each direction."""
+
+
+MUTANT_SCENARIOS = {
+    # A node restarts before its crash is reported.
+    "ignore_lives": MutantScenario(
+        {"detector": Told("10ms"), "heartbeat": "1ms"},
+        Plan([(1, {"crash": {"node": "n1"}}), (1.004, {"recover": {"node": "n1"}})]),
+        within=(),
+    ),
+    "count_pauses": MutantScenario(
+        {"detector": Phi(8), "heartbeat": "100ms"},
+        Plan([(2, {"pause": {"node": "n1"}}), (5, {"resume": {"node": "n1"}})]),
+        within=(),
+    ),
+}
 
 
 class Heartbeats(DetectingCluster):
@@ -69,16 +84,21 @@ class Heartbeats(DetectingCluster):
     ['n0']
     """
 
-    _protocol = "heartbeats"
-    _machine_parts = ("clock",)
-    _kept = ("_is_told",)
-    # Only the perfect detector guarantees accuracy.
-    _breaking_point = Limit(
-        ("partition",),
-        options={"detector": Told("10ms")},
-        weaker={"detector": Timeout("2s", heartbeat="1s")},
-        check=lambda beats: _check_accuracy(beats),
+    _traits = replace(
+        DetectingCluster._traits,
+        protocol="heartbeats",
+        machine_parts=("clock",),
+        # Only the perfect detector guarantees accuracy.
+        breaking_point=Limit(
+            ("partition",),
+            options={"detector": Told("10ms")},
+            weaker={"detector": Timeout("2s", heartbeat="1s")},
+            check=lambda beats: _check_accuracy(beats),
+        ),
+        mutant_scenarios=MUTANT_SCENARIOS,
+        message_meanings=DETECTOR_MEANINGS,
     )
+    _kept = ("_is_told",)
     tolerance = Tolerance(
         hazards=(*CRASHES, *DELAYS, *LOSSES, "duplicates", *CLOCKS),
         most_down=ALL,
@@ -86,19 +106,6 @@ class Heartbeats(DetectingCluster):
         idle=("suspected",),
     )
     mutants: ClassVar[tuple[str, ...]] = ("ignore_lives", "count_pauses")
-    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
-        # A node restarts before its crash is reported.
-        "ignore_lives": MutantScenario(
-            {"detector": Told("10ms"), "heartbeat": "1ms"},
-            Plan([(1, {"crash": {"node": "n1"}}), (1.004, {"recover": {"node": "n1"}})]),
-            within=(),
-        ),
-        "count_pauses": MutantScenario(
-            {"detector": Phi(8), "heartbeat": "100ms"},
-            Plan([(2, {"pause": {"node": "n1"}}), (5, {"resume": {"node": "n1"}})]),
-            within=(),
-        ),
-    }
 
     @aliases(every="heartbeat")
     def __init__(

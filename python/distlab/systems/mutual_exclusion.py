@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any, ClassVar, Literal, Unpack
 
 import numpy as np
@@ -13,7 +13,7 @@ from .._core import nanoseconds
 from .._support import _deferred
 from ..checkers._trace_gaps import Gap
 from ..clocks import Lamport
-from ..cluster import Cluster, Op
+from ..cluster import Cluster, Op, Traits
 from ..cluster.faults.plan import Plan
 from ..cluster.faults.scenarios import Limit, MutantScenario
 from ..cluster.faults.tolerance import CLOCKS, DELAYS, Tolerance
@@ -51,6 +51,15 @@ class EntryOp(Op):
             return None
         ((_, fields),) = reply["mutual_exclusion"].items()
         return Lamport(fields["stamp"]["counter"], fields["stamp"]["process"]) if "stamp" in fields else None
+
+
+MUTANT_SCENARIOS = {
+    **dict.fromkeys(("answer_inside", "ignore_ties"), MutantScenario({"algorithm": "ricart_agrawala"})),
+    # A node restarts while another node, whose request it has acknowledged, is in the critical section.
+    "forget_restart": MutantScenario(
+        {"hold": "50ms"}, Plan([(1, {"crash": {"node": "n1"}}), (1.001, {"recover": {"node": "n1"}})]), within=()
+    ),
+}
 
 
 class MutualExclusion(Cluster):
@@ -100,17 +109,14 @@ class MutualExclusion(Cluster):
     (['n1'], Lamport(counter=1, process='n1'))
     """
 
-    _protocol = "mutual_exclusion"
-    _machine_parts = ("disk at start",)
-    _breaking_point = Limit(("crash",))
+    _traits = Traits(
+        protocol="mutual_exclusion",
+        machine_parts=("disk at start",),
+        breaking_point=Limit(("crash",)),
+        mutant_scenarios=MUTANT_SCENARIOS,
+        picture="_systems.draw_mutual_exclusion",
+    )
     tolerance = Tolerance(hazards=(*DELAYS, *CLOCKS), load={"rate": 40.0})
-    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
-        **dict.fromkeys(("answer_inside", "ignore_ties"), MutantScenario({"algorithm": "ricart_agrawala"})),
-        # A node restarts while another node, whose request it has acknowledged, is in the critical section.
-        "forget_restart": MutantScenario(
-            {"hold": "50ms"}, Plan([(1, {"crash": {"node": "n1"}}), (1.001, {"recover": {"node": "n1"}})]), within=()
-        ),
-    }
 
     mutants: ClassVar[tuple[str, ...]] = (
         "enter_without_acks",
@@ -231,4 +237,4 @@ class MutualExclusion(Cluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw("mutual_exclusion", self, ax, **options)
+        return _deferred.system_plots.draw(self, ax, **options)

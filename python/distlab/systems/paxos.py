@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from types import MappingProxyType
+from dataclasses import replace
 from typing import Any, ClassVar, Self, Unpack
 
 from .. import units
@@ -41,6 +41,25 @@ _CONTESTED = {
     "network": Network(latency=("0.5ms", "10ms"), loss=0.1),
 }
 """Options with which leaders change often, and logs have gaps."""
+
+
+MUTANTS = (
+    "fill_gap_without_prepare",
+    "apply_out_of_order",
+    "deposed_leader_reads",
+    "accept_below_promise",
+    "choose_without_quorum",
+    "learn_any_ballot",
+    "promise_without_snapshot",
+    "no_dedup",
+)
+
+MUTANT_SCENARIOS = {
+    **dict.fromkeys(MUTANTS, MutantScenario(_CONTESTED)),
+    "deposed_leader_reads": MutantScenario({"nodes": 3}, begin=depose_leaders, within=()),
+    "promise_without_snapshot": MutantScenario({**_CONTESTED, "compaction": 3}),
+    "no_dedup": MutantScenario({**_CONTESTED, "machine": "list"}),
+}
 
 
 class Paxos(LeaderCluster):
@@ -92,32 +111,21 @@ class Paxos(LeaderCluster):
     (True, 10)
     """
 
-    _protocol = "paxos"
-    _machine_parts = ("disk",)
-    _runs_live = True
-    _simulated_only = MappingProxyType(
-        dict.fromkeys(("campaign", "send_heartbeats"), "their timers fire by themselves")
+    _traits = replace(
+        LeaderCluster._traits,
+        protocol="paxos",
+        machine_parts=("disk",),
+        breaking_point=Limit(weaker={"quorums": (1, 1)}, within=("partition",)),
+        mutant_scenarios=MUTANT_SCENARIOS,
+        can_be_part=True,
+        runs_live=True,
+        simulated_only=dict.fromkeys(("campaign", "send_heartbeats"), "their timers fire by themselves"),
+        verbs={name: verb for name, verb in VERBS.items() if name != "tick"},
+        term_name="round",
     )
-    _verbs = MappingProxyType({name: verb for name, verb in VERBS.items() if name != "tick"})
     _kept = ("_client_config", "_server_config", "_servers")
-    _breaking_point = Limit(weaker={"quorums": (1, 1)}, within=("partition",))
     tolerance = TOLERANCE
-    mutants: ClassVar[tuple[str, ...]] = (
-        "fill_gap_without_prepare",
-        "apply_out_of_order",
-        "deposed_leader_reads",
-        "accept_below_promise",
-        "choose_without_quorum",
-        "learn_any_ballot",
-        "promise_without_snapshot",
-        "no_dedup",
-    )
-    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
-        **dict.fromkeys(mutants, MutantScenario(_CONTESTED)),
-        "deposed_leader_reads": MutantScenario({"nodes": 3}, begin=depose_leaders, within=()),
-        "promise_without_snapshot": MutantScenario({**_CONTESTED, "compaction": 3}),
-        "no_dedup": MutantScenario({**_CONTESTED, "machine": "list"}),
-    }
+    mutants: ClassVar[tuple[str, ...]] = MUTANTS
 
     def __init__(
         self,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any, ClassVar, Unpack
 
@@ -44,6 +44,13 @@ def delay_commits(cluster: Any) -> None:
     for node in ("n2", "n3"):
         cluster.omit(node, receive=1, kind="commit")
     cluster.workload(["ann", "bob"], rate=100, keys=1, reads=0.9, until="2s")
+
+
+MUTANT_SCENARIOS = {
+    "first_answer": MutantScenario(begin=lie_to_clients, within=()),
+    "trust_primary": MutantScenario(begin=lie_about_requests, within=()),
+    "read_from_few": MutantScenario({"read_only_optimization": True}, begin=delay_commits, within=()),
+}
 
 
 class Pbft(StoreCluster):
@@ -116,11 +123,17 @@ class Pbft(StoreCluster):
     (True, 10, 'n1')
     """
 
-    _protocol = "pbft"
-    _machine_parts = ("disk",)
-    _runs_live = True
-    _request_kinds = PHASES
-    _breaking_point = Limit(("lie",), options={"nodes": 4}, weaker={"nodes": 3})
+    _traits = replace(
+        StoreCluster._traits,
+        protocol="pbft",
+        request_kinds=PHASES,
+        machine_parts=("disk",),
+        breaking_point=Limit(("lie",), options={"nodes": 4}, weaker={"nodes": 3}),
+        mutant_scenarios=MUTANT_SCENARIOS,
+        can_be_part=True,
+        runs_live=True,
+        message_meanings={"fetch": "a request for the state", "missed": "a state transfer"},
+    )
     _roles = ("primary",)
     _kept = ("_client_config", "_read_only_optimization", "_servers")
     _read_only_optimization: bool = False
@@ -140,11 +153,6 @@ class Pbft(StoreCluster):
         "forget_votes",
         "read_from_few",
     )
-    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
-        "first_answer": MutantScenario(begin=lie_to_clients, within=()),
-        "trust_primary": MutantScenario(begin=lie_about_requests, within=()),
-        "read_from_few": MutantScenario({"read_only_optimization": True}, begin=delay_commits, within=()),
-    }
 
     @aliases(two_faced="equivocate")
     def __init__(

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any, ClassVar, Unpack
+from typing import Any, Unpack
 
 from .. import units
 from .._core import decode, machine_class, state_machine, stored_value
-from ..cluster import Cluster, Op
+from ..cluster import Cluster, Op, Traits
 from ..cluster.replay.journal import journaled
 from ..cluster.workload_options import Clients, WorkloadOptions, usable_by_machine, workload_method, workload_of
 from ..cluster.workloads.workload import Commands, Load, for_machine, trace_for_machine
@@ -130,7 +130,7 @@ class StoreClient:
 class ClientCluster(Cluster):
     """The base class of clusters that have servers and clients of one protocol."""
 
-    _membership_attributes: ClassVar[tuple[str, ...]] = ("_servers",)
+    _traits = Traits(membership_attributes=("_servers",))
     _servers: list[str]
     _client_config: Any
 

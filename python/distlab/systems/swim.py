@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
+from dataclasses import replace
 from typing import Any, ClassVar, Literal, Self, Unpack
 
 from .. import units
@@ -25,6 +26,30 @@ TARGETS = {"round robin": "round_robin", "random": "random"}
 
 MAX_MEMBERS = 4_000
 """The maximum number of members. Every member keeps a table of all others."""
+
+
+MUTANT_SCENARIOS = {
+    "forget_lives": MutantScenario(
+        {"nodes": 5},
+        Plan(
+            [
+                *((1, {"isolate": {"node": "n1"}}), (4, "heal")),
+                *((9, {"crash": {"node": "n1"}}), (9.5, {"recover": {"node": "n1"}})),
+            ]
+        ),
+        within=(),
+    ),
+    "leave_the_dead": MutantScenario(
+        {"nodes": 4, "alpha": 1, "beta": 1},
+        Plan([(1, {"partition": {"groups": [["n0", "n1"], ["n2", "n3"]]}}), (9.9, "heal")]),
+        within=(),
+    ),
+    "never_refute": MutantScenario(
+        {"nodes": 4, "alpha": 1, "beta": 1},
+        Plan([(1, {"isolate": {"node": "n1"}}), (9.9, "heal")]),
+        within=(),
+    ),
+}
 
 
 class Swim(DetectingCluster):
@@ -95,9 +120,13 @@ class Swim(DetectingCluster):
     389
     """
 
-    _protocol = "swim"
-    _machine_parts = ("disk at start",)
-    _breaking_point = Limit(("lie",), within=("crash",), options={"nodes": 5})
+    _traits = replace(
+        DetectingCluster._traits,
+        protocol="swim",
+        machine_parts=("disk at start",),
+        breaking_point=Limit(("lie",), within=("crash",), options={"nodes": 5}),
+        mutant_scenarios=MUTANT_SCENARIOS,
+    )
     _suspects = "declares dead"
     _kept = ("_config",)
     tolerance = Tolerance(
@@ -107,28 +136,6 @@ class Swim(DetectingCluster):
         idle=("suspected", "dead"),
     )
     mutants: ClassVar[tuple[str, ...]] = ("forget_lives", "believe_the_last", "never_refute", "leave_the_dead")
-    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
-        "forget_lives": MutantScenario(
-            {"nodes": 5},
-            Plan(
-                [
-                    *((1, {"isolate": {"node": "n1"}}), (4, "heal")),
-                    *((9, {"crash": {"node": "n1"}}), (9.5, {"recover": {"node": "n1"}})),
-                ]
-            ),
-            within=(),
-        ),
-        "leave_the_dead": MutantScenario(
-            {"nodes": 4, "alpha": 1, "beta": 1},
-            Plan([(1, {"partition": {"groups": [["n0", "n1"], ["n2", "n3"]]}}), (9.9, "heal")]),
-            within=(),
-        ),
-        "never_refute": MutantScenario(
-            {"nodes": 4, "alpha": 1, "beta": 1},
-            Plan([(1, {"isolate": {"node": "n1"}}), (9.9, "heal")]),
-            within=(),
-        ),
-    }
     _config: dict[str, Any]
 
     @aliases(every="heartbeat", patience="max_health_multiplier")

@@ -18,7 +18,7 @@ from .._support import _deferred
 from ..checkers._trace_gaps import Gap
 from ..checkers.records import Trace
 from ..clocks.round_trips import given_estimate
-from ..cluster import Cluster, Op
+from ..cluster import Cluster, Op, Traits
 from ..cluster.faults.scenarios import Limit, MutantScenario
 from ..cluster.faults.tolerance import ALL, CLOCKS, DELAYS, LOSSES, Tolerance
 from ..cluster.network import Network
@@ -204,6 +204,14 @@ def captured(trace: Trace) -> Segments:
     return Segments(it for *_, it in sorted(found, key=lambda it: it[:3]))
 
 
+MUTANT_SCENARIOS = {
+    **dict.fromkeys(
+        ("keep_old", "skip_gaps", "ack_beyond_gaps", "end_early"), MutantScenario(_LOSSY_TRANSFER, within=())
+    ),
+    "ignore_window": MutantScenario(_UNREAD, within=()),
+}
+
+
 class Tcp(Cluster):
     """Two hosts, ``a`` and ``b``, whose programs communicate over TCP. Each segment can be predicted by hand.
 
@@ -295,9 +303,14 @@ class Tcp(Cluster):
     ['LISTEN', 'SYN-RECEIVED', 'ESTABLISHED', 'CLOSE-WAIT', 'LAST-ACK', 'CLOSED']
     """
 
-    _protocol = "tcp"
-    _machine_parts = ("clock",)
-    _breaking_point = Limit(("crash",), within=("lossy",), options=_TRANSFER)
+    _traits = Traits(
+        protocol="tcp",
+        default_trace="full",
+        machine_parts=("clock",),
+        min_load_after_repair_ns=units.SECOND,
+        breaking_point=Limit(("crash",), within=("lossy",), options=_TRANSFER),
+        mutant_scenarios=MUTANT_SCENARIOS,
+    )
 
     tolerance = Tolerance(
         hazards=(*DELAYS, *LOSSES, "duplicates", *CLOCKS),  # a crashed host loses its connection
@@ -306,17 +319,10 @@ class Tcp(Cluster):
         idle=("steps",),
         load={"rate": 4.0},  # request rate appended to the default programs; custom programs get none
     )
-    _default_trace = "full"
     _kept = ("_has_default_programs", "_settings")
     _settings: Mapping[str, Any] | None = None  # a copy of the hosts' configuration, which a crashed host lacks
     _has_default_programs = False
     mutants: ClassVar[tuple[str, ...]] = ("keep_old", "skip_gaps", "ack_beyond_gaps", "end_early", "ignore_window")
-    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
-        **dict.fromkeys(
-            ("keep_old", "skip_gaps", "ack_beyond_gaps", "end_early"), MutantScenario(_LOSSY_TRANSFER, within=())
-        ),
-        "ignore_window": MutantScenario(_UNREAD, within=()),
-    }
 
     @aliases(least="min_rto", most="max_rto", tries="syn_retries", repeats="data_retries")
     def __init__(
@@ -374,7 +380,7 @@ class Tcp(Cluster):
         }
         defaults = _FIGURE_PROGRAMS if counts == "segments" else (_CLIENT, _SERVER)
         steps = _programs(a, b, defaults)
-        options.setdefault("trace", self._default_trace)
+        options.setdefault("trace", self._traits.default_trace)
         first = _initial_sequence_numbers(isn)
         hosts = {
             name: {"tcp": {"host": {"config": {**config, "isn": first[name]}, "options": initial}}} for name in steps
@@ -387,8 +393,6 @@ class Tcp(Cluster):
         self._has_default_programs, self._settings = a is None, config
         if (tolerance := _narrowed(self.tolerance, config, initial["estimate"])) != self.tolerance:
             self.tolerance = tolerance
-
-    _min_load_after_repair = units.SECOND
 
     def _start_fault_workload(self, start: float, until: float) -> None:
         """Append a second connection to the default programs, which end before most faults begin."""

@@ -21,7 +21,7 @@ from ..checkers._history_columns import INFO, OK
 from ..checkers._schedule_text import looks_like_a_schedule
 from ..checkers.history import History
 from ..checkers.schedule import TransactionSchedule, checked_timestamps
-from ..cluster import Cluster, Op
+from ..cluster import Cluster, Op, Traits
 from ..cluster.faults.scenarios import Limit, MutantScenario
 from ..cluster.faults.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
 from ..cluster.network import Disk, Network
@@ -190,6 +190,13 @@ class TransactionClient:
         return f"<TransactionClient {self.name} of {self._cluster!r}>"
 
 
+TRANSACTION_MEANINGS = {"refused": "an abort notice", "inquire": "a request for the outcome", "alive": "a keepalive"}
+MESSAGE_MEANINGS = TRANSACTION_MEANINGS | {
+    "access": "a request for a key", "answer": "a response", "doomed": "a deadlock abort",
+    "decide": "the decision", "done": "an acknowledgement", "waits": "a wait-for graph",
+}  # fmt: skip
+
+
 class Transactions(Cluster):
     """A sharded transactional store with a choice of concurrency control: data servers, a coordinator and clients.
 
@@ -251,10 +258,16 @@ class Transactions(Cluster):
     True
     """
 
+    _traits = Traits(
+        protocol="concurrency_control",
+        machine_parts=("disk",),
+        breaking_point=Limit(("disk_lies",), within=("crash",)),
+        mutant_scenarios=PROVOKED,
+        can_be_part=True,
+        picture="_systems.draw_transactions",
+        message_meanings=MESSAGE_MEANINGS,
+    )
     mutants = MUTANTS
-    _protocol = "concurrency_control"
-    _machine_parts = ("disk",)
-    _breaking_point = Limit(("disk_lies",), within=("crash",))
     tolerance = Tolerance(
         hazards=(*CRASHES, *DELAYS, *LOSSES, "duplicates", *CLOCKS),
         most_down=ALL,
@@ -263,7 +276,6 @@ class Transactions(Cluster):
         load={"clients": 4, "rate": 60.0, "keys": 5, "mix": {"read": 0.3, "update": 0.3, "read_modify_write": 0.4}},
         amid={"with transactions prepared": Amid("prepared"), "with transactions to finish": Amid("unfinished")},
     )
-    _mutant_scenarios = PROVOKED
 
     @aliases(attempts="tries", retry="timeout")
     def __init__(
@@ -458,7 +470,7 @@ class Transactions(Cluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw("transactions", self, ax, **options)
+        return _deferred.system_plots.draw(self, ax, **options)
 
 
 def without_retries(tolerance: Tolerance) -> Tolerance:

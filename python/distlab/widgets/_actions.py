@@ -30,7 +30,7 @@ NamedAction = tuple[str, Callable[[Any], object]]
 def offered_verbs(cluster: Cluster) -> list[dict[str, Any]]:
     """Encode the actions on nodes for the browser. In a system, an action lists the nodes that ``lack`` it."""
     of_node = {node: cluster._verbs_of(node) for node in cluster.nodes}
-    verbs = {name: verb for own in (cluster._verbs, *of_node.values()) for name, verb in own.items()}
+    verbs = {name: verb for own in (cluster._traits.verbs, *of_node.values()) for name, verb in own.items()}
     lacking = {name: [node for node, own in of_node.items() if name not in own] for name in verbs}
     return [
         {"name": name, "when": verb.when, "own": name not in FAULT_VERBS}

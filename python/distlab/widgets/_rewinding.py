@@ -37,7 +37,7 @@ def require_repeatable(cluster: Cluster) -> None:
     """Raise an error unless the recorded calls give the same run again. It may end in a violation."""
     with suppress(InvariantViolation):
         # Hosts repeat a run from a log of their own, which the player does not use.
-        (Repeatable if cluster._forks_by_replay else type(cluster)).again(cluster, trace="summary")._release()
+        (Repeatable if cluster._traits.forks_by_replay else type(cluster)).again(cluster, trace="summary")._release()
 
 
 def rewound(cluster: Cluster, start_ns: int) -> Cluster:

@@ -145,7 +145,7 @@ def _draw_messages(ax: Axes, course: Course) -> None:
     names, total = cluster._world.names, sum(row.kind == "send" for row in rows)
     trace: dict[str, Any] = {name: [getattr(row, name) for row in rows] for name in Row._fields[1:-1]}
     trace |= {"time": np.interp([row.time_ns for row in rows], times, places) + margin, "names": names}
-    if not cluster._forks_by_replay:  # the packets of hosts would show only sequence numbers
+    if not cluster._traits.forks_by_replay:  # the packets of hosts would show only sequence numbers
         trace["payloads"] = {row.id: message.payload for row, message in sends if message.payload is not None}
     lanes = [name for name in names if cluster._host_of(name) == name]
     with quietly():

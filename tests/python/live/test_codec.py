@@ -11,7 +11,7 @@ from support.tiers import scaled
 
 CLUSTERS = [it for name in dl.__all__ if isinstance(it := getattr(dl, name), type) and issubclass(it, dl.Cluster)]
 SYSTEMS = [it for it in CLUSTERS if it._protocol]
-SCENARIOS = [(system, name) for system in SYSTEMS for name in system._mutant_scenarios if name in system.mutants]
+SCENARIOS = [(system, name) for system in SYSTEMS for name in system._traits.mutant_scenarios if name in system.mutants]
 NEEDS = {dl.Dsm: {"variables": {"x": ("P", 0)}, "protocol": "ivy"}, dl.System: {"parts": small_parts()}}
 
 
@@ -46,7 +46,7 @@ def test_every_system_survives_serialization_through_a_restart(system):
 @pytest.mark.slow
 @pytest.mark.parametrize(("system", "name"), SCENARIOS, ids=lambda it: getattr(it, "__name__", it))
 def test_the_rare_paths_of_mutant_scenarios_survive_serialization(system, name):
-    scenario = system._mutant_scenarios[name]
+    scenario = system._traits.mutant_scenarios[name]
     cluster = system(**scenario.options)
     scenario.prepare(cluster)
     has_own_requests = scenario.begin and (cluster._scheduled or cluster.pending())

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, ClassVar, Literal, NamedTuple
+from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 
 import numpy as np
 
@@ -14,6 +14,7 @@ from ...errors.assumption import warn_assumption
 from ...errors.no_effect import warn_no_effect
 from ...errors.vacuous import QUIET
 from ..nodes._context_use import context_use
+from ..traits import Traits
 from .plan import Fault, Plan
 
 if TYPE_CHECKING:
@@ -25,9 +26,6 @@ ALL_NODES = "*"
 NO_DISK = "it stores nothing on a disk"
 NO_TORN_WRITES = "its writes are atomic"
 NO_CHECKSUMS = "its records are always readable"
-
-MachinePart = Literal["disk", "disk at start", "torn writes", "checksums", "disk work", "clock"]
-"""A part of a machine that a system may use. ``test_fault_effects.py`` compares the declarations with runs."""
 
 _NO_TIME = {"constant": 0}
 _USUAL_DISK = {"sync": _NO_TIME, "fsync": True, "speed": None}
@@ -73,8 +71,7 @@ class FaultEffects:
     """Checks whether the faults and options of a cluster can act. In doubt there is no warning."""
 
     _world: World
-    _protocol: ClassVar[str]
-    _machine_parts: ClassVar[tuple[MachinePart, ...]]  # a system declares those that it uses, beside its _protocol
+    _traits: ClassVar[Traits]
     _kept: ClassVar[tuple[str, ...]] = ("_disk_options", "_fault_kinds", "_role_times", "_served_nodes", "_warned")
     # The next three are None in a cluster that an older version has saved.
     _served_nodes: frozenset[str] | None = None  # the nodes that have been given a service time, or ALL_NODES
@@ -82,7 +79,6 @@ class FaultEffects:
     _fault_kinds: frozenset[str] | None = None  # the kinds of the faults that were injected or scheduled
     _role_times: frozenset[int] = frozenset()  # the times in ns of the faults on roles that may still miss
     _warned: frozenset[str] = frozenset()  # the subjects of the warnings that a cluster and its copies issue only once
-    _has_files: ClassVar[bool] = False  # whether the nodes use files, whose operations can fail
     _is_in_fault_run = False  # whether a search injects faults too, after which any role may be vacant
 
     def _warn_once(self, subject: str, warn: Callable[[str], None], message: str) -> None:
@@ -115,7 +111,7 @@ class FaultEffects:
 
     def _machine_use(self, node: str | None) -> Uses:
         """Return the parts of its machine that a node uses; for None, those that any node uses."""
-        if self._protocol:
+        if self._traits.protocol:
             return self._declared_use(node)
         objects = self._world.python_nodes()
         names = self._world.names if node is None else [node]
@@ -136,8 +132,7 @@ class FaultEffects:
 
     def _declared_use(self, node: str | None) -> Uses:
         """Return the parts that a built-in node uses. If its system declares nothing, it may use all."""
-        system = next(base for base in type(self).__mro__ if "_protocol" in vars(base))
-        if (parts := vars(system).get("_machine_parts")) is None:  # inherited ones describe another protocol
+        if (parts := self._traits.machine_parts) is None:
             return Uses(times_its_work=True)
         no_writes = self._writes_only_at_start(node) if "disk at start" in parts else NO_DISK
         uses = Uses(
@@ -162,7 +157,7 @@ class FaultEffects:
     def _node_setting(self, node: str | None, path: tuple[str, ...], unknown: Any) -> Any:
         """Return a part of a node's state, or ``unknown`` if the node is down or is wrapped for a snapshot."""
         state = None if node is None else self._world.state(node, {"state": True})[0]
-        for name in (self._protocol, *path):
+        for name in (self._traits.protocol, *path):
             if not isinstance(state, dict) or name not in state:
                 return unknown
             state = state[name]

@@ -97,7 +97,7 @@ def free_kinds(hazards: Sequence[str | Hazard]) -> list[str]:
 
 def only_on_request(cluster: Cluster) -> set[str]:
     """Return the hazards of ``"all"`` that swarms inject only on request, since programs get errors from them."""
-    has_all = cluster._has_files and set(EVERY_HAZARD) <= set(free_kinds(cluster.tolerance.hazards))
+    has_all = cluster._traits.has_files and set(EVERY_HAZARD) <= set(free_kinds(cluster.tolerance.hazards))
     return {"disk_full"} if has_all else set()
 
 

@@ -37,7 +37,7 @@ class MutantScenario:
     Examples
     --------
     >>> import distlab as dl
-    >>> dl.Raft._mutant_scenarios["no_dedup"].options
+    >>> dl.Raft._traits.mutant_scenarios["no_dedup"].options
     {'machine': 'list'}
     """
 

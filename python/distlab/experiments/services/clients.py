@@ -38,7 +38,7 @@ def sent_since(cluster: Cluster, since_ns: int) -> list[Sent]:
     ops, names, administration = (
         world.outcomes(),
         world.names,
-        {kind for part in parts for kind in part._administration},
+        {kind for part in parts for kind in part._traits.administration},
     )
     first = int(np.count_nonzero(ops["called_ns"] < since_ns))
     raw = world.history(first)

@@ -22,7 +22,7 @@ def has_default_heals(cluster: Cluster) -> bool:
 
 def keep_origin(cluster: Cluster) -> None:
     """Keep a fork for the control runs of a cluster that cannot be created again, such as a loaded one."""
-    if (cluster._made is None or cluster._left_out) and not cluster._forks_by_replay:
+    if (cluster._made is None or cluster._left_out) and not cluster._traits.forks_by_replay:
         with suppress(SerializationError):
             vars(cluster)["_control_origin"] = cluster.fork()
 

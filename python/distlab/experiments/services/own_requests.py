@@ -185,7 +185,7 @@ def _draw(function: Callable[[random.Random], Any], seed: str, count: int) -> li
 
 def _receivers(cluster: Cluster, requests: Any) -> list[str]:
     """Return the nodes with ``on_call``. Only a built-in system may have none."""
-    if not (nodes := cluster._callable_nodes()) and not cluster._protocol:
+    if not (nodes := cluster._callable_nodes()) and not cluster._traits.protocol:
         allowed = "a mapping of nodes to their requests, since no node of this cluster defines on_call"
         raise ParameterError(PARAMETER, requests, allowed)
     return nodes

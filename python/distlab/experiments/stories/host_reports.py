@@ -50,7 +50,7 @@ def explaining(cluster: Cluster) -> Iterator[None]:
         yield
     except Exception as error:
         with suppress(DistlabError):  # the simulator has halted
-            has_run = cluster._forks_by_replay and cluster._world.events > events
+            has_run = cluster._traits.forks_by_replay and cluster._world.events > events
             if has_run and (lines := _recorded_story(cast("Hosts", cluster), error)._lines()):
                 error.add_note("\n".join(lines))
         raise
@@ -61,7 +61,7 @@ def report_lines(clusters: Iterable[Cluster], error: BaseException | None, *, ma
     lines: list[str] = []
     if getattr(error, "_distlab_has_story", False):
         return lines
-    for hosts in (cast("Hosts", cluster) for cluster in clusters if cluster._forks_by_replay):
+    for hosts in (cast("Hosts", cluster) for cluster in clusters if cluster._traits.forks_by_replay):
         try:
             story = _observed_story(hosts, error) if may_repeat and hosts._world.events <= MAX_EVENTS else None
             if text := (_recorded_story(hosts, error) if story is None else story)._lines():

@@ -76,7 +76,7 @@ class NodeObserver(Observer):
         def state_of(node: str) -> Mapping[str, Any]:
             return world.state(node, {"state": True})[0] if node in own else cluster.status(node)
 
-        protocols = {part._protocol for part in (cluster, *self._parts.values())} - {""}
+        protocols = {part._traits.protocol for part in (cluster, *self._parts.values())} - {""}
         super().__init__(world, state_of, begin_ns, end_ns, protocols)
 
     def _begin(self) -> None:

@@ -66,7 +66,7 @@ class Tried:
         if (activity := cluster._world.take_activity()) is None:
             return None
         tried, objects, tolerance = cls(), cluster._world.python_nodes(), cluster.tolerance
-        tried.lines, tried.is_users, tried.is_hosts = lines, bool(objects), cluster._forks_by_replay
+        tried.lines, tried.is_users, tried.is_hosts = lines, bool(objects), cluster._traits.forks_by_replay
         tried.nodes, tried.failed = dict.fromkeys(cluster.nodes), activity["failed"]
         tried.link_ends, parts = len(cluster._link_ends()), cluster._named_parts()
         for node, built_in, name, length, has_fired in activity["timers"]:
@@ -174,7 +174,7 @@ def _add_flags(flags: dict[Any, bool], later: Mapping[Any, bool]) -> None:
 
 def _struck(cluster: Cluster, faults: list[tuple[str, int]], strategy: str, metrics: Mapping[str, Any]) -> set[str]:
     """Return the hazards that struck in a run. An adversary disturbs messages and clocks without injecting a fault."""
-    if strategy not in PLANNED and not cluster._forks_by_replay:
+    if strategy not in PLANNED and not cluster._traits.forks_by_replay:
         effects = {"lossy": metrics["lost"], "duplicates": metrics["duplicated"]}
         effects["delay"] = metrics["delivered"] and cluster._world.can_schedule_messages
         if strategy == "untimed":  # it stops the clocks, and advances one to fire a timer

@@ -65,7 +65,7 @@ class EndShrinker(Shrinker):
     def _shrink_run(self, first: Outcome, *, faults_only: bool, is_random: bool) -> None:
         cluster = first.cluster
         self._has_free_times = not tolerated(cluster, None)[1] and "lasts" not in vars(cluster.tolerance)
-        if self._is_early or faults_only or cluster._forks_by_replay:
+        if self._is_early or faults_only or cluster._traits.forks_by_replay:
             return super()._shrink_run(first, faults_only=faults_only, is_random=is_random)
         if self._broken not in RECOVERY_CHECKS and self._fails_when_idle():
             self._needs_load = True
@@ -86,7 +86,7 @@ class EndShrinker(Shrinker):
             self.run, self.plan, self._kept = self._whole_run, whole, []
             self._ends_with_plan = self._checks_early = False
             super()._shrink_run(first, faults_only=False, is_random=is_random)
-        if not self._needs_load and cluster.tolerance.load is not None and not cluster._min_load_after_repair:
+        if not self._needs_load and cluster.tolerance.load is not None and not cluster._traits.min_load_after_repair_ns:
             self._shrink_load()
         self.evident_ns = self._find_evident_time() if self._checks_early else None
         return None

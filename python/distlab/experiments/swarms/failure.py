@@ -280,7 +280,7 @@ def failure_of(outcome: Outcome, strategy: str) -> Failure:
         message = f"{clipped(frames[-1].code)} ({Path(frames[-1].file).name}, line {frames[-1].line})".lstrip()
     notes = getattr(error, "__notes__", ())
     replay, sections = replay_of(outcome), None
-    if outcome.cluster._forks_by_replay:
+    if outcome.cluster._traits.forks_by_replay:
         site = cast("Hosts", outcome.cluster)._site
         sections = diagnostics(site, outcome.plan, error, _ns(outcome.time))
         if (host := host_of(site, error)) is not None:  # the headline has the time, and the sections have the output

@@ -150,7 +150,7 @@ def endure(
         run_and_check(cluster, applied, healed, invariants, coverage.update, adversary=adversary, eventually=eventually)
     if unproven := sorted(doubts.outages.union(text for text, is_made in doubts.checked.items() if not is_made)):
         warn_vacuous(f"endure passed, but {'; '.join(unproven)}")
-    if applied is given and cluster._forks_by_replay:
+    if applied is given and cluster._traits.forks_by_replay:
         for point in list(cast("Hosts", cluster)._site.crash_points.waiting)[:1]:
             warn_vacuous(f"endure passed, but never reached the crash point {point.fields} (try a later until=)")
     if applied is given and has_lasting_faults(cluster):
@@ -331,7 +331,7 @@ def _run(
         run.allow_unanswered()
     if schedule is not None:
         schedule._begin(cluster)
-    if adversary is not None and not cluster._forks_by_replay:
+    if adversary is not None and not cluster._traits.forks_by_replay:
         if not has_independent_requests(cluster):
             adversary = {**adversary, "control": {**adversary["control"], "requests": False}}
         world.begin_adversary(run, *for_adversary(cluster, adversary))
@@ -361,7 +361,7 @@ def _run(
         with nullcontext() if adversary is None else _recording(cluster, run, plan, adversary):
             cluster._run_with_callbacks(end, advance)
     finally:
-        if cluster._forks_by_replay and (reached := cast("Hosts", cluster)._site.crash_points.reached):
+        if cluster._traits.forks_by_replay and (reached := cast("Hosts", cluster)._site.crash_points.reached):
             coverage[AT_CRASH_POINT] = len(reached)
         seen(coverage | run.seen)
     if stop_ns is not None and not run.over:  # the cluster may still recover
@@ -401,7 +401,7 @@ def _recovers_under_full_load(cluster: Cluster, plan: Plan, criteria: dict[str, 
     def start(cluster: Cluster) -> None:
         cluster._start_fault_workload(units.seconds(now), units.seconds(now + LOAD_AFTER_REPAIR))
 
-    if not cluster._forks_by_replay:
+    if not cluster._traits.forks_by_replay:
         try:
             start(fork := cluster.fork())
             _run(fork, Plan(), criteria, len, None, None)
@@ -506,7 +506,7 @@ def _check_operations(cluster: Cluster, model: str, history: History) -> None:
 def _begin(cluster: Cluster, healed: int, plan: Plan | None = None) -> dict[str, Any]:
     """Start the fault model's workload, and return the recovery criteria as data for the simulator."""
     load_ns, least_ns = Plan._after_repair_ns if plan is None else plan._after_repair_ns
-    load_ns = max(load_ns, cluster._min_load_after_repair)
+    load_ns = max(load_ns, cluster._traits.min_load_after_repair_ns)
     fault_model, quiet = cluster.tolerance, healed + max(load_ns, least_ns)
     if fault_model.load is not None:
         begin = healed if cluster._loaded else cluster._world.now

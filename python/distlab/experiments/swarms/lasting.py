@@ -186,7 +186,8 @@ def require_service_despite(
     if not probes.require_service(cluster, begin_ns):
         return False
     # Requests for a named node may rightly fail with it.
-    if workloads and not cluster._forks_by_replay and all(entry[:2] == (part, None) for entry in declared(cluster)):
+    is_for_all_nodes = all(entry[:2] == (part, None) for entry in declared(cluster))
+    if workloads and not cluster._traits.forks_by_replay and is_for_all_nodes:
         require_own_service(cluster, rerun, state, begin_ns)
     Doubts.current().checked[unchecked_guarantee(guarantee.part, guarantee.kind)] = True
     return True

@@ -135,7 +135,7 @@ def promises(*systems: type[Cluster], runs: int = 10, until: Duration = "5s", pr
     expect(INTEGER, runs=runs)
     expect(FLAG, progress=progress)
     for system in systems:
-        if not isinstance(system, type) or not issubclass(system, Cluster) or system._breaking_point is None:
+        if not isinstance(system, type) or not issubclass(system, Cluster) or system._traits.breaking_point is None:
             raise ParameterTypeError("systems", system, "classes of systems, such as distlab.Raft")
     count = units.count(runs, "runs")
     chosen = systems or every_system()
@@ -143,7 +143,7 @@ def promises(*systems: type[Cluster], runs: int = 10, until: Duration = "5s", pr
     with progress_bar(progress, len(chosen), "system") as done:
         for system in chosen:
             promise, tolerated = _test_system(
-                system, system._breaking_point or Limit(), count, nanoseconds(until, "until")
+                system, system._traits.breaking_point or Limit(), count, nanoseconds(until, "until")
             )
             found.promises.append(promise)
             if reason := tolerated.vacuous or (tolerated.ok is None and "the consistency checker gave up"):
@@ -159,7 +159,7 @@ def every_system() -> list[type[Cluster]]:
     stub = splitext(str(distlab.__file__))[0] + ".pyi"
     named = [getattr(distlab, name) for name, (home, _) in sorted(homes(stub).items()) if home.startswith("systems.")]
     clusters = [kind for kind in named if isinstance(kind, type) and issubclass(kind, Cluster)]
-    return [kind for kind in clusters if kind._protocol not in ("", "system")]  # a System has no protocol of its own
+    return [kind for kind in clusters if kind._traits.protocol and not kind._traits.has_parts]
 
 
 def _test_system(system: type[Cluster], limit: Limit, runs: int, healed: int) -> tuple[Promise, Swarm]:
@@ -178,7 +178,7 @@ def _test_system(system: type[Cluster], limit: Limit, runs: int, healed: int) ->
 
 
 def _make(system: Any, weaker: bool, seed: int) -> Cluster:
-    limit = system._breaking_point or Limit()
+    limit = system._traits.breaking_point or Limit()
     cluster: Cluster = system(
         seed=seed, **with_defaults(system, {**limit.options, **(limit.weaker if weaker else {})}, {})
     )

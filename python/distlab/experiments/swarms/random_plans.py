@@ -48,7 +48,7 @@ VARIED_SHARE = 0.75
 def tolerated(cluster: Cluster, within: Sequence[str] | None) -> tuple[list[str], list[Hazard]]:
     """Return the hazards of the fault model that ``within`` selects: those given by name, and the others."""
     names = free_kinds(cluster.tolerance.hazards)
-    if not cluster._has_files and "disk_error" in names:
+    if not cluster._traits.has_files and "disk_error" in names:
         refuse_disk_errors([NAMED_HAZARDS["disk_error"]])
     own = [it for it in cluster.tolerance.hazards if isinstance(it, Hazard) and not it._is_free]
     if within is None:
@@ -78,7 +78,7 @@ def random_plan(cluster: Cluster, until_ns: int, within: Sequence[str] | None, b
     for name in [*chosen, *known_names(beyond, "beyond")]:
         every, lasts = one_of((0.3, 1.0, 3.0)), one_of((0.03, 0.3, 1.0))
         role = None if name in MULTI_NODE else one_of((None, *roles))
-        if cluster._has_long_faults and rng.random() < 0.4:
+        if cluster._traits.has_long_faults and rng.random() < 0.4:
             every, length = 3.0, LONG_FAULT  # more frequent ones would all overlap
         else:
             length = Exponential(lasts)

@@ -69,7 +69,7 @@ def require_service(
     if not _untested(cluster, healed):
         _require_each_kind(cluster, healed, rerun)
         return
-    if cluster._forks_by_replay:
+    if cluster._traits.forks_by_replay:
         _probe(cluster, healed, drain, rerun)
         return
     try:
@@ -120,14 +120,14 @@ def _kinds_to_probe(cluster: Cluster, listed: set[str]) -> list[str]:
     if (
         others
         and is_sampled
-        and (nodes := cluster.nodes if cluster._forks_by_replay else cluster._world.python_nodes())
+        and (nodes := cluster.nodes if cluster._traits.forks_by_replay else cluster._world.python_nodes())
     ):
         sent = [op for op in sent_since(cluster, 0) if op.is_own and op.node in nodes]
         for kind in others:
             if last := [op for op in sent if op.kind == kind][-len(nodes) :]:
                 if not (last[-1].is_answered and any(op.is_ok for op in last)):
                     return sorted(listed)
-            elif not sent and cluster._is_all_python and not cluster._forks_by_replay:
+            elif not sent and cluster._is_all_python and not cluster._traits.forks_by_replay:
                 return sorted(listed)
     return sorted(listed - others)
 

@@ -34,7 +34,7 @@ def replay_of(outcome: Outcome) -> str:
 
 def _candidates(outcome: Outcome) -> Iterator[str]:
     record = outcome.unchecked or outcome.cluster._run_record()
-    if is_hosts := outcome.cluster._forks_by_replay:
+    if is_hosts := outcome.cluster._traits.forks_by_replay:
         with suppress(RecursionError):  # make refers to a value that contains itself
             yield _calling_make(outcome, record, Source())
     yield record.replay_then(_check_statement(outcome), outcome.run.check)

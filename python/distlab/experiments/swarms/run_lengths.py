@@ -69,12 +69,12 @@ class Length(NamedTuple):
 
 def has_own_nodes(cluster: Cluster) -> bool:
     """Return whether a cluster has instances of ``dl.Node``."""
-    return not cluster._forks_by_replay and bool(cluster._world.python_nodes())
+    return not cluster._traits.forks_by_replay and bool(cluster._world.python_nodes())
 
 
 def draw_length(cluster: Cluster, strategy: str, until_ns: int, scales: TimeScales) -> Length:
     """Return the length of the run of a cluster's seed."""
-    if cluster._forks_by_replay and strategy == "late" and not (scales.is_fixed or _has_own_events(cluster)):
+    if cluster._traits.forks_by_replay and strategy == "late" and not (scales.is_fixed or _has_own_events(cluster)):
         return Length(cluster._world.now + OUTAGE_SECONDS[(cluster.seed // 2) % len(OUTAGE_SECONDS)] * units.SECOND)
     if (scales.is_fixed and not scales.slow_timers) or not has_own_nodes(cluster):
         return Length(until_ns)

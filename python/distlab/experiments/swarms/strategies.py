@@ -80,7 +80,7 @@ class Freedom(NamedTuple):
             hazards = [name for name in hazards if name in (*LOSSES, *CLOCKS, "delay") and limits.is_everywhere(name)]
         lossy, delays = any(name in LOSSES for name in hazards), "delay" in hazards
         lossy |= bool(cluster._world_settings.get("network", {}).get("loss"))
-        messages = (lossy or delays) and not cluster._forks_by_replay and cluster._world.can_schedule_messages
+        messages = (lossy or delays) and not cluster._traits.forks_by_replay and cluster._world.can_schedule_messages
         return cls(messages, lossy, delays, messages and lossy and delays and set(CLOCKS) <= set(hazards))
 
 
@@ -115,7 +115,7 @@ def attempt(
     """Choose the strategy and the length of a cluster's seed, and prepare its input."""
     names, own = tolerated(cluster, within)
     obstacles = _obstacles(cluster, until_ns, names, known_names(beyond, "beyond"), targeted(own))
-    is_hosts, may_aim = cluster._forks_by_replay, False
+    is_hosts, may_aim = cluster._traits.forks_by_replay, False
     if strategies is None:
         cycle: Sequence[str] = CYCLE_OF_OWN_NODES if has_own_nodes(cluster) else CYCLE
         cycle = CYCLE_OF_HOSTS if is_hosts else cycle
@@ -165,13 +165,13 @@ def _obstacles(
     others = STRATEGIES[1:]
     if beyond or "lie" in names or vars(cluster.tolerance).get("lasts") is not None:
         found = dict.fromkeys(others, "a swarm without beyond=, Byzantine faults alone, or Tolerance(lasts=)")
-        if cluster._forks_by_replay and until_ns - cluster._world.now >= MIN_LENGTH:
+        if cluster._traits.forks_by_replay and until_ns - cluster._world.now >= MIN_LENGTH:
             del found["triggered"]
             return host_obstacles(cluster, names, beyond) | found
         return found
     if not (names or own) or until_ns - cluster._world.now < MIN_LENGTH:
         return dict.fromkeys(others, "hazards that are given by name or for some nodes, and a run of at least 0.1 s")
-    if cluster._forks_by_replay:
+    if cluster._traits.forks_by_replay:
         return host_obstacles(cluster, names, beyond)
     freedom, found = Freedom.of(cluster, names), {}
     can_crash = cluster.tolerance.most_down != 0 and (cluster.tolerance.most_down or len(cluster.nodes) > 2)
@@ -211,7 +211,7 @@ def _adversary(
 def _dense_plan(cluster: Cluster, length: Length, names: Sequence[str], own: Sequence[Hazard]) -> Plan:
     """Return frequent and short faults of a few kinds. Half of the kinds of crashes restart their node at once."""
     rng, until_ns = random.Random(f"dense {cluster.seed}"), length.until_ns
-    scale = units.seconds(length.timer_ns) or (1.0 if cluster._has_long_faults else 0.1)
+    scale = units.seconds(length.timer_ns) or (1.0 if cluster._traits.has_long_faults else 0.1)
     hazards, shortest = hurried(own, until_ns - cluster._world.now), units.seconds(until_ns - cluster._world.now) / 100
     for name in sorted(names, key=lambda name: rng.random() - (name == "delay" or name in CRASHES) / 3)[:4]:
         every = max(shortest, scale * 3 ** rng.random())

@@ -130,7 +130,7 @@ def _requests(pool: LoadBalancer) -> Load:
     """Return the requests of all clients, without the calls that configure the pool."""
     raw = pool._world.history()
     kind = np.asarray([*raw["kinds"], ""], dtype=np.str_)[raw["kind"]]
-    return Load.of_outcomes(raw, pool.now).pick(~np.isin(kind, pool._administration))
+    return Load.of_outcomes(raw, pool.now).pick(~np.isin(kind, pool._traits.administration))
 
 
 def _new_panels(names: Sequence[str], servers: int) -> list[Axes]:

@@ -6,6 +6,7 @@ import math
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
+from pkgutil import resolve_name
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -39,13 +40,14 @@ Period = tuple[str, float, float, Any]
 
 
 @literal_text
-def draw(system: str, cluster: Cluster, ax: Axes | None, **options: Any) -> Axes:
-    """Draw the picture of a system, or the timeline with its explanation if there is nothing to draw."""
+def draw(cluster: Cluster, ax: Axes | None, **options: Any) -> Axes:
+    """Draw a system's ``_traits.picture``, or the timeline with its explanation if there is nothing to draw."""
     for name in options.keys() - OPTIONS:
         problem = f"is not an option of {type(cluster).__name__}.plot(); the options are {', '.join(OPTIONS)}"
         raise ParameterTypeError(name, options[name], problem=problem)
     picture = Picture(cluster, ax, **{"seed": cluster.seed, **options})
-    return picture.timeline() if picture.is_empty else PICTURES[system](picture, cluster)
+    function: Callable[[Picture, Cluster], Axes] = resolve_name(f"{__package__}.{cluster._traits.picture}")
+    return picture.timeline() if picture.is_empty else function(picture, cluster)
 
 
 def _mapped(past: Past, convert: Callable[[Any], Any]) -> Past:
@@ -131,7 +133,7 @@ def _first_of(kinds: Iterable[str], state: State, text: str) -> Phase:
 # -- agreement ----------------------------------------------------------------------------------------
 
 
-def _synod(picture: Picture, synod: Any) -> Axes:
+def draw_synod(picture: Picture, synod: Any) -> Axes:
     quorum, acceptors, names = synod._quorums[1], set(synod.acceptors), dict(enumerate(synod._world.names))
 
     def ballot_of(number: int, proposer: int) -> str:
@@ -171,7 +173,7 @@ def _synod(picture: Picture, synod: Any) -> Axes:
     return picture.bars(past, {"phase 1": YELLOW, "promise only": "#F7F3C6"}, marks=labelled, remark=remark)
 
 
-def _generals(picture: Picture, generals: Any) -> Axes:
+def draw_generals(picture: Picture, generals: Any) -> Axes:
     traitors, commander = set(generals.traitors), generals.nodes[0]
 
     def read(state: State) -> Phase:
@@ -185,7 +187,7 @@ def _generals(picture: Picture, generals: Any) -> Axes:
     return picture.bars(picture.past(read), {"attack": BLUE, "retreat": ORANGE, "traitor": RED})
 
 
-def _commitment(picture: Picture, cluster: Any) -> Axes:
+def draw_commitment(picture: Picture, cluster: Any) -> Axes:
     def read(state: State) -> Phase:
         is_in_doubt, decision = state.integers
         kind = "in doubt" if is_in_doubt else ("", "committed", "aborted")[decision]
@@ -218,7 +220,7 @@ def _noted_decisions(picture: Picture, cluster: Any) -> Past:
     return past
 
 
-def _mutual_exclusion(picture: Picture, _: Any) -> Axes:
+def draw_mutual_exclusion(picture: Picture, _: Any) -> Axes:
     def read(state: State) -> Phase:
         phase, stamp = state.integers
         kind = ("", "forgotten", "waiting", "inside")[phase]
@@ -230,7 +232,7 @@ def _mutual_exclusion(picture: Picture, _: Any) -> Axes:
 # -- replicated values --------------------------------------------------------------------------------
 
 
-def _crdt(picture: Picture, crdt: Any) -> Axes:
+def draw_crdt(picture: Picture, crdt: Any) -> Axes:
     if crdt.kind.endswith("counter"):
         return picture.curves(picture.past(lambda state: state.integers[0]), "value of the counter")
 
@@ -253,7 +255,7 @@ def _crdt(picture: Picture, crdt: Any) -> Axes:
     return picture.bars(_mapped(texts, lambda text: Phase(text, text or "empty")), {})
 
 
-def _broadcast(picture: Picture, group: Any) -> Axes:
+def draw_broadcast(picture: Picture, group: Any) -> Axes:
     counts = picture.past(lambda state: state.integers)
     delivered_counts = [change.value[0] for change in counts.changes] or [0]
     is_many = max(delivered_counts) >= len(LIGHT)
@@ -292,12 +294,12 @@ def _order_remark(logs: Mapping[str, list[Any]]) -> str | None:
     return f"the order at {named} differs from {longest}'s"
 
 
-def _bank(picture: Picture, _: Any) -> Axes:
+def draw_bank(picture: Picture, _: Any) -> Axes:
     past = picture.past(lambda state: state.integers[0] if state.is_up else math.nan)
     return picture.curves(past, "balance")
 
 
-def _dsm(picture: Picture, dsm: Any) -> Axes:
+def draw_dsm(picture: Picture, dsm: Any) -> Axes:
     names = list(dsm._pages)
 
     def read(state: State) -> Phase:
@@ -314,7 +316,7 @@ def _dsm(picture: Picture, dsm: Any) -> Axes:
 # -- storage and services -----------------------------------------------------------------------------
 
 
-def _dynamo(picture: Picture, _: Any) -> Axes:
+def draw_dynamo(picture: Picture, _: Any) -> Axes:
     colours = {"holds hints": BLUE, "cannot reach a peer": ORANGE}
 
     def read(state: State) -> Phase:
@@ -325,7 +327,7 @@ def _dynamo(picture: Picture, _: Any) -> Axes:
     return _with_requests(picture, picture.past(read), colours)
 
 
-def _gfs(picture: Picture, _: Any) -> Axes:
+def draw_gfs(picture: Picture, _: Any) -> Axes:
     colours = {"chunks lack replicas": ORANGE, "copies a chunk": VIOLET, "holds a lease": BLUE}
 
     def read(state: State) -> Phase:
@@ -336,9 +338,9 @@ def _gfs(picture: Picture, _: Any) -> Axes:
     return _with_requests(picture, picture.past(read), colours)
 
 
-def _map_reduce(picture: Picture, cluster: Any) -> Axes:
+def draw_map_reduce(picture: Picture, cluster: Any) -> Axes:
     if not cluster.jobs:
-        return _gfs(picture, cluster)
+        return draw_gfs(picture, cluster)
     periods: list[Period] = []
     for tasks in (job.tasks for job in cluster.jobs):
         periods += zip(*(tasks[it] for it in ("node", "start", "end", "kind")), strict=True)
@@ -349,7 +351,7 @@ def _map_reduce(picture: Picture, cluster: Any) -> Axes:
     return picture.bars(_of_periods(picture.rows, periods, phase), {"map": BLUE, "reduce": ORANGE}, to_scale=True)
 
 
-def _transactions(picture: Picture, _: Any) -> Axes:
+def draw_transactions(picture: Picture, _: Any) -> Axes:
     colours = {"a lock is awaited": ORANGE, "prepared": VIOLET, "locks are held": BLUE, "validates": CYAN}
     past = picture.past(lambda state: Phase(("", *colours)[state.integers[0]]))
     return _with_requests(
@@ -357,7 +359,7 @@ def _transactions(picture: Picture, _: Any) -> Axes:
     )
 
 
-def _rpc(picture: Picture, rpc: Any) -> Axes:
+def draw_rpc(picture: Picture, rpc: Any) -> Axes:
     picture.servers = set(rpc.servers)
 
     def read(state: State) -> Phase:
@@ -371,7 +373,7 @@ def _rpc(picture: Picture, rpc: Any) -> Axes:
 # -- failure detectors and clocks ---------------------------------------------------------------------
 
 
-def _detection(picture: Picture, cluster: Any) -> Axes:
+def draw_detection(picture: Picture, cluster: Any) -> Axes:
     if cluster.trace.dropped or cluster.trace.level == "off":
         ax = picture.timeline()
         style.notice(ax, "Suspicions are not drawn: they are read from the trace, which was off or has lost rows.")
@@ -399,7 +401,7 @@ def _clock_error(state: State, time_ns: int) -> float:
     return (error + correction + math.copysign(slewed, left)) / 1e6 if state.is_up else math.nan
 
 
-def _clocks(picture: Picture, cluster: Any) -> Axes:
+def draw_clocks(picture: Picture, cluster: Any) -> Axes:
     states, remarks, _ = picture.recording()
     times = np.linspace(picture.window_ns[0], picture.window_ns[1], sample_count(cluster) + 1).round().tolist()
     errors = Past(remark=", ".join(dict.fromkeys([f"sampled at {len(times)} times", *remarks])))
@@ -415,22 +417,3 @@ def _clocks(picture: Picture, cluster: Any) -> Axes:
             error = _clock_error(state, state.time_ns if is_unknown else time_ns)
             errors.changes.append(Change(units.seconds(time_ns), node, error))
     return picture.curves(errors, "clock minus true time (ms)", steps=False)
-
-
-PICTURES: Mapping[str, Callable[[Picture, Any], Axes]] = {
-    "bank": _bank,
-    "broadcast": _broadcast,
-    "clocks": _clocks,
-    "commitment": _commitment,
-    "crdt": _crdt,
-    "detection": _detection,
-    "dsm": _dsm,
-    "dynamo": _dynamo,
-    "generals": _generals,
-    "gfs": _gfs,
-    "map_reduce": _map_reduce,
-    "mutual_exclusion": _mutual_exclusion,
-    "rpc": _rpc,
-    "synod": _synod,
-    "transactions": _transactions,
-}

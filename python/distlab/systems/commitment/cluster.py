@@ -14,7 +14,7 @@ from ..._core import nanoseconds
 from ..._support import _deferred
 from ..._support._expect import INTEGER, LIST, expect
 from ...checkers._trace_gaps import Gap
-from ...cluster import Cluster, Op
+from ...cluster import Cluster, Op, Traits
 from ...cluster.faults.scenarios import MutantScenario
 from ...cluster.faults.tolerance import ALL, CRASHES, Amid, Tolerance
 from ...cluster.network import Disk, Network
@@ -167,9 +167,23 @@ class CommitClient:
         return f"<CommitClient {self.name} of {self._cluster!r}>"
 
 
+MESSAGE_MEANINGS = {"work": "its operations", "start": "a request to commit", "ask": "a request for the decision"}
+
+MUTANT_SCENARIOS = {
+    name: MutantScenario({"disk": Disk(sync=("0ms", "8ms"))}) for name in ("vote_before_sync", "decide_before_sync")
+} | {"guess_abort": MutantScenario({"cooperative": True})}
+
+
 class AtomicCommit(Cluster):
     """The base of :class:`distlab.TwoPhaseCommit` and :class:`distlab.ThreePhaseCommit`."""
 
+    _traits = Traits(
+        counts_from_trace=True,
+        mutant_scenarios=MUTANT_SCENARIOS,
+        can_be_part=True,
+        picture="_systems.draw_commitment",
+        message_meanings=MESSAGE_MEANINGS,
+    )
     mutants: ClassVar[tuple[str, ...]] = ()
     tolerance = Tolerance(
         hazards=CRASHES,
@@ -179,12 +193,7 @@ class AtomicCommit(Cluster):
         load={"clients": 3, "rate": 40.0, "keys": 10, "mix": {"read": 0.3, "update": 0.3, "read_modify_write": 0.4}},
         amid={"in doubt": Amid("in_doubt"), "before it had decided": Amid("undecided")},
     )
-    _protocol: ClassVar[str] = ""
-    _counts_from_trace = True
     _roles = ("coordinator",)
-    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
-        name: MutantScenario({"disk": Disk(sync=("0ms", "8ms"))}) for name in ("vote_before_sync", "decide_before_sync")
-    } | {"guess_abort": MutantScenario({"cooperative": True})}
 
     def _set_up(
         self,
@@ -556,7 +565,7 @@ class AtomicCommit(Cluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw("commitment", self, ax, **options)
+        return _deferred.system_plots.draw(self, ax, **options)
 
 
 def parts_per_million(value: float, parameter: str) -> int:

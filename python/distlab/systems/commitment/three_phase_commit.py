@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any, ClassVar, Unpack
 
@@ -59,6 +59,14 @@ THREE_CRASHES = ONE_CRASH + Plan(
     ]
 )
 """Like ``ONE_CRASH``; then ``db0`` decides, and crashes along with ``db2`` before any other node has the decision."""
+
+
+MUTANT_SCENARIOS = {
+    **AtomicCommit._traits.mutant_scenarios,
+    "resolve_alone": MutantScenario({"network": Network(latency="5ms")}, ONE_CRASH, one_transaction, within=()),
+    "skip_precommit": MutantScenario({"network": Network(latency="5ms")}, THREE_CRASHES, one_transaction, within=()),
+    "count_recovered": MutantScenario(begin=crash_telling, within=()),
+}
 
 
 class ThreePhaseCommit(AtomicCommit):
@@ -128,6 +136,13 @@ class ThreePhaseCommit(AtomicCommit):
     distlab.InvariantViolation: ...Agreement...
     """
 
+    _traits = replace(
+        AtomicCommit._traits,
+        protocol="three_phase_commit",
+        machine_parts=("disk",),
+        breaking_point=Limit(("partition",)),
+        mutant_scenarios=MUTANT_SCENARIOS,
+    )
     mutants: ClassVar[tuple[str, ...]] = (
         "forget_vote",
         "forget_decision",
@@ -138,17 +153,6 @@ class ThreePhaseCommit(AtomicCommit):
         "count_recovered",
         "recover_alone",
     )
-    _protocol = "three_phase_commit"
-    _machine_parts = ("disk",)
-    _breaking_point = Limit(("partition",))
-    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
-        **AtomicCommit._mutant_scenarios,
-        "resolve_alone": MutantScenario({"network": Network(latency="5ms")}, ONE_CRASH, one_transaction, within=()),
-        "skip_precommit": MutantScenario(
-            {"network": Network(latency="5ms")}, THREE_CRASHES, one_transaction, within=()
-        ),
-        "count_recovered": MutantScenario(begin=crash_telling, within=()),
-    }
 
     @aliases(participants="nodes", retry="timeout")
     def __init__(

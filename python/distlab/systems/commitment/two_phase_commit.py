@@ -77,6 +77,12 @@ class TwoPhaseCommit(AtomicCommit):
     ('committed', {'tc': 'commit', 'db0': 'commit', 'db1': 'commit', 'db2': 'commit'})
     """
 
+    _traits = replace(
+        AtomicCommit._traits,
+        protocol="two_phase_commit",
+        machine_parts=("disk",),
+        breaking_point=Limit(("disk_lies",), within=("crash",)),
+    )
     tolerance = replace(AtomicCommit.tolerance, hazards=HAZARDS)
     mutants: ClassVar[tuple[str, ...]] = (
         "forget_vote",
@@ -90,9 +96,6 @@ class TwoPhaseCommit(AtomicCommit):
         "unlock_early",
         "forget_locks",
     )
-    _protocol = "two_phase_commit"
-    _machine_parts = ("disk",)
-    _breaking_point = Limit(("disk_lies",), within=("crash",))
 
     @aliases(participants="nodes", retry="timeout")
     def __init__(

@@ -19,7 +19,7 @@ from ..._core import Content, World, nanoseconds
 from ..._support import _deferred
 from ..._support._expect import CALLABLE, LIST, MAPPING, NONE, TEXT, expect
 from ...checkers.history import History
-from ...cluster import Cluster
+from ...cluster import Cluster, Traits
 from ...cluster.faults.scenarios import Limit, MutantScenario
 from ...cluster.faults.tolerance import DELAYS, Tolerance
 from ...cluster.network import Network
@@ -62,6 +62,30 @@ _COMMANDS = 10_000
 """The number of operations after which a workload repeats its commands."""
 
 _ALLOWED_PLACE = "a mapping of names to (page, place), such as {'x': ('P', 0)}"
+
+
+MESSAGE_MEANINGS = {
+    "lock": "a lock request", "pass": "a forwarded lock request", "grant": "the lock",
+    "want": "a request for diffs", "ask": "a page request", "forward": "a forwarded page request",
+    "fetched": "a page", "arrive": "an arrival at the barrier", "depart": "the release of the barrier",
+    "settle": "a request to confirm again", **dict.fromkeys(("invalidated", "updated"), "an acknowledgement"),
+}  # fmt: skip
+
+MUTANTS = ("open_acquire", "only_last_holder", "no_own_diff", "late_tag", "unasked", "arrival_order")
+
+MUTANT_SCENARIOS = {
+    name: MutantScenario(
+        {
+            "nodes": 4,
+            "variables": {f"v{it}": (f"P{it % 2}", it) for it in range(6)},
+            "locks": ["L0", "L1", "L2"],
+            "timeout": "20ms",
+        },
+        begin=lambda dsm: _share_variables(dsm),
+        within=(),
+    )
+    for name in MUTANTS
+}
 
 
 class Dsm(Cluster):
@@ -135,34 +159,25 @@ class Dsm(Cluster):
     ([1, 0, 0], {'A': 'read', 'B': 'read'})
     """
 
-    _protocol = "shared_memory"
-    _machine_parts = ()
-    _breaking_point = Limit(("crash",))
+    _traits = Traits(
+        protocol="shared_memory",
+        machine_parts=(),
+        breaking_point=Limit(("crash",)),
+        mutant_scenarios=MUTANT_SCENARIOS,
+        can_be_part=True,
+        picture="_systems.draw_dsm",
+        message_meanings=MESSAGE_MEANINGS,
+    )
     _kept = ("_arrays", "_config", "_declared", "_initial", "_locks", "_named", "_pages", "_places", "_runs")
     _programs: Mapping[str, Callable[..., Any]] = {}
     _started: Mapping[str, Callable[..., Any]] = {}  # the functions that were started, by their registered names
     """The program functions that were passed to ``start`` or ``load``, by name. Forks share this mapping."""
-    mutants: ClassVar[tuple[str, ...]] = (
-        *("open_acquire", "only_last_holder", "no_own_diff", "late_tag", "unasked", "arrival_order"),
-    )
+    mutants: ClassVar[tuple[str, ...]] = MUTANTS
     tolerance = Tolerance(
         hazards=(*DELAYS[:2], "lossy", "duplicates", "corrupt", "partition", "isolate", "omit"),
         heals="1h",
         load={"rate": 40.0, "locked": True},
     )
-    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
-        name: MutantScenario(
-            {
-                "nodes": 4,
-                "variables": {f"v{it}": (f"P{it % 2}", it) for it in range(6)},
-                "locks": ["L0", "L1", "L2"],
-                "timeout": "20ms",
-            },
-            begin=lambda dsm: _share_variables(dsm),
-            within=(),
-        )
-        for name in mutants
-    }
 
     @aliases(machines="nodes", retry="timeout")
     def __init__(
@@ -339,6 +354,9 @@ class Dsm(Cluster):
         return list(
             itertools.islice((name for it in itertools.count() if (name := f"{prefix}{it}") not in taken), count)
         )
+
+    def _initial_variables(self) -> Mapping[str, Any]:
+        return self._initial
 
     def _add_variables(self) -> list[str]:
         """Add six variables on new pages, and return their names."""
@@ -784,7 +802,7 @@ class Dsm(Cluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw("dsm", self, ax, **options)
+        return _deferred.system_plots.draw(self, ax, **options)
 
 
 def _lock_names(locks: Any) -> list[str]:

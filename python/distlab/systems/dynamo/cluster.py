@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from types import MappingProxyType
 from typing import Any, ClassVar, Self, Unpack
 
 import numpy as np
@@ -14,7 +13,7 @@ from ..._support import _deferred
 from ...checkers._history_columns import STATUS
 from ...checkers.history import History, Operation
 from ...checkers.staleness import StaleRead
-from ...cluster import Cluster
+from ...cluster import Cluster, Traits
 from ...cluster.faults.fault_effects import Uses
 from ...cluster.faults.scenarios import Limit
 from ...cluster.faults.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Amid, Tolerance
@@ -55,6 +54,16 @@ REQUESTS = ("ask", "told", "pass", "passed", "store", "stored", "read", "holds")
 
 OPERATIONS = ("read", "write", "delete")
 """The kinds of client operations. All other kinds are administrative calls."""
+
+
+MESSAGE_MEANINGS = {
+    "ask": "a request", "told": "a response", "pass": "a forwarded request", "passed": "a forwarded response",
+    "store": "a write", "stored": "an acknowledgement", "holds": "a replica's versions",
+    "hand_off": "a hinted write", "took": "an acknowledgement of a hint", "compare": "Merkle tree hashes",
+    "leaf": "the keys of a Merkle leaf", "differs": "differing versions",
+    "bury": "a proposal to remove a tombstone", "buried": "consent to remove a tombstone",
+    "forget": "an order to remove a tombstone", **dict.fromkeys(("offer", "answer", "rest"), "membership gossip"),
+}  # fmt: skip
 
 
 class Dynamo(ClientCluster):
@@ -182,6 +191,19 @@ class Dynamo(ClientCluster):
     (['milk', 'rye', 'tea'], [])
     """
 
+    _traits = Traits(
+        protocol="dynamo",
+        request_kinds=frozenset(REQUESTS),
+        machine_parts=("disk", "clock"),
+        breaking_point=Limit(("disk_lies",), within=("crash",)),
+        mutant_scenarios=PROVOKED,
+        can_be_part=True,
+        runs_live=True,
+        membership_attributes=("_changes", "_members", "_servers"),
+        picture="_systems.draw_dynamo",
+        message_meanings=MESSAGE_MEANINGS,
+        has_hash_ring=True,
+    )
     mutants: ClassVar[tuple[str, ...]] = MUTANTS
     tolerance = Tolerance(
         hazards=(*CRASHES, *DELAYS, *LOSSES, "duplicates", *CLOCKS),
@@ -190,15 +212,8 @@ class Dynamo(ClientCluster):
         load={"clients": 3, "rate": 40.0, "keys": 20},
         amid={"with hints": Amid("hints")},
     )
-    _protocol = "dynamo"
-    _machine_parts = ("disk", "clock")
-    _runs_live = True
     _stored_options = stored_options
     _contradicted_options = contradictions
-    _request_kinds = frozenset(REQUESTS)
-    _breaking_point = Limit(("disk_lies",), within=("crash",))
-    _mutant_scenarios = MappingProxyType(PROVOKED)
-    _membership_attributes = ("_changes", "_members", "_servers")
     _kept = ("_changes", "_client_config", "_members", "_servers")
 
     def __init__(
@@ -682,7 +697,7 @@ class Dynamo(ClientCluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw("dynamo", self, ax, **options)
+        return _deferred.system_plots.draw(self, ax, **options)
 
 
 def _members(ring: Mapping[str, Any]) -> list[str]:

@@ -14,8 +14,8 @@ from ..._core import Content, nanoseconds
 from ..._support import _deferred
 from ...checkers._trace_gaps import Gap
 from ...checkers.history import History
-from ...cluster import Cluster
-from ...cluster.faults.fault_effects import NO_CHECKSUMS, NO_TORN_WRITES, MachinePart, Uses
+from ...cluster import Cluster, Traits
+from ...cluster.faults.fault_effects import NO_CHECKSUMS, NO_TORN_WRITES, Uses
 from ...cluster.faults.scenarios import Limit, MutantScenario
 from ...cluster.faults.tolerance import CRASHES, DELAYS, LOSSES, Tolerance
 from ...cluster.network import Disk, Network
@@ -87,6 +87,43 @@ FAST_OPTIONS: Mapping[str, Any] = {
     "cache": "3s",
 }
 """Options with tiny chunks and short timeouts, for the scenarios that expose mutants."""
+
+
+MESSAGE_MEANINGS = {
+    "ask": "a namespace request", "told": "a response", "located": "a chunk's locations", "push": "data to buffer",
+    "pushed": "an acknowledgement of the data", "commit": "a write request", "apply": "a mutation",
+    "applied": "a mutation's result", "done": "a write's result", "full": "a notice that the chunk is full",
+    "beat": "a heartbeat", "orders": "a heartbeat response", "grant": "a new chunk version",
+    "granted": "an acknowledgement of the version", "revoke": "a lease revocation", "revoked": "a returned lease",
+    "copy": "a request for a replica's data", "copied": "a replica's data", "stock": "preloaded replicas",
+    "logged": "an acknowledgement of the log", "moved": "a redirect",
+}  # fmt: skip
+
+MUTANTS = (
+    *("same_version", "late_lease", "any_version", "own_offsets", "as_it_comes"),
+    *("snapshot_under_lease", "unchecked_blocks", "answer_first", "former_master"),
+)
+
+MUTANT_SCENARIOS = {
+    **dict.fromkeys(MUTANTS, MutantScenario(FAST_OPTIONS)),
+    "late_lease": MutantScenario(
+        {**FAST_OPTIONS, "timeout": "0.6s", "network": Network(latency=("20ms", "60ms"))},
+        begin=lambda gfs: _pause_primary(gfs),
+        within=(),
+    ),
+    "any_version": MutantScenario(FAST_OPTIONS, begin=lambda gfs: _overlap_writes(gfs)),
+    "as_it_comes": MutantScenario(FAST_OPTIONS, begin=lambda gfs: _overlap_writes(gfs)),
+    "snapshot_under_lease": MutantScenario(FAST_OPTIONS, begin=lambda gfs: _overlap_writes(gfs)),
+    "unchecked_blocks": MutantScenario(FAST_OPTIONS, begin=lambda gfs: _flip_bits(gfs), within=()),
+    "answer_first": MutantScenario(
+        {**FAST_OPTIONS, "disk": Disk(sync=("5ms", "20ms"))},
+        begin=lambda gfs: _create_during_crashes(gfs),
+        within=(),
+    ),
+    "former_master": MutantScenario(
+        {**FAST_OPTIONS, "shadows": 2, "log": "raft"}, begin=lambda gfs: _depose(gfs), within=()
+    ),
+}
 
 
 class Gfs(Cluster):
@@ -162,49 +199,30 @@ class Gfs(Cluster):
     (3, True)
     """
 
-    _protocol = "gfs"
-    _machine_parts: ClassVar[tuple[MachinePart, ...]] = ("disk", "torn writes", "checksums", "disk work", "clock")
-    _request_kinds = REQUEST_KINDS
-    _breaking_point = Limit(("wipe",))
+    _traits = Traits(
+        protocol="gfs",
+        administration=ADMINISTRATION,
+        request_kinds=REQUEST_KINDS,
+        machine_parts=("disk", "torn writes", "checksums", "disk work", "clock"),
+        breaking_point=Limit(("wipe",)),
+        mutant_scenarios=MUTANT_SCENARIOS,
+        picture="_systems.draw_gfs",
+        message_meanings=MESSAGE_MEANINGS,
+    )
     _within: ClassVar[tuple[str, ...]] = ("gfs",)  # the keys above the GFS data in states, calls and replies
     _prefix: ClassVar[str] = "c"  # the prefix of the chunkservers' names
     _others: ClassVar[tuple[str, ...]] = ()  # nodes other than masters, chunkservers and clients
-    _administration: ClassVar[tuple[str, ...]] = ADMINISTRATION
     # The kinds of calls that take no simulated time.
     _instant: ClassVar[tuple[str, ...]] = ("allocate", "store", "replicate", "receive", "damage", "promote")
     _kept: ClassVar[tuple[str, ...]] = ("_config", "_racks", "_recorded_so_far", "_servers")
     _recorded_so_far = 0
-    mutants: ClassVar[tuple[str, ...]] = (
-        *("same_version", "late_lease", "any_version", "own_offsets", "as_it_comes"),
-        *("snapshot_under_lease", "unchecked_blocks", "answer_first", "former_master"),
-    )
+    mutants: ClassVar[tuple[str, ...]] = MUTANTS
     tolerance = Tolerance(
         hazards=(*CRASHES, *DELAYS, *LOSSES, "duplicates"),
         heals="200s",
         idle=("lacking", "outstanding"),
         load={"clients": 3, "rate": 20.0},
     )
-
-    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
-        **dict.fromkeys(mutants, MutantScenario(FAST_OPTIONS)),
-        "late_lease": MutantScenario(
-            {**FAST_OPTIONS, "timeout": "0.6s", "network": Network(latency=("20ms", "60ms"))},
-            begin=lambda gfs: _pause_primary(gfs),
-            within=(),
-        ),
-        "any_version": MutantScenario(FAST_OPTIONS, begin=lambda gfs: _overlap_writes(gfs)),
-        "as_it_comes": MutantScenario(FAST_OPTIONS, begin=lambda gfs: _overlap_writes(gfs)),
-        "snapshot_under_lease": MutantScenario(FAST_OPTIONS, begin=lambda gfs: _overlap_writes(gfs)),
-        "unchecked_blocks": MutantScenario(FAST_OPTIONS, begin=lambda gfs: _flip_bits(gfs), within=()),
-        "answer_first": MutantScenario(
-            {**FAST_OPTIONS, "disk": Disk(sync=("5ms", "20ms"))},
-            begin=lambda gfs: _create_during_crashes(gfs),
-            within=(),
-        ),
-        "former_master": MutantScenario(
-            {**FAST_OPTIONS, "shadows": 2, "log": "raft"}, begin=lambda gfs: _depose(gfs), within=()
-        ),
-    }
 
     @aliases(chunkservers="nodes", retry="timeout")
     def __init__(
@@ -516,7 +534,7 @@ class Gfs(Cluster):
     def history(self) -> History:
         """The history of all operations on files. No consistency model describes them: see :meth:`regions`."""
         raw = self._world.history()
-        about = np.array([kind in self._administration for kind in raw["kinds"]], dtype=bool)
+        about = np.array([kind in self._traits.administration for kind in raw["kinds"]], dtype=bool)
         chosen = ~about[raw["kind"]]
         chosen[: self._asked_before] = False
         return self._with_run(History._of(raw, chosen, self._spec))
@@ -762,7 +780,7 @@ class Gfs(Cluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw("gfs", self, ax, **options)
+        return _deferred.system_plots.draw(self, ax, **options)
 
 
 def _overlap_writes(gfs: Gfs) -> None:

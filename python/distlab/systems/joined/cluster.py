@@ -16,7 +16,7 @@ from ..._core import World
 from ..._support import _deferred
 from ..._support._room import fits
 from ...checkers.history import History
-from ...cluster import Cluster
+from ...cluster import Cluster, Traits
 from ...cluster.base import NODE_BYTES, _class_of_protocol
 from ...cluster.faults import watching
 from ...cluster.faults.fault_effects import Uses
@@ -114,8 +114,7 @@ class System(Cluster):
     (True, True)
     """
 
-    _protocol = "system"
-    _runs_live = False
+    _traits = Traits(protocol="system", has_parts=True)
     _kept = (
         "_callees",
         "_first_faults",
@@ -542,7 +541,7 @@ class System(Cluster):
         chosen = np.zeros(len(raw["node"]), np.bool_)
         for name in set(sharing).intersection(of_node[np.unique(raw["node"])].tolist()):
             if isinstance(part := self[name], StoreCluster) or not self._is_store(part):
-                is_data = np.array([kind not in part._administration for kind in raw["kinds"]])
+                is_data = np.array([kind not in part._traits.administration for kind in raw["kinds"]])
                 chosen |= (of_node == name)[raw["node"]] & is_data[raw["kind"]]
             else:
                 warn_no_effect(f"history leaves out the requests sent to {name!r} directly, which have another form")

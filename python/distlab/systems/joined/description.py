@@ -17,12 +17,6 @@ from ..load_balancer.settings import listing
 
 MAX_PARTS = 1_000
 
-PROTOCOLS = frozenset(
-    {"load_balancer", "raft", "paxos", "pbft", "primary_backup", "chain", "active_replication", "dynamo", "spanner"}
-    | {"concurrency_control", "two_phase_commit", "three_phase_commit", "shared_memory", "crdt"}
-)
-"""The protocols of the built-in clusters that can be parts: pools, and the stores that take reads and writes."""
-
 _PARTS = "a LoadBalancer, a store that takes reads and writes of keys, or a Cluster.of nodes in Python"
 _OF_THE_SYSTEM = ("seed", "network", "trace", "manual", "limits")
 
@@ -63,8 +57,8 @@ def _describe(parameter: str, part: Any, name: str) -> Description:
         return part
     if not isinstance(part, Cluster):
         raise ParameterTypeError(parameter, part, _PARTS)
-    is_python = not part._protocol and not part._forks_by_replay and part._is_all_python
-    if part._protocol not in PROTOCOLS and not is_python:
+    is_python = not part._protocol and not part._traits.forks_by_replay and part._is_all_python
+    if not part._traits.can_be_part and not is_python:
         raise ParameterError(parameter, part, _PARTS, f"{type(part).__name__} cannot be a part: expected {_PARTS}")
     if part._made is None or part._world.now:
         raise ParameterError(parameter, part, "a new cluster: one that has not run, and was not loaded or joined")

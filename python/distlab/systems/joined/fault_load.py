@@ -144,8 +144,8 @@ def _pool_load(system: System, name: str, rate: float) -> Mapping[str, Any] | No
         return load
     keys = [f"k{index}" for index in range(KEYS * len(stores))]
     for store in stores:
-        if store._protocol == "shared_memory":
-            keys = list(takewhile(store._places.__contains__, keys))
+        if (variables := store._initial_variables()) is not None:
+            keys = list(takewhile(variables.__contains__, keys))
     return load | {"keys": len(keys)} if keys else None
 
 

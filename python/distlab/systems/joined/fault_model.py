@@ -147,4 +147,4 @@ def _is_bypassed_to(part: Any) -> bool:
     if not (is_outside := part._world.origins()["caller"] < 0).any():
         return False
     raw = part._world.history()
-    return any(raw["kinds"][kind] not in part._administration for kind in np.unique(raw["kind"][is_outside]))
+    return any(raw["kinds"][kind] not in part._traits.administration for kind in np.unique(raw["kind"][is_outside]))

@@ -31,11 +31,12 @@ def with_initial_state(system: System, history: History, front: str, entries: Co
     for name in reached if entries else reached[1:]:
         if foreign := sources[name].difference(reached, [_OUTSIDE] if name in entries else []):
             rows = np.flatnonzero(np.isin(part_of, list(foreign))[callers[name]]).tolist()
-            written = accessed_keys(system[name]._raw_history(), rows, system[name]._administration, only_writes=True)
+            part = system[name]
+            written = accessed_keys(part._raw_history(), rows, part._traits.administration, only_writes=True)
             if written and not written.isdisjoint(map(repr, history.columns["key"])):
                 reason = f"the history lacks the writes that were sent to {name!r} directly"
                 return history._with_facts(unknown_start=reason)
-    if memories := [name for name in reached if system[name]._protocol == "shared_memory"]:
+    if memories := [name for name in reached if system[name]._initial_variables() is not None]:
         if len(values := initial_values(system, front)) == 1 and None not in values:
             history._with_facts(initial=values.pop())
         else:
@@ -45,5 +46,5 @@ def with_initial_state(system: System, history: History, front: str, entries: Co
 
 def initial_values(system: System, front: str) -> set[Any]:
     """Return the distinct values with which the stores behind a part begin. The checker can assume only one."""
-    ends = (system[name] for name in system._reached(front) if not system._backends(name))
-    return {value for end in ends for value in (end._initial.values() if end._protocol == "shared_memory" else [None])}
+    stores = (system[name]._initial_variables() for name in system._reached(front) if not system._backends(name))
+    return {value for variables in stores for value in ([None] if variables is None else variables.values())}

@@ -85,7 +85,7 @@ def request_named(system: System, request: Any) -> tuple[str, int]:
     """Return the part of an ``Op`` or of a row of the system's history, and its number there."""
     if isinstance(request, Op):
         owner: Any = request._cluster
-        if getattr(owner, "_system", None) is not system or request._row["kind"] in owner._administration:
+        if getattr(owner, "_system", None) is not system or request._row["kind"] in owner._traits.administration:
             raise ParameterError("request", request, "a client's request to this system, and not to a copy of it")
         return owner._part_name, request.number
     if isinstance(request, bool) or not isinstance(request, int | np.integer):

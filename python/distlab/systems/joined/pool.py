@@ -100,7 +100,7 @@ class JoinedPool(_Base):
         """Refuse requests without keys if they would reach a store of keys."""
         for name in self._system._reached(self._part_name):
             part = self._system[name]
-            if self._system._is_store(part) and part._protocol != "crdt" and part._spec in (None, "kv"):
+            if self._system._is_store(part) and not part._traits.is_one_object and part._spec in (None, "kv"):
                 raise ParameterError(parameter, value, f"{allowed}, since the backend {name!r} needs keys")
 
     def _server(self, name: Any, planned: Collection[str] = ()) -> str:
@@ -158,7 +158,7 @@ class JoinedPool(_Base):
     def history(self) -> History:
         """The requests that the pool has received, from outside and from other parts."""
         raw = self._raw_history()
-        is_data = np.array([kind not in self._administration for kind in raw["kinds"]], np.bool_)
+        is_data = np.array([kind not in self._traits.administration for kind in raw["kinds"]], np.bool_)
         history = History._of(raw, is_data[raw["kind"]], self._spec)
         return self._with_run(with_initial_state(self._system, history, self._part_name))
 

@@ -35,7 +35,7 @@ def requests_of(part: Any) -> dict[str, Integers]:
     columns = world.outcomes() | world.origins()
     is_request = np.ones(len(columns["load"]), np.bool_)
     for number in np.flatnonzero((columns["load"] < 0) & (columns["caller"] < 0)).tolist():
-        is_request[number] = world.op(number)["kind"] not in part._administration
+        is_request[number] = world.op(number)["kind"] not in part._traits.administration
     return {name: column[is_request] for name, column in columns.items()} | {"number": np.flatnonzero(is_request)}
 
 

@@ -65,7 +65,7 @@ def _is_idle(part: Any) -> bool:
     """Return whether a part could take requests, but has no workload and has got none."""
     world = part._world
     kinds = (world.op(number)["kind"] for number in range(part._system._world.op_count(part._part_index)))
-    if any(kind not in part._administration for kind in kinds):
+    if any(kind not in part._traits.administration for kind in kinds):
         return False
     return bool(part._protocol or part._callable_nodes()) and not world.load_numbers()
 

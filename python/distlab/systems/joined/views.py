@@ -47,7 +47,7 @@ def verbs_of(system: System, node: str) -> dict[str, Verb]:
         verb.act(*copy._locate(target))
 
     part = node.partition(".")[0]
-    verbs = system[part]._verbs if part in system else FAULT_VERBS
+    verbs = system[part]._traits.verbs if part in system else FAULT_VERBS
     return {name: FAULT_VERBS.get(name) or Verb(verb.when, partial(act, verb)) for name, verb in verbs.items()}
 
 
@@ -58,7 +58,7 @@ def with_parts(system: System, timeline: dict[str, Any]) -> dict[str, Any]:
     names, parts = system._world.names, list(system._each_part())
     hosts = {node: host for node in names if (host := system._host_of(node)) != node}
     columns = {f"{part._part_name}.{node}": at for part in parts for node, at in _columns(system, part).items()}
-    shown = {role: name for part in parts for role, name in part._role_names.items()}
+    shown = {role: name for part in parts for role, name in part._traits.role_names.items()}
     return timeline | {
         "hosts": hosts,
         "lanes": sorted((node for node in names if node not in hosts), key=lambda node: columns.get(node, 0)),

@@ -15,10 +15,10 @@ from numpy.typing import ArrayLike
 from ... import units
 from ..._support import _deferred
 from ...checkers.records import table
-from ...cluster import Cluster
+from ...cluster import Cluster, Traits
 from ...cluster.faults.fault_effects import NO_DISK, Uses
 from ...cluster.faults.injection import Call
-from ...cluster.faults.scenarios import Limit, MutantScenario
+from ...cluster.faults.scenarios import Limit
 from ...cluster.nodes.portrait import NodeSummary
 from ...cluster.options import ClusterOptions
 from ...cluster.replay.journal import journaled
@@ -92,6 +92,12 @@ _UNTIMED_SETTINGS = {
     *("vnodes", "placement", "backends", "shards", "coalesce"),
 }
 """The settings that never make a pool read a clock."""
+
+
+MESSAGE_MEANINGS = {
+    "forward": "a request", "finished": "a result", "probe": "a health check", "alive": "a health report",
+    "holding": "the response to an audit",
+}  # fmt: skip
 
 
 class LoadBalancer(Measured, Cluster):
@@ -242,10 +248,17 @@ class LoadBalancer(Measured, Cluster):
     ('s3', True)
     """
 
-    _protocol = PROTOCOL
-    _machine_parts = ("disk", "clock")
-    _breaking_point = Limit(("lie",))
-    _request_kinds = ("request", "forward", "cancel", "finished", "response")
+    _traits = Traits(
+        protocol=PROTOCOL,
+        administration=("configure", "set_errors"),
+        request_kinds=("request", "forward", "cancel", "finished", "response"),
+        machine_parts=("disk", "clock"),
+        breaking_point=Limit(("lie",)),
+        mutant_scenarios=MUTANT_SCENARIOS,
+        can_be_part=True,
+        message_meanings=MESSAGE_MEANINGS,
+        has_rate_control=True,
+    )
     _kept = (
         *("_settings", "_scale", "_added_ns", "_policy_title", "_function", "_hop", "_costs", "_balancer_service"),
         "_has_default_hit_work",
@@ -256,10 +269,8 @@ class LoadBalancer(Measured, Cluster):
     _code: object  # keeps that function or class alive, and a backend function, since nodes have only their names
     _callees: Callees = None
     _has_default_hit_work = False  # whether hits are free by default, and no warning has said so
-    _administration = ("configure", "set_errors")
     tolerance = TOLERANCE
     mutants: ClassVar[tuple[str, ...]] = tuple(MUTANT_SCENARIOS)
-    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = MUTANT_SCENARIOS
 
     def __init__(
         self,

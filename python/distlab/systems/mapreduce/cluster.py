@@ -7,12 +7,13 @@ from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
 from functools import lru_cache
 from itertools import zip_longest
-from typing import Any, ClassVar, Unpack
+from typing import Any, Unpack
 
 from ... import units
 from ..._compat._aliases import aliases
 from ..._core import Content
 from ..._support import _deferred
+from ...cluster import Traits
 from ...cluster.contents import Generated
 from ...cluster.faults.scenarios import Limit, MutantScenario
 from ...cluster.faults.tolerance import CRASHES, DELAYS, LOSSES, Tolerance
@@ -114,13 +115,19 @@ class MapReduce(Gfs):
     ['/books/a', '/books/b', '/counts/part-00000']
     """
 
-    _protocol = "map_reduce"
-    _machine_parts = ("disk", "disk work", "clock")
-    _breaking_point = Limit(("wipe",))
+    _traits = Traits(
+        protocol="map_reduce",
+        administration=(*ADMINISTRATION, "submit"),
+        request_kinds=Gfs._traits.request_kinds,
+        machine_parts=("disk", "disk work", "clock"),
+        min_load_after_repair_ns=units.SECOND,
+        breaking_point=Limit(("wipe",)),
+        picture="_systems.draw_map_reduce",
+        message_meanings={**Gfs._traits.message_meanings, "fetch": "a request for map output", "pieces": "map output"},
+    )
     _within = ("map_reduce", "files")
     _prefix = "m"
     _others = ("coordinator",)
-    _administration = (*ADMINISTRATION, "submit")
     _instant = ("set_up",)
     _kept = ("_setup", "_saved_jobs")
     mutants = ("keep_finished", "trust_the_dead", "count_again", "final_name", "count_pieces")
@@ -130,7 +137,6 @@ class MapReduce(Gfs):
         idle=("lacking", "outstanding", "jobs"),
         load={"clients": 2, "rate": 5.0},
     )
-    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {}
 
     @aliases(machines="nodes", retry="timeout")
     def __init__(
@@ -221,8 +227,6 @@ class MapReduce(Gfs):
         costs = self._setup["costs"]
         tasks = 60 * (costs["launch"] + 10 * costs["record"])  # time for all jobs of a fault run on one machine
         return int(super()._recovery_ns() + tasks + 2 * costs["startup"])
-
-    _min_load_after_repair = units.SECOND
 
     def _start_fault_workload(self, start: float, until: float) -> None:
         super()._start_fault_workload(start, until)
@@ -635,7 +639,7 @@ class MapReduce(Gfs):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw("map_reduce", self, ax, **options)
+        return _deferred.system_plots.draw(self, ax, **options)
 
 
 def _bytes_of(text: str, parameter: str) -> Content:
@@ -688,4 +692,7 @@ def _count_words(mr: MapReduce) -> None:
     mr.install(_BOOKS).submit(Job("word_count", reduces=4, backups=0.3), "/in/*", "/out")
 
 
-MapReduce._mutant_scenarios = dict.fromkeys(MapReduce.mutants, MutantScenario(_FAST_OPTIONS, begin=_count_words))
+MapReduce._traits = replace(
+    MapReduce._traits,
+    mutant_scenarios=dict.fromkeys(MapReduce.mutants, MutantScenario(_FAST_OPTIONS, begin=_count_words)),
+)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any, Self, Unpack
 
 import numpy as np
@@ -145,16 +146,21 @@ class Raft(LeaderCluster):
     (True, 'ok')
     """
 
+    _traits = replace(
+        LeaderCluster._traits,
+        protocol="raft",
+        administration=ADMINISTRATION,
+        machine_parts=("disk", "torn writes", "checksums", "clock"),
+        breaking_point=Limit(("disk_lies",), within=("crash",)),
+        mutant_scenarios=PROVOKED,
+        can_be_part=True,
+        runs_live=True,
+        simulated_only=SIMULATED_ONLY,
+        verbs=VERBS,
+        shows_note_numbers=True,
+    )
     mutants = MUTANTS
-    _protocol = "raft"
-    _machine_parts = ("disk", "torn writes", "checksums", "clock")
-    _runs_live = True
-    _simulated_only = SIMULATED_ONLY
     tolerance = TOLERANCE
-    _mutant_scenarios = PROVOKED
-    _breaking_point = Limit(("disk_lies",), within=("crash",))
-    _verbs = VERBS
-    _administration = ADMINISTRATION
     _kept = ("_client_config", "_server_config", "_ticks")
 
     @aliases(retry="timeout")

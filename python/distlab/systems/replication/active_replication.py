@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Unpack
 
 from ... import units
@@ -63,9 +64,8 @@ class ActiveReplication(ReplicatedCluster):
     8 0.003
     """
 
+    _traits = replace(ReplicatedCluster._traits, protocol="active_replication", machine_parts=("disk", "checksums"))
     mutants = (*COMMON_MUTANTS, "first_leads")
-    _protocol = "active_replication"
-    _machine_parts = ("disk", "checksums")
     _scheme = "active"
     _roles = ("sequencer",)
 

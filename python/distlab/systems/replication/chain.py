@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Unpack
 
 from ... import units
@@ -78,11 +79,14 @@ class Chain(ReplicatedCluster):
     ('n0', 'n3')
     """
 
+    _traits = replace(
+        ReplicatedCluster._traits,
+        protocol="chain",
+        machine_parts=("disk", "checksums", "clock"),
+        mutant_scenarios=AUTHORITY,
+        runs_live=True,
+    )
     mutants = (*COMMON_MUTANTS, "forget_promise", "lease_ignored", "tail_stays", "forget_sent")
-    _mutant_scenarios = AUTHORITY
-    _protocol = "chain"
-    _machine_parts = ("disk", "checksums", "clock")
-    _runs_live = True
     _scheme = "chain"
     _roles = ("head", "tail")
 

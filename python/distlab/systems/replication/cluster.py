@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from types import MappingProxyType
+from dataclasses import replace
 from typing import Any, ClassVar, Self, Unpack, cast
 
 import numpy as np
@@ -19,7 +19,7 @@ from ...cluster.replay.journal import journaled
 from ...errors import ParameterError, UnknownNode
 from ...units import Duration
 from .._limits import allow_recovery, identical, limited_names
-from ..detectors import Detector, Timeout, Told, detection_ns, detector_data
+from ..detectors import DETECTOR_MEANINGS, Detector, Timeout, Told, detection_ns, detector_data
 from ..store import StoreClient, StoreCluster, contents, machine_kind, machine_spec, operation
 from .outages import JOINING, LEFT_OUT, SERVING, outages
 from .promises import LIMIT, PROVOKED, TOLERANCE, WITHOUT_JUMPS
@@ -76,22 +76,36 @@ class ReplicaClient(StoreClient):
     ask = execute_at
 
 
+MESSAGE_MEANINGS = DETECTOR_MEANINGS | {
+    "answer": "a response", "forward": "an update", "blank": "a request for the state",
+    "who": "a request for the configuration", "complete": "a report that a server has caught up",
+    "seal": "an order to stop updates", "sealed": "a confirmation that updates have stopped",
+    "ready": "a confirmation of the configuration", "tested": "the result of test-and-set",
+    "version": "a version query", "version_is": "the committed version",
+}  # fmt: skip
+
+
 class ReplicatedCluster(StoreCluster):
     """The base of :class:`distlab.PrimaryBackup`, :class:`distlab.Chain` and :class:`distlab.ActiveReplication`.
 
     The servers are called ``n0, n1, ...``. The configuration service ``cfg`` decides which of them serve.
     """
 
+    _traits = replace(
+        StoreCluster._traits,
+        administration=ADMINISTRATION,
+        request_kinds=frozenset(REQUEST_MESSAGES),
+        breaking_point=LIMIT,
+        mutant_scenarios=PROVOKED,
+        can_be_part=True,
+        roles_taken=(LEFT_OUT, JOINING, *SERVING),  # the first is a server's initial role
+        role_names={"outside": LEFT_OUT},
+        message_meanings=MESSAGE_MEANINGS,
+    )
     _scheme: ClassVar[str]
-    _administration = ADMINISTRATION
     _kept = ("_client_config", "_servers")
     tolerance = TOLERANCE
-    _roles_taken: ClassVar[tuple[str, ...]] = (LEFT_OUT, JOINING, *SERVING)  # the first is a server's initial role
-    _role_names = MappingProxyType({"outside": LEFT_OUT})
-    _breaking_point = LIMIT
-    _request_kinds = frozenset(REQUEST_MESSAGES)
     mutants: ClassVar[tuple[str, ...]] = COMMON_MUTANTS
-    _mutant_scenarios = PROVOKED
 
     def _set_up(
         self,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Unpack
 
 from ... import units
@@ -81,6 +82,13 @@ class PrimaryBackup(ReplicatedCluster):
     (5, 0.0185, {'epoch': 2, 'serving': ['n1', 'n2'], 'joining': []})
     """
 
+    _traits = replace(
+        ReplicatedCluster._traits,
+        protocol="primary_backup",
+        machine_parts=("disk", "checksums", "clock"),
+        mutant_scenarios=AUTHORITY,
+        runs_live=True,
+    )
     mutants = (
         *COMMON_MUTANTS,
         "first_leads",
@@ -89,10 +97,6 @@ class PrimaryBackup(ReplicatedCluster):
         "lease_ignored",
         "forget_sent",
     )
-    _mutant_scenarios = AUTHORITY
-    _protocol = "primary_backup"
-    _machine_parts = ("disk", "checksums", "clock")
-    _runs_live = True
     _scheme = "primary_backup"
     _roles = ("primary",)
 

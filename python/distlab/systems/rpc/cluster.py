@@ -13,7 +13,7 @@ from ..._compat._aliases import aliases
 from ..._core import decode, encode_state, machine_class, nanoseconds, state_machine
 from ..._support import _deferred
 from ...checkers._trace_gaps import Gap
-from ...cluster import Cluster, Op
+from ...cluster import Cluster, Op, Traits
 from ...cluster.faults.fault_effects import Uses
 from ...cluster.faults.plan import Plan
 from ...cluster.faults.scenarios import Limit, MutantScenario
@@ -191,6 +191,19 @@ class RpcClient:
         return f"<RpcClient {self.name}>"
 
 
+MUTANT_SCENARIOS = {
+    "two_writes": MutantScenario({"disk": Disk(sync=("0ms", "30ms"))}),
+    "ignore_lives": MutantScenario({"semantics": "at-most-once"}),
+    **dict.fromkeys(
+        ("assume_done", "assume_failed"),
+        MutantScenario({"semantics": "at-most-once", "retry": Retry("50ms", tries=2)}),
+    ),
+    "forget_sent": MutantScenario(
+        {"semantics": "at-most-once", "transport": "tcp", "tries": 2, "disk": Disk(sync=("0ms", "100ms"))}
+    ),
+}
+
+
 class Rpc(Cluster):
     """Remote procedure calls between clients and servers, with timeouts, retries and a choice of delivery semantics.
 
@@ -270,11 +283,15 @@ class Rpc(Cluster):
     1
     """
 
-    _protocol = "rpc"
-    _machine_parts = ("disk", "torn writes", "clock")
-    _counts_from_trace = True
-    _breaking_point = Limit(("wipe",), within=("lossy",), options={"services": "counter", "clients": 3})
-    _default_trace = "full"
+    _traits = Traits(
+        protocol="rpc",
+        default_trace="full",
+        counts_from_trace=True,
+        machine_parts=("disk", "torn writes", "clock"),
+        breaking_point=Limit(("wipe",), within=("lossy",), options={"services": "counter", "clients": 3}),
+        mutant_scenarios=MUTANT_SCENARIOS,
+        picture="_systems.draw_rpc",
+    )
     _kept = ("_config", "_options", "_costs", "_usual", "_faults_until")
     _options: dict[str, Any] | None = None  # the options of the clients' nodes; None in older files
     _faults_until = 0  # the time of the last planned fault, in nanoseconds
@@ -290,17 +307,6 @@ class Rpc(Cluster):
         *("forget_replies", "two_writes", "new_number", "forget_early", "ignore_lives", "assume_done"),
         *("assume_failed", "forget_sent"),
     )
-    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
-        "two_writes": MutantScenario({"disk": Disk(sync=("0ms", "30ms"))}),
-        "ignore_lives": MutantScenario({"semantics": "at-most-once"}),
-        **dict.fromkeys(
-            ("assume_done", "assume_failed"),
-            MutantScenario({"semantics": "at-most-once", "retry": Retry("50ms", tries=2)}),
-        ),
-        "forget_sent": MutantScenario(
-            {"semantics": "at-most-once", "transport": "tcp", "tries": 2, "disk": Disk(sync=("0ms", "100ms"))}
-        ),
-    }
 
     @aliases(clients="nodes")
     def __init__(
@@ -356,7 +362,7 @@ class Rpc(Cluster):
             "mutant": mutant,
         }
         self._usual = next((USUAL[it[0]] for it in by_node.values() if it in BUILT_IN.values()), None)
-        options.setdefault("trace", self._default_trace)
+        options.setdefault("trace", self._traits.default_trace)
         server = {"config": self._config, "options": {**self._options, "compute": distributions}}
         servers = {node: {"rpc": {**server, "service": entry}} for node, (_, entry) in by_node.items()}
         with _naming_compute(compute):
@@ -566,7 +572,7 @@ class Rpc(Cluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw("rpc", self, ax, **options)
+        return _deferred.system_plots.draw(self, ax, **options)
 
 
 def _json_size(text: str) -> int:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import random
 from collections.abc import Mapping, Sequence
-from types import MappingProxyType
 from typing import Any, ClassVar, NamedTuple, Unpack
 
 import numpy as np
@@ -15,7 +14,7 @@ from ..._compat._aliases import aliases
 from ..._compat._saved import savable
 from ..._core import nanoseconds
 from ...checkers.history import History
-from ...cluster import Cluster, Op
+from ...cluster import Cluster, Op, Traits
 from ...cluster.faults.scenarios import Limit
 from ...cluster.faults.tolerance import CRASHES, DELAYS, LOSSES, Amid, Tolerance
 from ...cluster.network import Network
@@ -36,7 +35,7 @@ from ..sizes import (
     limited_names,
     new_clients,
 )
-from ..transactions import aborted
+from ..transactions import TRANSACTION_MEANINGS, aborted
 from .client import SpannerClient, name_of
 from .clocks import masters
 from .mutants import MUTANTS, PROVOKED
@@ -92,6 +91,14 @@ class InDoubt(NamedTuple):
     coordinator: str
     seconds: float
     keys: list[str]
+
+
+MESSAGE_MEANINGS = TRANSACTION_MEANINGS | {
+    "raft": "a replication message", "who": "a query for leaders", "leads": "a leader's groups", "held": "a lock",
+    "answer": "the outcome", "seen": "a read's result", "gone": "a notice that a version is deleted",
+    "moved": "a redirect", "adopt": "a key range", "adopted": "an acknowledgement of a key range",
+    "behind": "a request to advance the safe time",
+}  # fmt: skip
 
 
 class Spanner(Cluster):
@@ -185,6 +192,14 @@ class Spanner(Cluster):
     True
     """
 
+    _traits = Traits(
+        protocol="spanner",
+        machine_parts=("disk", "torn writes", "checksums", "clock"),
+        breaking_point=Limit(("clock_jump",)),
+        mutant_scenarios=PROVOKED,
+        can_be_part=True,
+        message_meanings=MESSAGE_MEANINGS,
+    )
     mutants: ClassVar[tuple[str, ...]] = MUTANTS
     tolerance = Tolerance(
         hazards=(*CRASHES, *DELAYS, *LOSSES, "duplicates"),
@@ -194,11 +209,7 @@ class Spanner(Cluster):
         load={"clients": 4, "rate": 40.0, "keys": 5, "mix": {"read": 0.4, "update": 0.2, "read_modify_write": 0.4}},
         amid={"with transactions prepared": Amid("prepared"), "with reads that wait": Amid("reads")},
     )
-    _protocol = "spanner"
-    _machine_parts = ("disk", "torn writes", "checksums", "clock")
-    _breaking_point = Limit(("clock_jump",))
     _roles = ("leader",)
-    _mutant_scenarios = MappingProxyType(PROVOKED)
     _kept = ("_clocks", "_config", "_groups", "_has_moves", "_places", "_servers", "_skewed")
     _has_moves = False
 

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self, Unpack
 from ... import units
 from ..._core import stored_value
 from ..._support import _deferred
-from ...cluster import Op
+from ...cluster import Op, Traits
 from ...cluster.faults.fault_effects import Uses
-from ...cluster.faults.scenarios import Limit, MutantScenario
+from ...cluster.faults.scenarios import Limit
 from ...cluster.faults.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
 from ...cluster.options import ClusterOptions
 from ...cluster.replay.journal import journaled
@@ -78,11 +78,14 @@ class Synod(ReadableCluster):
     (True, True, True)
     """
 
-    _protocol = "synod"
-    _machine_parts = ("disk",)
+    _traits = Traits(
+        protocol="synod",
+        machine_parts=("disk",),
+        breaking_point=Limit(weaker={"quorums": (1, 1)}, within=("partition",), options={"proposers": 5}),
+        mutant_scenarios=SCENARIOS,
+        picture="_systems.draw_synod",
+    )
     _kept = ("_acceptors", "_proposers", "_quorums")
-    _breaking_point = Limit(weaker={"quorums": (1, 1)}, within=("partition",), options={"proposers": 5})
-    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = SCENARIOS
     mutants: ClassVar[tuple[str, ...]] = tuple(SCENARIOS)
     # Closed loops all start at once, so the proposers compete for the first decision.
     tolerance = Tolerance(
@@ -386,4 +389,4 @@ class Synod(ReadableCluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw("synod", self, ax, **options)
+        return _deferred.system_plots.draw(self, ax, **options)

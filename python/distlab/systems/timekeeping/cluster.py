@@ -8,7 +8,7 @@ from typing import Any, Unpack
 from ... import units
 from ..._core import nanoseconds
 from ..._support import _deferred
-from ...cluster import Cluster
+from ...cluster import Cluster, Traits
 from ...cluster.faults.tolerance import ALL, CRASHES, DELAYS, LOSSES, Tolerance
 from ...cluster.options import ClusterOptions
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
@@ -29,6 +29,9 @@ class ClockOptions(ClusterOptions, total=False):
     drift_ppm: Mapping[str, float] | None
 
 
+TIME_MEANINGS = {"ask": "a request for the time", "tell": "the time", "adjust": "a clock correction"}
+
+
 class ClockCluster(Cluster):
     """The base class of clusters that synchronize clocks, such as :class:`distlab.Ntp`.
 
@@ -44,6 +47,7 @@ class ClockCluster(Cluster):
         As for :class:`distlab.Cluster`.
     """
 
+    _traits = Traits(picture="_systems.draw_clocks")
     tolerance = Tolerance(hazards=(*CRASHES, *DELAYS, *LOSSES, "duplicates"), most_down=ALL)
 
     def __init__(
@@ -106,7 +110,7 @@ class ClockCluster(Cluster):
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
-        return _deferred.system_plots.draw("clocks", self, ax, **options)
+        return _deferred.system_plots.draw(self, ax, **options)
 
 
 def check_size(parameter: str, value: Any, nodes: int, links: int) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from itertools import pairwise
 from numbers import Integral
 from typing import Any, ClassVar, Unpack
@@ -14,7 +15,7 @@ from ...cluster.faults.scenarios import Limit
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...units import Duration
 from .._limits import identical, limited_names
-from .cluster import ClockCluster, ClockOptions, check_size, discipline, interval, tolerance
+from .cluster import TIME_MEANINGS, ClockCluster, ClockOptions, check_size, discipline, interval, tolerance
 from .estimates import BerkeleyAverage, CristianEstimate, berkeley, cristian
 
 __all__ = ["Berkeley", "Cristian", "Ntp"]
@@ -82,10 +83,10 @@ class Ntp(ClockCluster):
     [0, 1]
     """
 
+    _traits = replace(
+        ClockCluster._traits, protocol="ntp", machine_parts=("clock",), breaking_point=Limit(("clock_jump",))
+    )
     mutants: ClassVar[tuple[str, ...]] = ("always_step", "no_dispersion", "forget_root", "trust_stratum")
-    _protocol = "ntp"
-    _machine_parts = ("clock",)
-    _breaking_point = Limit(("clock_jump",))
 
     @aliases(upstreams="nodes")
     def __init__(
@@ -202,9 +203,13 @@ class Cristian(ClockCluster):
     (0.0, 0.01)
     """
 
-    _protocol = "cristian"
-    _machine_parts = ("clock",)
-    _breaking_point = Limit(("clock_jump",), options={"poll": "1s"})
+    _traits = replace(
+        ClockCluster._traits,
+        protocol="cristian",
+        machine_parts=("clock",),
+        breaking_point=Limit(("clock_jump",), options={"poll": "1s"}),
+        message_meanings=TIME_MEANINGS,
+    )
 
     @aliases(clients="nodes", most_delay="max_delay", least_way="min_delay")
     def __init__(
@@ -306,9 +311,13 @@ class Berkeley(ClockCluster):
     [5.0, 5.0, 5.0]
     """
 
-    _protocol = "berkeley"
-    _machine_parts = ("clock",)
-    _breaking_point = Limit()  # none: it guarantees no error bound, and the next round corrects any fault
+    _traits = replace(
+        ClockCluster._traits,
+        protocol="berkeley",
+        machine_parts=("clock",),
+        breaking_point=Limit(),  # none: it guarantees no error bound, and the next round corrects any fault
+        message_meanings=TIME_MEANINGS,
+    )
 
     @aliases(members="nodes", patience="timeout")
     def __init__(

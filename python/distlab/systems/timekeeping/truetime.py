@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, ClassVar, Unpack
 
@@ -26,7 +25,7 @@ from ...cluster.workloads.workload import Load, think_time
 from ...errors import ClockError, ParameterError
 from ...units import Duration
 from .._limits import allow_recovery, identical
-from .cluster import ClockCluster, ClockOptions, check_size, interval, tolerance
+from .cluster import TIME_MEANINGS, ClockCluster, ClockOptions, check_size, interval, tolerance
 
 __all__ = ["TrueTime", "WaitOp"]
 
@@ -45,6 +44,25 @@ class WaitOp(Op):
         reply = self.reply
         waited = {} if reply is None else reply["truetime"].get("waited", {})
         return units.seconds(waited["stamp"]) if waited else None
+
+
+MUTANT_SCENARIOS = {
+    **dict.fromkeys(
+        ("half_wait", "no_wait", "no_drift", "no_delay"),
+        MutantScenario(
+            {
+                "poll": "9s",
+                "network": Network(latency=("0.5ms", "1.5ms")),
+                "drift_ppm": {"dc0.d0": 190.0, "dc0.d1": -190.0},
+            }
+        ),
+    ),
+    # The first master in a daemon's list sends a wrong time to that daemon only.
+    "believe_all": MutantScenario(
+        faults=Plan([(0, {"lie": {"node": "dc0.gps0", "how": {"set": {"time": 10**10}}, "peer": "dc0.d0"}})]),
+        within=(),
+    ),
+}
 
 
 class TrueTime(ClockCluster):
@@ -110,28 +128,16 @@ class TrueTime(ClockCluster):
     (True, True, True)
     """
 
+    _traits = replace(
+        ClockCluster._traits,
+        protocol="truetime",
+        machine_parts=("clock",),
+        breaking_point=Limit(("clock_jump",)),
+        mutant_scenarios=MUTANT_SCENARIOS,
+        message_meanings=TIME_MEANINGS,
+    )
     mutants: ClassVar[tuple[str, ...]] = ("half_wait", "no_wait", "no_drift", "no_delay", "believe_all")
-    _protocol = "truetime"
-    _machine_parts = ("clock",)
-    _breaking_point = Limit(("clock_jump",))
     tolerance = replace(ClockCluster.tolerance, load={"rate": 40.0}, heals="300s")
-    _mutant_scenarios: ClassVar[Mapping[str, MutantScenario]] = {
-        **dict.fromkeys(
-            ("half_wait", "no_wait", "no_drift", "no_delay"),
-            MutantScenario(
-                {
-                    "poll": "9s",
-                    "network": Network(latency=("0.5ms", "1.5ms")),
-                    "drift_ppm": {"dc0.d0": 190.0, "dc0.d1": -190.0},
-                }
-            ),
-        ),
-        # The first master in a daemon's list sends a wrong time to that daemon only.
-        "believe_all": MutantScenario(
-            faults=Plan([(0, {"lie": {"node": "dc0.gps0", "how": {"set": {"time": 10**10}}, "peer": "dc0.d0"}})]),
-            within=(),
-        ),
-    }
 
     @aliases(daemons="nodes", patience="timeout")
     def __init__(

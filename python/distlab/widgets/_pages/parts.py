@@ -126,8 +126,8 @@ def _facts(parts: list[Any]) -> tuple[int, list[str]]:
         return f"{count:,} {thing}{'s' * (count != 1)}"
 
     part = parts[0]
-    kind = type(part).__name__ if part._protocol else "Python nodes"
-    colour = (1 if part._settings.cache else 0) if isinstance(part, LoadBalancer) else 2 if part._protocol else 3
+    kind = type(part).__name__ if part._traits.protocol else "Python nodes"
+    colour = (1 if part._settings.cache else 0) if isinstance(part, LoadBalancer) else 2 if part._traits.protocol else 3
     if len(parts) > 1:
         return colour, [f"{len(parts)} x {kind}", counted(sum(len(each.nodes) for each in parts), "node")]
     if not isinstance(part, LoadBalancer):

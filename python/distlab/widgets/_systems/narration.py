@@ -1,13 +1,12 @@
 """Words the events of a run for the player.
 
 Traces, filters and saved files depend on the labels of built-in protocols. The tables explain those labels that are not
-the standard terms.
+the standard terms. Messages are explained by each system, in its ``Traits``.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from ... import units
 
@@ -15,66 +14,6 @@ if TYPE_CHECKING:
     from ...cluster import Cluster
 
 # fmt: off
-_TIME = {"ask": "a request for the time", "tell": "the time", "adjust": "a clock correction"}
-_DETECTOR = {"beat": "a heartbeat", "heard": "a lease", "up": "a heartbeat"}
-_COMMIT = {"work": "its operations", "start": "a request to commit", "ask": "a request for the decision"}
-_REPLICAS = _DETECTOR | {
-    "answer": "a response", "forward": "an update", "blank": "a request for the state",
-    "who": "a request for the configuration", "complete": "a report that a server has caught up",
-    "seal": "an order to stop updates", "sealed": "a confirmation that updates have stopped",
-    "ready": "a confirmation of the configuration", "tested": "the result of test-and-set",
-    "version": "a version query", "version_is": "the committed version",
-}
-_GFS = {
-    "ask": "a namespace request", "told": "a response", "located": "a chunk's locations", "push": "data to buffer",
-    "pushed": "an acknowledgement of the data", "commit": "a write request", "apply": "a mutation",
-    "applied": "a mutation's result", "done": "a write's result", "full": "a notice that the chunk is full",
-    "beat": "a heartbeat", "orders": "a heartbeat response", "grant": "a new chunk version",
-    "granted": "an acknowledgement of the version", "revoke": "a lease revocation", "revoked": "a returned lease",
-    "copy": "a request for a replica's data", "copied": "a replica's data", "stock": "preloaded replicas",
-    "logged": "an acknowledgement of the log", "moved": "a redirect",
-}
-_TRANSACTIONS = {"refused": "an abort notice", "inquire": "a request for the outcome", "alive": "a keepalive"}
-
-MESSAGES: Mapping[str, Mapping[str, str]] = {
-    **dict.fromkeys(("berkeley", "cristian", "truetime"), _TIME),
-    **dict.fromkeys(("two_phase_commit", "three_phase_commit"), _COMMIT),
-    **dict.fromkeys(("chain", "primary_backup", "active_replication"), _REPLICAS),
-    "heartbeats": _DETECTOR,
-    "gfs": _GFS,
-    "map_reduce": _GFS | {"fetch": "a request for map output", "pieces": "map output"},
-    "pbft": {"fetch": "a request for the state", "missed": "a state transfer"},
-    "dynamo": {
-        "ask": "a request", "told": "a response", "pass": "a forwarded request", "passed": "a forwarded response",
-        "store": "a write", "stored": "an acknowledgement", "holds": "a replica's versions",
-        "hand_off": "a hinted write", "took": "an acknowledgement of a hint", "compare": "Merkle tree hashes",
-        "leaf": "the keys of a Merkle leaf", "differs": "differing versions",
-        "bury": "a proposal to remove a tombstone", "buried": "consent to remove a tombstone",
-        "forget": "an order to remove a tombstone", **dict.fromkeys(("offer", "answer", "rest"), "membership gossip"),
-    },
-    "concurrency_control": _TRANSACTIONS | {
-        "access": "a request for a key", "answer": "a response", "doomed": "a deadlock abort",
-        "decide": "the decision", "done": "an acknowledgement", "waits": "a wait-for graph",
-    },
-    "spanner": _TRANSACTIONS | {
-        "raft": "a replication message", "who": "a query for leaders", "leads": "a leader's groups", "held": "a lock",
-        "answer": "the outcome", "seen": "a read's result", "gone": "a notice that a version is deleted",
-        "moved": "a redirect", "adopt": "a key range", "adopted": "an acknowledgement of a key range",
-        "behind": "a request to advance the safe time",
-    },
-    "load_balancer": {
-        "forward": "a request", "finished": "a result", "probe": "a health check", "alive": "a health report",
-        "holding": "the response to an audit",
-    },
-    "shared_memory": {
-        "lock": "a lock request", "pass": "a forwarded lock request", "grant": "the lock",
-        "want": "a request for diffs", "ask": "a page request", "forward": "a forwarded page request",
-        "fetched": "a page", "arrive": "an arrival at the barrier", "depart": "the release of the barrier",
-        "settle": "a request to confirm again", **dict.fromkeys(("invalidated", "updated"), "an acknowledgement"),
-    },
-}
-"""The meanings of kinds of message, by protocol."""
-
 TIMERS = {
     "again": "retry", "beat": "heartbeat", "computed": "computation", "first": "first election", "grace": "tombstone",
     "help": "probe", "inherited": "old leases", "late": "retransmission", "passed": "timestamp wait",
@@ -127,14 +66,14 @@ _PLAIN = {
 }
 
 
-def _part_of(cluster: Any, node: str) -> Any:
+def _part_of(cluster: Any, node: str) -> Cluster:
     """Return the cluster whose protocol a node runs: its part, in a system."""
-    return cluster._locate(node)[0] if cluster._protocol == "system" else cluster
+    return cast("Cluster", cluster._locate(node)[0] if cluster._traits.has_parts else cluster)
 
 
 def meaning(cluster: Cluster, node: str, label: str) -> str:
     """Return the meaning of a kind of message that a node sends or receives; empty if the label says it."""
-    return MESSAGES.get(_part_of(cluster, node)._protocol, {}).get(label, "")
+    return _part_of(cluster, node)._traits.message_meanings.get(label, "")
 
 
 def sentence(cluster: Cluster, kind: str, node: str, peer: str, label: str, number: int) -> str:
@@ -143,14 +82,14 @@ def sentence(cluster: Cluster, kind: str, node: str, peer: str, label: str, numb
     if kind == "fault":
         return _FAULTS[label].format(who) if label in _FAULTS else f"fault: {label}" + (who and f" at {who}")
     if kind in ("call", "reply"):
-        detail = "" if cluster._protocol and label in _GENERIC else f" ({label})"
+        detail = "" if cluster._traits.protocol and label in _GENERIC else f" ({label})"
         return f"{who} {'starts' if kind == 'call' else 'completes'} an operation{detail}"
     if kind not in ("timer", "note"):
         return _PLAIN.get(kind, "").format(who=who, peer=peer, label=label)
     part = _part_of(cluster, node)
     if kind == "timer":
-        return f"{who}: {TIMERS.get(label, label) if part._protocol else label} timer fires"
-    if not part._protocol:
+        return f"{who}: {TIMERS.get(label, label) if part._traits.protocol else label} timer fires"
+    if not part._traits.protocol:
         return f"{who}: {label} {number}" if number else f"{who}: {label}"
     return who + _built_in_note(part, label, number)
 
@@ -162,8 +101,8 @@ def _built_in_note(part: Cluster, label: str, number: int) -> str:
     if label in NOTES:
         return f" {NOTES[label]}"
     if label in _ROLES:
-        unit = "round" if part._protocol == "paxos" else "term" if label in _ROLES[:4] else "epoch"
+        unit = part._traits.term_name or ("term" if label in _ROLES[:4] else "epoch")
         return f" becomes {label.replace('_', '-')} in {unit} {number}"
     if label in ("step", "spike", "too slow"):
         return f": {label} ({units.duration_text(units.seconds(number))})"
-    return f": {label} {number}" if label in _COUNTED or (part._protocol == "raft" and number) else f": {label}"
+    return f": {label} {number}" if label in _COUNTED or (part._traits.shows_note_numbers and number) else f": {label}"

@@ -7,6 +7,7 @@ from functools import cache, partial
 import pytest
 
 import distlab as dl
+from distlab.cluster import Traits
 from distlab.cluster.faults.injection import FaultVerbs
 from support.drawn_joins import small_system
 from support.greeters import greeters
@@ -300,14 +301,14 @@ def test_random_fault_runs_and_repeated_runs_do_not_warn():
 
 @pytest.mark.parametrize("system", BUILT_IN)
 def test_every_built_in_system_declares_its_parts(system):
-    assert "_machine_parts" in vars(system)
+    assert system._traits.machine_parts is not None
 
 
 @pytest.mark.filterwarnings("error")
 @pytest.mark.parametrize("base", [dl.Bank, dl.Paxos])
 def test_a_system_that_declares_nothing_gets_no_warning(base):
     class Undeclared(base):
-        _protocol = base._protocol
+        _traits = Traits(protocol=base._protocol)
 
     cluster = Undeclared(3, disk=dl.Disk(sync="1ms"))
     first, second, third = cluster.nodes

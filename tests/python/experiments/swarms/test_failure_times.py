@@ -146,7 +146,9 @@ def test_register(dl_seed):
 
 def test_a_wrong_output_of_mapreduce_is_dated_when_its_job_completed():
     def broken(seed):
-        return dl.MapReduce(seed=seed, mutant="count_pieces", **dl.MapReduce._mutant_scenarios["count_pieces"].options)
+        return dl.MapReduce(
+            seed=seed, mutant="count_pieces", **dl.MapReduce._traits.mutant_scenarios["count_pieces"].options
+        )
 
     failure = dl.swarm(broken, runs=20, invariants=False, max_failures=1, strategies=["random"]).failures[0]
     cluster = failure.cluster()

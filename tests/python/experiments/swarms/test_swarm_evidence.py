@@ -9,6 +9,7 @@ from dataclasses import replace
 import pytest
 
 import distlab as dl
+from distlab.cluster.faults.scenarios import Limit
 from support.platforms import WINDOWS
 from support.tiers import scaled
 
@@ -219,7 +220,7 @@ def test_a_scorecard_takes_python_nodes_and_does_not_credit_a_broken_original():
 def test_an_untested_fault_model_is_not_shown_as_holding():
     class Untested(dl.Raft):
         tolerance = dl.Tolerance()
-        _breaking_point = type(dl.Raft._breaking_point)()
+        _traits = replace(dl.Raft._traits, breaking_point=Limit())
 
     with pytest.warns(dl.VacuousWarning, match="Untested: no fault"):
         found = dl.promises(Untested, runs=1, until="1s")
@@ -246,6 +247,7 @@ def test_a_swarm_of_a_lambda_is_pickled_without_it():
 
 INTERRUPTED = """
 import distlab as dl
+from distlab.cluster.faults.scenarios import Limit
 
 def make(seed):
     if seed == 1:  # the first run, a simulated week long, has just been handed to its thread

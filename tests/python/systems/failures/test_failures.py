@@ -72,7 +72,7 @@ LONG = (dl.Transactions, dl.TwoPhaseCommit, dl.ThreePhaseCommit, dl.Spanner, dl.
 )
 @pytest.mark.thorough
 def test_a_guarantee_holds_until_the_fault_model_is_exceeded(system):
-    assert system._breaking_point is not None, "the system must declare its fault limit"
+    assert system._traits.breaking_point is not None, "the system must declare its fault limit"
     (promise,) = dl.promises(system).promises
     assert promise.holds and promise.survives
     assert (promise.failure and promise.failure.broken) == BROKEN_BEYOND[system.__name__]

@@ -421,7 +421,7 @@ def test_nodes_rely_on_nearby_time_masters() -> None:
 
 @pytest.mark.parametrize("mutant", ["show_early", "forget_prepared", "wound_prepared"])
 def test_mutant_scenarios_build_no_backlog(mutant: str) -> None:
-    provoked = dl.Spanner._mutant_scenarios[mutant]
+    provoked = dl.Spanner._traits.mutant_scenarios[mutant]
     bank = dl.Spanner(seed=0, **provoked.options)
     provoked.prepare(bank)
     counts = bank.run_for("6.5s").history.counts()

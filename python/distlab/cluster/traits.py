@@ -1,0 +1,90 @@
+"""The record in which a system declares everything that other code needs to know about it."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Literal
+
+from .nodes.portrait import FAULT_VERBS, Verb
+
+if TYPE_CHECKING:
+    from .faults.scenarios import Limit, MutantScenario
+    from .options import TraceLevel
+
+MachinePart = Literal["disk", "disk at start", "torn writes", "checksums", "disk work", "clock"]
+"""A part of a machine that a system may use. ``test_fault_effects.py`` compares the declarations with runs."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Traits:
+    """The properties of a cluster class, which sets them as ``_traits = Traits(...)`` in its body.
+
+    A class without a record, such as a user's subclass, inherits that of its base. A new record replaces the inherited
+    one whole, so a member of a family writes ``replace(Family._traits, ...)``.
+    """
+
+    protocol: str = ""
+    """The protocol's name in the simulator and in saves; empty for users' nodes, and for the base of a family."""
+    default_trace: TraceLevel = "summary"
+    """The trace level that the signature shows. The class itself passes it to the constructor of ``Cluster``."""
+    forks_by_replay: bool = False
+    """Whether a fork repeats the run, and so costs as much as the run so far."""
+    adds_clients: bool = False
+    """Whether a workload creates its clients, although the class has no ``client()``."""
+    administration: tuple[str, ...] = ()
+    """The kinds of operations that are not requests for data, such as membership changes."""
+    request_kinds: Collection[str] | None = None
+    """The kinds of messages that ``message_counts()`` shows, or None for all. A tuple also sets their order."""
+    counts_from_trace: bool = False
+    """Whether clearing a full trace also resets ``message_counts()``."""
+
+    # Fault injection
+    machine_parts: tuple[MachinePart, ...] | None = None
+    """The parts of a machine that the protocol uses; a fault of another part warns. With None, it may use all."""
+    has_files: bool = False
+    """Whether the nodes use files, whose operations can fail."""
+    has_long_faults: bool = False
+    """Whether some random faults must outlast timeouts of several seconds."""
+    min_load_after_repair_ns: int = 0
+    """The minimum time under load after the last repair, for a fault workload that is planned back from its end."""
+    breaking_point: Limit | None = None
+    """The faults just beyond the fault model, which break a guarantee."""
+    mutant_scenarios: Mapping[str, MutantScenario] = field(default_factory=dict)
+    """The scenario that exposes each mutant that needs one."""
+
+    # Joined systems
+    can_be_part: bool = False
+    """Whether this protocol can be a part of a ``System``: it is a pool, or a store that takes reads and writes."""
+    is_one_object: bool = False
+    """Whether the whole cluster stores a single object, so that calls from other parts need no keys."""
+    has_parts: bool = False
+    """Whether the cluster joins others, and runs no protocol of its own. ``_locate(node)`` finds a node's part."""
+
+    # Live clusters
+    runs_live: bool = False
+    """Whether it has been tested as real processes. Users' classes inherit this; those of the package do not."""
+    simulated_only: Mapping[str, str] = field(default_factory=dict)
+    """The system's own methods that a live cluster refuses, each with the reason."""
+    membership_attributes: tuple[str, ...] = ()
+    """The names of the lists that are restored when a live folder is opened again."""
+
+    # Plots and the player
+    picture: str = ""
+    """The ``module.function`` in ``distlab.plot.systems`` that ``system_plots.draw`` calls for its ``plot()``."""
+    roles_taken: tuple[str, ...] = ()
+    """The roles that nodes announce in notes. The first is the initial one."""
+    role_names: Mapping[str, str] = field(default_factory=dict)
+    """The name in plots of each role that ``status()`` names differently."""
+    verbs: Mapping[str, Verb] = field(default_factory=lambda: FAULT_VERBS)
+    """The actions that the player offers for a node."""
+    message_meanings: Mapping[str, str] = field(default_factory=dict)
+    """The player's explanation of each kind of message whose label is not the standard term."""
+    term_name: str = ""
+    """The player's word for the number of a new role. By default "term" for the roles of elections, else "epoch"."""
+    shows_note_numbers: bool = False
+    """Whether the player shows the number of every note, because none is an internal serial number."""
+    has_rate_control: bool = False
+    """Whether the player offers a control of the request rate, beside the latencies of the ``clients``."""
+    has_hash_ring: bool = False
+    """Whether the player draws the hash ring that each server has in ``_view(server)["ring"]``."""

@@ -1,0 +1,75 @@
+"""Other code learns the properties of a system from its record, and not from its name."""
+
+from dataclasses import replace
+from pkgutil import resolve_name
+
+import pytest
+
+import distlab as dl
+from distlab.cluster import Traits
+from distlab.experiments.swarms.promises import every_system
+from distlab.live.refusals import require_startable
+from distlab.plot import systems as pictures
+from distlab.systems._readable import ReadableCluster
+from distlab.widgets._systems import narration
+from support.platforms import WINDOWS
+
+
+def variant(system, **changes):
+    """Return a subclass of a system with other traits."""
+    return type("Variant", (system,), {"_traits": replace(system._traits, **changes)})
+
+
+def test_a_subclass_inherits_the_record_and_is_loaded_as_its_base():
+    class Mine(dl.Raft):
+        pass
+
+    assert Mine._traits is dl.Raft._traits and Mine._protocol == "raft"
+    assert type(dl.load(variant(dl.Raft)(3).save())) is dl.Raft
+
+
+def test_a_part_has_the_record_of_its_class():
+    assert dl.System({"db": dl.Chain(3)})["db"]._traits is dl.Chain._traits
+
+
+def test_the_record_says_whether_a_system_can_be_a_part():
+    assert dl.System({"db": variant(dl.Raft)(3)}).parts
+    with pytest.raises(dl.ParameterError, match="Variant cannot be a part"):
+        dl.System({"db": variant(dl.Raft, can_be_part=False)(3)})
+
+
+@pytest.mark.skipif(WINDOWS, reason="live clusters need Linux or macOS")
+def test_only_the_classes_of_users_inherit_that_a_system_runs_live():
+    class Mine(dl.Raft):
+        pass
+
+    require_startable(Mine(3))
+    assert ReadableCluster._traits.runs_live
+    with pytest.raises(dl.LiveError, match="^ReadableCluster has not been tested .* Chain, Dynamo, Paxos"):
+        require_startable(ReadableCluster({"a": {"echo": {}}}))
+
+
+def test_every_declared_picture_exists_and_has_a_plot_method():
+    drawn = [system for system in every_system() if system._traits.picture]
+    assert len(drawn) > 10
+    for system in drawn:
+        assert callable(resolve_name(f"{pictures.__name__}.{system._traits.picture}"))
+        assert system.plot is not dl.Cluster.plot
+
+
+def test_a_picture_can_be_in_a_new_file(tmp_path, monkeypatch):
+    source = "def draw(picture, cluster):\n    ax = picture.timeline()\n    ax.set_gid('new')\n    return ax\n"
+    (tmp_path / "_new_picture.py").write_text(source, encoding="utf-8")
+    monkeypatch.setattr(pictures, "__path__", [*pictures.__path__, str(tmp_path)])
+    bank = variant(dl.Bank, picture="_new_picture.draw")(2)
+    assert bank.run_for("1s").plot().get_gid() == "new"
+
+
+def test_the_player_takes_its_words_from_the_record():
+    class Own(dl.Raft):
+        _traits = Traits(protocol="raft", can_be_part=True, message_meanings={"vote": "a ballot"}, term_name="era")
+
+    for cluster, node in ((Own(3), "n0"), (dl.System({"db": Own(3)}), "db.n0")):
+        assert narration.meaning(cluster, node, "vote") == "a ballot"
+        assert narration.sentence(cluster, "note", node, "", "leader", 2) == f"{node} becomes leader in era 2"
+    assert narration.meaning(dl.Raft(3), "n0", "vote") == ""
