@@ -1,11 +1,12 @@
 # Lists the module of each public name. Type checkers read this file, and so does _lazy.py when a name is first used.
-from . import clocks as clocks
+# Completion offers the names that are marked as common. The first page of the reference shows the same ones.
+from . import clocks as clocks  # common
 from . import concurrency as concurrency
-from . import hashing as hashing
-from . import mapreduce as mapreduce
-from . import memory as memory
-from . import plot as plot
-from . import queueing as queueing
+from . import hashing as hashing  # common
+from . import mapreduce as mapreduce  # common
+from . import memory as memory  # common
+from . import plot as plot  # common
+from . import queueing as queueing  # common
 from . import widgets as widgets
 from ._core import Context as Context
 from ._core import View as View
@@ -15,8 +16,8 @@ from .checkers.broadcast import BroadcastVerdict as BroadcastVerdict
 from .checkers.broadcast import check_broadcast as check_broadcast
 from .checkers.causality import Causality as Causality
 from .checkers.causality import Cut as Cut
-from .checkers.causality import causality as causality
-from .checkers.history import History as History
+from .checkers.causality import causality as causality  # common
+from .checkers.history import History as History  # common
 from .checkers.history import Operation as Operation
 from .checkers.merge_laws import MergeLaws as MergeLaws
 from .checkers.merge_laws import check_merge as check_merge
@@ -27,35 +28,35 @@ from .checkers.verdict import MODELS as MODELS
 from .checkers.verdict import Classification as Classification
 from .checkers.verdict import Edge as Edge
 from .checkers.verdict import Verdict as Verdict
-from .checkers.verdict import check as check
+from .checkers.verdict import check as check  # common
 from .checkers.verdict import classify as classify
-from .cluster import Cluster as Cluster
+from .cluster import Cluster as Cluster  # common
 from .cluster import Op as Op
-from .cluster import load as load
+from .cluster import load as load  # common
 from .cluster.contents import Content as Content
-from .cluster.contents import Generated as Generated
+from .cluster.contents import Generated as Generated  # common
 from .cluster.contents import Zeros as Zeros
 from .cluster.faults.injection import FaultVerbs as FaultVerbs
-from .cluster.faults.injection import Hazard as Hazard
+from .cluster.faults.injection import Hazard as Hazard  # common
 from .cluster.faults.injection import Schedule as Schedule
 from .cluster.nodes.consensus import PaxosSafety as PaxosSafety
 from .cluster.nodes.consensus import RaftSafety as RaftSafety
 from .cluster.faults.event_schedule import EventSchedule as EventSchedule
 from .checkers.story import Story as Story
 from .checkers.story import StoryStep as StoryStep
-from .cluster.invariants import invariant as invariant
-from .cluster.network import Disk as Disk
-from .cluster.network import Network as Network
-from .cluster.nodes.node import Node as Node
+from .cluster.invariants import invariant as invariant  # common
+from .cluster.network import Disk as Disk  # common
+from .cluster.network import Network as Network  # common
+from .cluster.nodes.node import Node as Node  # common
 from .cluster.nodes.node_load import NodeLoad as NodeLoad
-from .cluster.faults.plan import Plan as Plan
+from .cluster.faults.plan import Plan as Plan  # common
 from .cluster.nodes.portrait import LogPortrait as LogPortrait
 from .cluster.nodes.portrait import LogSummary as LogSummary
 from .cluster.nodes.portrait import NodeSummary as NodeSummary
 from .cluster.nodes.portrait import Portrait as Portrait
 from .cluster.snapshot import Snapshot as Snapshot
 from .cluster.faults.tolerance import Amid as Amid
-from .cluster.faults.tolerance import Tolerance as Tolerance
+from .cluster.faults.tolerance import Tolerance as Tolerance  # common
 from .traffic.rates import Curve as Curve
 from .traffic.rates import Ramp as Ramp
 from .traffic.rates import RateProfile as RateProfile
@@ -69,22 +70,22 @@ from .cluster.workloads.workload import Load as Load
 from .cluster.workloads.load_summary import LoadSummary as LoadSummary
 from .cluster.workloads.workload import Sequential as Sequential
 from .cluster.workloads.workload import UniformKeys as UniformKeys
-from .cluster.workloads.workload import Workload as Workload
-from .cluster.workloads.workload import Zipf as Zipf
-from .concurrency.goroutines import Goroutines as Goroutines
-from .concurrency.laws import amdahl as amdahl
+from .cluster.workloads.workload import Workload as Workload  # common
+from .cluster.workloads.workload import Zipf as Zipf  # common
+from .concurrency.goroutines import Goroutines as Goroutines  # common
+from .concurrency.laws import amdahl as amdahl  # common
 from .concurrency.laws import gustafson as gustafson
-from .concurrency.threads import Threads as Threads
+from .concurrency.threads import Threads as Threads  # common
 from .distributions import Constant as Constant
 from .distributions import Distribution as Distribution
 from .distributions import Empirical as Empirical
-from .distributions import Exponential as Exponential
-from .distributions import LogNormal as LogNormal
+from .distributions import Exponential as Exponential  # common
+from .distributions import LogNormal as LogNormal  # common
 from .distributions import Mixture as Mixture
 from .distributions import Normal as Normal
 from .distributions import Pareto as Pareto
 from .distributions import Shifted as Shifted
-from .distributions import Uniform as Uniform
+from .distributions import Uniform as Uniform  # common
 from .distributions import Weibull as Weibull
 from .errors import AllocationError as AllocationError
 from .errors import AssumptionWarning as AssumptionWarning
@@ -99,7 +100,7 @@ from .errors import DistlabError as DistlabError
 from .errors import HandlerError as HandlerError
 from .errors import HistoryError as HistoryError
 from .errors import InternalError as InternalError
-from .errors import InvariantViolation as InvariantViolation
+from .errors import InvariantViolation as InvariantViolation  # common
 from .errors import LiveError as LiveError
 from .errors import LivelockError as LivelockError
 from .errors import MachineError as MachineError
@@ -129,84 +130,84 @@ from .errors import VacuousWarning as VacuousWarning
 from .experiments.commands import run_command as run_command
 from .experiments.sweeps.elections import election_times as election_times
 from .experiments.swarms.failure import Failure as Failure
-from .experiments.swarms.fault_run import endure as endure
+from .experiments.swarms.fault_run import endure as endure  # common
 from .experiments.swarms.promises import Promises as Promises
-from .experiments.swarms.promises import promises as promises
+from .experiments.swarms.promises import promises as promises  # common
 from .experiments.swarms.scorecard import Scorecard as Scorecard
-from .experiments.swarms.scorecard import scorecard as scorecard
+from .experiments.swarms.scorecard import scorecard as scorecard  # common
 from .experiments.swarms.swarm import Swarm as Swarm
-from .experiments.swarms.swarm import swarm as swarm
+from .experiments.swarms.swarm import swarm as swarm  # common
 from .experiments.sweeps.sweep import Sweep as Sweep
-from .experiments.sweeps.sweep import sweep as sweep
+from .experiments.sweeps.sweep import sweep as sweep  # common
 from .experiments.sweeps.volumes import Throughput as Throughput
 from .experiments.sweeps.volumes import chain_throughput as chain_throughput
 from .experiments.sweeps.volumes import unavailability_times as unavailability_times
-from .exploring import specs as specs
+from .exploring import specs as specs  # common
 from .exploring.counterexample import Counterexample as Counterexample
-from .exploring.exploration import Budget as Budget
+from .exploring.exploration import Budget as Budget  # common
 from .exploring.exploration import Exploration as Exploration
 from .exploring.exploration import PropertyResult as PropertyResult
 from .exploring.exploration import StateGraph as StateGraph
-from .exploring.exploration import explore as explore
-from .exploring.specification import Spec as Spec
+from .exploring.exploration import explore as explore  # common
+from .exploring.specification import Spec as Spec  # common
 from .hosts import Here as Here
-from .hosts import Hosts as Hosts
-from .hosts import here as here
-from .mapreduce.job import Job as Job
+from .hosts import Hosts as Hosts  # common
+from .hosts import here as here  # common
+from .mapreduce.job import Job as Job  # common
 from .mapreduce.job import LocalRun as LocalRun
-from .processes import Processes as Processes
-from .systems import dsm as dsm
+from .processes import Processes as Processes  # common
+from .systems import dsm as dsm  # common
 from .systems import raft as raft
 from .systems import spanner as spanner
-from .systems.bank import Bank as Bank
-from .systems.broadcast import Broadcast as Broadcast
+from .systems.bank import Bank as Bank  # common
+from .systems.broadcast import Broadcast as Broadcast  # common
 from .systems.commitment import AtomicCommit as AtomicCommit
 from .systems.commitment import CommitClient as CommitClient
 from .systems.commitment import CommitOp as CommitOp
-from .systems.commitment.three_phase_commit import ThreePhaseCommit as ThreePhaseCommit
-from .systems.commitment.two_phase_commit import TwoPhaseCommit as TwoPhaseCommit
-from .systems.crdt import Crdt as Crdt
+from .systems.commitment.three_phase_commit import ThreePhaseCommit as ThreePhaseCommit  # common
+from .systems.commitment.two_phase_commit import TwoPhaseCommit as TwoPhaseCommit  # common
+from .systems.crdt import Crdt as Crdt  # common
 from .systems.detection import Quality as Quality
 from .systems.detectors import PerfectDetector as PerfectDetector
-from .systems.detectors import Phi as Phi
-from .systems.detectors import Timeout as Timeout
+from .systems.detectors import Phi as Phi  # common
+from .systems.detectors import Timeout as Timeout  # common
 from .systems.detectors import Told as Told
-from .systems.dsm import Dsm as Dsm
+from .systems.dsm import Dsm as Dsm  # common
 from .systems.dsm import DsmMachine as DsmMachine
 from .systems.dsm import DsmOp as DsmOp
-from .systems.dynamo import Dynamo as Dynamo
+from .systems.dynamo import Dynamo as Dynamo  # common
 from .systems.dynamo import DynamoClient as DynamoClient
 from .systems.dynamo import DynamoOp as DynamoOp
-from .systems.dynamo.quorum import Quorum as Quorum
+from .systems.dynamo.quorum import Quorum as Quorum  # common
 from .systems.dynamo.quorum import Staleness as Staleness
 from .systems.dynamo.versions import Version as Version
 from .systems.dynamo.versions import VersionContext as VersionContext
-from .systems.generals import Generals as Generals
-from .systems.gfs import Gfs as Gfs
+from .systems.generals import Generals as Generals  # common
+from .systems.gfs import Gfs as Gfs  # common
 from .systems.gfs import GfsClient as GfsClient
 from .systems.gfs import GfsOp as GfsOp
-from .systems.heartbeats import Heartbeats as Heartbeats
+from .systems.heartbeats import Heartbeats as Heartbeats  # common
 from .systems.mapreduce import JobOp as JobOp
-from .systems.mapreduce import MapReduce as MapReduce
+from .systems.mapreduce import MapReduce as MapReduce  # common
 from .systems.mutual_exclusion import EntryOp as EntryOp
-from .systems.mutual_exclusion import MutualExclusion as MutualExclusion
-from .systems.paxos import Paxos as Paxos
-from .systems.pbft import Pbft as Pbft
+from .systems.mutual_exclusion import MutualExclusion as MutualExclusion  # common
+from .systems.paxos import Paxos as Paxos  # common
+from .systems.pbft import Pbft as Pbft  # common
 from .systems.raft import Client as Client
 from .systems.raft import Entry as Entry
-from .systems.raft import Raft as Raft
+from .systems.raft import Raft as Raft  # common
 from .systems.raft import Session as Session
 from .systems.raft.compaction import Compaction as Compaction
 from .systems.raft.compaction import LogSnapshot as LogSnapshot
 from .systems.raft.membership import Membership as Membership
 from .systems.replication import ReplicaClient as ReplicaClient
-from .systems.replication.active_replication import ActiveReplication as ActiveReplication
-from .systems.replication.chain import Chain as Chain
-from .systems.replication.primary_backup import PrimaryBackup as PrimaryBackup
-from .systems.joined import System as System
+from .systems.replication.active_replication import ActiveReplication as ActiveReplication  # common
+from .systems.replication.chain import Chain as Chain  # common
+from .systems.replication.primary_backup import PrimaryBackup as PrimaryBackup  # common
+from .systems.joined import System as System  # common
 from .systems.load_balancer import CircuitBreaker as CircuitBreaker
 from .systems.load_balancer import HealthCheck as HealthCheck
-from .systems.load_balancer import LoadBalancer as LoadBalancer
+from .systems.load_balancer import LoadBalancer as LoadBalancer  # common
 from .systems.load_balancer import LoadBalancerClient as LoadBalancerClient
 from .systems.load_balancer import OutlierEjection as OutlierEjection
 from .systems.load_balancer import PolicyComparison as PolicyComparison
@@ -216,42 +217,42 @@ from .systems.load_balancer import PoolSettings as PoolSettings
 from .systems.load_balancer import RequestView as RequestView
 from .systems.load_balancer import ServerView as ServerView
 from .systems.load_balancer import TraceComparison as TraceComparison
-from .systems.load_balancer import compare_policies as compare_policies
+from .systems.load_balancer import compare_policies as compare_policies  # common
 from .systems.rpc import CallStack as CallStack
-from .systems.rpc import Retry as Retry
-from .systems.rpc import Rpc as Rpc
+from .systems.rpc import Retry as Retry  # common
+from .systems.rpc import Rpc as Rpc  # common
 from .systems.rpc import RpcCall as RpcCall
 from .systems.rpc import RpcClient as RpcClient
-from .systems.rpc import Service as Service
-from .systems.spanner import Spanner as Spanner
+from .systems.rpc import Service as Service  # common
+from .systems.spanner import Spanner as Spanner  # common
 from .systems.spanner import SpannerClient as SpannerClient
 from .systems.spanner import SpannerRead as SpannerRead
 from .systems.spanner import SpannerSteps as SpannerSteps
 from .systems.spanner import SpannerTransaction as SpannerTransaction
-from .systems.swim import Swim as Swim
-from .systems.synod import Synod as Synod
+from .systems.swim import Swim as Swim  # common
+from .systems.synod import Synod as Synod  # common
 from .systems.tcp import Segment as Segment
-from .systems.tcp import Tcp as Tcp
+from .systems.tcp import Tcp as Tcp  # common
 from .systems.tcp_congestion import CongestionWindow as CongestionWindow
 from .systems.timekeeping import ClockCluster as ClockCluster
 from .systems.timekeeping import ClockErrors as ClockErrors
 from .systems.timekeeping import ClockOffset as ClockOffset
 from .systems.timekeeping import ClockReading as ClockReading
 from .systems.timekeeping import DriftingClock as DriftingClock
-from .systems.timekeeping import clock_errors as clock_errors
-from .systems.timekeeping import clock_offset as clock_offset
+from .systems.timekeeping import clock_errors as clock_errors  # common
+from .systems.timekeeping import clock_offset as clock_offset  # common
 from .systems.timekeeping import delta_synchronized as delta_synchronized
-from .systems.timekeeping import resync_period as resync_period
-from .systems.timekeeping.ntp import Berkeley as Berkeley
-from .systems.timekeeping.ntp import Cristian as Cristian
-from .systems.timekeeping.ntp import Ntp as Ntp
-from .systems.timekeeping.truetime import TrueTime as TrueTime
+from .systems.timekeeping import resync_period as resync_period  # common
+from .systems.timekeeping.ntp import Berkeley as Berkeley  # common
+from .systems.timekeeping.ntp import Cristian as Cristian  # common
+from .systems.timekeeping.ntp import Ntp as Ntp  # common
+from .systems.timekeeping.truetime import TrueTime as TrueTime  # common
 from .systems.timekeeping.truetime import WaitOp as WaitOp
 from .systems.transactions import Transaction as Transaction
 from .systems.transactions import TransactionClient as TransactionClient
-from .systems.transactions import Transactions as Transactions
+from .systems.transactions import Transactions as Transactions  # common
 from .systems.transactions import Validation as Validation
 from .systems.transactions import contention as contention
-from .systems.transactions import validate as validate
-from .widgets import player as player
-from .widgets import spacetime as spacetime
+from .systems.transactions import validate as validate  # common
+from .widgets import player as player  # common
+from .widgets import spacetime as spacetime  # common

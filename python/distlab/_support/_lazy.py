@@ -30,7 +30,7 @@ def lazy(package: str) -> tuple[Callable[[str], Any], Callable[[], list[str]], l
     AttributeError: module 'distlab' has no attribute 'Raftt'. Did you mean distlab.Raft?
     """
     module = sys.modules[package]
-    origins = _origins(package)
+    origins = homes(_stub(package))
     # The top-level package has a type of its own, which pickles and digests rely on.
     if package != "distlab" and any(name == home.rpartition(".")[2] for name, (home, _) in origins.items()):
         module.__class__ = _KeepsFunctions
@@ -47,10 +47,11 @@ def lazy(package: str) -> tuple[Callable[[str], Any], Callable[[], list[str]], l
     def names() -> list[str]:
         from pkgutil import iter_modules
 
-        from ._names import COMMON
+        from ._names import common_names
 
         if package == "distlab":
-            return sorted({*COMMON, *(name for name in (*vars(module), *origins) if name.startswith("__"))})
+            special = (name for name in (*vars(module), *origins) if name.startswith("__"))
+            return sorted({*common_names(_stub(package)), *special})
         modules = (it.name for it in iter_modules(module.__path__) if not it.name.startswith("__"))
         return sorted({*vars(module), *origins, *modules})
 
@@ -71,7 +72,7 @@ class _UnknownName(str):
     def __str__(self) -> str:
         from ._names import suggestions
 
-        found = " or ".join(suggestions(self.package, self.name, _origins(self.package)))
+        found = " or ".join(suggestions(self.package, self.name, homes(_stub(self.package))))
         return super().__str__() + (f". Did you mean {found}?" if found else "")
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -94,8 +95,8 @@ def homes(stub: str) -> dict[str, tuple[str, str]]:
     return {name.asname or name.name: (it.module or "", name.name) for it in imports for name in it.names}
 
 
-def _origins(package: str) -> dict[str, tuple[str, str]]:
-    return homes(splitext(str(sys.modules[package].__file__))[0] + ".pyi")
+def _stub(package: str) -> str:
+    return splitext(str(sys.modules[package].__file__))[0] + ".pyi"
 
 
 def _member(module: ModuleType, name: str) -> Any:

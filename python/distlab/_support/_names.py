@@ -3,39 +3,18 @@
 from __future__ import annotations
 
 import ast
+import re
 import sys
 from collections.abc import Iterator, Mapping
 from difflib import get_close_matches
 from pathlib import Path
 
-__all__ = ["COMMON", "suggestions"]
+__all__ = ["common_names", "suggestions"]
 
-COMMON = (
-    # Consensus and replication
-    *("Raft", "Paxos", "Synod", "Pbft", "Generals", "PrimaryBackup", "Chain", "ActiveReplication", "Broadcast", "Crdt"),
-    # Storage and computation
-    *("Dynamo", "Quorum", "Gfs", "Generated", "Spanner", "Dsm", "dsm"),
-    *("MapReduce", "Job", "mapreduce", "hashing", "memory"),
-    # Transactions
-    *("Transactions", "TwoPhaseCommit", "ThreePhaseCommit"),
-    # Communication
-    *("Rpc", "Service", "Retry", "Tcp", "LoadBalancer", "compare_policies", "queueing"),
-    # Time and coordination
-    *("Ntp", "Cristian", "Berkeley", "TrueTime", "clocks", "clock_errors", "causality", "Bank", "MutualExclusion"),
-    # Failure detection
-    *("Heartbeats", "Swim", "Phi", "Timeout"),
-    # Running your own code
-    *("Cluster", "Node", "invariant", "Hosts", "here", "Processes", "Goroutines", "Threads"),
-    # Networks, disks and load
-    *("Network", "Disk", "Workload", "Zipf", "Uniform", "Exponential", "LogNormal"),
-    # Fault injection
-    *("Plan", "Hazard", "Tolerance", "endure", "swarm", "scorecard", "promises"),
-    # Checking
-    *("History", "check", "explore", "Budget", "Spec", "specs", "InvariantViolation"),
-    # Experiments and plots
-    *("sweep", "load", "plot", "player", "spacetime"),
-)
-"""The names that programs usually type. The first page of the reference shows the same names."""
+
+def common_names(stub: str) -> list[str]:
+    """Return the names that a stub marks with the comment ``# common``: those that programs usually type."""
+    return re.findall(r" as (\w+) +# common$", Path(stub).read_text(encoding="utf-8"), re.MULTILINE)
 
 
 def suggestions(package: str, name: str, origins: Mapping[str, tuple[str, str]]) -> list[str]:

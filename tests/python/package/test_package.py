@@ -3,6 +3,7 @@
 import inspect
 import pickle
 import re
+import rlcompleter
 import subprocess
 import sys
 from importlib import import_module
@@ -51,6 +52,21 @@ def test_dir_lists_the_names_on_the_first_page_of_the_reference_whatever_was_imp
     page = (ROOT / "docs/reference.rst").read_text(encoding="utf-8")
     assert before == after == set(re.findall(r"``dl\.(\w+)``", page)) < public
     assert 70 <= len(before) <= 90
+
+
+def test_completion_offers_every_cluster_class_that_has_traits_of_its_own():
+    declared = {facade.__name__ for facade in FACADES if "_traits" in vars(facade)}
+    offered = {
+        match.removeprefix("dl.").rstrip("()") for match in rlcompleter.Completer({"dl": dl}).attr_matches("dl.")
+    }
+    assert {"System", "Raft", "Hosts"} <= declared
+    assert declared - offered == {"AtomicCommit", "ClockCluster"}  # the bases of families, which run no protocol
+
+
+@pytest.mark.parametrize("page", ["README.md", "notebooks/00_tour.ipynb", "docs/guide/exam-questions.md"])
+def test_completion_offers_what_the_first_pages_call(page):
+    called = set(re.findall(r"\bdl\.(\w+)[(.]", (ROOT / page).read_text(encoding="utf-8")))
+    assert called and called - set(dir(dl)) == set()
 
 
 @pytest.mark.thorough
