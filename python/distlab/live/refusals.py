@@ -6,7 +6,7 @@ import sys
 from collections.abc import Iterable, Mapping
 from typing import Any, ClassVar, NoReturn, Self
 
-from ..cluster import Cluster
+from ..cluster import Cluster, Traits
 from ..cluster.base import _classes
 from ..cluster.real_time import RealTime, refuse_options, refused, unavailable
 from ..errors import LiveError
@@ -33,7 +33,7 @@ def require_startable(cluster: Cluster) -> None:
     if sys.platform == "win32":
         raise LiveError("live clusters need Linux or macOS; on Windows, use WSL")
     system = next(it for it in type(cluster).__mro__ if it.__module__.partition(".")[0] == "distlab")
-    if "_traits" not in vars(system) or not system._traits.runs_live:  # an inherited record is about another class
+    if not vars(system).get("_traits", Traits()).runs_live:  # an inherited record is about another class
         import_all()
         names = sorted(other.__name__ for other in _classes.values() if other._traits.runs_live)
         supported = f"{', '.join(names)} and Cluster.of"
