@@ -18,8 +18,8 @@ from ...errors.assumption import warn_assumption
 from ...traffic.trace import RequestTrace
 from ..load_balancer import LoadBalancer
 from ..load_balancer.nodes import PROTOCOL
+from ..load_balancer.rules import SHARING
 from ..load_balancer.theory import warn_of_busy_balancers
-from ..load_balancer.unused_options import SHARING
 from .initial_state import with_initial_state
 
 if TYPE_CHECKING:

@@ -6,7 +6,7 @@ import inspect
 import itertools
 from collections.abc import Collection, Mapping, Sequence
 from copy import copy
-from dataclasses import fields, replace
+from dataclasses import replace
 from numbers import Integral
 from typing import Any, ClassVar, Literal, Self, Unpack
 
@@ -53,6 +53,7 @@ from .nodes import (
 )
 from .policy import PolicyFunction, function_named, keep_policy, machine_data, machine_of, register, title_of
 from .protection import CircuitBreaker, HealthCheck, OutlierEjection
+from .rules import CUSTOM, check_priority
 from .schedule import PoolSchedule
 from .settings import (
     MAX_PAIRS,
@@ -63,6 +64,7 @@ from .settings import (
     check_weight,
     listing,
     read_weight,
+    unused_options,
     validated,
     weight_scale,
 )
@@ -75,7 +77,6 @@ from .theory import (
     warn_of_busy_balancers,
     warn_of_early_retries,
 )
-from .unused_options import CUSTOM, unused_among, warn_of_unused
 
 __all__ = ["LoadBalancer"]
 
@@ -84,14 +85,6 @@ PolicyName = Literal["random", "round-robin", "least-connections", "two-choices"
 DEFAULT_SERVERS = 10
 DEFAULT_WORK = Exponential("10ms")
 FIRST_CLIENT = "c0"
-
-_UNTIMED_SETTINGS = {
-    *("work", "weights", "errors", "default_work", "default_errors", "workers", "capacity", "policy", "choices"),
-    *("bound", "backlog", "balancers", "timeout", "retry", "fanout", "cache", "hit_work", "health_check", "ejection"),
-    *("breaker", "slow_start", "own_workers", "own_capacity", "red", "cancel_hedges", "random_start"),
-    *("vnodes", "placement", "backends", "shards", "coalesce"),
-}
-"""The settings that never make a pool read a clock."""
 
 
 MESSAGE_MEANINGS = {
@@ -335,7 +328,8 @@ class LoadBalancer(Measured, Cluster):
         self._hop = hop_latency(options.get("network"), options.get("service"))
         self._balancer_service = balancer_service(options.get("service"), settings.balancers)
         warn_of_early_retries(settings, self._hop)
-        warn_of_unused(settings, given)
+        for message in unused_options(settings, given):
+            warn_no_effect(message)
         self._has_default_hit_work = cache is not None and hit_work is None
         if work is not DEFAULT_WORK and longest_work(settings):
             self._check_free_hits("work=")
@@ -352,9 +346,7 @@ class LoadBalancer(Measured, Cluster):
             )
 
     def _configured_use(self, uses: Uses, node: str | None) -> Uses:
-        settings = self._settings
-        changed = {field.name for field in fields(settings) if getattr(settings, field.name) != field.default}
-        if self._function is None and changed <= _UNTIMED_SETTINGS:
+        if self._function is None and not self._settings._may_read_clock():
             reason = 'it reads its clock only with options such as drop_expired= or policy="peak-ewma"'
             uses = uses._replace(no_clock=reason)
         if node not in self.balancers:
@@ -551,8 +543,8 @@ class LoadBalancer(Measured, Cluster):
     def _demands(self, cost: Any, priority: Any, options: WorkloadOptions) -> Demands:
         """Return the costs and priorities of a workload, and its trace in the form that a pool replays."""
         trace = options["trace"]
-        if priority is not None and (unused := unused_among(self._settings, {"priority": priority})):
-            self._warn_once("priority", warn_no_effect, unused["priority"])
+        if priority is not None and (unused := check_priority(self._settings, priority)):
+            self._warn_once("priority", warn_no_effect, unused)
         if trace is None:
             if cost is None and priority is None:
                 return Demands(None, None, (0.0, 0.0))

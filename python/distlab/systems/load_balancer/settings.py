@@ -1,10 +1,17 @@
-"""The arguments of a load balancer: their validation, and the form in which a cluster keeps them."""
+"""The arguments of a load balancer: their validation, and the form in which a cluster keeps them.
+
+Each field of ``PoolSettings``, at the end of this file, names the function that validates its option, and its rules.
+"""
+
+# _option() returns a field, and not a default that instances would share.
+# ruff: noqa: RUF009
 
 from __future__ import annotations
 
+from collections import ChainMap
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from dataclasses import dataclass, field, fields
+from typing import Any, NamedTuple, TypeVar
 
 import numpy as np
 
@@ -15,9 +22,10 @@ from ...distributions import Distribution, in_seconds
 from ...errors import ParameterError, ParameterTypeError
 from ..rpc.retry import DEFAULT_TRIES, Retry
 from ..sizes import MAX_PEERS, limited_names
-from .backends import backend_options, placement_options
+from . import rules
+from .backends import read_backend, read_coalesce, read_placement, read_ttl
 from .protection import CircuitBreaker, HealthCheck, OutlierEjection
-from .unused_options import CUSTOM, POLICIES, options_in_use, unused_among
+from .rules import CUSTOM, POLICIES, Argument, Rule, only_for
 
 __all__ = ["PoolSettings"]
 
@@ -52,120 +60,51 @@ MAX_POINTS = 2**22
 """The maximum number of virtual nodes on the rings of all balancers together."""
 
 
-@dataclass(frozen=True)
-class PoolSettings(Savable):
-    """The validated arguments of a :class:`distlab.LoadBalancer`, which describes them. Durations are in seconds.
-
-    An option that is off, or that the policy does not use, is None.
-
-    Attributes
-    ----------
-    work, weights, errors : dict
-        By server, including servers that were added. A drained server has weight 0.
-    default_work, default_errors
-        The values for servers that are added: those given for all servers, or under ``"*"``.
-    workers, capacity
-        The values of the servers that have no entry in ``own_workers`` and ``own_capacity``.
-    policy : str
-        The name of the policy, or ``"custom"`` for a Python function.
-    balancers : tuple of str
-        The names of the balancers.
-    backends : tuple of str
-        The parts that ``backend=`` names; empty if it is a function.
-    logic : tuple or None
-        The name and the number that identify a ``backend=`` function.
-    placement, shards : bytes or None
-        The serialized placements of keys on the servers, and on the backends.
-
-    Examples
-    --------
-    >>> import distlab as dl
-    >>> settings = dl.LoadBalancer(2, work="5ms", policy="two-choices").settings
-    >>> settings.work["s1"], settings.choices
-    (Constant(value=0.005), 2)
-    """
-
-    work: dict[str, Distribution] = field(default_factory=dict)
-    weights: dict[str, float] = field(default_factory=dict)
-    errors: dict[str, float] = field(default_factory=dict)
-    default_work: Distribution | None = None
-    default_errors: float = 0.0
-    workers: int = 1
-    discipline: str = "fifo"
-    capacity: int | None = None
-    policy: str = "round-robin"
-    choices: int | None = None
-    decay: float | None = None
-    bound: float | None = None
-    backlog: int | None = None
-    balancers: tuple[str, ...] = ()
-    report_every: float | None = None
-    timeout: float | None = None
-    retry: Retry | None = None
-    fanout: int = 1
-    cache: int | None = None
-    hit_work: Distribution | None = None
-    health_check: HealthCheck | None = None
-    ejection: OutlierEjection | None = None
-    breaker: CircuitBreaker | None = None
-    slow_start: float | None = None
-    drop_expired: float | None = None
-    mutant: str | None = None
-    own_workers: dict[str, int] = field(default_factory=dict)
-    own_capacity: dict[str, int | None] = field(default_factory=dict)
-    codel: tuple[float, float] | None = None
-    red: tuple[int, int] | None = None
-    cancel_hedges: bool | None = None
-    random_start: bool | None = None
-    vnodes: int | None = None
-    placement: bytes | None = field(default=None, repr=False)
-    backends: tuple[str, ...] = ()
-    shards: bytes | None = field(default=None, repr=False)
-    logic: tuple[str, int] | None = None
-    ttl: float | None = None
-    coalesce: bool = False
-
-    def _workers_of(self, server: str) -> int:
-        return self.own_workers.get(server, self.workers)
+# -- the validation of single options -----------------------------------------------------------------
 
 
-def validated(servers: list[str], given: Mapping[str, Any]) -> PoolSettings:
-    """Validate the constructor's arguments, which are given by name."""
-    balancers = limited_names(given["balancers"], "balancers", "lb", min(MAX_BALANCERS, MAX_PAIRS // len(servers)))
-    if OPERATOR in balancers:
-        raise ParameterError("balancers", balancers, f"names other than {OPERATOR!r}, which is reserved")
-    if taken := sorted({OPERATOR, *balancers}.intersection(servers)):
-        raise ParameterError("servers", taken[0], f"names other than those of balancers and {OPERATOR!r}")
-    given = {**given, **{name: units.flag(given[name], name) or None for name in ("cancel_hedges", "random_start")}}
-    policy = _policy(given)
-    for_balancers = _balancer_options(servers, policy, given)
-    settings = PoolSettings(
-        balancers=tuple(balancers),
-        policy=policy,
-        mutant=given["mutant"],
-        cancel_hedges=given["cancel_hedges"],
-        random_start=given["random_start"],
-        codel=_codel(given["codel"]),
-        red=_red(given["red"]),
-        **_server_options(servers, given),
-        **for_balancers,
-        **backend_options(given),
-        **placement_options(servers, given),
-        **_client_options(sum(it > 0 for it in for_balancers["weights"].values()), given),
-    )
-    unused_among(settings, options_in_use(settings, given))  # for its errors; the cluster warns once it exists
-    if settings.timeout is not None and (settings.drop_expired or 0) >= settings.timeout:
-        allowed = f"True, or a duration below the timeout ({settings.timeout:g} s)"
-        raise ParameterError("drop_expired", given["drop_expired"], allowed)
-    if policy == "hash":
-        cause = next((name for name in ("vnodes", "weights") if given[name] is not None), "balancers")
-        check_ring(settings, cause, given[cause])
-    return settings
+def _flag(argument: Argument) -> bool | None:
+    return units.flag(argument.value, argument.name) or None
 
 
-def _policy(given: Mapping[str, Any]) -> str:
+def _seconds(argument: Argument) -> float | None:
+    return None if argument.value is None else units.seconds(units.positive(argument.value, argument.name))
+
+
+def _count(least: int, most: int) -> Callable[[Argument], int | None]:
+    def read(argument: Argument) -> int | None:
+        return None if argument.value is None else units.count(argument.value, argument.name, least=least, most=most)
+
+    return read
+
+
+def _work(argument: Argument) -> tuple[dict[str, Distribution], Distribution | None]:
+    return _by_server(argument.value, "work", argument.servers, in_seconds, None)
+
+
+def _errors(argument: Argument) -> tuple[dict[str, float], float | None]:
+    errors = 0.0 if argument.value is None else argument.value
+    return _by_server(errors, "errors", argument.servers, units.probability, 0.0)
+
+
+def _workers(argument: Argument) -> tuple[int, dict[str, int]]:
+    return _with_exceptions(argument, lambda value, name: units.count(value, name, most=MAX_WORKERS), 1)
+
+
+def _capacity(argument: Argument) -> tuple[int | None, dict[str, int | None]]:
+    def read(value: Any, parameter: str) -> int | None:
+        return None if value is None else units.count(value, parameter, most=MAX_COUNT)
+
+    return _with_exceptions(argument, read, None)
+
+
+def _discipline(argument: Argument) -> str:
+    return units.choice(argument.value, "discipline", DISCIPLINES)
+
+
+def _policy(argument: Argument) -> str:
     """Return the name of the policy."""
-    policy = given["policy"]
+    policy = argument.value
     if callable(policy):
         policy = CUSTOM
     elif not isinstance(policy, str) or policy not in POLICIES:
@@ -174,69 +113,63 @@ def _policy(given: Mapping[str, Any]) -> str:
     return str(policy)
 
 
-def _server_options(servers: list[str], given: Mapping[str, Any]) -> dict[str, Any]:
-    cache, hit_work, errors, drop = given["cache"], given["hit_work"], given["errors"], given["drop_expired"]
-    if cache is None and hit_work is not None:
-        raise ParameterError("hit_work", hit_work, "None, unless cache gives the number of keys in a server's cache")
-    if isinstance(drop, bool | np.bool_):
-        drop = 0.0 if drop else None
-    work, default_work = _by_server(given["work"], "work", servers, in_seconds, None)
-    errors, default_errors = _by_server(0.0 if errors is None else errors, "errors", servers, units.probability, 0.0)
-    workers, own_workers = _with_exceptions(given["workers"], "workers", servers, _workers, 1)
-    capacity, own_capacity = _with_exceptions(given["capacity"], "capacity", servers, _optional_count, None)
-    return {
-        "work": work,
-        "errors": errors,
-        "default_work": default_work,
-        "default_errors": default_errors,
-        "workers": workers,
-        "own_workers": own_workers,
-        "discipline": units.choice(given["discipline"], "discipline", DISCIPLINES),
-        "capacity": capacity,
-        "own_capacity": own_capacity,
-        "cache": _optional_count(cache, "cache"),
-        "hit_work": None if cache is None else in_seconds(0 if hit_work is None else hit_work, "hit_work"),
-        "drop_expired": None if drop is None else units.seconds(nanoseconds(drop, "drop_expired")),
-    }
+def _choices(argument: Argument) -> int | None:
+    if argument.value is None:
+        return 2 if argument.others["policy"] == "two-choices" else None
+    return _at_most_servers(argument.value, "choices", len(argument.servers))
 
 
-def _balancer_options(servers: list[str], policy: str, given: Mapping[str, Any]) -> dict[str, Any]:
-    choices, decay, bound, backlog = (given[it] for it in ("choices", "decay", "bound", "backlog"))
-    if choices is not None:
-        choices = _at_most_servers(choices, "choices", len(servers))
-    if bound is not None:
-        allowed = "a number from 1 to 1,000: the highest load of a server, as a multiple of the mean"
-        bound = units.real(bound, "bound", allowed, least=1.0, most=1_000.0)
-    health_check, ejection = _health_check(given["health_check"]), given["ejection"]
-    if ejection is not None:
-        ejection = units.instance(ejection, "ejection", OutlierEjection)
-        data = ejection.to_data()
-        ejection = OutlierEjection(data["failures"], units.seconds(data["duration"]), float(ejection.share))
-    return {
-        "weights": _weights(given["weights"], servers),
-        "choices": 2 if policy == "two-choices" and choices is None else choices,
-        "decay": 10.0 if policy == "peak-ewma" and decay is None else _optional_seconds(decay, "decay"),
-        "bound": bound,
-        "backlog": None if backlog is None else units.count(backlog, "backlog", least=0, most=MAX_COUNT),
-        "report_every": _optional_seconds(given["report_every"], "report_every"),
-        "slow_start": _optional_seconds(given["slow_start"], "slow_start"),
-        "health_check": health_check,
-        "ejection": ejection,
-    }
+def _decay(argument: Argument) -> float | None:
+    return _seconds(argument) or (10.0 if argument.others["policy"] == "peak-ewma" else None)
 
 
-def _client_options(usable: int, given: Mapping[str, Any]) -> dict[str, Any]:
-    """Validate the options of clients. ``usable`` is the number of servers with a weight above 0."""
-    breaker = given["breaker"]
-    if breaker is not None:
-        data = units.instance(breaker, "breaker", CircuitBreaker).to_data()
-        breaker = CircuitBreaker(**data | {"duration": units.seconds(data["duration"])})  # type: ignore[arg-type]
-    return {
-        "timeout": _optional_seconds(given["timeout"], "timeout"),
-        "retry": None if given["retry"] is None else _retry(units.instance(given["retry"], "retry", Retry)),
-        "fanout": _at_most_servers(given["fanout"], "fanout", usable),
-        "breaker": breaker,
-    }
+def _bound(argument: Argument) -> float | None:
+    allowed = "a number from 1 to 1,000: the highest load of a server, as a multiple of the mean"
+    return None if argument.value is None else units.real(argument.value, "bound", allowed, least=1.0, most=1_000.0)
+
+
+def _balancers(argument: Argument) -> tuple[str, ...]:
+    servers = argument.servers
+    balancers = limited_names(argument.value, "balancers", "lb", min(MAX_BALANCERS, MAX_PAIRS // len(servers)))
+    if OPERATOR in balancers:
+        raise ParameterError("balancers", balancers, f"names other than {OPERATOR!r}, which is reserved")
+    if taken := sorted({OPERATOR, *balancers}.intersection(servers)):
+        raise ParameterError("servers", taken[0], f"names other than those of balancers and {OPERATOR!r}")
+    return tuple(balancers)
+
+
+def _fanout(argument: Argument) -> int:
+    usable = sum(weight > 0 for weight in argument.others["weights"].values())
+    return _at_most_servers(argument.value, "fanout", usable)
+
+
+def _hit_work(argument: Argument) -> Distribution | None:
+    if argument.others["cache"] is not None:
+        return in_seconds(0 if argument.value is None else argument.value, "hit_work")
+    if argument.value is not None:
+        allowed = "None, unless cache gives the number of keys in a server's cache"
+        raise ParameterError("hit_work", argument.value, allowed)
+    return None
+
+
+def _ejection(argument: Argument) -> OutlierEjection | None:
+    if argument.value is None:
+        return None
+    data = units.instance(argument.value, "ejection", OutlierEjection).to_data()
+    return OutlierEjection(data["failures"], units.seconds(data["duration"]), float(argument.value.share))
+
+
+def _breaker(argument: Argument) -> CircuitBreaker | None:
+    if argument.value is None:
+        return None
+    data = units.instance(argument.value, "breaker", CircuitBreaker).to_data()
+    return CircuitBreaker(**data | {"duration": units.seconds(data["duration"])})  # type: ignore[arg-type]
+
+
+def _drop_expired(argument: Argument) -> float | None:
+    if argument.value is None or isinstance(argument.value, bool | np.bool_):
+        return 0.0 if argument.value else None
+    return units.seconds(nanoseconds(argument.value, "drop_expired"))
 
 
 def _by_server(
@@ -257,10 +190,9 @@ def _by_server(
     return {name: found[name] for name in servers}, None
 
 
-def _with_exceptions(
-    value: Any, parameter: str, servers: Sequence[str], read: Callable[[Any, str], T], default: T
-) -> tuple[T, dict[str, T]]:
+def _with_exceptions(argument: Argument, read: Callable[[Any, str], T], default: T) -> tuple[T, dict[str, T]]:
     """Return the value of most servers, and those of the servers that differ."""
+    parameter, value, servers, _ = argument
     if not isinstance(value, Mapping):
         return read(value, parameter), {}
     _check_servers(value, parameter, servers)
@@ -286,7 +218,8 @@ def read_weight(value: Any, parameter: str) -> float:
     return units.real(value, parameter, f"a number from 0 to {MAX_WEIGHT:,}", most=MAX_WEIGHT)
 
 
-def _weights(value: Any, servers: list[str]) -> dict[str, float]:
+def _weights(argument: Argument) -> dict[str, float]:
+    value, servers = argument.value, argument.servers
     if value is None:
         return dict.fromkeys(servers, 1.0)
     by_name = value
@@ -337,8 +270,8 @@ def check_ring(settings: PoolSettings, parameter: str, value: Any) -> None:
         raise ParameterError(parameter, value, allowed)
 
 
-def _codel(value: Any) -> tuple[float, float] | None:
-    if value is None or isinstance(value, bool | np.bool_):
+def _codel(argument: Argument) -> tuple[float, float] | None:
+    if (value := argument.value) is None or isinstance(value, bool | np.bool_):
         return CODEL if value else None
     if not isinstance(value, tuple | list):
         target = units.seconds(units.positive(value, "codel"))
@@ -348,8 +281,8 @@ def _codel(value: Any) -> tuple[float, float] | None:
     return units.seconds(units.positive(value[0], "codel")), units.seconds(units.positive(value[1], "codel"))
 
 
-def _red(value: Any) -> tuple[int, int] | None:
-    if value is None:
+def _red(argument: Argument) -> tuple[int, int] | None:
+    if (value := argument.value) is None:
         return None
     allowed = "two increasing numbers of waiting requests, such as (5, 20)"
     lengths = [units.whole(it, "red", allowed, least=0, most=MAX_COUNT) for it in units.listed(value, "red", allowed)]
@@ -358,12 +291,8 @@ def _red(value: Any) -> tuple[int, int] | None:
     return lengths[0], lengths[1]
 
 
-def _workers(value: Any, parameter: str) -> int:
-    return units.count(value, parameter, most=MAX_WORKERS)
-
-
-def _health_check(value: Any) -> HealthCheck | None:
-    if value is None:
+def _health_check(argument: Argument) -> HealthCheck | None:
+    if (value := argument.value) is None:
         return None
     if not isinstance(value, HealthCheck):
         return HealthCheck(units.seconds(units.positive(value, "health_check")))
@@ -371,8 +300,11 @@ def _health_check(value: Any) -> HealthCheck | None:
     return HealthCheck(units.seconds(data["every"]), data["fall"], data["rise"], bool(value.queued))
 
 
-def _retry(retry: Retry) -> Retry:
+def _retry(argument: Argument) -> Retry | None:
     """Return an equal policy that has a limit of tries, and only plain numbers as its fields."""
+    if argument.value is None:
+        return None
+    retry = units.instance(argument.value, "retry", Retry)
     data, options = retry.to_data(), retry._options()
     if options["retry_on"]:
         raise ParameterError("retry.on", retry.on, "no errors, since a LoadBalancer's clients retry every failure")
@@ -398,9 +330,170 @@ def _at_most_servers(value: Any, parameter: str, servers: int) -> int:
     )
 
 
-def _optional_count(value: Any, parameter: str) -> int | None:
-    return None if value is None else units.count(value, parameter, most=MAX_COUNT)
+# -- the settings -------------------------------------------------------------------------------------
 
 
-def _optional_seconds(value: Any, parameter: str) -> float | None:
-    return None if value is None else units.seconds(units.positive(value, parameter))
+class Option(NamedTuple):
+    """The validation and the rules of the constructor's parameter that sets a field."""
+
+    read: Callable[[Argument], Any]
+    """Validates the argument, and returns the value of the field."""
+    rules: tuple[Rule, ...]
+    """Checked if the option is in use. The first that holds counts, so errors come before warnings."""
+    parameter: str = ""
+    """The name of the parameter, if it is not that of the field."""
+    second: str = ""
+    """A further field that the option sets. ``read`` then returns the values of both."""
+    reads_clock: bool = False
+    """Whether a value other than the default may make a node read its clock."""
+
+
+def _option(default: Any, read: Callable[[Argument], Any], *its_rules: Rule, is_shown: bool = True, **rest: Any) -> Any:
+    """Return a field with an :class:`Option`. The default ``dict`` stands for an empty one."""
+    metadata = {"option": Option(read, its_rules, **rest)}
+    if default is dict:
+        return field(default_factory=dict, metadata=metadata)
+    return field(default=default, repr=is_shown, metadata=metadata)
+
+
+@dataclass(frozen=True)
+class PoolSettings(Savable):
+    """The validated arguments of a :class:`distlab.LoadBalancer`, which describes them. Durations are in seconds.
+
+    An option that is off, or that the policy does not use, is None.
+
+    Attributes
+    ----------
+    work, weights, errors : dict
+        By server, including servers that were added. A drained server has weight 0.
+    default_work, default_errors
+        The values for servers that are added: those given for all servers, or under ``"*"``.
+    workers, capacity
+        The values of the servers that have no entry in ``own_workers`` and ``own_capacity``.
+    policy : str
+        The name of the policy, or ``"custom"`` for a Python function.
+    balancers : tuple of str
+        The names of the balancers.
+    backends : tuple of str
+        The parts that ``backend=`` names; empty if it is a function.
+    logic : tuple or None
+        The name and the number that identify a ``backend=`` function.
+    placement, shards : bytes or None
+        The serialized placements of keys on the servers, and on the backends.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> settings = dl.LoadBalancer(2, work="5ms", policy="two-choices").settings
+    >>> settings.work["s1"], settings.choices
+    (Constant(value=0.005), 2)
+    """
+
+    work: dict[str, Distribution] = _option(dict, _work, second="default_work")
+    weights: dict[str, float] = _option(
+        dict, _weights, rules.NOT_WITH_PLACEMENT, rules.NOT_FOR_QUEUE, rules.ONE_CHOICE, rules.FANOUT_TO_ALL
+    )
+    errors: dict[str, float] = _option(dict, _errors, second="default_errors")
+    default_work: Distribution | None = None
+    default_errors: float = 0.0
+    workers: int = _option(1, _workers, rules.WORKERS_ABOVE_CAPACITY, second="own_workers")
+    discipline: str = _option(
+        "fifo", _discipline, rules.NO_WORKER_IS_SHARED, rules.NO_ROOM_BEYOND_WORKERS, reads_clock=True
+    )
+    capacity: int | None = _option(
+        None, _capacity, rules.BALANCER_SENDS_TOO_FEW, rules.RED_BELOW_CAPACITY, second="own_capacity"
+    )
+    policy: str = _option("round-robin", _policy)
+    choices: int | None = _option(None, _choices, only_for("two-choices"))
+    decay: float | None = _option(None, _decay, only_for("peak-ewma"), reads_clock=True)
+    bound: float | None = _option(None, _bound, rules.NOT_WITH_PLACEMENT, only_for("hash"), rules.BOUND_TOO_HIGH)
+    backlog: int | None = _option(None, _count(0, MAX_COUNT), only_for("queue"), rules.RED_BELOW_BACKLOG)
+    balancers: tuple[str, ...] = _option((), _balancers)
+    report_every: float | None = _option(
+        None,
+        _seconds,
+        only_for("least-connections", "two-choices", "peak-ewma", "hash", CUSTOM),
+        rules.HASH_NEEDS_BOUND,
+        rules.ONE_CHOICE,
+        reads_clock=True,
+    )
+    timeout: float | None = _option(None, _seconds)
+    retry: Retry | None = _option(None, _retry)
+    fanout: int = _option(1, _fanout)
+    cache: int | None = _option(None, _count(1, MAX_COUNT))
+    hit_work: Distribution | None = _option(None, _hit_work)
+    health_check: HealthCheck | None = _option(None, _health_check, rules.NOT_QUEUED_WITH_SHARING)
+    ejection: OutlierEjection | None = _option(None, _ejection, rules.NO_SPARE_SERVER)
+    breaker: CircuitBreaker | None = _option(None, _breaker, rules.ONLY_RETRIES_NEEDS_RETRY)
+    slow_start: float | None = _option(None, _seconds, rules.NOT_FOR_QUEUE, rules.HASH_NEEDS_BOUND, rules.ONE_CHOICE)
+    drop_expired: float | None = _option(
+        None,
+        _drop_expired,
+        rules.NEEDS_TIMEOUT,
+        rules.NOT_WITH_SHARING,
+        rules.BELOW_TIMEOUT,
+        rules.NO_REQUEST_WAITS,
+        reads_clock=True,
+    )
+    # The constructor validates it, since a subclass may have other mutants.
+    mutant: str | None = _option(None, lambda argument: argument.value, reads_clock=True)
+    own_workers: dict[str, int] = field(default_factory=dict)
+    own_capacity: dict[str, int | None] = field(default_factory=dict)
+    codel: tuple[float, float] | None = _option(
+        None, _codel, rules.NOT_WITH_SHARING, rules.QUEUE_STAYS_EMPTY, reads_clock=True
+    )
+    red: tuple[int, int] | None = _option(
+        None, _red, rules.NOT_WITH_SHARING, rules.QUEUE_STAYS_EMPTY, rules.RED_ABOVE_QUEUE
+    )
+    cancel_hedges: bool | None = _option(None, _flag, rules.NOT_FOR_QUEUE, rules.NEEDS_HEDGES, rules.ONE_TRY)
+    random_start: bool | None = _option(None, _flag, only_for("round-robin"))
+    vnodes: int | None = _option(None, _count(1, 100_000), rules.NOT_WITH_PLACEMENT, only_for("hash"))
+    placement: bytes | None = _option(None, read_placement, only_for("hash"), is_shown=False)
+    backends: tuple[str, ...] = _option((), read_backend, parameter="backend", second="shards")
+    shards: bytes | None = field(default=None, repr=False)
+    logic: tuple[str, int] | None = None
+    ttl: float | None = _option(None, read_ttl, reads_clock=True)
+    coalesce: bool = _option(False, read_coalesce, rules.ONE_REQUEST_AT_A_TIME)
+
+    def _workers_of(self, server: str) -> int:
+        return self.own_workers.get(server, self.workers)
+
+    def _differs_from_default(self, name: str) -> bool:
+        return bool(getattr(self, name) != self.__dataclass_fields__[name].default)
+
+    def _may_read_clock(self) -> bool:
+        timed = (name for name, option in OPTIONS.items() if option.reads_clock)
+        return self.logic is not None or any(map(self._differs_from_default, timed))
+
+
+OPTIONS: Mapping[str, Option] = {own.name: own.metadata["option"] for own in fields(PoolSettings) if own.metadata}
+"""The option of each field that has one."""
+
+
+def validated(servers: list[str], given: Mapping[str, Any]) -> PoolSettings:
+    """Validate the constructor's arguments, which are given by name."""
+    found: dict[str, Any] = {}
+    others = ChainMap(found, dict(given))
+    for name, option in OPTIONS.items():
+        parameter = option.parameter or name
+        found[name] = option.read(Argument(parameter, given[parameter], servers, others))
+        if option.second:
+            found[name], found[option.second] = found[name]
+    settings = PoolSettings(**found)
+    unused_options(settings, given)  # for its errors; the cluster warns once it exists
+    if settings.policy == "hash":
+        cause = next((name for name in ("vnodes", "weights") if given[name] is not None), "balancers")
+        check_ring(settings, cause, given[cause])
+    return settings
+
+
+def unused_options(settings: PoolSettings, given: Mapping[str, Any]) -> list[str]:
+    """Return a warning for each argument that has no effect, or raise the error of one that its rules refuse."""
+    warnings = []
+    for name, option in OPTIONS.items():
+        parameter = option.parameter or name
+        # An argument such as codel=False leaves its fields at their defaults, and asks for nothing.
+        if given[parameter] is not None and any(map(settings._differs_from_default, {name, option.second or name})):
+            value = True if getattr(settings, name) is True else given[parameter]  # not numpy's True, in a message
+            warnings.append(rules.check(settings, parameter, value, option.rules))
+    return [warning for warning in warnings if warning]

@@ -11,7 +11,8 @@ import numpy as np
 import pytest
 
 import distlab as dl
-from distlab.systems.load_balancer.unused_options import UNUSED
+from distlab.systems.load_balancer.rules import NO_REQUEST_WAITS
+from distlab.systems.load_balancer.settings import OPTIONS
 from support.tiers import scaled
 
 SHARING = "processor-sharing"
@@ -85,9 +86,10 @@ def test_an_option_that_warns_changes_no_request(name, value, others):
     assert text.startswith(f"{name}=") and are_same(found, requests(others, has_faults=has_faults))
 
 
-def test_every_warning_of_the_table_has_a_case():
+def test_every_warning_of_every_option_has_a_case():
     texts = [text for name, value, others in WARNED for text in caught(lambda: requests(others | {name: value}, 9))[1]]  # noqa: B023
-    entries = [(name, row.reason) for row in UNUSED if not row.allowed for name in row.options]
+    entries = [(name, rule.text) for name, option in OPTIONS.items() for rule in option.rules if not rule.is_error]
+    entries.append(("priority", NO_REQUEST_WAITS.text))
     assert [
         entry for entry in entries if not any(text.startswith(entry[0]) and entry[1] in text for text in texts)
     ] == []
@@ -139,6 +141,13 @@ NEEDS = {  # the options without which one is refused, or meets no failure
     "drop_expired": {"timeout": "12ms"},
     "cancel_hedges": {"retry": VALUES["retry"][0]},
 }
+
+
+def test_every_parameter_has_a_field_whose_errors_precede_its_warnings():
+    assert {option.parameter or name for name, option in OPTIONS.items()} == {*VALUES, "mutant"}
+    for name, option in OPTIONS.items():
+        are_errors = [rule.is_error for rule in option.rules]
+        assert are_errors == sorted(are_errors, reverse=True), name
 
 
 def test_every_parameter_is_drawn_or_is_that_of_every_cluster():

@@ -1,0 +1,221 @@
+"""The rules for a pool's options: the conditions under which one is refused, or has no effect.
+
+Each field of ``PoolSettings`` lists the rules of its option.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterable, Mapping
+from functools import partial
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from ...errors import ParameterError
+
+if TYPE_CHECKING:
+    from .settings import PoolSettings
+
+POLICIES = ("random", "round-robin", "least-connections", "two-choices", "peak-ewma", "hash", "queue")
+
+CUSTOM = "custom"
+"""The value of ``PoolSettings.policy`` for a Python function."""
+
+SHARING = "processor-sharing"
+
+
+class Argument(NamedTuple):
+    """An argument of the constructor, as the function that validates it gets it."""
+
+    name: str
+    value: Any
+    servers: list[str]
+    others: Mapping[str, Any]
+    """All arguments by name: validated if their field comes earlier, and otherwise as they were given."""
+
+
+class Rule(NamedTuple):
+    """A condition on a pool's settings under which an option is refused, or is accepted with a warning."""
+
+    holds: Callable[[PoolSettings], object]
+    text: str
+    """The reason of a warning, or the allowed values of an error. It may contain ``{policy}`` and ``{pool.field}``."""
+    is_error: bool = False
+    flag: str = ""
+    """The flag of the option's value that an error is about, if it is not about the whole value."""
+
+
+def refused(holds: Callable[[PoolSettings], object], allowed: str, flag: str = "") -> Rule:
+    """Return a rule that raises an error, which says what is ``allowed``."""
+    return Rule(holds, allowed, is_error=True, flag=flag)
+
+
+def only_for(*policies: str) -> Rule:
+    """Return a rule that refuses an option under all other policies."""
+    listed = ", ".join("a function" if policy == CUSTOM else repr(policy) for policy in policies)
+    allowed = f"None, since {{policy}} does not use it (used by: {listed})"
+    return refused(lambda pool: pool.policy not in policies, allowed)
+
+
+def check(pool: PoolSettings, name: str, value: Any, rules: Iterable[Rule]) -> str | None:
+    """Raise the error or return the warning of the first rule that holds for an option; None if none does."""
+    if (rule := next((rule for rule in rules if rule.holds(pool)), None)) is None:
+        return None
+    policy = "a policy function" if pool.policy == CUSTOM else f"the policy {pool.policy!r}"
+    text = rule.text.format(policy=policy, pool=pool)
+    if rule.is_error:
+        raise ParameterError(f"{name}.{rule.flag}", True, text) if rule.flag else ParameterError(name, value, text)
+    subject = "workers= above capacity=" if name == "workers" else f"{name}="
+    return f"{subject} has no effect on any request: {text}"
+
+
+def _limits(pool: PoolSettings) -> set[tuple[int, float]]:
+    """Return the distinct pairs of workers and capacity, also of the servers that may be added."""
+    servers = ("*", *pool.own_workers, *pool.own_capacity)
+    return {(pool._workers_of(name), pool.own_capacity.get(name, pool.capacity) or math.inf) for name in servers}
+
+
+def _most_sent(pool: PoolSettings, workers: int) -> float:
+    """Return the most requests that the balancers have outstanding at a server."""
+    return workers * len(pool.balancers) if pool.policy == "queue" else math.inf
+
+
+def _most_beyond_workers(pool: PoolSettings) -> float:
+    """Return the most requests that a server holds beyond its workers. They wait, or share the workers."""
+    return max(max(min(capacity, _most_sent(pool, workers)) - workers, 0) for workers, capacity in _limits(pool))
+
+
+def _longest_queue(pool: PoolSettings) -> float:
+    """Return the most requests in the queue that ``codel`` and ``red`` manage."""
+    if pool.policy == "queue":
+        return math.inf if pool.backlog is None else pool.backlog
+    return _most_beyond_workers(pool)
+
+
+def _never_waits(pool: PoolSettings) -> bool:
+    return not _longest_queue(pool) and (pool.discipline == SHARING or not _most_beyond_workers(pool))
+
+
+def _never_fills(pool: PoolSettings, most_held: Callable[[int], float]) -> bool:
+    """Return whether no server refuses anything for its capacity, if it holds at most ``most_held(workers)``."""
+    probe = bool(pool.health_check and pool.health_check.queued)  # a full server ignores a queued probe too
+    limited = [(workers, capacity) for workers, capacity in _limits(pool) if capacity < math.inf]
+    return bool(limited) and all(capacity >= most_held(workers) + probe for workers, capacity in limited)
+
+
+def _red_limit(pool: PoolSettings) -> float:
+    """Return a length that ``red`` keeps its queue below."""
+    return math.inf if pool.red is None else pool.red[1] + 1
+
+
+def _serves_one_at_a_time(pool: PoolSettings) -> bool:
+    if pool.discipline == SHARING:
+        return all(min(capacity, _most_sent(pool, workers)) == 1 for workers, capacity in _limits(pool))
+    return all(min(limits) == 1 for limits in _limits(pool))
+
+
+def _is_bound_too_high(pool: PoolSettings) -> bool:
+    weights = [weight for weight in pool.weights.values() if weight]
+    return pool.bound is not None and pool.slow_start is None and pool.bound >= sum(weights) / min(weights)
+
+
+def _needs_all_servers(pool: PoolSettings) -> bool:
+    return pool.fanout == len(pool.weights)
+
+
+# -- errors -------------------------------------------------------------------------------------------
+
+NOT_FOR_QUEUE = only_for(*POLICIES[:-1], CUSTOM)
+NOT_WITH_PLACEMENT = refused(
+    lambda pool: pool.placement is not None, "None together with placement=, which has its own options"
+)
+NOT_WITH_SHARING = refused(
+    lambda pool: pool.discipline == SHARING and pool.policy != "queue",
+    "no value, since no request waits under processor sharing",
+)
+NOT_QUEUED_WITH_SHARING = refused(
+    lambda pool: pool.health_check and pool.health_check.queued and pool.discipline == SHARING,
+    "False, since nothing waits under processor sharing",
+    flag="queued",
+)
+HASH_NEEDS_BOUND = refused(
+    lambda pool: pool.policy == "hash" and pool.bound is None,
+    "None, since the policy 'hash' uses it only together with bound",
+)
+NEEDS_TIMEOUT = refused(lambda pool: pool.timeout is None, "False, since no request expires without a timeout")
+BELOW_TIMEOUT = refused(
+    lambda pool: pool.timeout is not None and (pool.drop_expired or 0) >= pool.timeout,
+    "True, or a duration below the timeout ({pool.timeout:g} s)",
+)
+NEEDS_HEDGES = refused(
+    lambda pool: pool.retry is None or (pool.retry.hedge is None and pool.timeout is not None),
+    "False, since no request is hedged without retry=dl.Retry(hedge=...)",
+)
+ONLY_RETRIES_NEEDS_RETRY = refused(
+    lambda pool: pool.breaker and pool.breaker.only_retries and pool.retry is None,
+    "False, since there is no retry=",
+    flag="only_retries",
+)
+
+# -- warnings -----------------------------------------------------------------------------------------
+
+BALANCER_SENDS_TOO_FEW = Rule(
+    lambda pool: _never_fills(pool, partial(_most_sent, pool)),
+    "under the policy 'queue' a balancer sends a server no more requests than it has workers, unless it has lost "
+    "count of them in a fault. Limit the balancer's queue with backlog=",
+)
+RED_BELOW_CAPACITY = Rule(
+    lambda pool: pool.policy != "queue" and _never_fills(pool, lambda workers: workers + _red_limit(pool)),
+    "red= refuses every request before a server is full. Lower capacity=, or leave it out",
+)
+RED_BELOW_BACKLOG = Rule(
+    lambda pool: _red_limit(pool) <= (pool.backlog or 0),
+    "red= refuses every request before the queue is full. Lower backlog=, or leave it out",
+)
+RED_ABOVE_QUEUE = Rule(
+    lambda pool: pool.red is not None and _longest_queue(pool) <= pool.red[0] + 1,
+    "the queue is full before it refuses any request. Lower it, or raise capacity= or under 'queue' backlog=",
+)
+WORKERS_ABOVE_CAPACITY = Rule(
+    lambda pool: pool.policy != "queue" and all(workers > capacity for workers, capacity in _limits(pool)),
+    "capacity= also counts the requests in service, so the workers beyond it stay idle and no request waits. Set "
+    "capacity= to the workers plus the length of the queue",
+)
+NO_WORKER_IS_SHARED = Rule(
+    lambda pool: pool.discipline == SHARING and pool.policy == "queue" and len(pool.balancers) == 1,
+    "under the policy 'queue' each request gets a worker to itself, so none is shared. Choose another policy=",
+)
+NO_ROOM_BEYOND_WORKERS = Rule(
+    lambda pool: not _most_beyond_workers(pool) and (pool.discipline == SHARING or not _longest_queue(pool)),
+    "a request that finds no free worker is refused. Set capacity= above workers=, or under 'queue' a backlog=",
+)
+QUEUE_STAYS_EMPTY = Rule(
+    lambda pool: not _longest_queue(pool),
+    "no request waits in its queue. Set capacity= above workers=, or under 'queue' a backlog= above 0",
+)
+NO_REQUEST_WAITS = Rule(
+    _never_waits, "no request waits. Set capacity= above workers=, or under 'queue' a backlog= above 0"
+)
+ONE_REQUEST_AT_A_TIME = Rule(
+    _serves_one_at_a_time,
+    "a server works on one request at a time, also during its call, so no two misses meet. Raise workers=",
+)
+ONE_CHOICE = Rule(
+    lambda pool: pool.choices == 1, "with choices=1 a server is picked uniformly at random. Raise choices="
+)
+BOUND_TOO_HIGH = Rule(_is_bound_too_high, "none of these servers can have that multiple of its share. Lower it")
+FANOUT_TO_ALL = Rule(
+    lambda pool: _needs_all_servers(pool) and pool.fanout > 1 and pool.retry is None,
+    "every request goes to all of these servers. Lower fanout=",
+)
+NO_SPARE_SERVER = Rule(
+    _needs_all_servers, "a server is ejected only if enough others remain for a request. Add servers, or use breaker="
+)
+ONE_TRY = Rule(
+    lambda pool: pool.retry is not None and pool.retry.tries == 1, "a request has only one try. Raise retry.tries"
+)
+
+
+def check_priority(pool: PoolSettings, priority: Any) -> str | None:
+    """Apply the rules of a workload's ``priority``, as :func:`check` does."""
+    warning = check(pool, "priority", priority, (NOT_WITH_SHARING, NO_REQUEST_WAITS))
+    return None if pool.policy == CUSTOM else warning  # a policy function sees the priority
