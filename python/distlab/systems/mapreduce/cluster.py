@@ -63,6 +63,25 @@ class Submitted:
         return self.job._as_code(listed)
 
 
+_BOOKS = {f"/in/{number}": f"to be or not to be {number} " * 3 for number in range(14)}
+_FAST_OPTIONS: Mapping[str, Any] = {
+    "nodes": 6,
+    "chunk_size": 64,
+    "record_limit": 32,
+    "block_size": 16,
+    "lease": "3s",
+    "timeout": "0.1s",
+    "heartbeat": "0.2s",
+    "launch": "50ms",
+    "record": "10ms",
+}
+
+
+def _count_words(mr: MapReduce) -> None:
+    """Submit a job with many short tasks."""
+    mr.install(_BOOKS).submit(Job("word_count", reduces=4, backups=0.3), "/in/*", "/out")
+
+
 class MapReduce(Gfs):
     """A cluster whose machines store the files of a Google File System, and run MapReduce jobs on them.
 
@@ -115,6 +134,7 @@ class MapReduce(Gfs):
     ['/books/a', '/books/b', '/counts/part-00000']
     """
 
+    mutants = ("keep_finished", "trust_the_dead", "count_again", "final_name", "count_pieces")
     _traits = Traits(
         protocol="map_reduce",
         administration=(*ADMINISTRATION, "submit"),
@@ -122,6 +142,7 @@ class MapReduce(Gfs):
         machine_parts=("disk", "disk work", "clock"),
         min_load_after_repair_ns=units.SECOND,
         breaking_point=Limit(("wipe",)),
+        mutant_scenarios=dict.fromkeys(mutants, MutantScenario(_FAST_OPTIONS, begin=_count_words)),
         picture="_systems.draw_map_reduce",
         message_meanings={**Gfs._traits.message_meanings, "fetch": "a request for map output", "pieces": "map output"},
     )
@@ -130,7 +151,6 @@ class MapReduce(Gfs):
     _others = ("coordinator",)
     _instant = ("set_up",)
     _kept = ("_setup", "_saved_jobs")
-    mutants = ("keep_finished", "trust_the_dead", "count_again", "final_name", "count_pieces")
     tolerance = Tolerance(
         hazards=(*CRASHES, *DELAYS, *LOSSES, "duplicates"),
         heals="200s",
@@ -671,28 +691,3 @@ def _matches(path: str, pattern: str) -> bool:
     if any(it.startswith(".") and not part.startswith(".") for it, part in zip_longest(names, parts, fillvalue="")):
         return False  # a hidden name
     return all(it == part or fnmatchcase(it, part) for it, part in zip(names, parts, strict=False))
-
-
-_BOOKS = {f"/in/{number}": f"to be or not to be {number} " * 3 for number in range(14)}
-_FAST_OPTIONS: Mapping[str, Any] = {
-    "nodes": 6,
-    "chunk_size": 64,
-    "record_limit": 32,
-    "block_size": 16,
-    "lease": "3s",
-    "timeout": "0.1s",
-    "heartbeat": "0.2s",
-    "launch": "50ms",
-    "record": "10ms",
-}
-
-
-def _count_words(mr: MapReduce) -> None:
-    """Submit a job with many short tasks."""
-    mr.install(_BOOKS).submit(Job("word_count", reduces=4, backups=0.3), "/in/*", "/out")
-
-
-MapReduce._traits = replace(
-    MapReduce._traits,
-    mutant_scenarios=dict.fromkeys(MapReduce.mutants, MutantScenario(_FAST_OPTIONS, begin=_count_words)),
-)
