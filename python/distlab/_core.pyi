@@ -597,6 +597,13 @@ class World:
     def restate_timeline(self) -> None:
         """Record the present state of the nodes and links, after the trace was off or cleared."""
 
+    def steps(self, first_row: int, last_row: int) -> list[Any]:
+        """Return the handler calls of a full trace that begin at or between two rows, which count dropped ones.
+
+        Each is a tuple of its number, time in ns, node, trigger, input, the kind of a message to itself, its rows and its
+        event ids as (first, count), and whether it has changed (the state, the role). See ``sim/recorders/steps.rs``.
+        """
+
     def timeline(self) -> TimelineColumns:
         """Return the starts, roles and faults that the trace has recorded."""
 

@@ -88,6 +88,7 @@ pub use world::{
 pub use {
     recorders::payloads::Payloads,
     recorders::states::{StateRecorder, States, TracedState},
+    recorders::steps::{Steps, TracedStep, Trigger},
     world::{Activity, TimerKind, WorldPart, size_of_message},
 };
 

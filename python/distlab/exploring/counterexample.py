@@ -252,7 +252,7 @@ class Counterexample:
         if self._recording is None:  # a file of an earlier version has only the steps
             self._keep_recording(self.replay())
         assert self._recording is not None
-        raw, ends, payloads = self._recording
+        raw, ends, payloads = self._recording[:3]
         arrays = {name: np.asarray(raw[name], dtype) for name, dtype in _COLUMN_TYPES.items()}
         dropped = raw["dropped"]
         trace = Trace(_by_steps(Trace._of({**raw, **arrays}).columns, [end - dropped for end in ends]), dropped, "full")
@@ -291,7 +291,7 @@ class Counterexample:
         clock = {"clock": self.clock} if self.clock == "frozen" else {}
         data = {**{name: getattr(self, name) for name in names}, **clock, "cluster": cluster}
         if self._recording is not None:
-            raw, ends, payloads = self._recording
+            raw, ends, payloads = self._recording[:3]
             lists = {name: np.asarray(raw[name], dtype).tolist() for name, dtype in _COLUMN_TYPES.items()}
             data["recording"] = {**raw, **lists}, ends, bytes(payloads)
         return data

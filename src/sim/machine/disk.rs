@@ -304,7 +304,7 @@ impl<P: Protocol> Disk<P> {
     }
 
     /// Iterates over the held messages and replies, oldest first.
-    pub(crate) fn held(&self) -> impl Iterator<Item = &HeldOutput<P>> {
+    pub(crate) fn held(&self) -> impl ExactSizeIterator<Item = &HeldOutput<P>> {
         self.outbox.iter().map(|(_, held)| held)
     }
 

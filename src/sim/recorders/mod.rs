@@ -5,5 +5,6 @@ pub(crate) mod metrics;
 pub(crate) mod node_load;
 pub(crate) mod payloads;
 pub(crate) mod states;
+pub(crate) mod steps;
 pub(crate) mod timeline;
 pub(crate) mod trace;

@@ -277,6 +277,11 @@ impl States {
         self.nodes.get(node.index()).map(|tracked| &tracked.latest).filter(|state| !state.integers.is_empty())
     }
 
+    /// Returns the end of the log, which changes with every entry.
+    pub(crate) fn position(&self) -> (u64, usize) {
+        (self.open.number, self.changes.len)
+    }
+
     /// Returns `true` if no node has been read yet.
     pub(crate) fn is_new(&self) -> bool {
         self.nodes.is_empty()

@@ -105,6 +105,11 @@ impl Timeline {
         self.dropped
     }
 
+    /// Returns the number of changes that were recorded, including evicted ones.
+    pub(crate) fn recorded(&self) -> u64 {
+        self.dropped + self.changes.len() as u64
+    }
+
     /// Returns the roles that [`Change::role`] indexes. The first is empty.
     pub fn roles(&self) -> Vec<&str> {
         let mut roles = vec![""; self.numbers.len() + 1];

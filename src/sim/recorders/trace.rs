@@ -5,6 +5,7 @@ use std::sync::Arc;
 use distlab_data::{Deserialize, Serialize};
 
 use crate::SortedMap;
+use crate::recorders::steps::Steps;
 use crate::recorders::timeline::{Change, ChangeKind, Timeline};
 use crate::{Label, NodeId, Time};
 
@@ -124,6 +125,8 @@ pub struct Trace {
     recent: crate::Ghost<[u32; 31]>,
     #[serde(default)]
     timeline: Timeline,
+    #[serde(default)]
+    pub(crate) steps: Steps,
 }
 
 impl Trace {
@@ -137,6 +140,7 @@ impl Trace {
             numbers: SortedMap::new(),
             recent: Default::default(),
             timeline: Timeline::default(),
+            steps: Steps::default(),
         }
     }
 
@@ -148,6 +152,9 @@ impl Trace {
     pub(crate) fn set_level(&mut self, level: TraceLevel, now: Time) {
         if level == TraceLevel::Off {
             self.record_change(Change::new(now, ChangeKind::Suspend));
+        }
+        if level != TraceLevel::Full {
+            self.steps.forget_waiting();
         }
         self.level = level;
     }
@@ -180,6 +187,12 @@ impl Trace {
     /// Returns the starts, roles and faults of the run.
     pub fn timeline(&self) -> &Timeline {
         &self.timeline
+    }
+
+    /// Returns the handler calls that produced the rows of a full trace.
+    #[doc(hidden)]
+    pub fn steps(&self) -> &Steps {
+        &self.steps
     }
 
     /// Returns the number of rows that were recorded, including evicted ones.
@@ -250,7 +263,7 @@ impl Trace {
 
     /// Removes all rows and the timeline, and resets the count of evicted rows.
     pub fn clear(&mut self) {
-        self.timeline = Timeline::default();
+        (self.timeline, self.steps) = Default::default();
         self.rows.clear();
         self.dropped = 0;
     }

@@ -20,6 +20,15 @@ impl<P: Protocol> Core<P> {
         number
     }
 
+    /// Like [`queue_delayed`](Self::queue_delayed), for the input of the current event.
+    #[cold]
+    pub(super) fn requeue(&mut self, node: NodeId, incarnation: u32, input: Input<P>) {
+        let number = self.queue_delayed(node, incarnation, input);
+        if self.records_steps() {
+            self.note_requeued(number);
+        }
+    }
+
     /// Records that the event `number`, which held an expired timer, has left the queue.
     #[cold]
     pub(super) fn forget_expired(&mut self, node: NodeId, timer: &P::Timer, number: u64) {

@@ -283,8 +283,12 @@ impl<P: Protocol> World<P> {
         let machine = &mut self.nodes[id.index()].machine;
         (machine.paused, machine.boots_paused) = (false, false);
         self.core.node_load.levels(id, self.core.now).held = 0;
+        let len = machine.waiting.len();
         for (index, input) in std::mem::take(&mut machine.waiting).into_iter().enumerate() {
             let number = self.core.queue_delayed(id, machine.incarnation, input);
+            if self.core.records_steps() {
+                self.core.note_resumed(id, len - index, number);
+            }
             if index == 0 && !self.manual {
                 machine.resumed = (self.core.now, number);
             }

@@ -27,6 +27,7 @@ mod run;
 mod scheduled;
 mod service;
 mod snapshot;
+mod steps;
 #[cfg(test)]
 mod tests;
 mod timeline;
@@ -391,6 +392,7 @@ impl<P: Protocol> World<P> {
     pub fn inject(&mut self, from: NodeId, to: NodeId, msg: P::Msg) -> Result<u64, Error> {
         self.check_node(from)?;
         self.check_node(to)?;
+        self.core.record_payload(self.core.queue.next_number(), &msg);
         Ok(self.core.queue.push(self.core.now, Event::Arrive { from, to, msg, lasted: 0 }))
     }
 

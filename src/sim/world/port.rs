@@ -70,9 +70,7 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
         let reply = self.with_attached(reply);
         match order {
             _ if !self.admit_effect() => {}
-            Order::AfterWrites if !self.machine.disk.durable() => {
-                self.machine.disk.hold(HeldOutput::Reply(op, reply))
-            }
+            Order::AfterWrites if !self.machine.disk.durable() => self.hold(HeldOutput::Reply(op, reply)),
             _ => self.answer(op, reply),
         }
     }
@@ -263,12 +261,19 @@ impl<P: Protocol> Port<'_, P> {
         let now = self.core.now;
         let first = match order {
             Order::AfterWrites if !self.machine.disk.durable() => {
-                return self.machine.disk.hold(HeldOutput::Send(to, msg));
+                return self.hold(HeldOutput::Send(to, msg));
             }
             Order::AsItComes => now.saturating_sub(self.core.lasted),
             _ => now,
         };
         self.core.transmit(self.id, to, msg, Transfer { first, last: now }, self.machine, self.count);
+    }
+
+    fn hold(&mut self, output: HeldOutput<P>) {
+        if self.core.records_steps() {
+            self.core.note_held(self.id, self.machine.disk.held().len());
+        }
+        self.machine.disk.hold(output);
     }
 
     pub(super) fn set_timer(&mut self, timer: P::Timer, span: Span) {
@@ -315,9 +320,15 @@ impl<P: Protocol> Port<'_, P> {
 
     fn release_and_sync(&mut self) {
         while let Some(held) = self.machine.disk.release() {
+            if self.core.records_steps() {
+                self.core.begin_release(self.id, self.machine.disk.held().len() + 1);
+            }
             match held {
                 HeldOutput::Send(to, msg) => self.send_ordered(Order::AtOnce, to, msg),
                 HeldOutput::Reply(op, reply) => self.answer(op, reply),
+            }
+            if self.core.records_steps() {
+                self.core.end_step();
             }
         }
         let number = self.core.queue.next_number();
@@ -343,6 +354,7 @@ impl<P: Protocol> Core<P> {
         count: u32,
     ) {
         if to == from {
+            self.record_payload(self.queue.next_number(), &msg);
             self.queue.push(self.now, Event::Loopback { node: to, incarnation: machine.incarnation, msg });
             return;
         }

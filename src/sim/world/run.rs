@@ -126,6 +126,8 @@ impl<P: Protocol> World<P> {
                     }
                     self.restore_transfer_time(node, number);
                     self.dispatch(node, *input)?;
+                } else {
+                    self.core.trace.steps.take_origin(number);
                 }
             }
             Event::Sync { node, boot } => self.synced(node, boot)?,
@@ -311,10 +313,7 @@ impl<P: Protocol> World<P> {
         let count = self.nodes.len() as u32;
         let node = &mut self.nodes[id.index()];
         if node.machine.paused && !node.machine.remote && node.takes_inputs() {
-            if matches!(input, Input::Call(..)) || matches!(input, Input::Message(from, _) if from != id) {
-                self.core.node_load.levels(id, self.core.now).held += 1;
-            }
-            node.machine.waiting.push_back(input);
+            self.hold_until_resume(id, input);
             return Ok(());
         }
         let Some(state) = &mut node.state else { return Ok(()) };
@@ -324,9 +323,10 @@ impl<P: Protocol> World<P> {
             && !matches!(input, Input::Start)
         {
             // It is due at the instant of the resume, and must not overtake the inputs that the pause held.
-            self.core.queue_delayed(id, node.machine.incarnation, input);
+            self.core.requeue(id, node.machine.incarnation, input);
             return Ok(());
         }
+        let step = self.core.records_steps().then(|| self.core.begin_step(id, &input));
         self.core.count(id, |metrics| metrics.events += 1);
         self.last_node = Some(id);
         self.core.count_input(id, &input);
@@ -355,6 +355,9 @@ impl<P: Protocol> World<P> {
         }
         let effects = port.effects + writes.get();
         port.core.count(id, |metrics| metrics.writes += writes.get());
+        if step.is_some() {
+            port.core.end_step();
+        }
         port.settle();
         match state.role_changes() {
             RoleChanges::AtStart if !starts => {}
@@ -364,16 +367,29 @@ impl<P: Protocol> World<P> {
         if starts {
             self.record_state(id);
         } else if P::TRACES_DETAILS && self.core.states.tracks(id) && self.core.trace.summary() {
-            self.read_state(
-                id,
-                Some(Handled { rows, has_written: self.core.metrics.writes != earlier_writes }),
-            );
+            let has_written = self.core.metrics.writes != earlier_writes;
+            self.read_state(id, Some(Handled { rows, has_written }));
+        }
+        if let Some(step) = step {
+            self.core.mark_changes(step);
         }
         self.check_limits(id, effects, kind)?;
         if self.core.watchers.has_new() {
             self.notify_new_watchers();
         }
         if self.watch.is_some() { self.check_invariants(id, StepKind::Handler) } else { Ok(()) }
+    }
+
+    #[cold]
+    fn hold_until_resume(&mut self, id: NodeId, input: Input<P>) {
+        if matches!(input, Input::Call(..)) || matches!(input, Input::Message(from, _) if from != id) {
+            self.core.node_load.levels(id, self.core.now).held += 1;
+        }
+        let waiting = &mut self.nodes[id.index()].machine.waiting;
+        if self.core.records_steps() {
+            self.core.note_paused(id, waiting.len());
+        }
+        waiting.push_back(input);
     }
 
     /// Returns an error if the world has exceeded one of its resource limits.

@@ -110,6 +110,9 @@ impl<P: Protocol> World<P> {
             in_processor: true,
         };
         let number = self.core.queue.push(processor.free_at, event);
+        if self.core.records_steps() {
+            self.core.note_requeued(number);
+        }
         processor.backlog.push(now, Job { number, work, end: processor.free_at });
         if lasted > 0 {
             processor.lasted.push_back((number, lasted));

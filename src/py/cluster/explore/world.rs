@@ -10,7 +10,7 @@ use distlab_py_convert::bridge::from_python;
 use distlab_py_convert::errors::class::{InternalError, UnexplorableError};
 use distlab_py_convert::errors::from_engine;
 use distlab_py_convert::fault;
-use distlab_sim::{Error, Invariants, NodeId, Outcome, Payloads, Protocol, Trace, World};
+use distlab_sim::{Error, History, Invariants, NodeId, Outcome, Payloads, Protocol, States, Trace, World};
 use parking_lot::Mutex;
 use pyo3::intern;
 use pyo3::prelude::*;
@@ -24,7 +24,7 @@ use super::view::{in_view, summary};
 use crate::actor::{Actor, Call, Msg};
 use crate::context::{HandlerEnv, in_env};
 use crate::shown;
-use crate::world::{Inner, PyPayloads, PyWorld, trace};
+use crate::world::{Inner, PyPayloads, PyWorld, states, steps, timeline, trace};
 
 type Object<'py> = Bound<'py, PyAny>;
 
@@ -65,6 +65,8 @@ struct Recording {
     trace: Trace,
     rows: Vec<usize>,
     payloads: Payloads<Msg>,
+    history: History<Actor>,
+    states: States,
 }
 
 impl PyProperties {
@@ -130,6 +132,8 @@ impl Checker<Actor> for PyProperties {
             trace: world.trace().clone(),
             rows,
             payloads: world.payloads().clone(),
+            history: world.history().clone(),
+            states: world.states().clone(),
         });
     }
 
@@ -196,8 +200,17 @@ impl Show<WorldModel<Actor, PyProperties>> for WorldPresenter<'_> {
         let Some(last) = recordings.iter().find(|last| last.property == found.property) else {
             return Ok(None);
         };
-        let columns = trace(py, &self.inner.env.names, &last.trace, 0)?;
-        (columns, &last.rows, PyPayloads(last.payloads.clone())).into_pyobject(py).map(Some)
+        let (names, details) = (&self.inner.env.names, PyDict::new(py));
+        let show = |(number, op)| self.inner.show_op(py, number as u64, op, None);
+        details.set_item(
+            "operations",
+            last.history.ops().iter().enumerate().map(show).collect::<PyResult<Vec<_>>>()?,
+        )?;
+        details.set_item("timeline", timeline(py, names, &last.trace)?)?;
+        details.set_item("steps", steps(py, &last.trace, 0, u64::MAX)?)?;
+        details.set_item("states", states(py, names, last.states.read(0, u64::MAX, 0, usize::MAX))?)?;
+        let columns = trace(py, names, &last.trace, 0)?;
+        (columns, &last.rows, PyPayloads(last.payloads.clone()), details).into_pyobject(py).map(Some)
     }
 
     fn replies<'py>(

@@ -51,8 +51,8 @@ pub fn trace<'py>(
 }
 
 /// Returns the trace's timeline as columns. `faults` has an entry for each change that is a fault.
-pub fn timeline<'py>(py: Python<'py>, inner: &Inner) -> PyResult<Bound<'py, PyDict>> {
-    let timeline = inner.world.trace().timeline();
+pub fn timeline<'py>(py: Python<'py>, names: &Names, trace: &Trace) -> PyResult<Bound<'py, PyDict>> {
+    let timeline = trace.timeline();
     let columns = PyDict::new(py);
     let column =
         |of: fn(&Change) -> i64| PyArray1::from_vec(py, timeline.changes().map(of).collect::<Vec<i64>>());
@@ -64,7 +64,7 @@ pub fn timeline<'py>(py: Python<'py>, inner: &Inner) -> PyResult<Bound<'py, PyDi
     columns.set_item("term", column(|it| it.term))?;
     let faults = PyList::empty(py);
     for fault in timeline.changes().filter_map(|it| it.fault.as_deref()) {
-        faults.append(to_python(py, Some(&inner.env.names), fault)?)?;
+        faults.append(to_python(py, Some(names), fault)?)?;
     }
     columns.set_item("faults", faults)?;
     columns.set_item("roles", timeline.roles())?;

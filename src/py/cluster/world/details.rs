@@ -1,8 +1,8 @@
-//! Converts the recorded contents of messages and states of nodes.
+//! Converts the recorded contents of messages, states of nodes, and steps.
 use distlab_protocols::snapshot;
 use distlab_py_convert::bridge::{Names, to_python};
 use distlab_py_convert::saved;
-use distlab_sim::{Payloads, TracedState};
+use distlab_sim::{Payloads, Steps, Trace, TracedState, Trigger};
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyList};
 
@@ -55,6 +55,33 @@ pub fn states<'py>(py: Python<'py>, names: &Names, states: Vec<TracedState>) -> 
         let values =
             state.value.iter().map(|value| to_python(py, None, value)).collect::<PyResult<Vec<_>>>()?;
         list.append((state.time, names.get(state.node), state.is_up, state.integers, values))?;
+    }
+    Ok(list)
+}
+
+/// Converts the steps that begin at or between two rows to the tuples that `World.steps` describes in `_core.pyi`.
+pub fn steps<'py>(
+    py: Python<'py>,
+    trace: &Trace,
+    first_row: u64,
+    last_row: u64,
+) -> PyResult<Bound<'py, PyList>> {
+    let (list, (first, steps)) = (PyList::empty(py), trace.steps().between(first_row, last_row));
+    for (number, step) in (first..).zip(steps) {
+        let trigger = match step.trigger {
+            Trigger::Start => "start",
+            Trigger::Message => "deliver",
+            Trigger::Timer => "timer",
+            Trigger::Call => "call",
+            Trigger::Notice => "notice",
+            _ => "release",
+        };
+        let input = (step.input != Steps::UNKNOWN).then_some(step.input);
+        let own_message =
+            step.own_message.and_then(|label| trace.labels().get(label as usize)).map(|label| &**label);
+        let (rows, events) = ((step.first_row, step.rows), (step.first_event, step.events));
+        let changes = (step.changes_state, step.changes_role);
+        list.append((number, step.time, step.node.0, trigger, input, own_message, rows, events, changes))?;
     }
     Ok(list)
 }

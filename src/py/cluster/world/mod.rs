@@ -16,8 +16,8 @@ mod snapshot;
 
 use std::collections::BTreeSet;
 
-pub use columns::{history, trace};
-pub use details::PyPayloads;
+pub use columns::{history, timeline, trace};
+pub use details::{PyPayloads, states, steps};
 use distlab_check::adversary::Adversary;
 use distlab_check::plans::FaultRun;
 use distlab_protocols::invariants_of;
@@ -768,7 +768,17 @@ impl PyWorld {
     }
 
     fn timeline<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyDict>> {
-        columns::timeline(py, &*self.0.open()?)
+        let inner = self.0.open()?;
+        columns::timeline(py, &inner.env.names, inner.world.trace())
+    }
+
+    fn steps<'py>(&self, py: Python<'py>, first_row: u64, last_row: u64) -> PyResult<Bound<'py, PyList>> {
+        let world = &self.0.open()?.world;
+        if world.has_steps() {
+            details::steps(py, world.trace(), first_row, last_row)
+        } else {
+            Ok(PyList::empty(py))
+        }
     }
 
     #[pyo3(signature = (start = 0))]
