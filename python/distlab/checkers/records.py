@@ -477,6 +477,9 @@ class Trace(Savable):
     _timeline: dict[str, Any] | None = None  # the parameters of faults and the roles of nodes, which plots read
     # The contents of messages, as bytes after loading. Earlier versions saved none; None if the cluster records none.
     _payloads: Payloads | bytes | None = b""
+    _details: Mapping[str, Any] | None = (
+        None  # the steps, operations and states of a counterexample, which has no world
+    )
     _lapses: Mapping[str, float] = {}  # the last time at each earlier level, and of each kind of clearing, in seconds
     _message_kinds: Sequence[str] = ()  # those that the run has counted, which a summary has no labels for
     _was_just_set = False  # whether nothing has happened at the present level, so that it has left out no row

@@ -379,6 +379,7 @@ class Observed(Journal):
         timeline["roles"] = [self._traits.role_names.get(it, it) for it in timeline["roles"]]
         timeline["noted_roles"] = list(self._traits.roles_taken)
         timeline["declared_roles"] = list(cast("Cluster", self)._declared_roles)
+        timeline["protocols"] = {"": self._traits.protocol}
         timeline["now"] = self._world.now / units.SECOND
         with suppress(AttributeError):  # an invariant may be violated while the constructor runs
             timeline["nodes"] = self.nodes

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Literal
 
 from .nodes.portrait import FAULT_VERBS, Verb
+from .words import Words
 
 if TYPE_CHECKING:
     from .faults.scenarios import Limit, MutantScenario
@@ -72,6 +73,8 @@ class Traits:
     # Plots and the player
     picture: str = ""
     """The ``module.function`` in ``distlab.plot.systems`` that ``system_plots.draw`` calls for its ``plot()``."""
+    words: Words = field(default_factory=Words)
+    """The names of its messages, timers and states in diagrams, interactive views and stories."""
     roles_taken: tuple[str, ...] = ()
     """The roles that nodes announce in notes. The first is the initial one."""
     role_names: Mapping[str, str] = field(default_factory=dict)

@@ -22,7 +22,8 @@ matplotlib is imported by the first call that draws. Install it with ``pip insta
 - :func:`bars`: named values, such as counters;
 - :func:`timeline`: the roles, downtime and other faults of each node over time, and the sides of partitions;
 - :func:`plan`, :func:`failure`: the nodes that each fault affects, and its duration;
-- :func:`spacetime`: the messages between nodes (:func:`distlab.spacetime` is the interactive version);
+- :func:`sequence`: the messages between nodes, as in a textbook;
+- :func:`spacetime`: the messages on a true time axis (:func:`distlab.spacetime` is the interactive version);
 - :func:`cluster_ring`, :func:`logs`: the current state of a cluster, and its replicated logs;
 - :func:`history_intervals`, :func:`verdict`, :func:`transaction_cycle`, :func:`ladder`: whether a history is
   consistent, and why;
@@ -74,6 +75,7 @@ from .runs._logs import logs
 from .runs._node_load import node_load
 from .runs._plan import failure, plan
 from .runs._timeline import timeline
+from .sequences._sequence import sequence
 from .systems._calls import call_stack, segments
 from .systems._clocks import clock_error, truetime
 from .systems._congestion import congestion_window
@@ -147,6 +149,7 @@ __all__ = [
     "ring_change",
     "role_changes",
     "segments",
+    "sequence",
     "spacetime",
     "speed_up",
     "staleness",

@@ -26,35 +26,43 @@ def contents_of(trace: Any, kinds: Mapping[int, str]) -> Contents:
         if not isinstance(payloads, Mapping):
             raise ParameterTypeError("trace['payloads']", payloads, "a mapping of ids of messages to their payloads")
         return Contents({id: fields_of(payloads[id], kind) for id, kind in kinds.items() if id in payloads})
-    if not kinds or getattr(trace, "level", None) is None or trace._payloads is None:
+    if not kinds or getattr(trace, "level", None) is None:
         return Contents({})
-    if not trace._payloads:
-        return Contents({}, "no contents: they were not saved with this trace")
-    recorded = Payloads(trace._payloads) if isinstance(trace._payloads, bytes) else trace._payloads
-    try:
-        found = {
-            id: data for ids, names in _by_part(trace, list(kinds)) for id, data in recorded.read(ids, names).items()
-        }
-    except DistlabError:
-        return Contents({}, "no contents: the classes of the messages are not defined here")
-    problem = None
-    if missing := kinds.keys() - found.keys():
-        reason = "too large, a state machine, or from an older save"
-        if min(missing) <= (recorded.last_evicted or -1):
-            reason = "only the latest are kept"
-        problem = f"no contents for {len(missing):,} of {len(kinds):,} messages: {reason}"
+    columns = trace.columns
+    codes = [list(columns["kinds"]).index(kind) for kind in ("send", "duplicate", "deliver")]
+    rows = np.isin(columns["kind"], codes) & np.isin(columns["id"], np.array(list(kinds), np.uint64))
+    senders = {
+        id: columns["names"][node] for id, node in zip(columns["id"][rows].tolist(), columns["node"][rows], strict=True)
+    }
+    found, problem = payloads_of(trace, senders)
     return Contents({id: fields_of(payload, kinds[id]) for id, payload in found.items()}, problem)
 
 
-def _by_part(trace: Any, ids: list[int]) -> Iterator[tuple[list[int], list[str]]]:
+def payloads_of(trace: Any, senders: Mapping[int, str]) -> tuple[dict[int, Any], str | None]:
+    """Return the payloads of the messages with the ids in ``senders``, and the reason if some are missing."""
+    if not senders or trace._payloads is None:
+        return {}, None
+    if not trace._payloads:
+        return {}, "no contents: they were not saved with this trace"
+    recorded = Payloads(trace._payloads) if isinstance(trace._payloads, bytes) else trace._payloads
+    try:
+        found = {id: data for ids, names in _by_part(trace, senders) for id, data in recorded.read(ids, names).items()}
+    except DistlabError:
+        return {}, "no contents: the classes of the messages are not defined here"
+    if not (missing := senders.keys() - found.keys()):
+        return found, None
+    reason = "too large, a state machine, or from an older save"
+    if min(missing) <= (recorded.last_evicted or -1):
+        reason = "only the latest are kept"
+    return found, f"no contents for {len(missing):,} of {len(senders):,} messages: {reason}"
+
+
+def _by_part(trace: Any, senders: Mapping[int, str]) -> Iterator[tuple[list[int], list[str]]]:
     """Yield messages with the names for the node ids in them. Each part of a system numbers its own nodes."""
-    columns, names = trace.columns, list(trace.columns["names"])
+    names = list(trace.columns["names"])
     if "hosts" not in (trace._timeline or ()):
-        yield ids, names
+        yield list(senders), names
         return
-    codes = [list(columns["kinds"]).index(kind) for kind in ("send", "duplicate", "deliver")]
-    is_chosen = np.isin(columns["kind"], codes) & np.isin(columns["id"], np.array(ids, np.uint64))
-    parts = np.array([name.partition(".")[0] for name in names])[columns["node"][is_chosen]]
-    for part in np.unique(parts):
+    for part in {sender.partition(".")[0] for sender in senders.values()}:
         local = [name.partition(".")[2] for name in names if name.startswith(f"{part}.")]
-        yield np.unique(columns["id"][is_chosen][parts == part]).tolist(), local
+        yield [id for id, sender in senders.items() if sender.startswith(f"{part}.")], local

@@ -61,6 +61,7 @@ def with_parts(system: System, timeline: dict[str, Any]) -> dict[str, Any]:
     shown = {role: name for part in parts for role, name in part._traits.role_names.items()}
     return timeline | {
         "hosts": hosts,
+        "protocols": {part._part_name: part._traits.protocol for part in parts},
         "lanes": sorted((node for node in names if node not in hosts), key=lambda node: columns.get(node, 0)),
         "roles": [shown.get(role, role) for role in timeline["roles"]],
     }

@@ -40,6 +40,7 @@ from .portrait import VERBS, portrait
 from .prefabricated import Entry, edit_disk, follower
 from .promises import CLOSED_LOOP, CONSISTENCY, PROVOKED, SMALL_BATCH, TOLERANCE
 from .session import MARK, retried
+from .words import WORDS
 
 __all__ = ["Raft"]
 
@@ -149,6 +150,7 @@ class Raft(LeaderCluster):
     _traits = replace(
         LeaderCluster._traits,
         protocol="raft",
+        words=WORDS,
         administration=ADMINISTRATION,
         machine_parts=("disk", "torn writes", "checksums", "clock"),
         breaking_point=Limit(("disk_lies",), within=("crash",)),

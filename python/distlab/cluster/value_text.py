@@ -1,0 +1,154 @@
+"""Short texts for values, and for the messages of users' nodes. A value that is too long is summarized, never cut."""
+
+from __future__ import annotations
+
+import numbers
+from collections.abc import Collection, Mapping, Set
+from dataclasses import fields, is_dataclass
+from enum import Enum
+from itertools import islice
+from typing import Any
+
+from .. import units
+from .._core import Content
+
+__all__ = ["counted", "duration_text", "plain_message", "size_text", "value_text"]
+
+MAX_CHARACTERS = 24
+"""The length above which a text or a collection is summarized."""
+
+MAX_ITEMS = 3
+"""The maximum number of items of a collection, and of fields of a user's message."""
+
+MAX_FIELD_CHARACTERS = 32
+"""The total length from which a user's message shows no further field."""
+
+_TAGS = ("", "type", "kind", "op", "tag", "cmd", "command", "msg_type")
+"""The names of the field that holds the kind of a user's message. An item of a tuple has no name."""
+
+
+def counted(count: int, noun: str, plural: str = "") -> str:
+    """Return a number with its noun.
+
+    Examples
+    --------
+    >>> counted(1, "entry", "entries"), counted(1200, "byte")
+    ('1 entry', '1,200 bytes')
+    """
+    return f"{count:,} {noun if count == 1 else plural or noun + 's'}"
+
+
+def duration_text(nanoseconds: float) -> str:
+    """Return a duration with three digits, in the unit that suits it."""
+    for unit, size in (("s", 1e9), ("ms", 1e6), ("µs", 1e3)):
+        if abs(nanoseconds) >= size * 0.9995:
+            amount = nanoseconds / size
+            return f"{amount:,.0f} {unit}" if abs(amount) >= 999.5 else f"{amount:.3g} {unit}"
+    return f"{nanoseconds:.0f} ns" if nanoseconds else "0 ms"
+
+
+def size_text(size: int) -> str:
+    """Return a number of bytes, from 10,000 on in a binary unit."""
+    for unit, power in (("TiB", 40), ("GiB", 30), ("MiB", 20), ("KiB", 10)):
+        if size >= max(1 << power, 10_000):
+            return f"{size / (1 << power):.4g} {unit}"
+    return counted(size, "byte")
+
+
+def value_text(value: Any, *, is_nested: bool = False) -> str:
+    """Return a value as short text on one line, without quotes. Only its outermost collection shows its items.
+
+    Examples
+    --------
+    >>> value_text((1, "p0")), value_text({"x": [1, 2]}), value_text("a" * 99), value_text(18_000_001)
+    ('(1, p0)', '{x: 2 items}', '99 characters', '18,000,001')
+    """
+    if isinstance(value, Enum):
+        return value_text(value.name)
+    if isinstance(value, str):
+        return _printable(value) or '""' if len(value) <= MAX_CHARACTERS else counted(len(value), "character")
+    if isinstance(value, bytes | bytearray | Content):
+        text = bytes(value).decode("ascii", "replace").strip() if len(value) <= MAX_CHARACTERS else ""
+        return text if text and text.isascii() and text.isprintable() else size_text(len(value))
+    if value is None or isinstance(value, bool | numbers.Number):
+        return _number_text(value)
+    named = _named(value)
+    if named is None and not isinstance(value, list | tuple | Set):
+        return type(value).__name__
+    if named is not None and not isinstance(value, Mapping):
+        parts = [value_text(part, is_nested=True) for _, part in named]
+        text = f"{type(value).__name__}({', '.join(parts)})"
+        is_short = not is_nested and len(parts) <= MAX_ITEMS and len(text) <= MAX_CHARACTERS
+        return text if is_short else type(value).__name__
+    text = "" if (is_nested and value) or len(value) > MAX_ITEMS else _items_text(value)
+    return text if 0 < len(text) <= MAX_CHARACTERS else counted(len(value), "item")
+
+
+def plain_message(kind: str, payload: Any) -> tuple[str, tuple[str, ...]]:
+    """Return the name and the fields of a message that has no words, such as one of a user's node.
+
+    Examples
+    --------
+    >>> plain_message("put", ("put", "x", 1)), plain_message("vote", {"type": "vote", "term": 2})
+    (('put', ('x', '1')), ('vote', ('term=2',)))
+    """
+    while isinstance(payload, dict) and len(payload) == 1 and not _is_tag(*next(iter(payload.items())), kind):
+        ((name, inner),) = payload.items()
+        if name != kind and not (isinstance(inner, dict) and inner.keys() == {kind}):
+            break
+        payload = inner
+    name, parts = _printable(kind[: 2 * MAX_CHARACTERS]), _named(payload)
+    if parts is None:
+        items = payload if isinstance(payload, list | tuple) else [] if payload is None else [payload]
+        parts = [("", item) for item in items]
+    tag = next((index for index, part in enumerate(parts) if _is_tag(*part, kind)), None)
+    parts = [part for index, part in enumerate(parts) if index != tag]
+    texts: list[str] = []
+    for field, value in parts[:MAX_ITEMS]:
+        text = f"{field}={value_text(value)}" if field else value_text(value)
+        if texts and sum(map(len, texts)) + len(text) > MAX_FIELD_CHARACTERS:
+            break
+        texts.append(text)
+    more = (f"+{len(parts) - len(texts):,} more",) if len(parts) > len(texts) else ()
+    return name, (*texts, *more)
+
+
+def _is_tag(field: Any, value: Any, kind: str) -> bool:
+    text = value.name if isinstance(value, Enum) else value
+    return field in _TAGS and isinstance(text, str) and text == kind
+
+
+def _printable(text: str) -> str:
+    return text if text.isprintable() else "".join(char if char.isprintable() else repr(char)[1:-1] for char in text)
+
+
+def _number_text(number: Any) -> str:
+    if isinstance(number, int) and not isinstance(number, bool):
+        if number.bit_length() > 64:
+            return f"{number.bit_length():,} bits"
+        return f"{number:,}" if abs(number) >= 100_000 else str(number)
+    if isinstance(number, float):
+        return f"{number:,.0f}" if 1e5 <= abs(number) < 1e15 else units.number_text(number, 4)
+    return str(number)
+
+
+def _named(value: Any) -> list[tuple[str, Any]] | None:
+    """Return the named parts of a mapping or an object, or None if it has no such parts."""
+    if isinstance(value, Mapping):
+        return [(value_text(name, is_nested=True), part) for name, part in value.items()]
+    if is_dataclass(value) and not isinstance(value, type):
+        return [(field.name, getattr(value, field.name, None)) for field in fields(value) if field.repr]
+    if isinstance(value, tuple) and hasattr(value, "_fields"):
+        return list(zip(value._fields, value, strict=True))
+    is_record = hasattr(value, "__dict__") and not isinstance(value, Enum | Collection | type)
+    return list(vars(value).items()) if is_record else None
+
+
+def _items_text(value: Collection[Any]) -> str:
+    if isinstance(value, Mapping):
+        pairs = islice(value.items(), MAX_ITEMS)
+        items = [f"{value_text(key, is_nested=True)}: {value_text(item, is_nested=True)}" for key, item in pairs]
+    else:
+        items = [value_text(item, is_nested=True) for item in value]
+    opening, closing = "()" if isinstance(value, tuple) else "[]" if isinstance(value, list) else "{}"
+    return opening + ", ".join(sorted(items) if isinstance(value, Set) else items) + closing

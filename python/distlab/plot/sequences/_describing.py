@@ -1,0 +1,188 @@
+"""Puts the steps of a run into its systems' words: messages, operations, roles, states and faults."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections import defaultdict, deque
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any
+
+import numpy as np
+
+from ...cluster.words import NodeState
+from ...experiments.stories.fault_texts import fault_text
+from ..diagrams._contents import payloads_of
+from ._run import Run
+from ._scene import DOWN, PAUSED, Arrow, Band, Lifeline, Scene, Step
+
+_START, _ROLE, _FAULT = 0, 1, 2
+"""The kinds of changes in the simulator's timeline."""
+
+_OUTAGES = {"crash": DOWN, "wipe": DOWN, "pause": PAUSED, "resume": "", "recover": ""}
+"""The faults that have rows of their own, each with the condition in which it leaves its node."""
+
+
+def described(run: Run, steps: list[Step], positions: list[int], rows: range) -> Scene:
+    """Return the scene of all steps. ``positions`` has the number of each step's row, which lies among ``rows``."""
+    lanes = run.timeline.get("lanes", run.names)
+    servers = frozenset(run.timeline.get("nodes", ()))
+    scene = Scene(steps, dict.fromkeys(lanes, Lifeline()), servers=servers, is_timed=run.is_timed)
+    _name_messages(run, scene)
+    for step in steps:
+        if step.kind == "timer":
+            step.text = run.vocabulary.timer(step.node, step.label)
+        for call in step.begins:
+            is_known = "outcome" in call.op
+            call.request, call.result = run.vocabulary.operation(call.op) if is_known else (step.label, "response")
+    if steps:
+        _add_bands(run, scene)
+        _add_waits(run, scene)
+    if run.has_faults:
+        _add_faults(run, scene, positions, rows)
+    return scene
+
+
+def _name_messages(run: Run, scene: Scene) -> None:
+    arrows = scene.arrows
+    payloads, problem = payloads_of(run.trace, {arrow.id: arrow.sender for arrow in arrows if not arrow.original})
+    scene.remarks += [f"{problem[0].upper()}{problem[1:]}."] if problem else []
+    unanswered: dict[tuple[str, str], Arrow] = {}  # the latest request on each route
+    for arrow in arrows:
+        if arrow.original is not None:
+            arrow.label, arrow.request = arrow.original.label, arrow.original.request
+            continue
+        arrow.label = run.vocabulary.message(arrow.sender, arrow.kind, payloads.get(arrow.id))
+        arrow.request = _request_of(arrow, unanswered.get((arrow.to, arrow.source.lane)))
+        if arrow.request is None and not arrow.label.is_reply:
+            unanswered[arrow.source.lane, arrow.to] = arrow
+        elif arrow.request is not None and arrow.request.label.background and not arrow.label.is_refusal:
+            arrow.label = arrow.label._replace(background=arrow.request.label.background)
+
+
+def _request_of(arrow: Arrow, latest: Arrow | None) -> Arrow | None:
+    """Return the message that an arrow answers. ``latest`` is the last request in the other direction."""
+    if arrow.label.is_reply is False or arrow.to == arrow.source.lane:
+        return None
+    trigger = arrow.source.trigger
+    if trigger is not None and trigger.source.lane == arrow.to and trigger.request is None:
+        # A broadcast that includes the last sender is no reply.
+        is_broadcast = any(other.kind == arrow.kind and other.to != arrow.to for other in arrow.source.sent)
+        return trigger if arrow.label.is_reply or not is_broadcast else None
+    is_last = arrow.target is not None and bool(arrow.target.completes) and not arrow.target.sent
+    return latest if arrow.label.is_reply or (is_last and latest and latest.source.begins) else None
+
+
+def _add_bands(run: Run, scene: Scene) -> None:
+    """Give each step the role and the state that it has changed, and each lifeline those before its first step."""
+    begin, end = scene.steps[0].time, scene.steps[-1].time
+    roles, states = _role_changes(run, begin, end), defaultdict[str, deque[Any]](deque)
+    if any((words := run.vocabulary.words_of(node)) and words.state for node in scene.lifelines):
+        for time, node, _, integers, values in run.states(begin, end):
+            states[node].append((time, (integers, values)))
+    by_node: dict[str, list[Step]] = {node: [] for node in scene.lifelines}
+    for step in scene.steps:
+        if step.node in by_node and step.kind not in ("drop", "inject", "fault"):
+            by_node[step.node].append(step)
+    for node, steps in by_node.items():
+        role, state, current = ("", 0), None, Lifeline()
+        changes = zip(_at_steps(roles[node], steps, begin, 1), _at_steps(states[node], steps, begin, 0), strict=True)
+        for step, (new_role, new_state) in zip([None, *steps], changes, strict=True):
+            if step is not None and not new_role and not new_state:
+                continue
+            role, state = new_role or role, new_state or state
+            before, current = current, _lifeline(run, node, role, state)
+            if step is None:
+                scene.lifelines[node] = current
+            else:
+                step.role = current.role if current.role != before.role else None
+                step.state = current.state if current.state != before.state else None
+
+
+def _lifeline(run: Run, node: str, role: tuple[str, int], state: Any) -> Lifeline:
+    words = run.vocabulary.words_of(node)
+    texts = [run.vocabulary.role(node, *role), ""]
+    if words is not None and words.state is not None and state is not None:
+        texts[1] = words.state(NodeState(node, role[0], *state))
+    role_band, state_band = (Band(text, run.vocabulary.tone(node, text) if text else None) for text in texts)
+    return Lifeline(role_band, state_band)
+
+
+def _role_changes(run: Run, begin: int, end: int) -> Mapping[str, deque[Any]]:
+    """Return each node's last role before a period, and those that it takes in it, as (time, (role, term))."""
+    found, timeline = defaultdict[str, deque[Any]](deque), run.timeline
+    if "roles" not in timeline:
+        return found
+    times, nodes = np.asarray(timeline["time_ns"]), np.asarray(timeline["node"])
+    is_role = np.asarray(timeline["kind"]) == _ROLE
+    earlier = np.flatnonzero(is_role & (times < begin))[::-1]
+    latest = earlier[np.unique(nodes[earlier], return_index=True)[1]]
+    for index in (*latest, *np.flatnonzero(is_role & (times >= begin) & (times <= end))):
+        role = timeline["roles"][timeline["role"][index]], int(timeline["term"][index])
+        found[run.names[nodes[index]]].append((int(times[index]), role))
+    return found
+
+
+def _at_steps(changes: deque[Any], steps: list[Step], begin: int, which: int) -> Iterator[Any]:
+    """Yield the value before the first step, and then the new value at each step, or None.
+
+    Of several changes at one time, each belongs to a step that is marked by ``changes[which]``. Without marks, all
+    belong to the last step at that time.
+    """
+
+    def taken(until: int, most: int = -1) -> Any:
+        value = None
+        while changes and changes[0][0] < until and most:
+            value, most = changes.popleft()[1], most - 1
+        return value
+
+    yield taken(begin)
+    marks: dict[int, list[Step]] = defaultdict(list)
+    last = {step.time: step for step in steps}
+    for step in steps:
+        if step.changes is not None and step.changes[which]:
+            marks[step.time].append(step)
+    for step in steps:
+        earlier, marked = taken(step.time), marks.get(step.time) or [last[step.time]]
+        yield (taken(step.time + 1, -1 if step is marked[-1] else 1) if step in marked else None) or earlier
+
+
+def _add_waits(run: Run, scene: Scene) -> None:
+    """Show the time from the arming of a timer to its firing as a state, where the system calls that a wait."""
+    for step in scene.steps:
+        words = run.vocabulary.words_of(step.node) if step.kind == "timer" else None
+        if words is not None and step.label in words.waits and step.cause is not None:
+            step.kind, step.text = "wait", words.waits[step.label]
+
+
+def _add_faults(run: Run, scene: Scene, positions: list[int], rows: range) -> None:
+    """Insert the faults that have no row of their own, and apply the earlier faults to the lifelines."""
+    timeline, added, cut_off = run.timeline, [], list[list[str]]()
+    indices = np.flatnonzero(np.asarray(timeline["kind"]) == _FAULT).tolist()
+    for index, fault in zip(indices, timeline["faults"], strict=True):
+        time, row = int(timeline["time_ns"][index]), int(timeline["row"][index])
+        if row > rows.stop or (scene.steps and time > max(scene.steps[-1].time, run.time_of(rows.stop - 1))):
+            break
+        kind, fields = (fault, {}) if isinstance(fault, str) else next(iter(fault.items()))
+        node, before = fields.get("node", ""), cut_off
+        cut_off = _cut_off(before, kind, fields)
+        if row < rows.start or (row == rows.start and time < run.time_of(rows.start)):
+            scene.cut_off = cut_off
+            if kind in _OUTAGES and node in scene.lifelines:
+                scene.lifelines[node] = scene.lifelines[node]._replace(outage=_OUTAGES[kind])
+        elif kind not in _OUTAGES and not (time == 0 and kind.startswith("clock")):  # that sets up a node's clock
+            step = Step(time, node, node, "fault", kind, fault_text(fault))
+            step.cut_off = cut_off if cut_off != before else None
+            added.append((bisect_right(positions, row - 1), step))
+    for index, step in reversed(added):
+        scene.steps.insert(index, step)
+    scene.steps.sort(key=lambda step: step.time)
+
+
+def _cut_off(before: list[list[str]], kind: str, fields: Mapping[str, Any]) -> list[list[str]]:
+    """Return the groups of nodes that are cut off from the largest group after a fault."""
+    if kind == "partition":
+        groups: Iterable[list[str]] = sorted(fields["groups"], key=len, reverse=True)[1:]
+        return [list(group) for group in groups]
+    if kind == "isolate":
+        return [*([node for node in group if node != fields["node"]] for group in before), [fields["node"]]]
+    return [] if kind in ("heal", "mend") else before

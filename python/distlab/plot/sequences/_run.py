@@ -1,0 +1,97 @@
+"""Gives a sequence diagram one view of the records of a cluster, of a part of a system, or of a trace."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Mapping
+from functools import cached_property
+from typing import Any
+
+import numpy as np
+
+from ... import units
+from ...checkers.records import Trace
+from ...cluster import Cluster
+from ...cluster.vocabulary import Vocabulary
+from ...errors import ParameterTypeError
+
+
+class Run:
+    """The records of a run.
+
+    Attributes
+    ----------
+    trace : Trace
+        The trace; for a part, that of the whole system.
+    part : str
+        The name of the part that is the subject, if any.
+    """
+
+    def __init__(self, source: Any) -> None:
+        if not isinstance(source, Cluster | Trace):
+            raise ParameterTypeError("cluster", source, "a cluster, or its trace")
+        self.part: str = getattr(source, "_part_name", "")
+        self.cluster: Any = source._system if self.part else source if isinstance(source, Cluster) else None
+        self.trace: Trace = source if self.cluster is None else self.cluster.trace
+        self.timeline: Mapping[str, Any] = self.trace._timeline or {}
+        self.names: list[str] = list(self.trace.columns["names"])
+        self.vocabulary = Vocabulary(self.timeline.get("protocols", {}))
+        self.has_faults = "faults" in self.timeline
+        self._details: Mapping[str, Any] = self.trace._details or {}
+        self._hosts: Mapping[str, str] = self.timeline.get("hosts", {})
+
+    @property
+    def is_timed(self) -> bool:
+        """Whether the times mean anything. Those of a model checker's counterexample do not."""
+        return not self._details
+
+    def lane_of(self, node: str) -> str:
+        """Return the lifeline of a node. A client through which a node calls another part is drawn at that node."""
+        return self._hosts.get(node, node)
+
+    def steps(self, first_row: int, last_row: int) -> list[Any]:
+        """Return the recorded calls of handlers that begin at or between two rows."""
+        if self.cluster is None:
+            return [step for step in self._details.get("steps", ()) if first_row <= step[6][0] <= last_row]
+        steps: list[Any] = self.cluster._world.steps(first_row, last_row)
+        return steps
+
+    def states(self, begin_ns: int, end_ns: int) -> list[Any]:
+        """Return each node's last recorded state before a period, and the changes in it."""
+        if self.cluster is None:
+            return [state for state in self._details.get("states", ()) if state[0] <= end_ns]
+        states: list[Any] = self.cluster._world.past_states(begin_ns, end_ns, 0, sys.maxsize)
+        return states
+
+    def operation(self, part: str, number: int) -> Mapping[str, Any] | None:
+        """Return an operation of an outside client, or of a part, if it is known."""
+        if self.cluster is None:
+            known = self._details.get("operations", ())
+            return known[number] if number < len(known) else None
+        op: Mapping[str, Any] = (self.cluster[part] if part else self.cluster)._world.op(number)
+        return {**op, "node": f"{part}.{op['node']}"} if part else op
+
+    def was_sent(self, id: int, row: int) -> bool:
+        """Return whether a message that is delivered in a row may have been sent, and not injected by the user."""
+        return bool(self.trace.dropped or self.trace._lapses) or id in self._sent_before(row)
+
+    def _sent_before(self, row: int) -> Any:
+        return self.trace.columns["id"][:row][self._is_send[:row]]
+
+    @cached_property
+    def _is_send(self) -> Any:
+        return self.has_kind("send", "duplicate")
+
+    def time_of(self, row: int) -> int:
+        """Return the time of a row, whose number counts dropped rows, or of the nearest one."""
+        times = self.trace.columns["time"]
+        return (
+            round(float(times[min(max(row - self.trace.dropped, 0), len(times) - 1)]) * units.SECOND)
+            if len(times)
+            else 0
+        )
+
+    def has_kind(self, *kinds: str) -> Any:
+        """Return a mask of the rows of some kinds."""
+        is_chosen = np.isin(list(self.trace.columns["kinds"]), kinds)
+        return is_chosen[self.trace.columns["kind"]]

@@ -1,0 +1,140 @@
+"""The contents of a sequence diagram, before any geometry. Times are in nanoseconds."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from ...cluster.words import Label, Tone
+
+DOWN, PAUSED = "down", "paused"
+
+
+class Band(NamedTuple):
+    """A state on a lifeline. An empty text means none."""
+
+    text: str = ""
+    tone: Tone | None = None
+
+
+@dataclass(eq=False)
+class Call:
+    """An operation. ``part`` is empty for a client's operation, and otherwise names the part that was called."""
+
+    part: str
+    number: int
+    op: Mapping[str, Any]
+    begin: Step
+    end: Step | None = None
+    request: str = ""
+    result: str = ""
+
+
+@dataclass(eq=False)
+class Step:
+    """Something that happens at one node at one time: an arrival, the call of a handler, or a fault."""
+
+    time: int
+    node: str
+    """The node in the trace. It is empty for a fault of the network."""
+    lane: str
+    """The lifeline: the node, or the host of a guest."""
+    kind: str
+    """The kind of the row that begins it; or "handle" or "release" after a wait for the processor or the disk."""
+    label: str = ""
+    """The label of that row."""
+    text: str = ""
+    """The words for its timer or its fault."""
+    cause: Step | None = None
+    received: Arrow | None = None
+    sent: list[Arrow] = field(default_factory=list)
+    begins: list[Call] = field(default_factory=list)
+    completes: list[Call] = field(default_factory=list)
+    notes: list[str] = field(default_factory=list)
+    changes: tuple[bool, bool] | None = None
+    """Whether it has changed the recorded state and the role; None if that was not recorded."""
+    role: Band | None = None
+    """The node's new role, if that has changed."""
+    state: Band | None = None
+    """The node's new state, if that has changed."""
+    cut_off: list[list[str]] | None = None
+    """The groups of nodes that are cut off from now on, if a fault has changed them."""
+    owners: frozenset[Call] = frozenset()
+    """The operations that it serves."""
+    y: float = 0.0
+
+    @property
+    def trigger(self) -> Arrow | None:
+        """The message that this step handles, also if that has waited."""
+        step: Step | None = self
+        while step is not None and step.kind in ("handle", "release"):
+            step = step.cause
+        return None if step is None or step.kind == "drop" else step.received
+
+
+@dataclass(eq=False)
+class Arrow:
+    """A message. It has no target if it was lost when it was sent, or has not arrived."""
+
+    id: int
+    kind: str
+    source: Step
+    to: str
+    """The lifeline of the receiver."""
+    sender: str = ""
+    """The node in the trace, which may be a guest of the source."""
+    label: Label = Label("")  # noqa: RUF009
+    target: Step | None = None
+    loss: str = ""
+    """The reason why it was dropped."""
+    original: Arrow | None = None
+    """The message of which the network has made this duplicate."""
+    request: Arrow | None = None
+    """The message that it answers."""
+    owners: frozenset[Call] = frozenset()
+
+
+class Fold(NamedTuple):
+    """Steps that stand for several equal episodes."""
+
+    first: Step
+    last: Step
+    count_: int
+    period: float
+    end: int
+
+
+class Lifeline(NamedTuple):
+    """The condition of a node before its first step."""
+
+    role: Band = Band()
+    state: Band = Band()
+    outage: str = ""
+    """``DOWN``, ``PAUSED``, or empty."""
+
+
+@dataclass
+class Scene:
+    """Steps in their order, with the conditions before them, and the counts of what was left out."""
+
+    steps: list[Step]
+    lifelines: dict[str, Lifeline]
+    """All nodes of the run that can have a lifeline, in their own order."""
+    cut_off: list[list[str]] = field(default_factory=list)
+    servers: frozenset[str] = frozenset()
+    lanes: list[str] = field(default_factory=list)
+    """The lifelines that are drawn, from left to right."""
+    folds: list[Fold] = field(default_factory=list)
+    left_out: Counter[str] = field(default_factory=Counter)
+    """The numbers of messages that are not drawn, by the plural for them."""
+    remarks: list[str] = field(default_factory=list)
+    is_timed: bool = True
+    is_cut: bool = False
+    """Whether later rows of the subject were not read."""
+
+    @property
+    def arrows(self) -> list[Arrow]:
+        """The messages in the order of sending."""
+        return [arrow for step in self.steps for arrow in step.sent]

@@ -1,0 +1,277 @@
+"""The function that draws a sequence diagram."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Iterator, Sequence
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ... import units
+from ..._support._expect import FLAG, NONE, TEXT, expect
+from ...checkers._trace_gaps import Gap
+from ...cluster.value_text import counted, duration_text
+from ...errors import ParameterError
+from ..common import _arguments as given
+from ..common import _style as style
+from ..common._empty import nothing_to_draw
+from ..common._text import literal_text
+from ._describing import described
+from ._drawing import Diagram
+from ._following import Followed, followed_calls, operations_of
+from ._layout import MIN_GAP
+from ._reading import read_steps
+from ._run import Run
+from ._scene import Scene
+from ._sheet import Sheet
+from ._subject import absorb_starts, arranged, choose, first_part, fold, without_lanes
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+
+MAX_ARROWS, FIRST_ARROWS, MIN_ARROWS = 150, 60, 4
+"""The most messages of a diagram; the number in the first part of a larger run; and the least that is then drawn."""
+
+ROWS_READ = (4_000, 16_000, 64_000)
+"""The numbers of rows that are read in turn, until they have enough messages besides the background."""
+
+MAX_WIDTH = 960.0
+"""The width in points up to which the smallest text keeps 7 points when a notebook shrinks the figure to 12 inches."""
+
+MIN_SCALE = 7 / 8
+"""The factor by which a diagram may shrink to fit into the caller's axes."""
+
+ZOOMS = (1.0, 1.25, 1.55, 1.9, 2.4)
+
+
+@literal_text
+def sequence(
+    cluster: Any,
+    follow: Any = None,
+    window: tuple[units.Duration, units.Duration] | None = None,
+    nodes: Sequence[str] | None = None,
+    ax: Axes | None = None,
+    *,
+    title: str | None = None,
+    background: bool = False,
+) -> Axes:
+    """Plot the messages of a run as a sequence diagram, as in a textbook: a lifeline for each node, and time down.
+
+    Time is in order, but not to scale: each step goes as far down as its labels need, and the true times stand on the
+    left. Messages have the names of the system's paper, and equal ones that travel together share a label. Replies are
+    dashed, refusals are red and dotted, and a lost message ends in a cross. An operation is a black bar, and a node's
+    role or state is a coloured band. The nodes that a partition cuts off are shaded. Equal episodes in a row are drawn
+    once. The caption counts everything that is left out, such as heartbeats and idle nodes.
+
+    The messages of your own nodes are labelled with their kind and first fields, their bands show the ``role`` and
+    ``term`` of their ``status()``, and their notes appear beside the lifeline.
+
+    Parameters
+    ----------
+    cluster : Cluster or Trace
+        The run, which needs ``trace="full"``. A trace alone lacks the requests, results and states.
+    follow : Op, Operation, list of these, History, Load or Verdict, optional
+        The operations whose messages to draw; for a failed verdict, those of its counterexample. By default all.
+    window : (duration, duration), optional
+        The start and the end of the part to draw; by default the whole run, or the time of the followed operations.
+    nodes : list of str, optional
+        The nodes to draw, from left to right. The name of a system's part stands for its nodes. By default all that
+        take part, with the clients outside.
+    ax : matplotlib.axes.Axes, optional
+        The axes to draw on. By default a new figure gets the size that the diagram needs.
+    title : str, optional
+        The title; by default none.
+    background : bool
+        Whether to draw heartbeats, gossip and the like. Otherwise they appear only if they change something, or if
+        there are no other messages.
+
+    Returns
+    -------
+    matplotlib.axes.Axes
+        ``ax``, or the new one. If there are more than 150 messages, about a dozen nodes, or more than fits into ``ax``,
+        it shows the first part, and the caption says how to choose another.
+
+    Raises
+    ------
+    ParameterError
+        If the trace is not full, a node or an operation is not of this run, or the verdict has no counterexample.
+
+    See Also
+    --------
+    spacetime : the diagram with a true time axis, for dense runs and for clocks.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> raft = dl.Raft(3, seed=1, trace="full").run_for("1s")
+    >>> write = raft.client("ann").put("x", 1)
+    >>> ax = dl.plot.sequence(raft.run_for("1s"), follow=write)
+    >>> "AppendEntries(x=1)" in [text.get_text() for text in ax.texts]
+    True
+    """
+    given.check_common(ax)
+    expect(TEXT, NONE, title=title)
+    expect(FLAG, background=background)
+    style.pyplot()
+    run, bounds = Run(cluster), None if window is None else given.window(window)
+    operations = None if follow is None else operations_of(follow)
+    lanes = _chosen_lanes(run, nodes)
+    scene = scene_of(run, operations, bounds, lanes, background=background)
+    if not scene.steps:
+        nothing_to_draw(ax := given.axes(ax), _why_empty(run, bounds, has_nodes=nodes is not None))
+        ax.set_axis_off()
+        return ax
+    room = (MAX_WIDTH, math.inf) if ax is None else (style.width(ax) / MIN_SCALE, style.height(ax) / MIN_SCALE)
+    sheet = _fitted(scene, lanes if nodes is not None else None, title or "", room)
+    if ax is None:
+        ax = style.pyplot().figure(figsize=(sheet.width / 72, sheet.height / 72)).add_axes((0, 0, 1, 1))
+    width, height = style.width(ax), style.height(ax)
+    scale = max(min(width / sheet.width, height / sheet.height, 1.0), MIN_SCALE)
+    left = (sheet.width - width / scale) / 2 if width / scale > sheet.width else 0.0
+    ax.set(xlim=(left, left + width / scale), ylim=(height / scale, 0), xticks=[], yticks=[])
+    ax.set_axis_off()
+    sheet.draw(ax, scale)
+    return ax
+
+
+def _chosen_lanes(run: Run, nodes: Any) -> list[str] | None:
+    """Return the lifelines that ``nodes`` names. Those of a part are its nodes and their callers."""
+    lanes = run.timeline.get("lanes", run.names)
+    if nodes is None:
+        own = [run.lane_of(node) for node in run.names if node.startswith(f"{run.part}.")]
+        return [lane for lane in lanes if lane in own] if run.part else None
+    chosen = []
+    for name in units.members(nodes, "nodes", "a list of names of nodes"):
+        found = [lane for lane in lanes if lane in (name, f"{run.part}.{name}")]
+        found = found or [lane for lane in lanes if "hosts" in run.timeline and lane.partition(".")[0] == name]
+        if not found:
+            raise ParameterError("nodes", name, f"some of {', '.join(lanes[:30])}{', and others' * (len(lanes) > 30)}")
+        chosen += found
+    if not chosen:
+        raise ParameterError("nodes", nodes, "at least one node")
+    return list(dict.fromkeys(chosen))
+
+
+def scene_of(
+    run: Run,
+    operations: list[Followed] | None,
+    window: tuple[float, float] | None,
+    lanes: Collection[str] | None,
+    *,
+    background: bool,
+) -> Scene:
+    """Read the rows that a diagram needs, and choose its subject from them."""
+    indices = _indices(run, operations, window)
+    for count in ROWS_READ if operations is None else (3 * ROWS_READ[-1],):
+        read = indices[:count]
+        numbers = range(int(read[0]) + run.trace.dropped, int(read[-1]) + run.trace.dropped + 1) if len(read) else None
+        if numbers is None:
+            return Scene([], {})
+        scene = described(run, *read_steps(run, read), numbers)
+        is_whole = count >= len(indices)
+        followed = None if operations is None else followed_calls(operations, scene, must_exist=is_whole and not window)
+        if followed == []:
+            return Scene([], {})
+        choose(scene, followed, lanes, background=background)
+        absorb_starts(scene)
+        fold(scene)
+        if is_whole or len(scene.arrows) > MAX_ARROWS:
+            break
+    scene.is_cut = not is_whole
+    times = run.trace.columns["time"]
+    lack = run.trace._lacks("full", Gap.INTERRUPTED | Gap.DROPPED)
+    if lack and (indices[0] == 0 or max(run.trace._lapses.values(), default=-1.0) > times[indices[0]]):
+        scene.remarks.append("The trace lacks the earlier messages.")
+    return scene
+
+
+def _indices(run: Run, operations: list[Followed] | None, window: tuple[float, float] | None) -> NDArray[np.int64]:
+    """Return the rows of a window, or of the lives of some operations with the outages between them."""
+    trace, times = run.trace, np.asarray(run.trace.columns["time"])
+    begin, end = window or (0.0, math.inf)
+    if operations is not None:
+        begin = max(begin, min(op.invoked for op in operations))
+    if not run.has_kind("send").any() or trace.level is None:
+        trace._checked("the messages of a sequence diagram", "full", refuse=Gap.LEVEL, accept=Gap.ANY)
+    elif operations is not None or window is not None:
+        since = float(np.nextafter(begin, math.inf))
+        trace._checked("the messages of a sequence diagram", "full", accept=Gap.CLEARED, since=since)
+    is_chosen = np.zeros(len(times), np.bool_)
+    first, last = np.searchsorted(times, begin), np.searchsorted(times, end, "right")
+    if operations is None or last - first <= ROWS_READ[1]:
+        return np.arange(first, min(last, first + ROWS_READ[-1] + 1))
+    for op in operations:
+        # Some messages of an operation follow its response, such as those to the slowest replica.
+        until = math.inf if math.isnan(op.completed) else op.completed + max(op.completed - op.invoked, 0.02)
+        is_chosen[np.searchsorted(times, max(op.invoked, begin)) : np.searchsorted(times, min(until, end), "right")] = (
+            True
+        )
+    last = len(times) - int(np.argmax(is_chosen[::-1]))
+    is_chosen[first:last] |= run.has_kind("crash", "start", "pause", "resume")[first:last]
+    return np.flatnonzero(is_chosen)
+
+
+def _why_empty(run: Run, window: tuple[float, float] | None, *, has_nodes: bool) -> str:
+    sent = np.asarray(run.trace.columns["time"])[run.has_kind("send")]
+    if not len(sent):
+        return "The run has no message yet. Run the cluster first, and send it a request if it is idle."
+    chosen = " and ".join(name for name, is_given in (("window", window), ("nodes", has_nodes)) if is_given) or "follow"
+    return f"No message matches {chosen}. The messages were sent between {sent[0]:g} s and {sent[-1]:g} s."
+
+
+def _fitted(scene: Scene, lanes: list[str] | None, title: str, room: tuple[float, float]) -> Sheet:
+    """Return the sheet of the largest first part of a scene that fits into ``room`` with no text over another."""
+    remarks, left_out, total = scene.remarks, scene.left_out, len(scene.arrows)
+    for part, is_cut in _parts(scene):
+        part.remarks, part.left_out = [*remarks], left_out.copy()
+        _set_lanes(part, lanes, room[0])
+        if is_cut:
+            more = "" if scene.is_cut else f" of {total:,}"
+            until = f", up to {duration_text(part.steps[-1].time)}" if scene.is_timed else ""
+            larger = ", or pass larger axes" if math.isfinite(room[1]) else ""
+            part.remarks.append(
+                f"This is only the first part: {len(part.arrows):,}{more} messages{until}. "
+                f"Choose another with follow=, window= or nodes={larger}."
+            )
+        left_out = part.left_out
+        diagram = Diagram(part, title, room[0])
+        for zoom in ZOOMS:
+            sheet = diagram.sheet(zoom)
+            if not sheet.clashes or sheet.height > room[1]:
+                break
+        if not sheet.clashes and sheet.height <= room[1]:
+            break
+    return sheet
+
+
+def _parts(scene: Scene) -> Iterator[tuple[Scene, bool]]:
+    """Yield a scene if it is small enough, and then ever shorter first parts; each with whether something is cut off."""
+    count = sum(
+        max(len(step.sent), step.received is None and step.kind not in ("handle", "release")) for step in scene.steps
+    )
+    if len(scene.arrows) <= MAX_ARROWS and count <= 2 * MAX_ARROWS:
+        yield scene, scene.is_cut
+        count = count * 2 // 3
+    count = min(count, FIRST_ARROWS)
+    while count >= MIN_ARROWS:
+        scene = first_part(scene, count)
+        yield scene, True
+        count = count * 2 // 3
+
+
+def _set_lanes(scene: Scene, chosen: list[str] | None, width: float) -> None:
+    """Set the lifelines of a scene. Of too many, the first that take part are kept."""
+    active = [*dict.fromkeys(lane for step in scene.steps for lane in (step.lane, *(arrow.to for arrow in step.sent)))]
+    busy = {
+        lane for step in scene.steps if step.sent or step.begins for lane in (step.lane, *(a.to for a in step.sent))
+    }
+    lanes = chosen or sorted((lane for lane in active if lane in scene.lifelines), key=lambda lane: lane not in busy)
+    most = max(int((width - 260) / (MIN_GAP + 6)) + 1, 3)
+    if len(lanes) > most:
+        scene.remarks.append(f"Only {counted(most, 'node')} fit: choose others with nodes=.")
+        lanes = lanes[:most]
+    without_lanes(scene, {lane for lane in active if lane and lane not in lanes})
+    scene.lanes = lanes if chosen else arranged(scene, (lane for lane in scene.lifelines if lane in lanes))
+    scene.lanes = scene.lanes or list(scene.lifelines)[:most]

@@ -1,0 +1,254 @@
+"""Chooses the steps and messages that a sequence diagram shows, and counts the others."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Hashable, Iterable, Iterator
+from dataclasses import replace
+from itertools import chain
+
+from ._scene import DOWN, PAUSED, Arrow, Call, Fold, Scene, Step
+
+MAX_EPISODES = 8
+"""The maximum number of episodes in a sequence that repeats."""
+
+_FAULTS = ("crash", "pause", "resume", "fault")
+
+
+def choose(scene: Scene, followed: Collection[Call] | None, nodes: Collection[str] | None, *, background: bool) -> None:
+    """Reduce a scene to the messages of some operations or to all but the background, among some nodes."""
+    _assign_owners(scene.steps)
+    arrows = scene.arrows
+    is_allowed = set(scene.lifelines if nodes is None else nodes).__contains__
+    possible = [arrow for arrow in arrows if is_allowed(arrow.source.lane) and is_allowed(arrow.to)]
+    if followed is None:
+        shown = {arrow for arrow in possible if background or not arrow.label.background} or set(possible)
+        own = [step for step in scene.steps if step.begins or step.completes or _has_own_notes(step)]
+    else:
+        shown = {arrow for arrow in possible if not arrow.owners.isdisjoint(followed)}
+        shown = {arrow for arrow in shown if background or not arrow.label.background}
+        own = [step for step in scene.steps if not step.owners.isdisjoint(followed) and _has_own_notes(step)]
+        own += [step for call in followed for step in (call.begin, call.end) if step is not None]
+        if all(call.end for call in followed):  # nothing after the subject explains it
+            last = max(step.time for step in chain(own, *map(_ends, shown)))
+            scene.steps = [step for step in scene.steps if step.time <= last]
+    kept = {step for step in chain(own, *map(_ends, shown)) if is_allowed(step.lane)}
+    lanes = {step.lane for step in kept} | {arrow.to for arrow in shown}
+    for step in _causes(scene, kept, lanes, followed):
+        if is_allowed(step.lane) and (step.received is None or is_allowed(step.received.source.lane)):
+            kept.add(step)
+            shown.update(filter(None, [step.received]))
+    kept.update(*map(_ends, shown))
+    lanes |= {step.lane for step in kept}
+    if followed is None:
+        lanes.update(step.lane for step in scene.steps if step.kind in _FAULTS and is_allowed(step.lane))
+    kept.update(_conditions(scene.steps, lanes | set(nodes or ())))
+    present = set(scene.steps)
+    for arrow in arrows:
+        if arrow not in shown and arrow.source in present:
+            is_hidden = not (is_allowed(arrow.source.lane) and is_allowed(arrow.to))
+            reason = "other nodes" if is_hidden else arrow.label.background or "other operations"
+            scene.left_out[reason] += 1
+    scene.steps = [step for step in scene.steps if step in kept]
+    _keep_only(scene.steps, shown, followed)
+
+
+def _has_own_notes(step: Step) -> bool:
+    return bool(step.notes) and not (step.trigger and step.trigger.label.background)
+
+
+def _ends(arrow: Arrow) -> list[Step]:
+    return [arrow.source] if arrow.target is None else [arrow.source, arrow.target]
+
+
+def _assign_owners(steps: list[Step]) -> None:
+    """Find the operations that each step and message serves."""
+    requests: dict[Hashable, frozenset[Call]] = {}
+    completed: set[Call] = set()
+    for step in steps:
+        if step.received is not None:
+            inherited = frozenset[Call]() if step.received.label.background else step.received.owners
+        else:
+            inherited = step.cause.owners if step.cause else frozenset()
+        if step.kind == "timer":  # a timeout of a later time, such as an election's, only happens to be armed here
+            inherited -= completed
+        step.owners = inherited.union(step.begins, step.completes)
+        completed.update(step.completes)
+        for arrow in step.sent:
+            arrow.owners = step.owners
+            if arrow.target is not None and arrow.target.completes and arrow.request is not None:
+                arrow.owners = frozenset(arrow.target.completes)
+            elif arrow.label.requests is not None:
+                # Only a client knows which operation a request stands for. A guest is the client of its host.
+                if own := frozenset(
+                    call for call in step.owners if step.lane == call.begin.lane or step.lane != arrow.sender
+                ):
+                    requests.update({request: own for request in arrow.label.requests if request not in requests})
+                arrow.owners = frozenset().union(*(requests.get(request, ()) for request in arrow.label.requests))
+
+
+def _causes(scene: Scene, kept: set[Step], lanes: set[str], followed: Collection[Call] | None) -> Iterator[Step]:
+    """Yield the further steps without which a diagram would show an effect that has no cause."""
+    effects = [step for step in scene.steps if step in kept and (step.sent or step.completes or step.notes)]
+    effects += [step for step in scene.steps if step.lane in lanes and (step.role or (step.state and not followed))]
+    seen: set[Step] = set()
+    for effect in effects:
+        step: Step | None = effect
+        while step is not None and step not in seen and (step is effect or step not in kept):
+            seen.add(step)
+            yield step
+            if step.kind == "timer":
+                break
+            arrow = step.received
+            if followed and arrow is not None and arrow.owners and arrow.owners.isdisjoint(followed):
+                # Another operation's message explains a response, as the release of a lock does; not the next batch.
+                if not effect.completes and not effect.role and not any(map(_is_response, effect.sent)):
+                    break
+            step = step.cause
+
+
+def _is_response(arrow: Arrow) -> bool:
+    return arrow.target is not None and bool(arrow.target.completes)
+
+
+def _conditions(steps: list[Step], lanes: Collection[str]) -> Iterator[Step]:
+    """Yield the faults, restarts and changes of state that concern some lifelines."""
+    for step in steps:
+        is_change = step.kind in _FAULTS or step.kind == "start" or step.role or step.state
+        if is_change and (step.lane in lanes or not step.lane or step.cut_off is not None):
+            yield step
+
+
+def _keep_only(steps: list[Step], shown: set[Arrow], followed: Collection[Call] | None) -> None:
+    """Remove all links to the steps and messages that are not drawn."""
+    present = set(steps)
+    for step in steps:
+        step.sent = [arrow for arrow in step.sent if arrow in shown]
+        step.received = step.received if step.received in shown else None
+        step.cause = step.cause if step.cause in present else None
+        step.begins = [call for call in step.begins if followed is None or call in followed or step.sent]
+        for arrow in step.sent:
+            arrow.target = arrow.target if arrow.target in present else None
+    calls = {call for step in steps for call in step.begins}
+    for step in steps:
+        step.completes = [call for call in step.completes if call in calls]
+
+
+def absorb_starts(scene: Scene) -> None:
+    """Make the first start of each node its initial condition, unless that start does something."""
+    outages = {lane for lane, lifeline in scene.lifelines.items() if lifeline.outage}
+    steps, first_time = [], min((step.time for step in scene.steps), default=0)
+    for step in scene.steps:
+        if step.kind == "start" and step.lane not in outages and step.time == first_time:
+            lifeline = scene.lifelines[step.lane]
+            scene.lifelines[step.lane] = lifeline._replace(
+                role=step.role or lifeline.role, state=step.state or lifeline.state
+            )
+            step.role = step.state = None
+            if not step.sent and not step.notes:
+                continue
+        outages.update([step.lane] if step.kind in ("crash", "pause") else ())
+        steps.append(step)
+    scene.steps = steps
+
+
+def fold(scene: Scene) -> None:
+    """Keep only the first of equal episodes that follow each other. An episode ends when no message is in flight."""
+    episodes: list[list[Step]] = []
+    in_flight = 0
+    for step in scene.steps:
+        if not episodes or (not in_flight and step.time > episodes[-1][-1].time and not _has_waited(step)):
+            episodes.append([])
+        episodes[-1].append(step)
+        in_flight += sum(arrow.target is not None for arrow in step.sent) - (step.received is not None)
+    shapes, index, scene.steps = list(map(_shape, episodes)), 0, []
+    while index < len(episodes):
+        repeats = {length: _repeats(shapes, index, length) for length in range(1, MAX_EPISODES + 1)}
+        length = max(repeats, key=lambda length: (repeats[length] - 1) * length)
+        steps, end = [*chain(*episodes[index : index + length])], index + length * repeats[length]
+        if repeats[length] > 1:
+            period = (episodes[end - length][0].time - steps[0].time) / (repeats[length] - 1)
+            scene.folds.append(Fold(steps[0], steps[-1], repeats[length], period, episodes[end - 1][-1].time))
+        scene.steps += steps
+        index = end
+
+
+def _has_waited(step: Step) -> bool:
+    return step.kind in ("handle", "release", "wait") and step.cause is not None
+
+
+def _shape(episode: list[Step]) -> Hashable:
+    """Return a value that is equal for episodes that look the same. One that changes anything equals no other."""
+    if any(step.begins or step.completes or step.role or step.state or step.kind in _FAULTS for step in episode):
+        return id(episode)
+    sent = Counter((step.lane, arrow.to, arrow.label.text, arrow.loss) for step in episode for arrow in step.sent)
+    return frozenset(sent.items()), frozenset((step.lane, step.text, *step.notes) for step in episode)
+
+
+def _repeats(shapes: list[Hashable], start: int, length: int) -> int:
+    count, first = 1, shapes[start : start + length]
+    while len(first) == length and shapes[start + count * length : start + (count + 1) * length] == first:
+        count += 1
+    return count
+
+
+def first_part(scene: Scene, max_arrows: int) -> Scene:
+    """Return the beginning of a scene, with about this many messages or other events. The steps are shared."""
+    count, end = 0, 0
+    folded = {scene.steps.index(fold.first): scene.steps.index(fold.last) for fold in scene.folds[: 2 * max_arrows]}
+    while end < len(scene.steps) and count < max_arrows:
+        last = folded.get(end, end)
+        count += sum(max(len(step.sent), step.received is None) for step in scene.steps[end : last + 1])
+        end = last + 1
+    kept = set(scene.steps[:end])
+    # The messages that are in flight may arrive, as long as no other message is sent before.
+    while end < len(scene.steps) and scene.steps[end].received and not scene.steps[end].sent:
+        kept.add(scene.steps[end])
+        end += 1
+    for arrow in (arrow for step in scene.steps[:end] for arrow in step.sent):
+        if arrow.target is not None and arrow.target not in kept:
+            arrow.target, arrow.loss = None, ""
+    return replace(scene, steps=scene.steps[:end], folds=[fold for fold in scene.folds if fold.last in kept])
+
+
+def without_lanes(scene: Scene, hidden: Collection[str]) -> None:
+    """Remove some lifelines, and count their messages."""
+    arrows = scene.arrows
+    shown = {arrow for arrow in arrows if arrow.source.lane not in hidden and arrow.to not in hidden}
+    scene.left_out["other nodes"] += len(arrows) - len(shown)
+    scene.steps = [step for step in scene.steps if step.lane not in hidden or step.cut_off is not None]
+    _keep_only(scene.steps, shown, None)
+    scene.folds = [fold for fold in scene.folds if {fold.first, fold.last} <= set(scene.steps)]
+
+
+def outage_after(step: Step, before: str) -> str:
+    """Return the condition of a node after a step: ``DOWN``, ``PAUSED``, or empty."""
+    if step.kind in ("crash", "pause"):
+        return DOWN if step.kind == "crash" or before == DOWN else PAUSED
+    return "" if step.kind == "start" or (step.kind == "resume" and before == PAUSED) else before
+
+
+def arranged(scene: Scene, lanes: Iterable[str]) -> list[str]:
+    """Return lifelines in the order of drawing: clients outside, and servers in their own order or a much better one."""
+    lanes = list(lanes)
+    callers = [*dict.fromkeys(step.lane for step in scene.steps if step.begins and step.lane in lanes)]
+    clients = [lane for lane in dict.fromkeys([*callers, *lanes]) if lane not in scene.servers]
+    if not clients and len(callers) <= 2 < len(lanes):
+        clients = callers
+    servers, left = [lane for lane in lanes if lane not in clients], (len(clients) + 1) // 2
+    if not servers:
+        return lanes
+    routes = Counter((arrow.source.lane, arrow.to) for arrow in scene.arrows)
+
+    def length(order: list[str]) -> int:
+        places = {lane: place for place, lane in enumerate([*clients[:left], *order, *clients[left:]])}
+        return sum(count * abs(places[source] - places[to]) for (source, to), count in routes.items())
+
+    best = servers
+    for _ in servers:  # moves one server at a time
+        moves = [(best[:source] + best[source + 1 :], lane) for source, lane in enumerate(best)]
+        better = min((rest[:to] + [lane] + rest[to:] for rest, lane in moves for to in range(len(best))), key=length)
+        if length(better) >= length(best):
+            break
+        best = better
+    return [*clients[:left], *(best if length(best) < 0.85 * length(servers) else servers), *clients[left:]]

@@ -1,0 +1,96 @@
+"""The words for Raft, from Ongaro's dissertation (2014)."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterator
+from typing import Any
+
+from ...cluster.words import Label, Message, Words
+from .._machine_words import answer_label, batch_text, op_label, op_text, variant
+
+__all__ = ["WORDS"]
+
+_COMMANDS = {"noop": "no-op", "configure": "new configuration", "register": "RegisterClient"}
+
+
+def _command_text(command: Any) -> str:
+    name, fields = variant(command)
+    return op_text(fields["op"]) if name == "apply" else _COMMANDS[name]
+
+
+def _identities(*commands: Any) -> Iterator[Hashable]:
+    """Yield the session of each client's command, or its operation if there are no sessions."""
+    for name, fields in map(variant, commands):
+        if name in ("apply", "register"):
+            yield repr(fields["session"] or fields["op"])
+
+
+def _request(request: Any) -> Label:
+    name, fields = variant(request["command"])
+    return op_label(fields["op"]) if name == "apply" else Label(_COMMANDS[name], is_reply=False)
+
+
+def _response(response: Any) -> Label | Message:
+    name, result = variant(response["result"])
+    if name == "not_leader":
+        return Message("not the leader", "try {result.not_leader.hint}", is_refusal=True)
+    return answer_label(result["answer"] if name == "seen" else result)
+
+
+def _append_entries(request: Any) -> Label:
+    if not (texts := [_command_text(entry["command"]) for entry in request["entries"]]):
+        return Label("heartbeat", (f"term {request['term']}",), background="heartbeats", is_reply=False)
+    return Label("AppendEntries", (batch_text(texts),), is_reply=False)
+
+
+def _vote(name: str, field: str) -> Message:
+    granted, refused = Message(f"{name} granted", is_reply=True), Message(f"{name} refused", is_refusal=True)
+    return Message(name, is_reply=True, refine=lambda reply: granted if reply[field] else refused)
+
+
+_APPENDED = Message("ok", "index {index}", is_reply=True)
+_REJECTED = Message("rejected", "term {term}", is_refusal=True)
+_QUERY = Message("query", refine=lambda query: op_label(query["op"]))
+
+WORDS = Words(
+    messages={
+        "request_vote": Message("RequestVote", "term {term}", is_reply=False),
+        "request_vote_now": Message("RequestVote", "term {term}", is_reply=False),
+        "request_vote_reply": _vote("vote", "vote_granted"),
+        "pre_vote": Message("PreVote", "term {term}", is_reply=False),
+        "pre_vote_reply": _vote("pre-vote", "granted"),
+        "timeout_now": Message("TimeoutNow", is_reply=False),
+        "append_entries": Message(
+            "AppendEntries",
+            refine=_append_entries,
+            requests=lambda request: _identities(*(entry["command"] for entry in request["entries"])),
+        ),
+        "append_entries_reply": Message(
+            "AppendEntries reply", is_reply=True, refine=lambda reply: _APPENDED if reply["success"] else _REJECTED
+        ),
+        "install_snapshot": Message("InstallSnapshot", "index {last_included_index}", is_reply=False),
+        "install_snapshot_reply": Message("chunk received", is_reply=True),
+        "read_index": Message("ReadIndex"),
+        "read_index_reply": Message("read index", "{index}", is_reply=True),
+        "request": Message("request", refine=_request, requests=lambda request: _identities(request["command"])),
+        "query": _QUERY,
+        "session_query": _QUERY,
+        "response": Message("response", is_reply=True, refine=_response),
+    },
+    timers={"election": "election timeout", "retry": "timeout", "heartbeat": "", "quorum": "quorum check"},
+    notes={
+        "commit": "commits {number}",
+        "truncated": "truncates its log",
+        "snapshot": "takes a snapshot",
+        "installed": "installs the snapshot",
+        "answered from memory": "duplicate, not executed again",
+        "quorum lost": "has lost its quorum",
+    },
+    roles={
+        "leader": "leader, term {term}",
+        "candidate": "candidate, term {term}",
+        "pre_candidate": "pre-candidate",
+        "client": "",
+    },
+    tones={"pre-candidate": "waiting", "learner": "calm"},
+)
