@@ -17,7 +17,7 @@ from typing import Any
 
 from .._compat._saved import pickled_without_code
 from .._usercode.modules import is_users
-from ..cluster.pickling import Picklable
+from ..cluster.pickling import reduced
 
 _MAIN = ("__main__", "__mp_main__")
 """The names of the main script: in its own process, and in one that ``multiprocessing`` has spawned."""
@@ -85,7 +85,7 @@ def is_data(value: Any) -> bool:
 
 def has_cluster(pickled: bytes) -> bool:
     """Return whether a pickle contains a cluster, which refers to the user's classes inside its saved bytes."""
-    return Picklable.__module__.encode() in pickled
+    return reduced.__module__.encode() in pickled
 
 
 def _anchor() -> None:

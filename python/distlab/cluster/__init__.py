@@ -2,6 +2,7 @@
 
 ``base.py`` combines the mixins of this folder. ``options.py`` declares the options of all clusters once, and
 ``workload_options.py`` those of ``workload()``. ``traits.py`` has the record in which a system declares its properties.
+``interface.py`` declares the private members that other folders may use.
 """
 
 from .._compat import _moved

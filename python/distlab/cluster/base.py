@@ -6,9 +6,11 @@ import os
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self, Unpack, cast
+from numbers import Integral
+from typing import TYPE_CHECKING, Any, ClassVar, Self, Unpack, cast
 
 from .. import units
+from .._compat._aliases import normalized
 from .._compat._saved import refuse_later, write_whole
 from .._core import World, nanoseconds
 from .._support import _deferred
@@ -20,21 +22,21 @@ from ..errors import (
     ParameterTypeError,
     SaveFileError,
     SerializationError,
-    UnknownNode,
 )
 from ..errors._tla import advises_on_tla
 from ..errors.guesses import explains_options
 from ..errors.vacuous import quietly
 from ..units import Duration
 from .by_hand import ByHand
+from .faults import watching
 from .faults._durations import in_nanoseconds
-from .faults.disk_errors import refuse_disk_errors, with_disk_errors, with_stand_in
-from .faults.groups import FaultGroup, Limits, is_selective, nemesis_plan, whole
+from .faults.disk_errors import refuse_disk_errors
+from .faults.groups import FaultGroup, is_selective, nemesis_plan, whole
 from .faults.injection import Call, FaultVerbs, Hazard
-from .faults.plan import Plan, from_core, to_core
+from .faults.plan import Plan, to_core
 from .faults.tolerance import Tolerance
-from .faults.watching import planned
 from .going_live import GoingLive
+from .interface import Checkpoint, SwarmState
 from .invariants import Invariants, Monitored
 from .network import Disk, Network
 from .observed import Observed
@@ -46,16 +48,16 @@ from .options import (
     list_forwarded_options,
     rejects_unknown_options,
 )
-from .own_nodes import OwnNodes
-from .pickling import Picklable
-from .placement import Placed, sites_by_name
-from .replay.journal import journaled
+from .pickling import reduced
+from .placement import NodeRegions, sites_by_name
+from .replay.journal import Journal, journaled
 from .replay.repeating import TRACE_LEVEL
-from .running import LATER, PROGRAMS, Repeatable, opened
+from .running import LATER, PROGRAMS, opened
 from .snapshot import ALGORITHMS, Snapshot, SnapshotAlgorithm, check_channels, check_size
 from .timing import Timed
 from .traits import Traits
 from .wiring import Wiring
+from .workload_options import Clients, WorkloadOptions, calling_nodes, unused_value, workload_method, workload_of
 from .workloads.operation import Op
 from .workloads.requests import bound_request, is_named, own_protocol_errors, request_data
 from .workloads.workload import Load, Workload
@@ -74,16 +76,7 @@ NODE_BYTES = 12_000
 """Upper bound on the address space per node, in bytes: about 7 kB, plus spare capacity in the list of nodes."""
 
 
-class Checkpoint(Protocol):
-    """A moment of a run, from which it can be continued any number of times."""
-
-    def fork(self) -> Cluster:
-        """Return a cluster at that moment."""
-
-
-class Cluster(
-    Timed, FaultVerbs, ByHand, Wiring, Placed, Observed, Monitored, OwnNodes, Repeatable, Picklable, GoingLive
-):
+class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, GoingLive):
     """A simulated cluster: nodes with their network, disks and clocks. The same seed gives the same run.
 
     Create one with a protocol's class, such as :class:`distlab.Raft`, or with :meth:`of` from your own nodes.
@@ -131,13 +124,17 @@ class Cluster(
     _protocol: ClassVar[str] = ""  # short for _traits.protocol, for use in this folder and in the systems
     tolerance: Tolerance = Tolerance()
     """The protocol's fault model: the faults that it tolerates, and what it guarantees under them."""
-    _writes_replays = True  # whether invariant violations get replay code, which for a schedule costs more than the run
-    _world_settings: Mapping[str, Any] = {}  # the settings that the world was created with; empty if it was loaded
-    _loaded: int = 0  # number of workloads started
     _value_offset: int = 0  # added to the values that workloads write, so that those of earlier live runs do not recur
     # The attributes to save, besides those of base classes.
-    _kept: ClassVar[tuple[str, ...]] = ("_asked_before", "_loaded", "_reconfigurations")
-    _asked_before: int = 0  # number of operations before the snapshot that this cluster was restored from
+    _kept: ClassVar[tuple[str, ...]] = ("_loaded",)
+    _regions: NodeRegions
+
+    def __new__(cls, *arguments: Any, **options: Any) -> Self:
+        self = super().__new__(cls)
+        vars(self).update(initial_attributes())
+        self._journal.made = normalized(cls, arguments, options)
+        watching.made(self)
+        return self
 
     @rejects_unknown_options
     def __init__(
@@ -163,28 +160,27 @@ class Cluster(
         if network is not None and isinstance(network.places, Mapping):
             settings["network"]["places"]["of"] = self._assign_regions(sites_by_name(network.places), nodes)
         self._note_settings(settings)
-        self._begin(settings, nodes)
+        self._create_world(settings, nodes)
         if isinstance(service, Mapping):
             self._serve(service)
         if check_invariants is not False:
             self.watch(check_invariants)
         if disk is not None:
             self._check_disk()
-        if self._node_regions is not None:
-            self._warn_of_missing_servers()
-        self._recorded_calls.clear()  # the calls so far are part of the constructor
-        if type(self) is Cluster and self._made is not None:  # the caller may change its node objects later
-            options = {name: it for name, it in self._made[1].items() if name != "nodes"}
-            self._made = ({**nodes, **self._world.python_nodes()},), options
+        if self._regions.node_regions is not None:
+            self._regions.warn_of_missing_servers(self)
+        self._journal.calls.clear()  # the calls so far are part of the constructor
+        if type(self) is Cluster and (made := self._journal.made) is not None:  # the caller may change its nodes later
+            options = {name: it for name, it in made[1].items() if name != "nodes"}
+            self._journal.made = ({**nodes, **self._world.python_nodes()},), options
 
-    def _begin(self, settings: dict[str, Any], nodes: Mapping[str, Any]) -> None:
+    def _assign_regions(self, sites: Mapping[str, int], initial: Iterable[str]) -> list[int]:
+        return self._regions.assign(sites, initial)
+
+    def _create_world(self, settings: dict[str, Any], nodes: Mapping[str, Any]) -> None:
         """Create the simulated world from its settings, and start the nodes."""
         fits(NODE_BYTES * len(nodes), "nodes", len(nodes))
         self._world, self._world_settings = self._new_world(settings), settings
-        self._scheduled: list[tuple[int, int, Callable[[Any], object]]] = []
-        self._planned = 0
-        self._lineage = object()  # token shared by a cluster and its forks, compared by identity
-        self._steps: list[int] = []  # in a replay: the trace length before the first step, and after each step
         self._join(nodes)
 
     def _new_world(self, settings: dict[str, Any]) -> World:
@@ -286,83 +282,25 @@ class Cluster(
             return nemesis_plan(self, [*map(Hazard.of, some)], (start_ns, until_ns), targets, most_down, groups, seed)
 
         drawn = draw(hazards, self.seed if seed is None else units.seed(seed))
-        plan = planned(drawn)
+        plan = watching.planned(drawn)
         self._plan_faults(plan)
         self._check_nemesis([Hazard.of(it) for it in hazards], drawn, draw, has_zones=bool(groups))
         return plan
 
-    def _random_plan(
-        self,
-        hazards: Iterable[str | Hazard],
-        start_ns: int,
-        until_ns: int,
-        nodes: Sequence[str],
-        most_down: int | None,
-        zones: Sequence[Sequence[str]],
-        seed: int,
-        **groups: Any,
-    ) -> Plan:
-        """Generate a random fault plan, without scheduling it."""
-        given = [Hazard.of(hazard).to_data() for hazard in hazards]
-        refuse_disk_errors(() if self._traits.has_files else (hazard["strike"] for hazard in given))
-        data: dict[str, Any] = {
-            "hazards": [with_stand_in(index, hazard) for index, hazard in enumerate(given)],
-            "most_down": None if most_down is None else units.count(most_down, "most_down", least=0),
-            "zones": [
-                units.members(it, "zones", "lists of names of nodes")
-                for it in units.listed(zones, "zones", "lists of names of nodes")
-            ],
-            "from": start_ns,
-            "until": until_ns,
-        }
-        with units.called("", "nemesis"):
-            plan = self._planner().plan(data, seed, list(nodes), **groups)
-        for _, fault in plan if any(" #{}" in hazard.get("role", "") for hazard in data["hazards"]) else ():
-            if "whoever" in fault:  # the placeholder is a random node, and the same in a fault and its repair
-                aimed = fault["whoever"]
-                aimed["role"] = aimed["role"].replace(" #{}", f" #{nodes.index(aimed['stand_in'])}")
-        faults = ((units.seconds(at_ns), from_core(fault)) for at_ns, fault in plan)
-        return Plan(
-            ((at, with_disk_errors(fault, given)) for at, fault in faults) if self._traits.has_files else faults
-        )
-
     def _fault_models(self) -> list[FaultGroup]:
-        """Return a group for each part, or one for all nodes if the fault model has selectors, or else none."""
         model = self.tolerance
         return [whole(self)] if isinstance(model, Tolerance) and is_selective(model.hazards, model.most_down) else []
 
-    def _fault_groups(self) -> list[FaultGroup]:
-        """Return the groups of nodes that now have the same hazards and budgets; none if all nodes are alike."""
-        return list(Limits(self, models).split()) if (models := self._fault_models()) else []
-
-    def _with_full_role(self, given: str | Hazard) -> Hazard:
-        hazard = Hazard.of(given)
-        names = [] if hazard.role is None else self._nodes_named([hazard.role])
-        return replace(hazard, role=names[0]) if len(names) == 1 else hazard
-
-    def _named_parts(self) -> dict[str, Cluster]:
-        """Return the parts, whose own guarantees a fault run checks too."""
-        return {}
-
-    def _initial_variables(self) -> Mapping[str, Any] | None:
-        """Return the initial value of each key, if this is a store that has only the keys that were declared."""
-        return None
+    def _check_faults(self, faults: Iterable[Any]) -> None:
+        """Raise an error for the kinds of faults that this cluster refuses."""
 
     def _planner(self) -> World:
         """Return a world that knows all nodes that a random fault may name."""
         return self._world
 
-    def _resolved_plan(self, plan: Plan) -> Plan:
-        """Return a plan in which each name is that of a node or a role."""
-        return plan
-
     def _nodes_named(self, group: Sequence[str]) -> list[str]:
         """Return the nodes that these names stand for."""
         return list(group)
-
-    def _link_ends(self) -> list[str]:
-        """Return the nodes between which the random faults of a fault run cut or disturb links."""
-        return self.nodes
 
     def _plan_fault(self, time_ns: int, fault: str | Mapping[str, Any]) -> None:
         self._plan_faults(plan := Plan([(units.seconds(time_ns), fault)]))
@@ -401,10 +339,9 @@ class Cluster(
         return self.at(f"{self._world.now + duration_ns}ns")
 
     def _after_run(self) -> None:
-        """Report the problems that only running can show."""
         self._compare_logs()
-        self._verify_places()
-        self._warn_of_idle_clients()
+        self._regions.verify(self._world)
+        self._regions.warn_of_idle_clients(self._world)
         self._check_roles()
 
     def _register_lie(self, function: Callable[[str, Any], object]) -> int:
@@ -451,6 +388,41 @@ class Cluster(
                 self._world.deliver(number)
         return self
 
+    @workload_method(writes_text=True)
+    def workload(self, clients: Clients = None, **options: Unpack[WorkloadOptions]) -> Load:
+        """Start a workload. On nodes written in Python, its requests arrive at their ``on_call``.
+
+        Every system that takes requests has these parameters. A system without clients raises a ``ParameterError``.
+
+        Parameters
+        ----------
+        clients : int or list of str, optional
+            The nodes to call; by default all that define ``on_call``. A number ``n`` selects the first ``n`` of them.
+            In a closed loop, each has one request in flight.
+        **options
+            As for :class:`distlab.Workload`.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> class Sink(dl.Node):
+        ...     def on_call(self, cx, op, call):
+        ...         cx.reply(op)
+        >>> cluster = dl.Cluster.of([Sink(), Sink()])
+        >>> load = cluster.workload(rate=100, limit=50)
+        >>> cluster.run_for("10s")
+        >>> load.counts()
+        {'ok': 50, 'fail': 0, 'info': 0}
+        """
+        nodes = self._callable_nodes()
+        if not nodes and self._protocol:
+            problem = f"{type(self).__name__} has no clients and takes no workload: its nodes run by themselves"
+            raise ParameterError("clients", clients, "a system that takes requests", problem)
+        if not nodes and (clients is None or isinstance(clients, Integral)):
+            raise ParameterError("clients", clients, "nodes with on_call: this cluster has none, and takes no workload")
+        names = calling_nodes(self, clients, nodes, options)
+        return self.load(workload_of(self, names, options, first_value=unused_value(self._world)))
+
     @journaled
     def load(self, workload: Workload) -> Load:
         """Start a workload on client nodes. Returns the running workload."""
@@ -475,30 +447,23 @@ class Cluster(
         Forking is cheap, because both clusters share the data that neither has changed.
         """
         copy = self._copy()
-        copy._world = self._world.fork(None if seed is None else units.seed(seed))
-        copy._connect()
+        copy._use_world(self._world.fork(None if seed is None else units.seed(seed)))
         if seed is not None:
-            copy._record("fork", {"seed": seed})
+            with copy._written("fork", (), {"seed": seed}):
+                pass
         return copy
 
     def _copy(self) -> Self:
         """Return a copy of the Python side of the cluster. The caller must give it a world of its own."""
         copy = object.__new__(type(self))
         copy.__dict__.update(self.__dict__)
-        copy._scheduled = list(self._scheduled)
-        copy._detach_journal()
+        copy._scheduled, copy._journal, copy._swarm = list(self._scheduled), self._journal.copy(), replace(self._swarm)
         copy._unshare()
         return copy
 
     def _unshare(self) -> None:
         """Copy the attributes that change in place, which a new copy still shares with its original."""
-
-    def _checkpoint(self) -> Checkpoint:
-        """Return a checkpoint of the present moment."""
-        return self.fork()
-
-    def _release(self) -> None:
-        """Free the threads and files of a cluster that this package has created for one run, and no longer runs."""
+        self._regions = replace(self._regions)
 
     @journaled
     def snapshot(
@@ -582,13 +547,21 @@ class Cluster(
         """Load a cluster from the bytes that :meth:`save` returned, or from a file. See :func:`distlab.load`."""
         world, notes = opened(source, nodes)
         cls._refuse_later(notes)
-        cluster = cls._of(world, notes)
+        cluster = cls._from_world(world, notes)
         is_this_system = cls._is_saved(cluster) if _SYSTEM not in notes else notes[_SYSTEM] == cls._protocol
         if cls._protocol and not is_this_system:
             raise ParameterError("source", world.names, f"a saved {cls.__name__}")
         cluster._restore()
         cluster._watch_again(notes.get(_PREDICATES, ()), notes.get(_MEMORIES, {}))
         return cluster
+
+    def __reduce_ex__(self, protocol: Any) -> tuple[Any, ...]:
+        return *reduced(type(self), self.save()), self._unsaved_attributes() or None
+
+    def _unsaved_attributes(self) -> dict[str, Any]:
+        """Return the public attributes that ``save()`` leaves out."""
+        is_saved = {"tolerance", *self._saved_attributes()}
+        return {name: it for name, it in vars(self).items() if not name.startswith("_") and name not in is_saved}
 
     @classmethod
     def _saved_attributes(cls) -> list[str]:
@@ -598,21 +571,31 @@ class Cluster(
     def _notes(self) -> dict[str, Any]:
         """Return the data that is saved along with the world."""
         own: dict[str, Any] = {"tolerance": self.tolerance} if "tolerance" in vars(self) else {}
-        if self._checked:
-            own[_PREDICATES] = list(self._checked)
+        if self._monitored:
+            own[_PREDICATES] = list(self._monitored)
         if memories := self._world.save_memories():
             own[_MEMORIES] = memories
         if self._scheduled:
             own[_AGENDA] = [(at, it.verb, it.arguments) for at, _, it in self._scheduled if isinstance(it, Call)]
-        return {_SYSTEM: self._protocol, **own} | {name: getattr(self, name) for name in self._saved_attributes()}
+        return {_SYSTEM: self._protocol, **own} | self._saved_values()
+
+    def _saved_values(self) -> dict[str, Any]:
+        """Return the saved attributes, and the saved fields of the members, sorted by their keys in a file."""
+        values = {name: getattr(self, name) for name in self._saved_attributes()}
+        values |= {key: getattr(vars(self)[member], key[1:]) for key, member in _KEPT_BY_MEMBERS.items()}
+        return dict(sorted(values.items()))
+
+    def _load_values(self, notes: Mapping[str, Any]) -> None:
+        """Set those of these values that a file has, and the fault model."""
+        vars(self).update({name: notes[name] for name in (*self._saved_attributes(), "tolerance") if name in notes})
+        for key in notes.keys() & _KEPT_BY_MEMBERS.keys():
+            setattr(vars(self)[_KEPT_BY_MEMBERS[key]], key[1:], notes[key])
 
     @classmethod
-    def _of(cls, world: World, notes: Mapping[str, Any]) -> Self:
+    def _from_world(cls, world: World, notes: Mapping[str, Any]) -> Self:
         """Build a cluster from a loaded world and the data that was saved with it."""
         cluster = object.__new__(cls)
-        cluster._world = world
-        cluster._scheduled, cluster._planned, cluster._steps, cluster._lineage = [], 0, [], object()
-        cluster._recorded_calls = []
+        vars(cluster).update(initial_attributes(), _world=world)
         for at, verb, arguments in notes.get(_AGENDA, ()):
             cluster._plan(at, Call(verb, arguments))
         if "_loaded" not in notes:
@@ -620,15 +603,15 @@ class Cluster(
         if "_reconfigurations" not in notes:  # older saves show only the nodes that were added
             timeline = world.timeline()
             starts = timeline["time_ns"][timeline["kind"] == _START].tolist()
-            cluster._reconfigurations = [(time_ns, "") for time_ns in starts if time_ns]
-        vars(cluster).update({name: notes[name] for name in (*cls._saved_attributes(), "tolerance") if name in notes})
+            cluster._journal.reconfigurations = [(time_ns, "") for time_ns in starts if time_ns]
+        cluster._load_values(notes)
         return cluster
 
     @classmethod
     def _refuse_later(cls, notes: Mapping[str, Any]) -> None:
         """Reject a file from a newer version if it contains data that this version does not know."""
         known = {_SYSTEM, _AGENDA, _PREDICATES, _MEMORIES, LATER, PROGRAMS, "tolerance", *cls._saved_attributes()}
-        refuse_later(cls.__name__, notes.get(LATER), set(notes) - known)
+        refuse_later(cls.__name__, notes.get(LATER), set(notes).difference(known, _KEPT_BY_MEMBERS))
 
     @classmethod
     def unpack(cls, text: str, nodes: Sequence[type] = ()) -> Cluster:
@@ -651,16 +634,21 @@ class Cluster(
     def _keep_code(self) -> None:
         """Keep the users' functions that the saved cluster names alive, so that this process can load it."""
 
-    def _require_fault_runs(self) -> None:
-        """Raise an error if ``swarm`` and ``endure`` cannot test this kind of cluster."""
-
     def _start_fault_workload(self, start: float, until: float) -> None:
-        """Start the workload of the fault model, which runs while faults are injected."""
         if self.tolerance.load is not None:
             with quietly():  # every run of a swarm would repeat the warning
                 self.workload(**self.tolerance.load, start=start, until=until)
 
     # -- model checking -------------------------------------------------------------------------------
+
+    _steps: list[int]  # only in a replay: the trace length before the first step, and after each step
+
+    def _mark_step(self, *, is_start: bool = False) -> None:
+        """Add the number of rows that the trace has recorded, including dropped ones, to ``_steps``."""
+        if is_start:
+            self._steps = []
+        trace = self._world.trace()
+        self._steps.append(len(trace["kind"]) + trace["dropped"])
 
     def _require_explorable(self) -> None:
         """Raise an error if this kind of cluster cannot be model-checked."""
@@ -774,27 +762,27 @@ class Cluster(
 
     def _join(self, nodes: Mapping[str, Any]) -> None:
         """Add nodes and start them."""
-        self._spawn_in_regions(nodes)
+        self._regions.spawn(self, nodes)
         with self._annotating_violations():
             self._world.start_nodes()
 
-    def _known(self, node: Any) -> str:
-        if not self._world.has_node(node):
-            raise UnknownNode(node, tuple(self._world.names))
-        return cast(str, node)
-
     @contextmanager
     def _annotating_violations(self) -> Iterator[None]:
-        """Attach the trace, the fault plan and the replay code to an invariant violation raised in the block."""
         try:
             yield
         except InvariantViolation as violation:
             if violation.trace is None:
                 violation.trace = self.trace
-            if violation.replay is None and self._writes_replays:
+            if violation.replay is None and self._swarm.writes_replays:
                 diary = self._run_record()
                 violation.plan, violation.replay = diary.plan, diary.replay
             raise
+
+    def _violation(self, invariant: str, detail: str, time: float | None = None) -> InvariantViolation:
+        record = self._run_record()
+        time = record.time if time is None else time
+        found = (invariant, detail, record.seed, self._world.events, time, None, self.trace)
+        return InvariantViolation(*found, record.replay if self._swarm.writes_replays else None, record.plan)
 
     def __repr__(self) -> str:
         count = len(self.nodes)
@@ -806,6 +794,12 @@ class Cluster(
         head = list(dict.fromkeys(key for _, _, status in rows for key in status))
         lines = [[name, up, *(status.get(key, "") for key in head)] for name, up, status in rows]
         return table(["node", "", *head], lines, repr(self))
+
+
+def initial_attributes() -> dict[str, Any]:
+    """Return the attributes that every cluster begins with, also one that is created without its constructor."""
+    members = {"_journal": Journal(), "_regions": NodeRegions(), "_swarm": SwarmState()}
+    return {**members, "_scheduled": [], "_lineage": object()}
 
 
 @advises_on_tla
@@ -847,10 +841,10 @@ def load(source: bytes | str | os.PathLike[str], nodes: Sequence[type] = ()) -> 
     True
     """
     world, notes = _opened_with_systems(source, nodes)
-    plain = Cluster._of(world, notes)
+    plain = Cluster._from_world(world, notes)
     system = _guessed_class(plain) if _SYSTEM not in notes else _class_of_protocol(notes[_SYSTEM])
     system._refuse_later(notes)
-    cluster = plain if system is Cluster else system._of(world, notes)
+    cluster = plain if system is Cluster else system._from_world(world, notes)
     cluster._restore()
     if not all(hasattr(cluster, name) for name in system._saved_attributes()):  # the guessed system was wrong
         cluster = plain
@@ -869,6 +863,9 @@ _PREDICATES = "predicates"
 
 _MEMORIES = "memories"
 """Key of the saved memories of those invariants, by name."""
+
+_KEPT_BY_MEMBERS = {"_node_regions": "_regions", "_reconfigurations": "_journal"}
+"""The member that holds the value of each of these saved keys, in the field of that name without the underscore."""
 
 _classes: dict[str, type[Cluster]] = {}
 """The cluster class of each protocol, for the systems that have been imported."""

@@ -2,20 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from contextlib import AbstractContextManager
+from collections.abc import Callable, Mapping, Sequence
 from difflib import get_close_matches
-from typing import TYPE_CHECKING, Any, ClassVar, Self, cast
+from typing import Any, Self, cast
 
 from .. import units
 from .._compat._aliases import aliases
 from ..errors import ParameterError
 from ..errors.no_effect import warn_no_effect
 from ..units import Duration
-from .replay.journal import Journal, journaled
-
-if TYPE_CHECKING:
-    from .._core import World
+from .invariants import Monitored
+from .replay.journal import journaled
+from .wiring import Wiring
 from .workloads.requests import own_protocol_errors
 
 __all__ = ["ByHand"]
@@ -24,22 +22,8 @@ KINDS = ("message", "service", "timer", "sync", "start", "call", "fault", "load"
 """The kinds of pending events."""
 
 
-class ByHand(Journal):
+class ByHand(Wiring, Monitored):
     """Lists a cluster's pending events, and triggers them in any order."""
-
-    _world: World
-    _protocol: ClassVar[str]
-
-    def _known(self, name: str) -> str:
-        raise TypeError("only a Cluster has nodes")  # pragma: no cover
-
-    if TYPE_CHECKING:
-
-        def _compare_logs(self) -> None: ...
-        def _check_service(self, takes: Any, node: str | None, kind: str | None) -> None: ...
-
-    def _annotating_violations(self) -> AbstractContextManager[None]:
-        raise TypeError("only a Cluster can run")  # pragma: no cover
 
     @property
     def manual(self) -> bool:
@@ -130,6 +114,24 @@ class ByHand(Journal):
                 act(one)
         return len(chosen)
 
+    def _execute_now(self, calls: Sequence[tuple[str, Any]]) -> list[int]:
+        """Execute ``(node, call)`` pairs before all other events, and return their operation numbers.
+
+        The clock advances only if a node's processor is still busy with earlier inputs.
+        """
+        if not calls:
+            return []
+        world = self._world
+        numbers = [world.call(node, call) for node, call in calls]
+        ids = sorted(it["id"] for it in world.pending(False) if it["kind"] == "call")[-len(calls) :]
+        with self._annotating_violations():
+            for event in ids:
+                world.deliver(event)
+            for waiting in world.pending(False):
+                if waiting["kind"] == "service" and waiting["id"] > ids[-1]:
+                    world.deliver(waiting["id"])
+        return numbers
+
     def _warn_of_unknown_labels(self, labels: Any) -> None:
         """Warn of a label that resembles one in flight, and that the protocol is not known to use."""
         in_flight = {row["label"] for row in self.messages}
@@ -144,7 +146,7 @@ class ByHand(Journal):
     @journaled
     def fire(self, node: str, timer: Any) -> Self:
         """Fire a node's timer now, whether or not it was set."""
-        with self._annotating_violations(), own_protocol_errors(self._protocol):
+        with self._annotating_violations(), own_protocol_errors(self._traits.protocol):
             self._world.fire(node, timer)
         return self
 
@@ -159,14 +161,14 @@ class ByHand(Journal):
         >>> raft.run_for("0.1s").leader
         'b'
         """
-        with self._annotating_violations(), own_protocol_errors(self._protocol):
+        with self._annotating_violations(), own_protocol_errors(self._traits.protocol):
             self._world.arm(node, timer, after)
         return self
 
     @journaled
     def disarm(self, node: str, timer: Any) -> Self:
         """Cancel a node's timer."""
-        with self._annotating_violations(), own_protocol_errors(self._protocol):
+        with self._annotating_violations(), own_protocol_errors(self._traits.protocol):
             self._world.disarm(node, timer)
         return self
 
@@ -206,7 +208,7 @@ class ByHand(Journal):
         >>> raft.run(until="2s").edit("n0", **old).excerpt("n0", {"state": True, "disk": True}) == old
         True
         """
-        with self._annotating_violations(), own_protocol_errors(self._protocol):
+        with self._annotating_violations(), own_protocol_errors(self._traits.protocol):
             self._world.edit(node, state, disk)
         return self
 

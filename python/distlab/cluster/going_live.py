@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Mapping, Sequence
-from pathlib import Path
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Self, cast
 
 from .._support import _deferred
 from ..errors import LiveError
+from .interface import ClusterInterface
 
 if TYPE_CHECKING:
     from .base import Cluster
@@ -16,16 +16,8 @@ if TYPE_CHECKING:
 __all__ = ["GoingLive"]
 
 
-class GoingLive:
+class GoingLive(ClusterInterface):
     """The part of :class:`Cluster` that runs its nodes as real processes."""
-
-    def _stored_options(self) -> dict[str, Any]:
-        """Return the options that cannot change when a folder is reopened, as JSON values by their parameters."""
-        return {}
-
-    def _contradicted_options(self, folders: Mapping[str, Path], *, has_initial_ring: bool) -> Iterator[str]:
-        """Yield the options that the data of the nodes contradicts, for an old folder that has not stored any."""
-        yield from ()
 
     def live(
         self,
@@ -92,7 +84,7 @@ class GoingLive:
         LiveError
             If the cluster is simulated.
         """
-        cast("Cluster", self)._known(node)
+        self._known(node)
         raise LiveError("process() needs the cluster that live() returns: a simulated node has no process")
 
     def calibrate(self) -> dict[str, Any]:

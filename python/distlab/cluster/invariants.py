@@ -7,9 +7,8 @@ import reprlib
 import warnings
 import weakref
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
-from contextlib import AbstractContextManager
 from types import FunctionType, MappingProxyType, MethodType
-from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeAlias
+from typing import Any, Self, TypeAlias
 
 import numpy as np
 
@@ -17,11 +16,11 @@ from .. import units
 from .._core import World
 from ..errors import InvariantViolation, ParameterError, ParameterTypeError
 from ..errors.vacuous import QUIET
+from .interface import ClusterInterface
 from .nodes.inspection import attributes_of, has_status
 from .nodes.remembering import Remembered, expanded, native_properties, takes_memory
 from .nodes.state_view import StateView
-from .replay.journal import Journal, journaled
-from .traits import Traits
+from .replay.journal import journaled
 
 __all__ = ["Invariants", "Monitored", "invariant", "selection"]
 
@@ -120,28 +119,14 @@ class _ClassOrInstanceMethod(classmethod):  # type: ignore[type-arg]
         return MethodType(self.__func__, owner if instance is None else instance)
 
 
-class Monitored(Journal):
+class Monitored(ClusterInterface):
     """Checks invariants after every step of a cluster."""
 
-    _world: World
-    _traits: ClassVar[Traits]
     _added: Mapping[str, Predicate] = MappingProxyType({})  # predicates that were passed as arguments, by name
-    _checked: Mapping[str, Predicate] = MappingProxyType({})  # predicates that are checked after every step
-    _stateless: Mapping[str, Predicate] = MappingProxyType({})  # those of them that have no memory
+    _stateless: Mapping[str, Predicate] = MappingProxyType({})  # the monitored predicates that have no memory
     _saved_memories: tuple[int, dict[str, bytes]] | None = None  # those in a loaded file, and its number of events
     _state_view: StateView | None = None
-    _after_step: Callable[[], None] | None = None  # called after every step, before the predicates
-    _is_watched: bool = False  # whether the last call of watch() chose any invariants
     _violated: tuple[Any, ...] | None = None  # arguments of the InvariantViolation that has stopped the cluster
-
-    if TYPE_CHECKING:
-
-        def _annotating_violations(self) -> AbstractContextManager[None]: ...
-
-    @property
-    def _is_all_python(self) -> bool:
-        """Whether every node is written in Python, so that no built-in invariant applies."""
-        return len(self._world.python_nodes()) == len(self._world.names)
 
     @journaled
     def watch(self, invariants: Invariants = True) -> Self:
@@ -180,7 +165,7 @@ class Monitored(Journal):
         """
         predicates = expanded(predicates)
         if self._native_properties(predicates):
-            self._world.load_memories(self._native_properties({**self._checked, **predicates}), {})
+            self._world.load_memories(self._native_properties({**self._monitored, **predicates}), {})
         self._world.compare_logs(each_step=True)
         return predicates
 
@@ -196,7 +181,6 @@ class Monitored(Journal):
         return sorted({*self._predicates(), *(() if self._is_all_python else built_in)})
 
     def _named_invariants(self, invariants: Invariants) -> Selection:
-        """Validate a selection of invariants against those that this cluster has."""
         chosen = selection(invariants, "check_invariants")
         if isinstance(chosen, list):
             known = self.invariants()
@@ -234,34 +218,38 @@ class Monitored(Journal):
         return [name for name in names if name not in own], own | _predicates_in(chosen)
 
     def _check_each_step(self, predicates: Mapping[str, Predicate]) -> None:
-        self._checked, self._violated = predicates, None
+        self._monitored, self._violated = predicates, None
+        self._connect()
+
+    def _use_world(self, world: World) -> None:
+        self._world = world
+        self._connect()
+
+    def _observe_steps(self, observer: Callable[[], None] | None) -> None:
+        self._swarm.after_step = observer
         self._connect()
 
     def _connect(self) -> None:
         """Have the world call ``_check_now`` after each step. A weak reference avoids a cycle."""
         self._state_view, cluster = None, weakref.ref(self)
-        self._stateless = {name: it for name, it in self._checked.items() if not isinstance(it, Remembered)}
+        self._stateless = {name: it for name, it in self._monitored.items() if not isinstance(it, Remembered)}
 
         def check() -> None:
             if (alive := cluster()) is not None:
                 alive._check_now()
 
-        self._world.observe(check if self._is_observed else None)
-
-    @property
-    def _is_observed(self) -> bool:
-        return bool(self._checked) or self._after_step is not None
+        self._world.observe(check if self._monitored or self._swarm.after_step is not None else None)
 
     def _check_now(self) -> None:
         """Raise an :class:`InvariantViolation` if a watched predicate does not hold, or did not earlier."""
         world, view, stateless = self._world, self._state_view, self._stateless
-        if self._after_step is not None:
-            self._after_step()
+        if (after_step := self._swarm.after_step) is not None:
+            after_step()
         if self._violated is None and (stateless or world.violations()):
             if view is None or view._world is not world or len(view.nodes) != world.node_count:
                 view = self._state_view = StateView(world)
-            has_memory = len(stateless) < len(self._checked)
-            for name, predicate in (self._checked if has_memory and world.violations() else stateless).items():
+            has_memory = len(stateless) < len(self._monitored)
+            for name, predicate in (self._monitored if has_memory and world.violations() else stateless).items():
                 if (problem := self._problem(name, predicate, view)) is not None:
                     time = units.seconds(world.now)
                     self._violated = (name, problem, world.seed, world.events, time, world.last_node)
@@ -272,7 +260,7 @@ class Monitored(Journal):
 
     def _compare_logs(self) -> None:
         """Check the entries of long logs that the steps since their last full comparison have skipped."""
-        if len(self._stateless) < len(self._checked) and self._world.compare_logs():
+        if len(self._stateless) < len(self._monitored) and self._world.compare_logs():
             self._check_now()
 
     def _problem(self, name: str, predicate: Predicate, view: StateView) -> str | None:
@@ -281,7 +269,7 @@ class Monitored(Journal):
         try:
             result = predicate(view)
         except AssertionError as error:
-            return str(error).partition("\n")[0] or f"an assertion failed with {self._states()}"
+            return str(error).partition("\n")[0] or f"an assertion failed with {describe_states(self._world)}"
         except Exception as error:
             down = ", ".join(it for it in view.nodes if not view.up(it))
             hint = f"; view.node() is None for nodes that are down: {down}" if down else ""
@@ -295,20 +283,7 @@ class Monitored(Journal):
             return "it returned None: an invariant must return True when it holds"
         if isinstance(result, Iterator | list | tuple | str | Awaitable):  # truthy regardless of its contents
             raise ParameterTypeError(f"invariants[{name!r}]", result, "a result of True or False, such as all(...)")
-        return None if result else f"it does not hold with {self._states()}"
-
-    def _states(self) -> str:
-        """Describe the first few nodes by their status, or by their attributes if they report none."""
-        world, own = self._world, self._world.python_nodes()
-
-        def state(name: str) -> str:
-            if not world.is_up(name):
-                return "down"
-            is_plain = name in own and not has_status(world.object(name))
-            return _SHORT.repr(attributes_of(world.object(name)) if is_plain else world.status(name))
-
-        more = ", ..." if len(world.names) > 7 else ""
-        return ", ".join(f"{name} {state(name)}" for name in world.names[:7]) + more
+        return None if result else f"it does not hold with {describe_states(self._world)}"
 
     def _watch_again(self, names: Iterable[str], memories: dict[str, bytes]) -> None:
         """Check the predicates that were watched when the cluster was saved. A file holds their names, not code."""
@@ -321,3 +296,17 @@ class Monitored(Journal):
             self._saved_memories = (self._world.events, memories)
             text = f"the invariants {', '.join(missing)} are functions, which are not saved: pass them to watch() again"
             warnings.warn(text, RuntimeWarning, stacklevel=3)
+
+
+def describe_states(world: World) -> str:
+    """Describe the first few nodes by their status, or by their attributes if they report none."""
+    own = world.python_nodes()
+
+    def state(name: str) -> str:
+        if not world.is_up(name):
+            return "down"
+        is_plain = name in own and not has_status(world.object(name))
+        return _SHORT.repr(attributes_of(world.object(name)) if is_plain else world.status(name))
+
+    more = ", ..." if len(world.names) > 7 else ""
+    return ", ".join(f"{name} {state(name)}" for name in world.names[:7]) + more

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import sys
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
@@ -12,7 +11,6 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self, cast
 import numpy as np
 
 from .. import units
-from .._core import World
 from .._support import _deferred
 from ..checkers._history_sources import accessed_keys
 from ..checkers._trace_gaps import CLEARED, LEVELS, SUMMARY_KINDS, Gap
@@ -20,12 +18,10 @@ from ..checkers.history import History
 from ..checkers.records import Trace
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
-from .faults.tolerance import Tolerance
+from .interface import ClusterInterface
 from .nodes.node_load import NodeLoad
-from .nodes.portrait import LogSummary, NodeSummary, Verb, plain_portrait
+from .nodes.portrait import NodeSummary, plain_portrait
 from .options import TraceLevel
-from .replay.journal import Journal
-from .traits import Traits
 from .workloads._changes import change_times
 from .workloads.breakdown import Explain
 
@@ -38,14 +34,11 @@ _TRACED_COUNTERS = ("sent", "delivered", "timers", "calls", "replies", "writes",
 """The metrics that count events which only a full trace records."""
 
 
-class Observed(Journal):
+class Observed(ClusterInterface):
     """Reads a cluster without changing its run, and sets its trace level."""
 
-    _world: World
-    _asked_before: int
-    _traits: ClassVar[Traits]
-    tolerance: Tolerance
-    _kept: ClassVar[tuple[str, ...]] = ("_trace_lapses", "_trace_mark")
+    _kept: ClassVar[tuple[str, ...]] = ("_asked_before", "_trace_lapses", "_trace_mark")
+    _asked_before: int = 0  # number of operations before the snapshot that this cluster was restored from
     _trace_lapses: Mapping[str, float] = {}  # as Trace._lapses; forks share it, so it is replaced and never changed
     _trace_mark: tuple[int, int] | None = None  # the result of _trace_progress() at the last set_trace
 
@@ -69,7 +62,7 @@ class Observed(Journal):
         A node written in Python reports the result of its method ``status()``, and nothing while it is down.
         """
         facts = self._world.status(node)
-        if not facts and not self.up(node) and node in self._world.python_nodes() and cast("Cluster", self)._roles:
+        if not facts and not self.up(node) and node in self._world.python_nodes() and self._roles:
             return {"role": "down"}
         return {**facts, "role": "down"} if "role" in facts and not self.up(node) else facts
 
@@ -119,25 +112,6 @@ class Observed(Journal):
         return plain_portrait(cast("Cluster", self), node)
 
     portrait = node_summary  # the old name
-
-    def _summary_since(self, node: str, known: LogSummary) -> NodeSummary:
-        """Like :meth:`node_summary`, but a subclass may omit the log entries that ``known`` already has."""
-        return self.node_summary(node)
-
-    def _sketch(self, node: str) -> Any:
-        """Return a cheap value that changes whenever the summary does, ignoring the disk; None if not supported."""
-        return None
-
-    def _verbs_of(self, node: str) -> Mapping[str, Verb]:
-        """Return the actions that the player offers for a node."""
-        return self._traits.verbs
-
-    def _host_of(self, node: str) -> str:
-        """Return the node at which pictures show this one: itself, unless it is a guest in a system."""
-        return node
-
-    def _require_playable(self) -> None:
-        """Raise an error if the player cannot run this cluster."""
 
     def _warm_time(self, load: int | None = None) -> float:
         """Return the time in seconds until which caches were filling that affect a workload, or any request."""
@@ -358,11 +332,6 @@ class Observed(Journal):
             trace._lapses, trace._was_just_set = self._trace_lapses, not self._has_left_out_rows()
         return trace
 
-    @property
-    def _trace_level(self) -> TraceLevel:
-        """The present level of the trace."""
-        return self._world.trace(sys.maxsize)["level"]
-
     def _trace_progress(self) -> tuple[int, int]:
         """Return the number of events that only a full trace records, and the fingerprint, which faults change too."""
         metrics = self._world.metrics()
@@ -374,27 +343,15 @@ class Observed(Journal):
         return now != tuple(before) if level == "off" else level == "summary" and now[0] != before[0]
 
     def _timeline(self) -> dict[str, Any]:
-        """Return the simulator's timeline, and the facts about the cluster that a plot of it needs."""
         timeline: dict[str, Any] = dict(self._world.timeline())
         timeline["roles"] = [self._traits.role_names.get(it, it) for it in timeline["roles"]]
         timeline["noted_roles"] = list(self._traits.roles_taken)
-        timeline["declared_roles"] = list(cast("Cluster", self)._declared_roles)
         timeline["protocols"] = {"": self._traits.protocol}
+        timeline["declared_roles"] = list(self._declared_roles)
         timeline["now"] = self._world.now / units.SECOND
         with suppress(AttributeError):  # an invariant may be violated while the constructor runs
             timeline["nodes"] = self.nodes
         return timeline
-
-    def _recorded(
-        self,
-        what: str,
-        level: TraceLevel = "summary",
-        *,
-        refuse: Gap = Gap.NONE,
-        accept: Gap = Gap.CLEARED,
-    ) -> Trace:
-        """Return the trace to a reader, after :meth:`Trace._checked` has compared it with the reader's needs."""
-        return self.trace._checked(what, level, refuse=refuse, accept=accept)
 
     @property
     def history(self) -> History:
@@ -426,8 +383,8 @@ class Observed(Journal):
 
     def _with_run(self, history: History, load: int | None = None) -> History:
         """Give the history of the cluster, or of a workload, the facts of the run and the record that repeats it."""
-        code = self._replay_name if load is None else f"dl.Load({self._replay_name}, {load})"
-        history._run_record = self._run_record()._replace(history="" if self._is_recording else f"{code}.history")
+        code = f"{self._replay_name}.history" if load is None else f"dl.Load({self._replay_name}, {load}).history"
+        history._run_record = self._run_record()._replace(history="" if self._journal.is_recording else code)
         if self._asked_before and load is None:
             history._with_facts(unknown_start="the history lacks the operations before the restored snapshot")
         now, changes, warm = history._run_record.time, self._change_times(load), self._warm_time(load)
@@ -441,31 +398,6 @@ class Observed(Journal):
     def _change_times(self, load: int | None = None) -> tuple[float, ...] | None:
         """Return the times in seconds of the changes that affect a workload, or all requests; None if unknown."""
         return change_times(cast("Cluster", self), load, self._world.fault_log())
-
-    def _fault_count(self) -> int:
-        """Return the number of faults that were injected or planned, without their repairs. A schedule is one."""
-        plan = self._run_record().plan
-        return len(plan.episodes) or int(plan.schedule is not None and "messages" in plan.schedule.controls)
-
-    def _unhandled_errors(self) -> list[tuple[str, BaseException]]:
-        """Return the exceptions in the nodes' code that did not stop the run, each with its node."""
-        return []
-
-    def _check_results(self) -> None:
-        """Raise an error if a result outside the history is wrong after a fault run. Subclasses override this."""
-
-    def _consistency_model(self) -> str | None:
-        """Return the consistency model that this configuration guarantees, or None if there is none."""
-        return self.tolerance.consistent
-
-    def _final_history(self) -> History:
-        """Return the history to check against that model after all faults are repaired."""
-        return self.history
-
-    @property
-    def _spec(self) -> str | type | None:
-        """The default sequential specification for checking the history; None to infer it from the operations."""
-        return None
 
     @property
     def cuts(self) -> list[tuple[str, str]]:
@@ -496,6 +428,10 @@ class Observed(Journal):
             self._world.restate_timeline()
         self._trace_lapses, self._trace_mark = lapses, self._trace_progress()
         return self
+
+    def _clear_trace(self, *, is_gap: bool) -> None:
+        self._world.clear_trace()
+        self._trace_lapses = dict.fromkeys(CLEARED.values(), units.seconds(self._world.now)) if is_gap else {}
 
     def _has_had_notes(self) -> bool:
         """Return whether the run may have had a note or a fault."""

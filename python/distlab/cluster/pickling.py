@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import pickle
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any
 
 from .._compat._saved import is_pickled_by_value
 from .._core import known_classes, saved_body
@@ -15,22 +15,14 @@ from .nodes import programs
 if TYPE_CHECKING:
     from .base import Cluster
 
-__all__ = ["Picklable"]
+__all__ = ["reduced"]
 
 
-class Picklable:
-    """Pickles a cluster as :meth:`Cluster.save` saves it, with references to the classes and functions it names."""
-
-    def __reduce_ex__(self, protocol: Any) -> tuple[Any, ...]:
-        saved, attributes = cast("Cluster", self).save(), self._unsaved_attributes()
-        if is_pickled_by_value():
-            return _with_code, (type(self), saved, _named_code(saved)), attributes or None
-        return _unpickled, (type(self), saved, list(_references(saved))), attributes or None
-
-    def _unsaved_attributes(self) -> dict[str, Any]:
-        """Return the public attributes that ``save()`` leaves out."""
-        is_saved = {"tolerance", *cast("Cluster", self)._saved_attributes()}
-        return {name: it for name, it in vars(self).items() if not name.startswith("_") and name not in is_saved}
+def reduced(cls: type[Cluster], saved: bytes) -> tuple[Callable[..., Cluster], tuple[Any, ...]]:
+    """Return the call that loads a saved cluster, with references to the classes and functions that it names."""
+    if is_pickled_by_value():
+        return _with_code, (cls, saved, _named_code(saved))
+    return _unpickled, (cls, saved, list(_references(saved)))
 
 
 def _named_code(saved: bytes) -> list[Any]:

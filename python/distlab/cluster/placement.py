@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from itertools import combinations
 from numbers import Integral
 from string import digits
-from typing import Any, ClassVar, cast
+from typing import TYPE_CHECKING, Any
 
 from .. import units
 from .._core import World, nanoseconds
@@ -14,7 +15,10 @@ from ..distributions import plain_numbers
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.no_effect import warn_no_effect
 
-__all__ = ["Placed", "places_data", "sites_by_name"]
+if TYPE_CHECKING:
+    from .base import Cluster
+
+__all__ = ["NodeRegions", "places_data", "sites_by_name"]
 
 OTHERS = "*"
 """The key in ``places`` for all nodes that it does not name."""
@@ -76,81 +80,77 @@ def _delays(regions: Sequence[str], between: Any) -> list[list[int]]:
     return [[delays.get((a, b), 0) for b in regions] for a in regions]
 
 
-class Placed:
+@dataclass
+class NodeRegions:
     """Gives each node the index at which the simulator has its region.
 
     The simulator's list is fixed when the world is created. So the named nodes that do not exist yet get the next
     indexes, and must be created in that order, before any other node.
     """
 
-    _world: World
-    _kept: ClassVar[tuple[str, ...]] = ("_node_regions",)
-    _node_regions: Mapping[str, int] | None = (
-        None  # the region of each initial or named node in index order, then of OTHERS
-    )
-    _placed_count: int = 0  # the number of nodes whose indexes have been verified
-    _unasked_clients: tuple[str, ...] = ()  # the clients that exist only because places names them
+    node_regions: Mapping[str, int] | None = None  # of each initial or named node in index order, then of OTHERS; saved
+    placed_count: int = 0  # the number of nodes whose indexes have been verified
+    unasked_clients: tuple[str, ...] = ()  # the clients that exist only because places names them
 
-    def _assign_regions(self, sites: Mapping[str, int], initial: Iterable[str]) -> list[int]:
+    def assign(self, sites: Mapping[str, int], initial: Iterable[str]) -> list[int]:
         """Assign indexes to the initial and the named nodes, and return the simulator's list of regions."""
         ordered = {name: _site(sites, name) for name in initial}
         ordered |= {name: site for name, site in sites.items() if name != OTHERS}
         if OTHERS not in sites:
-            self._node_regions = ordered
+            self.node_regions = ordered
             return list(ordered.values())
-        self._node_regions = ordered | {OTHERS: sites[OTHERS]}
+        self.node_regions = ordered | {OTHERS: sites[OTHERS]}
         return [*ordered.values(), *[sites[OTHERS]] * MAX_OTHERS]
 
-    def _warn_of_missing_servers(self) -> None:
+    def warn_of_missing_servers(self, cluster: Cluster) -> None:
         """Warn about the names in ``places`` that look like those of servers, but belong to no node."""
-        cluster = cast("Any", self)
-        missing = [it for it in self._node_regions or () if it != OTHERS and not self._world.has_node(it)]
+        missing = [it for it in self.node_regions or () if it != OTHERS and not cluster._world.has_node(it)]
         clients = set(getattr(cluster, "clients", ()))
         stems = {it.rstrip(digits) for it in cluster.nodes if it not in clients}
         if typos := [it for it in missing if it.rstrip(digits) in stems]:
             warn_no_effect(f"places: {typos[0]!r} has no effect unless you add a server with that name. Check it")
 
-    def _warn_of_idle_clients(self) -> None:
+    def warn_of_idle_clients(self, world: World) -> None:
         """Warn once if the names in ``places`` may be typos: a workload has used none of them."""
-        if not self._unasked_clients or not self._world.workloads():
+        if not self.unasked_clients or not world.workloads():
             return
-        if not ((ops := self._world.outcomes())["load"] >= 0).any():
+        if not ((ops := world.outcomes())["load"] >= 0).any():
             return
-        senders = [self._world.names[index] for index in sorted(set(ops["node"].tolist()))]
-        unasked, self._unasked_clients = self._unasked_clients, ()
-        if not any(name in (self._node_regions or ()) for name in senders):
+        senders = [world.names[index] for index in sorted(set(ops["node"].tolist()))]
+        unasked, self.unasked_clients = self.unasked_clients, ()
+        if not any(name in (self.node_regions or ()) for name in senders):
             warn_no_effect(
                 f"places: {unasked[0]!r} has had no effect: no client of that name has sent a request, and "
                 f"{senders[0]!r} is in the region of '*'. Name each client in full, as in workload([{unasked[0]!r}])"
             )
 
-    def _spawn_in_regions(self, nodes: Mapping[str, Any]) -> None:
+    def spawn(self, cluster: Cluster, nodes: Mapping[str, Any]) -> None:
         """Add nodes to the world. Named clients with lower indexes are created first."""
-        rest = dict(nodes)
-        if self._node_regions is not None and self._world.node_count:
+        world, rest = cluster._world, dict(nodes)
+        if self.node_regions is not None and world.node_count:
             for name in rest:
-                _site(self._node_regions, name)
-            for name in [it for it in self._node_regions if it != OTHERS][self._world.node_count :]:
+                _site(self.node_regions, name)
+            for name in [it for it in self.node_regions if it != OTHERS][world.node_count :]:
                 if name in rest:
-                    self._world.spawn({name: rest.pop(name)})
-                elif rest and hasattr(self, "client"):
-                    cast("Any", self).client(name)
-                    self._unasked_clients += (name,)
+                    world.spawn({name: rest.pop(name)})
+                elif rest and hasattr(cluster, "client"):
+                    cluster.client(name)
+                    self.unasked_clients += (name,)
                 elif rest:
-                    raise _out_of_order(self._node_regions, next(iter(rest)))
+                    raise _out_of_order(self.node_regions, next(iter(rest)))
         if rest or not nodes:
-            self._world.spawn(rest)
+            world.spawn(rest)
 
-    def _verify_places(self) -> None:
+    def verify(self, world: World) -> None:
         """Raise an error if a node is not in its region, as can happen in a system that adds nodes in its own way."""
-        if self._node_regions is None or self._placed_count == self._world.node_count:
+        if self.node_regions is None or self.placed_count == world.node_count:
             return
-        listed = [site for name, site in self._node_regions.items() if name != OTHERS]
-        listed += [self._node_regions[OTHERS]] * MAX_OTHERS if OTHERS in self._node_regions else []
-        for index, name in enumerate(self._world.names):
-            if _site(self._node_regions, name) != listed[index % len(listed)]:
-                raise _out_of_order(self._node_regions, name)
-        self._placed_count = self._world.node_count
+        listed = [site for name, site in self.node_regions.items() if name != OTHERS]
+        listed += [self.node_regions[OTHERS]] * MAX_OTHERS if OTHERS in self.node_regions else []
+        for index, name in enumerate(world.names):
+            if _site(self.node_regions, name) != listed[index % len(listed)]:
+                raise _out_of_order(self.node_regions, name)
+        self.placed_count = world.node_count
 
 
 def _site(sites: Mapping[str, int], node: str) -> int:

@@ -15,7 +15,6 @@ from ..errors import ClusterBusy, LiveError
 from ..units import Duration
 from .base import Cluster
 from .faults.fault_effects import Uses
-from .faults.injection import Hazard
 from .faults.plan import Plan
 from .replay.journal import journaled
 
@@ -127,11 +126,6 @@ class RealTime(Cluster):
         now_ns = self._world.now
         self._world.schedule_all([(max(at_ns, now_ns), fault) for at_ns, fault in plan._for(self)])
         self._note_faults(plan)
-
-    def _random_plan(self, hazards: Iterable[str | Hazard], *rest: Any, **options: Any) -> Plan:
-        hazards = list(hazards)
-        self._check_faults(Hazard.of(it).to_data()["strike"] for it in hazards)  # the plan may have none by chance
-        return super()._random_plan(hazards, *rest, **options)
 
     def _check_faults(self, faults: Iterable[Any]) -> None:
         """Refuse faults that would have no effect on a process. The simulator rejects malformed ones later."""

@@ -1,4 +1,4 @@
-"""Repeating a run, and helpers for conditions, progress bars and saved clusters."""
+"""Helpers for conditions, progress bars and saved clusters."""
 
 from __future__ import annotations
 
@@ -6,66 +6,22 @@ import inspect
 import os
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any, Self, cast
+from typing import TYPE_CHECKING, Any
 
 from .. import units
 from .._compat._saved import make_known
 from .._core import World, later_version
 from .._support._extras import optional
-from ..errors import ParameterError, ParameterTypeError
+from ..errors import ParameterTypeError
 from ..errors._tla import advises_on_tla
 from ..mapreduce.functions import is_task_object
 from ..mapreduce.registry import remember, with_given_functions
 from .nodes.programs import give
-from .options import TraceLevel
-from .replay.journal import Journal
 
 if TYPE_CHECKING:
     from .base import Cluster
 
-__all__ = ["Repeatable", "opened", "progress_bar", "without_arguments"]
-
-
-class Repeatable(Journal):
-    """Repeats a run, which is possible because it depends only on its seed and on the calls made."""
-
-    def again(self, *, trace: TraceLevel = "full") -> Self:
-        """Repeat the run so far on a new cluster with another trace level, and return that cluster.
-
-        Parameters
-        ----------
-        trace : {"full", "summary", "off"}
-            The trace level of the repeated run.
-
-        Raises
-        ------
-        ParameterError
-            If the run cannot be repeated: the cluster was loaded from a file, or your own code behaved differently.
-
-        Examples
-        --------
-        >>> import distlab as dl
-        >>> raft = dl.Raft(3, seed=7).run_for("1s")
-        >>> raft.trace.level, len(raft.again().trace.rows("send"))
-        ('summary', 72)
-        """
-        diary, allowed = self._run_record(), "a deterministic cluster that was created in this process"
-        if diary.made is None or diary.left_out:
-            raise ParameterError(
-                "cluster", self, allowed, "it was loaded from a file, or too many calls were made on it"
-            )
-        level = units.choice(trace, "trace", ("off", "summary", "full"))
-        world = cast("Cluster", self)._world
-        found = diary.again(world.events, trace=level)
-        if not world.manual:
-            found._world.run_until(world.now)
-        if found._world.fingerprint != world.fingerprint:
-            problem = (
-                "the same calls gave a different run: some code uses random numbers or time from outside the simulator"
-            )
-            raise ParameterError("cluster", self, allowed, problem)
-        found._warned = cast("Cluster", self)._warned
-        return cast("Self", found)
+__all__ = ["opened", "progress_bar", "without_arguments"]
 
 
 def without_arguments(condition: Callable[..., object], cluster: Cluster) -> Callable[[], object]:

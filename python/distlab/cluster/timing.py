@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from abc import abstractmethod
 from bisect import insort
 from collections.abc import Callable
-from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING, Any, Self, cast
 
 from .. import units
@@ -13,29 +13,31 @@ from ..errors import ParameterError, ParameterTypeError
 from ..errors.guesses import explains_options
 from ..units import Duration
 from .faults.injection import Schedule
-from .replay.journal import Journal
+from .interface import ClusterInterface
+from .options import TraceLevel
 from .running import progress_bar, without_arguments
 from .workloads.operation import Op
 
 if TYPE_CHECKING:
-    from .._core import World
     from .base import Cluster
 
 __all__ = ["Timed"]
 
 
-class Timed(Journal):
-    """Runs a cluster in simulated time, and calls scheduled Python code when it is due."""
+class Timed(ClusterInterface):
+    """Runs a cluster in simulated time, calls scheduled Python code when it is due, and repeats the run."""
 
-    _world: World
-    _scheduled: list[tuple[int, int, Callable[[Any], object]]]
-    _planned: int
-    _lineage: object  # identifies a cluster and its forks
+    _warned: frozenset[str]
+    _planned: int = 0  # the serial number of the latest scheduled code
+    _lineage: object  # token shared by a cluster and its forks, compared by identity
 
-    if TYPE_CHECKING:
+    @abstractmethod
+    def _after_run(self) -> None:
+        """Report the problems that only running can show."""
 
-        def _annotating_violations(self) -> AbstractContextManager[None]: ...
-        def _after_run(self) -> None: ...
+    def _shares_lineage(self, other: Cluster) -> bool:
+        """Return whether another cluster is this one, or is related to it by forks."""
+        return other._lineage is self._lineage
 
     @property
     def now(self) -> float:
@@ -57,7 +59,7 @@ class Timed(Journal):
     def step(self) -> bool:
         """Process the next event. Returns False if there is none."""
         self._require_runnable()
-        self._is_between = True
+        self._journal.is_between = True
         with self._annotating_violations():
             return self._world.step()
 
@@ -89,7 +91,7 @@ class Timed(Journal):
             self._run_scheduled_code()
             with self._annotating_violations():
                 self._world.run_until(None)
-            self._is_between = False
+            self._journal.is_between = False
             self._after_run()
             return self
         time_ns = nanoseconds(until, "until")
@@ -122,7 +124,7 @@ class Timed(Journal):
         deadline = self._world.now + nanoseconds(timeout, "timeout")
         if isinstance(condition, Op):
             op = condition
-            if op._cluster._lineage is not self._lineage:
+            if not self._shares_lineage(op._cluster):
                 raise ParameterError("condition", op, "an operation of this cluster, or of one it was forked from")
             return self._run_with_callbacks(deadline, lambda until: self._world.run_op(op.number, until))
         if not callable(condition):
@@ -132,6 +134,44 @@ class Timed(Journal):
         if holds():
             return True
         return self._run_with_callbacks(deadline, lambda until: self._world.run_while(lambda: not holds(), until))
+
+    def again(self, *, trace: TraceLevel = "full") -> Self:
+        """Repeat the run so far on a new cluster with another trace level, and return that cluster.
+
+        Parameters
+        ----------
+        trace : {"full", "summary", "off"}
+            The trace level of the repeated run.
+
+        Raises
+        ------
+        ParameterError
+            If the run cannot be repeated: the cluster was loaded from a file, or your own code behaved differently.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> raft = dl.Raft(3, seed=7).run_for("1s")
+        >>> raft.trace.level, len(raft.again().trace.rows("send"))
+        ('summary', 72)
+        """
+        diary, allowed = self._run_record(), "a deterministic cluster that was created in this process"
+        if not diary.is_complete:
+            raise ParameterError(
+                "cluster", self, allowed, "it was loaded from a file, or too many calls were made on it"
+            )
+        level = units.choice(trace, "trace", ("off", "summary", "full"))
+        world = self._world
+        found = diary.again(world.events, trace=level)
+        if not world.manual:
+            found._world.run_until(world.now)
+        if found._world.fingerprint != world.fingerprint:
+            problem = (
+                "the same calls gave a different run: some code uses random numbers or time from outside the simulator"
+            )
+            raise ParameterError("cluster", self, allowed, problem)
+        found._warned = self._warned
+        return cast("Self", found)
 
     def _run(self, time_ns: int, progress: bool) -> Self:
         with self._annotating_violations(), progress_bar(progress, self._world.now, time_ns) as report:
@@ -144,22 +184,22 @@ class Timed(Journal):
             self._run(max(self._scheduled[0][0], self._world.now), False)
 
     def _run_with_callbacks(self, time_ns: int, run: Callable[[int], bool]) -> bool:
-        """Run up to ``time_ns``, stopping to call scheduled Python code. Return True if ``run`` stopped early."""
         self._require_runnable()
+        journal = self._journal
         with self._annotating_violations():
             while self._scheduled and self._scheduled[0][0] <= time_ns:
-                between = self._is_between and self._scheduled[0][0] < self._world.now  # step() has passed its time
-                self._is_between = True
+                between = journal.is_between and self._scheduled[0][0] < self._world.now  # step() has passed its time
+                journal.is_between = True
                 if run(self._scheduled[0][0]):
                     return True
                 _, _, action = self._scheduled.pop(0)
-                self._is_between = between
-                with self._recording_nested_calls():
+                journal.is_between = between
+                with journal.recording_nested_calls():
                     action(self)
-            self._is_between = True
-            self._is_between = run(time_ns)
+            journal.is_between = True
+            journal.is_between = run(time_ns)
         self._after_run()
-        return self._is_between
+        return journal.is_between
 
     def _plan(self, time_ns: int, action: Callable[[Any], object]) -> None:
         self._planned += 1

@@ -12,7 +12,7 @@ from ..distributions import distribution
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
 from .faults.fault_effects import FaultEffects
-from .replay.journal import Journal, journaled
+from .replay.journal import journaled
 
 __all__ = ["Wiring"]
 
@@ -23,10 +23,9 @@ WILDCARD = "*"
 """The wildcard in a mapping of service times, for all nodes or kinds that are not listed."""
 
 
-class Wiring(Journal, FaultEffects):
+class Wiring(FaultEffects):
     """Scripts the outcomes of individual messages, and sets the service times of nodes."""
 
-    _world: World
     _valid_kinds: frozenset[str] = frozenset()  # kinds of messages and calls that `_check_service` has accepted
 
     @aliases(fates="outcomes")
@@ -137,6 +136,13 @@ class Wiring(Journal, FaultEffects):
                 self._world.set_service({**data, "takes": (time := distribution(one, where))})
                 rules.append((node, time))
         self._note_service(rules)
+
+    def _exempt_from_service(self, service: Any, kinds: Iterable[str]) -> None:
+        """Give calls of these kinds a service time of 0, in a cluster that was created with ``service``."""
+        if service is not None:
+            # The service time of a node takes precedence over that of a kind.
+            nodes = [WILDCARD, *service] if isinstance(service, Mapping) else [WILDCARD]
+            self._serve(dict.fromkeys(nodes, dict.fromkeys(kinds, 0)))
 
 
 def _fate(fate: Any, parameter: str) -> Any:

@@ -9,7 +9,7 @@ from numbers import Integral
 from typing import TYPE_CHECKING, Any, TypedDict, TypeVar, cast
 
 from .. import units
-from .._core import nanoseconds
+from .._core import World, nanoseconds
 from ..distributions import distribution
 from ..errors import ParameterError
 from ..errors.guesses import reject_unknown
@@ -38,7 +38,6 @@ Clients = int | Sequence[str] | None
 KEY_OPTIONS = ("keys", "reads", "mix", "width")
 """The options that apply only to systems whose requests name keys."""
 
-
 _ADVICE = {
     "region": "name the clients, and give their regions in dl.Network(places=...)",
     **dict.fromkeys(("duration", "end", "stop"), "give the simulated time at which it ends, as in until={value}"),
@@ -49,6 +48,9 @@ _ADVICE = {
     "at": "use start={value}",
 }
 """The right option for each name that users guess."""
+
+VALUE_GAP = 10_000_000
+"""The gap between the first values that two workloads write, which keeps written values unique."""
 
 
 class WorkloadOptions(TypedDict, total=False):
@@ -218,3 +220,9 @@ def calling_nodes(cluster: Cluster, clients: Clients, nodes: Sequence[str], opti
         allowed = f"at most {len(nodes)}, one for each node that takes calls; set rate= for more requests in flight"
         raise ParameterError("clients", clients, allowed)
     return list(nodes[: int(clients)])
+
+
+def unused_value(world: World) -> int:
+    """Return a first value for a new workload that earlier workloads will not reach, so that writes are unique."""
+    earlier = [it["first_value"] for it in world.workloads()]
+    return max(earlier) + VALUE_GAP if earlier else 1

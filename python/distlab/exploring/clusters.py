@@ -105,7 +105,7 @@ def replay(
     always = fork._with_memories(always)
     fork.set_trace("full")  # a replay does so anyway, but the cluster must know which earlier rows it lacks
     fork._world.begin_replay(list(_calls(cluster, calls)))
-    fork._steps = [_row_count(fork)]
+    fork._mark_step(is_start=True)
     for index, step in enumerate(steps):
         with fork._annotating_violations():
             try:
@@ -116,19 +116,13 @@ def replay(
                 break
         if invariants is not False:
             fork._check_now()
-        fork._steps.append(_row_count(fork))
+        fork._mark_step()
         for name, predicate in always.items():
             if (detail := _violation(predicate, fork)) is not None:
                 found = _counterexample(cluster, name, steps[: index + 1], detail=detail, calls=calls, clock=clock)
                 found._keep_recording(fork)
                 raise PropertyViolation(name, found)
     return fork
-
-
-def _row_count(cluster: Explorable) -> int:
-    """Return the number of rows that the trace has recorded, including dropped ones."""
-    raw = cluster._world.trace()
-    return len(raw["kind"]) + raw["dropped"]
 
 
 def _violation(predicate: Callable[[Any], object], cluster: Explorable) -> str | None:

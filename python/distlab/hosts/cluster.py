@@ -14,14 +14,12 @@ from .._core import Kernel, World
 from .._support import _hash_seed
 from ..cluster import Traits
 from ..cluster.base import Checkpoint, Cluster
-from ..cluster.faults.injection import Hazard
-from ..cluster.faults.plan import Plan
 from ..cluster.faults.variations import variation_names
+from ..cluster.interface import COMMON_ROLES
 from ..cluster.options import ClusterOptions, TraceLevel
-from ..cluster.own_nodes import COMMON_ROLES
 from ..cluster.replay.journal import journaled
 from ..cluster.snapshot import SnapshotAlgorithm
-from ..cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
+from ..cluster.workload_options import Clients, WorkloadOptions, unused_value, workload_method, workload_of
 from ..cluster.workloads.operation import Op
 from ..cluster.workloads.workload import Load, Workload
 from ..distributions import distribution
@@ -167,12 +165,12 @@ class Hosts(Cluster):
         limit = None if handler_time_limit is None else _seconds(handler_time_limit, "handler_time_limit")
         self._new_site = partial(PatchedSite, served_by, _seconds(timeout, "timeout"), packages, limit, disks, ips)
         self._new_site = partial(self._new_site, units.choice(file_system, "file_system", ("linux", "posix")))
-        if self._made is not None:  # the caller may change its mapping later
-            given = {name: it for name, it in self._made[1].items() if name != "programs"}
+        if (made := self._journal.made) is not None:  # the caller may change its mapping later
+            given = {name: it for name, it in made[1].items() if name != "programs"}
             given |= {"variations": self._variations} if self._variations else {}
             given |= {"client": list(client)} if isinstance(client, list) else {}
             copied = {name: list(value) if isinstance(value, list) else value for name, value in programs.items()}
-            self._made = (copied,), given | ({"private": packages} if packages else {})
+            self._journal.made = (copied,), given | ({"private": packages} if packages else {})
         install()
         _hash_seed.record_use()
         try:
@@ -369,7 +367,7 @@ class Hosts(Cluster):
             return cluster._logged.start_job(host, program, arguments)
 
         options = {} if timeout == "60s" else {"timeout": timeout}
-        with self._written_run("execute", (host, function, *arguments), options, start):
+        with self._journal.recording_run(self._world, "execute", (host, function, *arguments), options, start):
             job = start(self)
             try:
                 self._run_with_callbacks(deadline_ns, partial(self._logged.run_job, job))
@@ -463,7 +461,7 @@ class Hosts(Cluster):
         (['store'], {'ok': 10, 'fail': 0, 'info': 0})
         """
         names = self._client_names(clients)
-        workload = workload_of(self, names, options, first_value=self._unused_value())
+        workload = workload_of(self, names, options, first_value=unused_value(self._world))
         self._check_requests(workload)
         if new := [it for it in names if it not in self._site.hosts]:
             self._join(dict.fromkeys(new))
@@ -558,10 +556,14 @@ class Hosts(Cluster):
         """
         level = units.choice(trace, "trace", ("off", "summary", "full"))
         found = self._repeated(self._logged.log().at_trace_level(level), self._logged, is_exact=True)
-        found._trace_lapses, found._trace_mark = {}, None
-        if self._made is not None:
-            found._made = self._made[0], {**self._made[1], "trace": level}
+        found._note_trace_level(level)
         return found
+
+    def _note_trace_level(self, level: str) -> None:
+        """Record that the trace has had this level from the start."""
+        self._trace_lapses, self._trace_mark = {}, None
+        if (made := self._journal.made) is not None:
+            self._journal.made = made[0], {**made[1], "trace": level}
 
     def _repeated(self, log: WorldLog, original: LoggedWorld | None = None, *, is_exact: bool = False) -> Self:
         """Return a copy of this cluster whose simulator has repeated a log.
@@ -578,8 +580,7 @@ class Hosts(Cluster):
                 problem += f". {causes(world.site)}" if world.site.machines() else ""
             raise ParameterError("cluster", self, "programs whose run depends only on the seed", problem)
         copy = self._copy()
-        copy._world = copy._own(world)
-        copy._connect()
+        copy._use_world(copy._own(world))
         return copy
 
     def _copy(self) -> Self:
@@ -618,10 +619,8 @@ class Hosts(Cluster):
 
     # -- refusals -------------------------------------------------------------------------------------
 
-    def _random_plan(self, hazards: Iterable[str | Hazard], *rest: Any, **options: Any) -> Plan:
-        hazards = list(hazards)
-        refuse_lies(Hazard.of(it).to_data()["strike"] for it in hazards)  # the plan may have none by chance
-        return super()._random_plan(hazards, *rest, **options)
+    def _check_faults(self, faults: Iterable[Any]) -> None:
+        refuse_lies(faults)
 
     def snapshot(
         self, initiator: str | None = None, *, algorithm: SnapshotAlgorithm = "chandy_lamport", unsafe: bool = False

@@ -57,9 +57,18 @@ class LiveCluster(Refusals):
     def __new__(cls, *_arguments: Any, **_options: Any) -> NoReturn:
         raise LiveError(f"create a live cluster with {cls.__name__}(...).live()")
 
+    def _adopt(self, source: Cluster, folder: Folder) -> None:
+        """Take over the attributes of a simulation's fork, and create an empty world."""
+        finalize(self, folder.close)  # runs after the nodes have ended, since it is registered first
+        # A fork shares lists with its original. One deep copy of all keeps the references between them.
+        attributes = {*self._saved_attributes(), *self._traits.membership_attributes}
+        vars(source).update(deepcopy({name: getattr(source, name) for name in attributes}))
+        vars(self).update(vars(source), _lineage=object(), _folder=folder)
+        self._world = self._new_world(_world_settings(source))
+
     def _launch(self, source: Cluster, hosts: Mapping[str, Host], payload: bytes) -> None:
         """Start the nodes of a simulation, and repeat the faults that were applied to it or scheduled."""
-        calls = source._recorded_calls
+        calls = source._journal.calls
         self._check_faults(fault for call in calls for _, fault in call.faults)
         for _, _, action in self._scheduled:
             if isinstance(action, Call) and action.verb in ("fates", "service"):
@@ -82,7 +91,7 @@ class LiveCluster(Refusals):
         self._live = _core.Live(self._world, source._world, settings)
         self._earlier_runs = EarlierRuns(**self._live.earlier_runs())
         self._value_offset = self._earlier_runs.value_offset
-        self._recorded_calls = [it for it in calls if it.name in ("client", "add_server", "join")]
+        self._journal.calls = [it for it in calls if it.name in ("client", "add_server", "join")]
         for call in calls:
             if call.name in FAULT_CALLS:
                 call.do(self)
@@ -117,7 +126,7 @@ class LiveCluster(Refusals):
         """Record a call, and store the membership if the call has changed it."""
         if name != "client":  # looking up an existing client changes nothing
             self._require_open()
-        self._is_between = False  # counts of events do not repeat, so a replay goes by time
+        self._journal.is_between = False  # counts of events do not repeat, so a replay goes by time
         with super()._written(name, *call, **options):
             yield
         if any(getattr(self, attribute) != it for attribute, it in self._manifest.membership.items()):
@@ -170,13 +179,8 @@ def start(original: Cluster, path: str | os.PathLike[str] | None, hosts: Any) ->
     require_startable(original)
     _check_count(len(_processes(original)))
     payload, source = payload_of(original), original.fork()
-    # A fork shares lists with its original. One deep copy of all keeps the references between them.
-    attributes = {*source._saved_attributes(), *source._traits.membership_attributes}
-    vars(source).update(deepcopy({name: getattr(source, name) for name in attributes}))
     cluster = object.__new__(_live_class(cast("type", type(original))))
-    vars(cluster).update(vars(source), _lineage=object(), _folder=(folder := Folder(path)))
-    finalize(cluster, folder.close)  # runs after the nodes have ended, since it is registered first
-    cluster._world = cluster._new_world(_world_settings(original))
+    cluster._adopt(source, folder := Folder(path))
     try:
         identity, options = _identity(original), original._stored_options()
         if (stored := folder.read(identity, options)) is not None and isinstance(source, ClientCluster):

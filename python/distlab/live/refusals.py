@@ -29,7 +29,7 @@ _NO_FACTOR = "real durations cannot be multiplied. Add a delay with extra=..."
 
 def require_startable(cluster: Cluster) -> None:
     """Raise :class:`LiveError` unless a live cluster can continue everything that was done to a simulation."""
-    world, calls = cluster._world, [it.name for it in cluster._recorded_calls]
+    world, calls = cluster._world, [it.name for it in cluster._journal.calls]
     if sys.platform == "win32":
         raise LiveError("live clusters need Linux or macOS; on Windows, use WSL")
     system = next(it for it in type(cluster).__mro__ if it.__module__.partition(".")[0] == "distlab")
@@ -41,7 +41,7 @@ def require_startable(cluster: Cluster) -> None:
     refuse_options({"manual": world.manual, "check_invariants": cluster._is_watched})
     if world.now or world.events > world.node_count + calls.count("strike"):
         raise LiveError("live() needs a cluster that has not run, because its nodes start from their initial state")
-    if cluster._made is None or cluster._left_out:
+    if not cluster._run_record().is_complete:
         raise LiveError("live() needs a new cluster: this one was loaded, or too many calls were made on it")
     others = [f"{it}()" for it in calls if it not in (*FAULT_CALLS, *_SETUP_CALLS)]
     if others or world.metrics()["calls"]:
@@ -51,7 +51,7 @@ def require_startable(cluster: Cluster) -> None:
 
 def wiped_nodes(cluster: Cluster) -> set[str]:
     """Return the nodes of a simulation that ``wipe`` was called on."""
-    faults = (fault for call in cluster._recorded_calls if call.name == "strike" for _, fault in call.faults)
+    faults = (fault for call in cluster._journal.calls if call.name == "strike" for _, fault in call.faults)
     return {node for fault in faults if isinstance(node := _field(fault, "wipe", "node"), str)}
 
 

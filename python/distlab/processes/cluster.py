@@ -316,7 +316,7 @@ class Processes(RealTime):
         settings = Settings.of(name, flags, len(self._servers), latency_ns)
         if self._settings is not None:
             raise LiveError("this cluster already has a workload, and a checker needs nodes that start without data")
-        with self._written_run("workload", (name,), flags, lambda cluster: cluster._start(settings)):
+        with self._journal.recording_run(self._world, "workload", (name,), flags, lambda copy: copy._start(settings)):
             plan = self._start(settings)
         with self._written("", (plan,), {}, lambda _: None):  # makes the faults part of a violation's plan
             pass
@@ -382,7 +382,7 @@ class Processes(RealTime):
             self._started()
             if self._is_closed:
                 raise LiveError("the cluster is closed, so its workload cannot finish: call results() before closing")
-            with self._written_run("results", (), {}, Processes._finish):
+            with self._journal.recording_run(self._world, "results", (), {}, Processes._finish):
                 self._finish()
             self._results = self._router.results()
         results: dict[str, Any] = json.loads(self._results)

@@ -14,6 +14,7 @@ from .._compat._aliases import aliases
 from .._compat._saved import savable
 from .._support import _deferred
 from ..cluster import Cluster, Traits
+from ..cluster.base import initial_attributes
 from ..cluster.faults.fault_effects import Uses
 from ..cluster.faults.scenarios import Limit, MutantScenario
 from ..cluster.faults.tolerance import Tolerance
@@ -199,18 +200,17 @@ class Generals(Cluster):
             return uses
         return uses._replace(no_inputs="the commander receives nothing", no_timers="the commander has no timers")
 
-    def _begin(self, settings: dict[str, Any], nodes: Mapping[str, Any]) -> None:
+    def _create_world(self, settings: dict[str, Any], nodes: Mapping[str, Any]) -> None:
         self._settings = settings
-        super()._begin(settings, nodes)
+        super()._create_world(settings, nodes)
 
     def _with_config(
         self, config: dict[str, Any], scripts: Mapping[str, list[str]], settings: dict[str, Any]
     ) -> Generals:
         """Return a new cluster with another configuration."""
         cluster = object.__new__(type(self))
-        cluster._config, cluster._traitors, cluster._recorded_calls = config, config["traitors"], []
-        cluster._reconfigurations = []
-        cluster._begin(settings, self._nodes(config, scripts))
+        vars(cluster).update(initial_attributes(), _config=config, _traitors=config["traitors"])
+        cluster._create_world(settings, self._nodes(config, scripts))
         return cluster
 
     def _nodes(self, config: Mapping[str, Any], scripts: Mapping[str, list[str]]) -> dict[str, Any]:

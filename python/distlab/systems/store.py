@@ -40,8 +40,9 @@ class StoreClient:
 
     def _start(self, op: Any, parameter: str, path: str) -> Op:
         """Start an operation. Report errors in its data below ``path`` as errors of ``parameter``."""
-        with units.called(parameter, f"call.{self._cluster._protocol}.execute.op{path}"):
-            return self._cluster.call(self.name, {self._cluster._protocol: {"execute": {"op": op}}})
+        protocol = self._cluster._traits.protocol
+        with units.called(parameter, f"call.{protocol}.execute.op{path}"):
+            return self._cluster.call(self.name, {protocol: {"execute": {"op": op}}})
 
     def _start_kind(self, kind: str, **fields: Any) -> Op:
         """Start an operation whose fields have the same names as the calling method's parameters."""

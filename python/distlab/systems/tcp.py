@@ -389,7 +389,7 @@ class Tcp(Cluster):
         for name, program in steps.items():
             for step in program:
                 self.call(name, {"tcp": step})
-        self._recorded_calls.clear()  # the programs belong to the constructor, not to the journal
+        self._journal.calls.clear()  # the programs belong to the constructor, not to the journal
         self._has_default_programs, self._settings = a is None, config
         if (tolerance := _narrowed(self.tolerance, config, initial["estimate"])) != self.tolerance:
             self.tolerance = tolerance
@@ -435,7 +435,7 @@ class Tcp(Cluster):
         else:
             with self._annotating_violations():
                 run_while_useful(self._world)
-            self._is_between = False
+            self._journal.is_between = False
         self._raise_if_blocked()
         return self
 

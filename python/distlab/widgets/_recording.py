@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any, cast
 
 import numpy as np
 
-from ..checkers._trace_gaps import CLEARED
 from ..checkers.records import Trace
 from ..cluster.nodes.portrait import LogSummary, NodeSummary
 from ..errors import InvariantViolation
@@ -28,7 +27,7 @@ from ._systems.hash_ring import MAX_KEYS, requested_key, ring_picture
 
 if TYPE_CHECKING:
     from ..cluster import Cluster
-    from ..cluster.base import Checkpoint
+    from ..cluster.interface import Checkpoint
 
 CHECKPOINT = 256
 """The number of events between checkpoints, which are forks. Other moments are restored by running one forward."""
@@ -101,8 +100,7 @@ class Runner:
         self.stopped = ""  # the invariant violation that ended the run, if any
         self._world = cluster._world
         self._world.set_trace("full")
-        self._world.clear_trace()
-        cluster._trace_lapses = {}
+        cluster._clear_trace(is_gap=False)
         self._handled, self._planned = self._world.events, len(cluster._scheduled)
 
     def run(self, until_ns: int | None, most: int) -> bool:
@@ -204,7 +202,7 @@ class Recording(Runner):
 
     def _attach(self) -> None:
         super()._attach()
-        self.cluster._world = cast("Any", ObservedWorld(self._world, self._on_mutation))
+        self.cluster._use_world(cast("Any", ObservedWorld(self._world, self._on_mutation)))
 
     def _on_mutation(self, what: str, arguments: Sequence[Any]) -> None:
         """Note a change that was made to the world from outside, for example by a scheduled callback."""
@@ -257,8 +255,7 @@ class Recording(Runner):
         later = position == self.position or time_ns < self.times_ns[position]
         if later and time_ns > cluster._world.now and not runner.stopped:
             cluster._run_with_callbacks(time_ns, lambda until: bool(cluster._world.run_until(until)) and False)
-        runner._world.clear_trace()
-        cluster._trace_lapses = dict.fromkeys(CLEARED.values(), cluster.now)
+        cluster._clear_trace(is_gap=True)
         return cluster, self._sent_before(position)
 
     def _sent_before(self, position: int) -> dict[int, int]:

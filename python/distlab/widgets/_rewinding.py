@@ -5,15 +5,12 @@ from __future__ import annotations
 import sys
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from ..cluster import Cluster
 from ..cluster.replay.journal import MANUAL, RecordedCall
 from ..cluster.replay.source import Source
-from ..cluster.running import Repeatable
 from ..errors import InvariantViolation
-
-if TYPE_CHECKING:
-    from ..cluster import Cluster
 
 
 @dataclass(frozen=True)
@@ -37,7 +34,7 @@ def require_repeatable(cluster: Cluster) -> None:
     """Raise an error unless the recorded calls give the same run again. It may end in a violation."""
     with suppress(InvariantViolation):
         # Hosts repeat a run from a log of their own, which the player does not use.
-        (Repeatable if cluster._traits.forks_by_replay else type(cluster)).again(cluster, trace="summary")._release()
+        (Cluster if cluster._traits.forks_by_replay else type(cluster)).again(cluster, trace="summary")._release()
 
 
 def rewound(cluster: Cluster, start_ns: int) -> Cluster:

@@ -240,9 +240,9 @@ PACKAGE = Path(dl.__file__).parent
 
 DIRECT_READERS = {
     "cluster/observed.py": "the mechanism",
+    "cluster/interface.py": "the mechanism",
     "systems/joined/world.py": "selects the rows of a part for the mechanism",
-    "cluster/base.py": "attaches the trace to a violation",
-    "cluster/replay/journal.py": "attaches the trace to a violation",
+    "cluster/base.py": "attaches the trace to a violation, and counts the rows of each step of a replay",
     "errors/runs.py": "a violation holds a trace",
     "checkers/causality.py": "holds the trace that it has checked",
     "widgets/_spacetime.py": "the view shows Trace.gap and Trace.dropped",
@@ -250,7 +250,6 @@ DIRECT_READERS = {
     "cluster/faults/fault_effects.py": "looks for a reason to warn, and is documented to need the trace",
     "widgets/_recording.py": "takes the rows of each event from a fork, and checks that none was dropped",
     "experiments/stories/recording.py": "reads a repetition with a full trace; the story reports dropped rows",
-    "exploring/clusters.py": "counts the rows of each step",
     "exploring/counterexample.py": "keeps the rows of a replay, and checks them when it draws",
     "hosts/differences.py": "compares two traces only if both are complete",
     "cli/demo.py": "passes the trace of its own run to plots",

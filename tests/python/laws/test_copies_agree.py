@@ -101,7 +101,7 @@ def test_a_loaded_cluster_draws_the_same_plot(name):
 
 
 def refuse_if_loaded(cluster):
-    if cluster._made is None:
+    if cluster._journal.made is None:
         raise dl.ParameterError("trace", None, "a cluster that was not loaded")
 
 
@@ -111,7 +111,7 @@ def refuse_if_loaded(cluster):
         (lambda cluster: len(cluster.trace), "trace off"),
         (lambda cluster: len(cluster.trace), "five rows"),
         (lambda cluster: len(cluster.trace), "interrupted, loaded"),
-        (lambda cluster: len(cluster._recorded_calls), "load in a fault"),
+        (lambda cluster: len(cluster._journal.calls), "load in a fault"),
         (refuse_if_loaded, "load at 0"),
     ],
 )

@@ -97,14 +97,10 @@ WITHOUT = {
 BESIDE = {
     "_world",
     "_lineage",
-    "_made",
+    "_journal",
     "_world_settings",
     "_is_watched",
-    "_recorded_calls",
     "_planned",
-    "_is_between",
-    "_is_recording",
-    "_is_inside",
     "_jobs",
     *("_parts", "_last_derived", "_is_wiring", "_originals", "_checked_requests"),
 }
@@ -150,6 +146,7 @@ def test_a_loaded_cluster_equals_the_saved_one(make, down):
     assert type(loaded) is type(cluster)
     kept = {name for name in vars(cluster) if name not in BESIDE}
     assert {name: getattr(loaded, name, "nothing") for name in kept} == {name: getattr(cluster, name) for name in kept}
+    assert loaded._journal.reconfigurations == cluster._journal.reconfigurations
     assert everything(loaded) == everything(cluster)
     for name in crashed:
         cluster.recover(name)

@@ -117,7 +117,7 @@ def drawn_pool(rng, backend, *, may_fan_out):
 def with_drawn_options(kind, seed):
     """Return a store as the campaign of single systems draws it, and its network."""
     store = drawn_systems.SYSTEMS[kind].make(seed)
-    arguments, options = store._made
+    arguments, options = store._journal.made
     own = {name: value for name, value in options.items() if name not in ("seed", "network", "between", "trace")}
     return type(store)(*arguments, **own), options.get("network")
 

@@ -665,7 +665,7 @@ def crdt(seed):
 
 def checkable(cluster):
     """Lower the load on a lock, since the linearizability checker gives up on a large backlog of its operations."""
-    if cluster._made[1]["machine"] == "lock":
+    if cluster._journal.made[1]["machine"] == "lock":
         cluster.tolerance = replace(cluster.tolerance, load={**cluster.tolerance.load, "rate": 8.0})
     return cluster
 

@@ -23,7 +23,7 @@ class Oracle:
         self.world.set_trace("full")
         self.world.take_inputs()
         self.snapshots = {node: self.snapshot(node) for node in self.world.names}
-        cluster._after_step = self.record
+        cluster._swarm.after_step = self.record
         failure.run(failure.seed, cluster, failure.plan)
         with suppress(dl.DistlabError):
             self.record()

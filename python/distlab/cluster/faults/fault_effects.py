@@ -9,12 +9,11 @@ from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 import numpy as np
 
 from ... import units
-from ..._core import World
 from ...errors.assumption import warn_assumption
 from ...errors.no_effect import warn_no_effect
 from ...errors.vacuous import QUIET
+from ..interface import ClusterInterface
 from ..nodes._context_use import context_use
-from ..traits import Traits
 from .plan import Fault, Plan
 
 if TYPE_CHECKING:
@@ -67,11 +66,9 @@ class Uses(NamedTuple):
     times_its_work: bool = False  # whether a slowdown applies to work that needs no service time
 
 
-class FaultEffects:
+class FaultEffects(ClusterInterface):
     """Checks whether the faults and options of a cluster can act. In doubt there is no warning."""
 
-    _world: World
-    _traits: ClassVar[Traits]
     _kept: ClassVar[tuple[str, ...]] = ("_disk_options", "_fault_kinds", "_role_times", "_served_nodes", "_warned")
     # The next three are None in a cluster that an older version has saved.
     _served_nodes: frozenset[str] | None = None  # the nodes that have been given a service time, or ALL_NODES
@@ -79,7 +76,6 @@ class FaultEffects:
     _fault_kinds: frozenset[str] | None = None  # the kinds of the faults that were injected or scheduled
     _role_times: frozenset[int] = frozenset()  # the times in ns of the faults on roles that may still miss
     _warned: frozenset[str] = frozenset()  # the subjects of the warnings that a cluster and its copies issue only once
-    _is_in_fault_run = False  # whether a search injects faults too, after which any role may be vacant
 
     def _warn_once(self, subject: str, warn: Callable[[str], None], message: str) -> None:
         """Issue a warning, unless this cluster has issued one about the subject."""
@@ -285,7 +281,7 @@ class FaultEffects:
 
     def _check_roles(self) -> None:
         """Warn about the faults that have missed because no node had their role, as the trace tells."""
-        if self._is_in_fault_run or not self._role_times or min(self._role_times) > (now := self._world.now):
+        if self._swarm.is_in_fault_run or not self._role_times or min(self._role_times) > (now := self._world.now):
             return
         due, missed = self._role_times, {}
         labels = self._world.trace(sys.maxsize)["labels"]

@@ -9,13 +9,14 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ... import units
 from ...errors import ParameterError
+from .disk_errors import refuse_disk_errors, with_disk_errors, with_stand_in
 from .injection import Hazard
+from .plan import Plan, from_core
 from .selection import OTHERS, Resolver, Selection, Target
 from .tolerance import CRASHES, EVERY_HAZARD, checked_budgets
 
 if TYPE_CHECKING:
     from ..base import Cluster
-    from .plan import Plan
 
 __all__ = ["Budget", "FaultGroup", "Limits", "budgets_of", "exposed", "kinds_of", "nodes_in", "whole"]
 
@@ -51,7 +52,7 @@ class FaultGroup(NamedTuple):
     """The roles that only these nodes can have."""
     hazards: tuple[str | Hazard, ...]
     most_down: int
-    """An upper bound of the nodes that are down at once. In ``Cluster._fault_groups`` it is the least budget."""
+    """An upper bound of the nodes that are down at once. In ``present_groups`` it is the least budget."""
     liars: bool = False
     lasts: Any = None
     is_declared: bool = True
@@ -86,6 +87,11 @@ def whole(cluster: Cluster) -> FaultGroup:
     model, nodes = cluster.tolerance, cluster.nodes
     budgets = budgets_of(model.most_down, nodes)
     return FaultGroup(nodes, (), tuple(model.hazards), len(nodes), model.liars, budgets=budgets)
+
+
+def present_groups(cluster: Cluster) -> list[FaultGroup]:
+    """Return the groups of nodes that now have the same hazards and budgets; none if all nodes are alike."""
+    return list(Limits(cluster, models).split()) if (models := cluster._fault_models()) else []
 
 
 def free_kinds(hazards: Sequence[str | Hazard]) -> list[str]:
@@ -128,8 +134,14 @@ def nodes_in(groups: Sequence[FaultGroup]) -> list[str]:
     return [node for group in groups for node in group.nodes]
 
 
+def with_full_role(cluster: Cluster, hazard: Hazard) -> Hazard:
+    """Return a hazard whose role has the name of its part, in a system."""
+    names = [] if hazard.role is None else cluster._nodes_named([hazard.role])
+    return replace(hazard, role=names[0]) if len(names) == 1 else hazard
+
+
 def with_ranked_role(cluster: Cluster, hazard: Hazard) -> Hazard:
-    """Return a hazard whose role has a rank, which ``Cluster._random_plan`` draws, if several nodes may have it."""
+    """Return a hazard whose role has a rank, which ``draw_plan`` draws, if several nodes may have it."""
     resolver = Resolver(cluster)
     if (
         hazard.role is None
@@ -362,7 +374,7 @@ class Limits:
         budgets = [(some, most) for some, (_, most) in zip(self._by_budget(names), self.budgets, strict=True)]
         limits = {"targets": targets, "budgets": budgets, "names": names if names != nodes else None}
         zones = list(map(cluster._nodes_named, zones))
-        return cluster._random_plan(hazards, start_ns, until_ns, nodes, len(names), zones, seed, **limits)
+        return draw_plan(cluster, hazards, start_ns, until_ns, nodes, len(names), zones, seed, **limits)
 
 
 def has_selective_model(cluster: Cluster) -> bool:
@@ -374,6 +386,41 @@ def has_selective_model(cluster: Cluster) -> bool:
 def shrinking_groups(cluster: Cluster, plan: Plan) -> list[list[str]]:
     """Return the groups of targets that keep a shrunk plan within the cluster's fault model."""
     return Limits(cluster).shrinking_groups(plan) if has_selective_model(cluster) else []
+
+
+def draw_plan(
+    cluster: Cluster,
+    hazards: Iterable[str | Hazard],
+    start_ns: int,
+    until_ns: int,
+    nodes: Sequence[str],
+    most_down: int | None,
+    zones: Sequence[Sequence[str]],
+    seed: int,
+    **groups: Any,
+) -> Plan:
+    """Generate a random fault plan, without scheduling it."""
+    given = [Hazard.of(hazard).to_data() for hazard in hazards]
+    cluster._check_faults(hazard["strike"] for hazard in given)  # the plan may have none by chance
+    refuse_disk_errors(() if cluster._traits.has_files else (hazard["strike"] for hazard in given))
+    data: dict[str, Any] = {
+        "hazards": [with_stand_in(index, hazard) for index, hazard in enumerate(given)],
+        "most_down": None if most_down is None else units.count(most_down, "most_down", least=0),
+        "zones": [
+            units.members(it, "zones", "lists of names of nodes")
+            for it in units.listed(zones, "zones", "lists of names of nodes")
+        ],
+        "from": start_ns,
+        "until": until_ns,
+    }
+    with units.called("", "nemesis"):
+        plan = cluster._planner().plan(data, seed, list(nodes), **groups)
+    for _, fault in plan if any(" #{}" in hazard.get("role", "") for hazard in data["hazards"]) else ():
+        if "whoever" in fault:  # the placeholder is a random node, and the same in a fault and its repair
+            aimed = fault["whoever"]
+            aimed["role"] = aimed["role"].replace(" #{}", f" #{nodes.index(aimed['stand_in'])}")
+    faults = ((units.seconds(at_ns), from_core(fault)) for at_ns, fault in plan)
+    return Plan(((at, with_disk_errors(fault, given)) for at, fault in faults) if cluster._traits.has_files else faults)
 
 
 def nemesis_plan(
@@ -391,11 +438,11 @@ def nemesis_plan(
     scope = cluster.nodes if named is None else named
     if not groups and not has_selectors:
         ranked = [with_ranked_role(cluster, hazard) for hazard in hazards]
-        return cluster._random_plan(ranked, *span_ns, scope, most_down, zones, seed)
+        return draw_plan(cluster, ranked, *span_ns, scope, most_down, zones, seed)
     scope = scope if most_down is None else [*cluster.nodes, *scope]
     budgets = () if groups and most_down is None else budgets_of(most_down, scope)
     limits = Limits(cluster, groups or [FaultGroup(cluster.nodes, (), (), 0)], budgets, origin="")
-    aimed = [limits.for_nemesis(hazard, named) for hazard in map(cluster._with_full_role, hazards)]
+    aimed = [limits.for_nemesis(with_full_role(cluster, hazard), named) for hazard in hazards]
     plan = limits.plan(aimed, *span_ns, zones, seed)
     if has_selectors or has_selective_model(cluster):
         plan._groups = limits.shrinking_groups(plan)

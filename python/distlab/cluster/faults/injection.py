@@ -846,6 +846,14 @@ class Schedule(FaultVerbs):
         self._cluster._plan(self._time_ns, Call(verb, arguments))
         return self
 
+    def _try_on_fork(self, fault: str | Mapping[str, Any], prepare: Callable[[Any], object]) -> None:
+        """Validate a fault and issue its warnings now, on a fork without scheduled calls that ``prepare`` sets up."""
+        trial = self._cluster.fork()
+        trial._whole._scheduled = []
+        prepare(trial)
+        trial._plan_fault(self._time_ns, fault)
+        self._cluster._warned = trial._warned
+
     def do(self, action: Callable[[Cluster], object]) -> Schedule:
         """Schedule Python code: ``action(cluster)`` is called at that time.
 

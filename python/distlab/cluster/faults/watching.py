@@ -77,7 +77,7 @@ def made(cluster: Any) -> None:
     """Report a new cluster to the active watcher, if there is one."""
     if _active:
         created = _active[-1].created
-        used = [index for index, other in enumerate(created) if other._recorded_calls]  # a part's original has no calls
+        used = [index for index, other in enumerate(created) if other._journal.calls]  # a part's original has no calls
         kept = {*used[1 - MAX_CLUSTERS :], *range(len(created))[1 - MAX_CLUSTERS :]}
         created[:] = [*(created[index] for index in sorted(kept)), cluster]
 

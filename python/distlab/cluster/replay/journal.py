@@ -5,20 +5,21 @@ from __future__ import annotations
 import os
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import chdir, contextmanager
+from dataclasses import dataclass, field, replace
 from functools import wraps
 from itertools import takewhile
-from typing import TYPE_CHECKING, Any, Concatenate, NamedTuple, ParamSpec, Self, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Concatenate, NamedTuple, ParamSpec, TypeVar, cast
 
 from ... import units
-from ..._compat._aliases import normalized
 from ...errors import InvariantViolation, ParameterError, ParameterTypeError, UnknownNode
 from ...errors.vacuous import quietly
-from ..faults import watching
 from ..faults.plan import Plan, brief, from_core
+from ..interface import ClusterInterface
 from .repeating import repetition
 from .source import Source, refusal
 
 if TYPE_CHECKING:
+    from ..._core import World
     from ..base import Cluster
 
 __all__ = ["Journal", "RunRecord", "journaled"]
@@ -41,7 +42,7 @@ _RECONFIGURATIONS = frozenset(
 
 _P = ParamSpec("_P")
 _R = TypeVar("_R")
-_C = TypeVar("_C", bound="Journal")
+_C = TypeVar("_C", bound=ClusterInterface)
 
 
 class RecordedCall(NamedTuple):
@@ -96,8 +97,7 @@ class RecordedCall(NamedTuple):
         elif self.name in _ATTRIBUTES:
             setattr(cluster, self.name, self.arguments[0])
         elif self.name == "fork":
-            cluster._world = cluster._world.fork(self.options["seed"])
-            cluster._connect()
+            cluster._use_world(cluster._world.fork(self.options["seed"]))
         else:
             options = {name: _in(cluster, it) for name, it in self.options.items()}
             with quietly():  # the original call has issued its warnings
@@ -133,10 +133,10 @@ def journaled(method: Callable[Concatenate[_C, _P], _R]) -> Callable[Concatenate
 
     @wraps(method)
     def calls(self: _C, /, *arguments: _P.args, **options: _P.kwargs) -> _R:
-        if not isinstance(self, Journal):  # called on the class
+        if not isinstance(self, ClusterInterface):  # called on the class
             allowed = f"a cluster, as in cluster.{method.__name__}(...); use dl.load(...) to open a saved cluster"
             raise ParameterTypeError("self", self, allowed)
-        if self._is_recording:
+        if self._journal.is_recording:
             return method(self, *arguments, **options)
         with self._written(method.__name__, arguments, options):
             return method(self, *arguments, **options)
@@ -144,27 +144,22 @@ def journaled(method: Callable[Concatenate[_C, _P], _R]) -> Callable[Concatenate
     return calls
 
 
+@dataclass
 class Journal:
-    """Records how a cluster was created, and the calls made on it."""
+    """Records how a cluster was created, and the calls made on it. A system shares its journal with its parts."""
 
-    _made: tuple[tuple[Any, ...], dict[str, Any]] | None = None  # constructor arguments; None if loaded
-    _recorded_calls: list[RecordedCall]
-    _reconfigurations: list[tuple[int, str]]  # the time in nanoseconds and the part of each; saved, unlike the calls
-    _left_out: int = 0
-    _is_recording: bool = False
-    _is_inside: bool = False  # whether scheduled code is running inside another recorded call
-    _is_between: bool = False  # whether the run may have stopped between two events of one instant
-
-    def __new__(cls, *arguments: Any, **options: Any) -> Self:
-        self = super().__new__(cls)
-        self._made, self._recorded_calls = normalized(cls, arguments, options), []
-        self._reconfigurations = []
-        watching.made(self)
-        return self
+    made: tuple[tuple[Any, ...], dict[str, Any]] | None = None  # constructor arguments; None if loaded
+    calls: list[RecordedCall] = field(default_factory=list)
+    reconfigurations: list[tuple[int, str]] = field(default_factory=list)  # time in ns and part; the only saved field
+    left_out: int = 0  # the number of calls beyond MAX_CALLS
+    is_recording: bool = False
+    is_inside: bool = False  # whether scheduled code is running inside another recorded call
+    is_between: bool = False  # whether the run may have stopped between two events of one instant
 
     @contextmanager
-    def _written(
+    def recording(
         self,
+        world: World,
         name: str,
         arguments: tuple[Any, ...],
         options: Mapping[str, Any],
@@ -172,20 +167,20 @@ class Journal:
         part: str = "",
     ) -> Iterator[None]:
         """Record a call, and suppress the recording of the calls that it makes itself."""
-        if self._is_recording:
+        if self.is_recording:
             yield
             return
-        world, count = cast("Cluster", self)._world, len(self._recorded_calls)
+        count = len(self.calls)
         before = world.fingerprint, world.events, world.now, world.node_count
         if count < MAX_CALLS:
-            events = MANUAL if world.manual else world.events if self._is_between else None
+            events = MANUAL if world.manual else world.events if self.is_between else None
             call = RecordedCall(
-                world.now, events, name, arguments, options, again, 0, self._is_inside, world.events, part=part
+                world.now, events, name, arguments, options, again, 0, self.is_inside, world.events, part=part
             )
-            self._recorded_calls.append(call)
+            self.calls.append(call)
         else:
-            self._left_out += 1
-        self._is_recording = True
+            self.left_out += 1
+        self.is_recording = True
         try:
             yield
         except BaseException as error:
@@ -194,81 +189,58 @@ class Journal:
             is_refused = isinstance(error, (ParameterError, ParameterTypeError, UnknownNode))
             has_no_effect = after == before and not isinstance(error, InvariantViolation)
             if has_no_effect or (is_refused and world.events == before[1]):
-                del self._recorded_calls[count:]  # the call was rejected, or had no effect
+                del self.calls[count:]  # the call was rejected, or had no effect
             raise
         finally:
-            self._is_recording = False
+            self.is_recording = False
         # Calls at time 0 are part of the setup, except those that plan a fault.
         if name in _RECONFIGURATIONS and (before[2] or name == "arm"):
-            self._reconfigurations.append((before[2], part))
+            self.reconfigurations.append((before[2], part))
         if count < MAX_CALLS:
             ended_ns = 0 if again is None else world.now
-            call = self._recorded_calls[count]
-            self._recorded_calls[count] = call._replace(ended_ns=ended_ns, events_after=world.events)
+            call = self.calls[count]
+            self.calls[count] = call._replace(ended_ns=ended_ns, events_after=world.events)
 
     @contextmanager
-    def _written_run(
-        self, name: str, arguments: tuple[Any, ...], options: Mapping[str, Any], start: Callable[[Any], object]
+    def recording_run(
+        self, world: World, name: str, arguments: tuple[Any, ...], options: Mapping[str, Any], start: Callable[..., Any]
     ) -> Iterator[None]:
         """Record a method that runs the cluster, and whose exceptions are results. ``start`` repeats its beginning."""
-        world, index, is_nested = cast("Cluster", self)._world, len(self._recorded_calls), self._is_recording
+        index, is_nested = len(self.calls), self.is_recording
         has_raised = True
         try:
-            with self._written(name, arguments, options, start):
-                if not is_nested and index < len(self._recorded_calls):
-                    self._recorded_calls[index] = self._recorded_calls[index]._replace(is_method=True)
+            with self.recording(world, name, arguments, options, start):
+                if not is_nested and index < len(self.calls):
+                    self.calls[index] = self.calls[index]._replace(is_method=True)
                 yield
             has_raised = False
         finally:
-            if has_raised and not is_nested and index < len(self._recorded_calls):
-                call = self._recorded_calls[index]
-                self._recorded_calls[index] = call._replace(
-                    ended_ns=world.now, events_after=world.events, has_raised=True
-                )
-
-    @classmethod
-    def _replay_remarks(cls) -> list[str]:
-        """Return the comments that precede the code of a replay."""
-        return []
-
-    def _record(self, name: str, options: Mapping[str, Any]) -> None:
-        """Record a call that has already been made."""
-        with self._written(name, (), options):
-            pass
+            if has_raised and not is_nested and index < len(self.calls):
+                call = self.calls[index]
+                self.calls[index] = call._replace(ended_ns=world.now, events_after=world.events, has_raised=True)
 
     @contextmanager
-    def _recording_nested_calls(self) -> Iterator[None]:
+    def recording_nested_calls(self) -> Iterator[None]:
         """Record the calls that scheduled code makes, even inside another recorded call."""
-        before = self._is_recording, self._is_inside
-        self._is_recording, self._is_inside = False, any(before)
+        before = self.is_recording, self.is_inside
+        self.is_recording, self.is_inside = False, any(before)
         try:
             yield
         finally:
-            self._is_recording, self._is_inside = before
+            self.is_recording, self.is_inside = before
 
-    def _detach_journal(self) -> None:
-        """Give a fork its own copy of the journal."""
-        self._recorded_calls, self._is_recording, self._is_inside = list(self._recorded_calls), False, False
-        self._reconfigurations = list(self._reconfigurations)
+    def copy(self) -> Journal:
+        """Return the journal of a fork, on which no call is in progress."""
+        calls, reconfigurations = list(self.calls), list(self.reconfigurations)
+        return replace(self, calls=calls, reconfigurations=reconfigurations, is_recording=False, is_inside=False)
 
-    def _run_record(self) -> RunRecord:
-        """Return an immutable record of the run so far."""
-        cluster = cast("Cluster", self)
-        last = next((it for it in reversed(self._recorded_calls) if it.name and not it.inside), None)
-        has_run = last is not None and last.again is not None and last.ended_ns in (0, cluster._world.now)
-        has_arrived = cluster.manual or self._is_recording or self._is_inside or has_run
-        run = (cluster.seed, cluster._world.now, has_arrived, type(cluster), vars(self).get("tolerance"))
-        return RunRecord(*run, self._made, tuple(self._recorded_calls), self._left_out)
-
-    def _violation(self, invariant: str, detail: str, time: float | None = None) -> InvariantViolation:
-        """Build the violation for a property of the whole run, with its trace, fault plan and replay code.
-
-        ``time`` is when the property was violated, in seconds; by default now.
-        """
-        cluster, diary = cast("Cluster", self), self._run_record()
-        time = diary.time if time is None else time
-        found = (invariant, detail, diary.seed, cluster._world.events, time, None, cluster.trace)
-        return InvariantViolation(*found, diary.replay if cluster._writes_replays else None, diary.plan)
+    def record(self, world: World, kind: type[Cluster], tolerance: Any) -> RunRecord:
+        """Return the record of the run so far, for a cluster of this class with its own fault model or None."""
+        last = next((it for it in reversed(self.calls) if it.name and not it.inside), None)
+        has_run = last is not None and last.again is not None and last.ended_ns in (0, world.now)
+        has_arrived = world.manual or self.is_recording or self.is_inside or has_run
+        run = (world.seed, world.now, has_arrived, kind, tolerance)
+        return RunRecord(*run, self.made, tuple(self.calls), self.left_out)
 
 
 class RunRecord(NamedTuple):

@@ -32,7 +32,7 @@ def change_times(
     if faults is None:
         return None
     times: list[float] = [time_ns for time_ns, _ in faults]
-    times += [time_ns for time_ns, part in cluster._reconfigurations if matters(part)]
+    times += [time_ns for time_ns, part in cluster._journal.reconfigurations if matters(part)]
     workloads = {number: data for number, data in enumerate(cluster._world.workloads()) if matters(data["clients"][0])}
     own = [data for number, data in workloads.items() if load in (None, number)]  # none if it runs outside the world
     begin, end = min((data["from"] for data in own), default=0), max(map(_end_ns, own), default=math.inf)

@@ -141,7 +141,7 @@ def _view(cluster: Cluster, path: Path) -> None:
         (_manual_page if cluster.manual else _page)(cluster, path)
     except _HANDLER_ERRORS as error:
         record = cluster._run_record()
-        if record.made is None or record.left_out or not cluster._is_all_python or was_stopped(error):
+        if not record.is_complete or not cluster._is_all_python or was_stopped(error):
             raise
         with watching() as repeated, suppress(*_HANDLER_ERRORS):
             record.again(cluster._world.events + 1, trace="full")

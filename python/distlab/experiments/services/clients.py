@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from ...cluster import Cluster
+from ...cluster.workload_options import unused_value
 
 __all__ = ["UNCONDITIONAL", "Rerun", "Sent", "latest_workloads", "repeat", "sent_since"]
 
@@ -68,7 +69,12 @@ def repeat(cluster: Cluster, workload: dict[str, Any]) -> None:
         "from": cluster._world.now + 1,
         "until": None,
         "limit": min(max_requests, workload["limit"] or max_requests),
-        "first_value": cluster._unused_value(),
+        "first_value": unused_value(cluster._world),
     }
-    with cluster._recording_nested_calls(), cluster._written("", (), {}, lambda it: it._world.add_load(again)):
-        cluster._world.add_load(again)
+    do_recorded(cluster, lambda target: target._world.add_load(again))
+
+
+def do_recorded(cluster: Cluster, action: Callable[[Cluster], object]) -> None:
+    """Execute a later step of a fault run, and record it so that a repetition of the run executes it too."""
+    with cluster._journal.recording_nested_calls(), cluster._written("", (), {}, action):
+        action(cluster)

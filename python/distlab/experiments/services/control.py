@@ -22,16 +22,15 @@ def has_default_heals(cluster: Cluster) -> bool:
 
 def keep_origin(cluster: Cluster) -> None:
     """Keep a fork for the control runs of a cluster that cannot be created again, such as a loaded one."""
-    if (cluster._made is None or cluster._left_out) and not cluster._traits.forks_by_replay:
+    if not cluster._run_record().is_complete and not cluster._traits.forks_by_replay:
         with suppress(SerializationError):
-            vars(cluster)["_control_origin"] = cluster.fork()
+            cluster._swarm.origin = cluster.fork()
 
 
 @contextmanager
 def before_faults(cluster: Cluster) -> Iterator[Cluster]:
     """Create a cluster again, as it was before its fault run. Raises ``ValueError`` if that is impossible."""
-    origin = vars(cluster).get("_control_origin")
-    record = cluster._run_record()
+    origin, record = cluster._swarm.origin, cluster._run_record()
     calls = [call for call in record.deeds if call.name]  # the others are probes
     begin = max((index for index, call in enumerate(calls) if call.name == "endure"), default=len(calls))
     record = record._replace(deeds=tuple(calls[:begin]), now_ns=calls[begin].now_ns if calls[begin:] else 0)

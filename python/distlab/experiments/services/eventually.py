@@ -9,6 +9,7 @@ from typing import Any
 from ... import units
 from ...cluster import Cluster
 from ...cluster.faults.tolerance import require_one_argument
+from ...cluster.invariants import describe_states
 from ...cluster.nodes.state_view import StateView
 from ...errors import ParameterError, ParameterTypeError
 from ...errors.vacuous import quietly
@@ -37,7 +38,7 @@ def awaiting(cluster: Cluster, predicates: Predicates, criteria: Mapping[str, An
 
     The block gets a mapping whose keys are the predicates that have yet to hold.
     """
-    world, earlier, pending = cluster._world, cluster._after_step, dict.fromkeys(predicates, "")
+    world, earlier, pending = cluster._world, cluster._swarm.after_step, dict.fromkeys(predicates, "")
 
     def evaluate() -> None:
         view = StateView(world)
@@ -53,19 +54,17 @@ def awaiting(cluster: Cluster, predicates: Predicates, criteria: Mapping[str, An
         if pending and world.now > criteria["healed"] and all(map(world.is_up, world.names)):
             evaluate()
 
-    cluster._after_step = after_step
-    cluster._connect()
+    cluster._observe_steps(after_step)
     try:
         yield pending
         if pending:
             wait(cluster, lambda: not pending, criteria["deadline"])
             evaluate()
     finally:
-        cluster._after_step = earlier
-        cluster._connect()
+        cluster._observe_steps(earlier)
     for name, problem in pending.items():
         waited = f"it never held in the {units.seconds(world.now - criteria['healed']):g} s after the last repair"
-        raise cluster._violation(name, f"{waited}: {problem or 'the run ends with ' + cluster._states()}")
+        raise cluster._violation(name, f"{waited}: {problem or 'the run ends with ' + describe_states(world)}")
 
 
 def _problem(name: str, predicate: Callable[..., object], view: StateView) -> str | None:

@@ -86,8 +86,8 @@ def _refuse_hidden_writes(cluster: Cluster, verdict: Verdict, known: set[str], u
 def _fails_serially(cluster: Cluster, model: str, known: set[str], ops: Sequence[Mapping[str, Any]]) -> bool:
     """Return whether a control run violates the model, if it reads all keys after each unknown request."""
     reads = {repr(op["call"]): op for op in ops if op["kind"] in _READS}
-    with suppress(Exception), before_faults(getattr(cluster, "_system", cluster)) as whole:
-        control = whole._named_parts().get(getattr(cluster, "_part_name", ""), whole)
+    with suppress(Exception), before_faults(cluster._whole) as whole:
+        control = whole._named_parts().get(cluster._part_name, whole)
         for op in ops:
             whole._run(max(op["called_ns"], whole._world.now), False)
             for sent in [op] if op["kind"] in known else [op, *reads.values()]:

@@ -151,7 +151,7 @@ def _in_turns(cluster: Cluster, stream: Stream, requests: list[Any]) -> Iterator
 def _streams(cluster: Cluster) -> list[Stream]:
     """Return the generated requests of a run. Nodes with the same function share them, so none is sent twice."""
     functions = [entry for entry in declared(cluster) if callable(entry[2])]
-    known: tuple[Any, list[Stream]] = vars(cluster).get("_request_streams", ([], []))
+    known: tuple[Any, list[Stream]] = cluster._swarm.request_streams
     if known[0] == functions:
         return known[1]
     streams: list[tuple[Any, Stream]] = []
@@ -164,7 +164,7 @@ def _streams(cluster: Cluster) -> list[Stream]:
         nodes = _receivers(_part(cluster, part), function) if node is None else [node]
         stream.nodes.extend(_full_name(part, name) for name in nodes)
     found = [stream for _, stream in streams if stream.during]
-    vars(cluster)["_request_streams"] = functions, found
+    cluster._swarm.request_streams = functions, found
     return found
 
 

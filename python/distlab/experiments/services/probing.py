@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 from ... import units
 from ...cluster import Cluster
 from ...errors import SerializationError
-from ..services.clients import UNCONDITIONAL, Rerun, Sent, repeat, sent_since
+from ..services.clients import UNCONDITIONAL, Rerun, Sent, do_recorded, repeat, sent_since
 from ..services.control import before_faults, has_default_heals, wait
 from ..services.doubts import Doubts
 from ..services.own_requests import constant_requests, declared, generated_probes
@@ -219,7 +219,7 @@ class Probes:
         """Return a control run's requests up to the first round, which uses up single successes, and the rest."""
         with before_faults(cluster) as control:
             self.rerun(control, keeps)
-            vars(control)["_request_streams"] = vars(cluster).get("_request_streams", ([], []))
+            control._swarm.request_streams = cluster._swarm.request_streams
             world, served = control._world, self._served(control)
             begin_ns, first = world.now + 1, world.op_count(None)
             for number, _ in enumerate(self._rounds(control, begin_ns, kind)):
@@ -285,11 +285,7 @@ def _of_own_requests(cluster: Cluster, listed: Sequence[str] | None, kind: str) 
 
 
 def _call(cluster: Cluster, node: str, request: Any) -> None:
-    def send(cluster: Cluster) -> None:
-        cluster._world.call(node, request)
-
-    with cluster._recording_nested_calls(), cluster._written("", (), {}, send):
-        send(cluster)
+    do_recorded(cluster, lambda target: target._world.call(node, request))
 
 
 def _are_answered(cluster: Cluster, first: int) -> bool:

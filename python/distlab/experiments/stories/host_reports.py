@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, redirect_stderr, redirect_stdout, suppress
 from dataclasses import replace
 from io import StringIO
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, TypeGuard, cast
 
 from ..._core import World
 from ...checkers.story import Story
@@ -32,6 +32,11 @@ class _ArrivedError(Exception):
     """Stops a repeated call where the original one raised an exception."""
 
 
+def is_hosts(cluster: Cluster) -> TypeGuard[Hosts]:
+    """Return whether the nodes of a cluster are hosts, without the cost of importing that class."""
+    return cluster._traits.forks_by_replay
+
+
 @contextmanager
 def without_output() -> Iterator[None]:
     """Discard the output of a repeated run, which the original has already shown."""
@@ -50,8 +55,8 @@ def explaining(cluster: Cluster) -> Iterator[None]:
         yield
     except Exception as error:
         with suppress(DistlabError):  # the simulator has halted
-            has_run = cluster._traits.forks_by_replay and cluster._world.events > events
-            if has_run and (lines := _recorded_story(cast("Hosts", cluster), error)._lines()):
+            has_run = cluster._world.events > events
+            if has_run and is_hosts(cluster) and (lines := _recorded_story(cluster, error)._lines()):
                 error.add_note("\n".join(lines))
         raise
 
@@ -61,7 +66,7 @@ def report_lines(clusters: Iterable[Cluster], error: BaseException | None, *, ma
     lines: list[str] = []
     if getattr(error, "_distlab_has_story", False):
         return lines
-    for hosts in (cast("Hosts", cluster) for cluster in clusters if cluster._traits.forks_by_replay):
+    for hosts in filter(is_hosts, clusters):
         try:
             story = _observed_story(hosts, error) if may_repeat and hosts._world.events <= MAX_EVENTS else None
             if text := (_recorded_story(hosts, error) if story is None else story)._lines():

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeGuard
 
 from ...checkers.verdict import Verdict
 from ...cluster.faults.plan import _ns
@@ -14,6 +14,7 @@ from .recording import Row, evicted_rows, rows_of
 from .story_steps import TEXT, Step
 
 if TYPE_CHECKING:
+    from ...cluster import Cluster
     from ...systems.joined import System
 
 __all__ = ["call_steps", "failed_part", "local_numbers", "part_of", "stuck_part"]
@@ -26,6 +27,11 @@ _EVENTS = {
     "called": "calls {part}: {request}",
     "returned": "gets {result} from {part} for {request}",
 }
+
+
+def is_system(cluster: Cluster) -> TypeGuard[System]:
+    """Return whether a cluster joins others, without the cost of importing that class."""
+    return cluster._traits.has_parts
 
 
 def part_of(node: str) -> str:
@@ -46,11 +52,11 @@ def failed_part(system: System, error: Exception, *, is_single_step: bool) -> st
 
 def stuck_part(system: System, healed: int) -> str | None:
     """Return the innermost part that got requests after the repair, and left one unanswered or served none."""
-    for name in system._callees_first():
-        ops = system[name]._world.outcomes()
+    for part in map(system._named_parts().__getitem__, system._callees_first()):
+        ops = part._world.outcomes()
         later = ops["called_ns"] >= healed
         if later.any() and ((ops["replied_ns"][later] < 0).any() or ops["outcome"][later].all()):
-            return name
+            return part._part_name
     return None
 
 
@@ -106,10 +112,13 @@ class _Operations:
     """The operations of all parts, and the requests that have caused them."""
 
     def __init__(self, system: System) -> None:
-        self._worlds, self._names = {name: system[name]._world for name in system.parts}, system._world.names
+        self._worlds = {name: part._world for name, part in system._named_parts().items()}
+        self._names = system._world.names
         self._origins = {
-            name: list(zip(*(world.origins()[column].tolist() for column in ("caller", "parent")), strict=True))
-            for name, world in self._worlds.items()
+            name: list(
+                zip(*(system._world.origins(index)[column].tolist() for column in ("caller", "parent")), strict=True)
+            )
+            for index, name in enumerate(system.parts)
         }
         self.local_numbers = {
             parent: number

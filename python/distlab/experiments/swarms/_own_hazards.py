@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ...cluster import Cluster
-from ...cluster.faults.groups import MIN_NODES, MULTI_NODE, STOPS, STORMS, kinds_of
+from ...cluster.faults.groups import MIN_NODES, MULTI_NODE, STOPS, STORMS, kinds_of, with_full_role
 from ...cluster.faults.injection import Hazard
 from ...cluster.faults.plan import Plan, named
 from ...cluster.faults.selection import Resolver, Target
@@ -49,7 +49,7 @@ def own_hazards(
     for hazard, kinds in hazards:
         if not isinstance(hazard, Hazard) or not kinds:
             continue
-        role, given = cluster._with_full_role(hazard).role or "", vars(hazard)
+        role, given = with_full_role(cluster, hazard).role or "", vars(hazard)
         own = OwnHazard(tuple(sorted(kinds)), role, given.get("nodes", ()), given.get("spare", ()), not hazard._is_free)
         hits = {kind for kind in kinds & struck if not role or (role, kind) in roles}
         if plan is None or not hazard._selects:

@@ -146,7 +146,7 @@ class Search:
             patient_ns *= 2
         while True:
             run = replace(self.run, healed=chosen.until_ns)
-            cluster._writes_replays = False  # a Failure writes its own
+            cluster._swarm.writes_replays = False  # a Failure writes its own
             try:
                 with LineRecorder.of(self.swarm_id) as recorder:
                     for node in cluster._world.python_nodes().values():
@@ -160,7 +160,7 @@ class Search:
                 else:
                     return self.tally(outcome, chosen.strategy, recorder.lines)
             finally:
-                cluster._writes_replays = True
+                cluster._swarm.writes_replays = True
                 cluster._release()
             cluster, chosen = self.begin(seed)[0], chosen._replace(adversary=None, until_ns=patient_ns)
 
@@ -168,7 +168,7 @@ class Search:
 def _fault_count(outcome: Outcome) -> int:
     """Return the number of faults of a run, if possible from its coverage: pairing them takes 5 % of a short run."""
     cluster, seen = outcome.cluster, outcome.seen
-    if outcome.error is not None or not seen or sum(bool(call.faults) for call in cluster._recorded_calls) != 1:
+    if outcome.error is not None or not seen or sum(bool(call.faults) for call in cluster._journal.calls) != 1:
         return cluster._fault_count()
     details = ("before its disk had synced", *cluster.tolerance.amid)  # these count a fault once more
     return sum(seen.values()) - sum(seen.get(f"{name} {detail}", 0) for name in seen for detail in details)

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any
 
 from ...cluster import Cluster
-from ...cluster.faults.groups import kinds_of, only_on_request
+from ...cluster.faults.groups import kinds_of, only_on_request, present_groups
 from ...cluster.faults.injection import Hazard
 from ...cluster.faults.plan import Plan
 from ...cluster.faults.tolerance import CRASHES
 from ..services.doubts import Doubts, unchecked_guarantee
+from ..stories.host_reports import is_hosts
 from ._lines import Lines, merged
 from ._own_hazards import OwnHazard, own_hazards
 from .outages import outages_of
@@ -84,8 +85,8 @@ class Tried:
                 tried.hit_roles.add(role)
             else:
                 tried.missed_roles[role] = tried.missed_roles.get(role, 0) + 1
-        if tried.is_hosts:
-            tried._add_hosts(cast("Hosts", cluster), plan)
+        if is_hosts(cluster):
+            tried._add_hosts(cluster, plan)
         tried.struck = _struck(cluster, activity["struck"], strategy, metrics)
         if any(isinstance(hazard, Hazard) for hazard in tolerance.hazards):
             for own, has_targets, has_struck in own_hazards(cluster, plan, tried.struck, activity):
@@ -93,7 +94,7 @@ class Tried:
         if (given := vars(cluster).get("tolerance")) is None or given.most_down is None:
             for name, member in (parts or {"": cluster}).items():
                 if len(member.nodes) <= 2 and member.tolerance.most_down is None:
-                    nodes = cluster._nodes_named([name]) if name else member.nodes
+                    nodes = [f"{name}.{node}" for node in member.nodes] if name else member.nodes
                     tried._add_without_budget(nodes, member.tolerance.hazards, objects)
         most_down: Any = tolerance.most_down
         budgets = most_down.values() if isinstance(most_down, Mapping) else [most_down]
@@ -187,7 +188,7 @@ def _struck(cluster: Cluster, faults: list[tuple[str, int]], strategy: str, metr
         selects = any(isinstance(hazard, Hazard) and hazard._selects for hazard in cluster.tolerance.hazards)
         if selects:  # the size then says nothing, so both shapes count
             return struck | {"partition", "bridge"}
-        groups = cluster._fault_groups() if sizes - {ends, ends - 1} else []
+        groups = present_groups(cluster) if sizes - {ends, ends - 1} else []
         for name, left_out in ("partition", 0), ("bridge", 1):
             exposed = [len(group.nodes) for group in groups if name in group.hazards]
             if any(size + left_out in (*exposed, sum(exposed), ends) for size in sizes):

@@ -33,7 +33,7 @@ class Expectations(NamedTuple):
         front = next(iter(cluster._named_parts().values()), cluster)
         has_load = tolerance.load is not None or front.tolerance.load is not None
         takes_requests = has_load or bool(tolerance.consistent or cluster._callable_nodes())
-        has_property = bool(cluster._checked or tolerance.alike or tolerance.idle) or not is_all_python
+        has_property = bool(cluster._monitored or tolerance.alike or tolerance.idle) or not is_all_python
         return cls(bool(tolerance.hazards), takes_requests, has_property, is_all_python)
 
 

@@ -27,7 +27,7 @@ from ...errors import ConsistencyViolation, InvariantViolation
 from ...errors.runs import property_title
 from ...units import Duration
 from ..stories.host_diagnostics import Section, diagnostics, host_of
-from ..stories.host_reports import FOUND_BY
+from ..stories.host_reports import FOUND_BY, is_hosts
 from .fault_run import violated
 from .replay_code import replay_of
 from .run import Make, Outcome, Run, _not_pickled
@@ -35,7 +35,6 @@ from .run import Make, Outcome, Run, _not_pickled
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
-    from ...hosts.cluster import Hosts
 
 __all__ = ["Failure", "Make", "Outcome", "Run", "failure_of"]
 
@@ -280,8 +279,8 @@ def failure_of(outcome: Outcome, strategy: str) -> Failure:
         message = f"{clipped(frames[-1].code)} ({Path(frames[-1].file).name}, line {frames[-1].line})".lstrip()
     notes = getattr(error, "__notes__", ())
     replay, sections = replay_of(outcome), None
-    if outcome.cluster._traits.forks_by_replay:
-        site = cast("Hosts", outcome.cluster)._site
+    if is_hosts(outcome.cluster):
+        site = outcome.cluster._site
         sections = diagnostics(site, outcome.plan, error, _ns(outcome.time))
         if (host := host_of(site, error)) is not None:  # the headline has the time, and the sections have the output
             notes = [note for note in notes if note not in node_notes(error)]

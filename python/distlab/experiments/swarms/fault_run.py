@@ -8,7 +8,7 @@ from concurrent.futures import CancelledError
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from functools import partial
 from threading import Event
-from typing import TYPE_CHECKING, Any, TypeVar, cast
+from typing import Any, TypeVar
 
 from ... import units
 from ..._core import FaultRun, nanoseconds
@@ -30,18 +30,15 @@ from ...errors import (
 )
 from ...errors.vacuous import quietly, warn_vacuous
 from ...units import Duration
-from ..services.clients import latest_workloads, repeat
+from ..services.clients import do_recorded, latest_workloads, repeat
 from ..services.control import keep_origin
 from ..services.doubts import Doubts
 from ..services.own_requests import declared, for_adversary
-from ..stories.host_reports import explaining
+from ..stories.host_reports import explaining, is_hosts
 from .evidence import Evidence
 from .random_plans import known_names
 from .recovery import require_own_service, require_reported, require_service
 from .strategies import Attempt, attempt, checked_strategies, has_independent_requests, has_lasting_faults
-
-if TYPE_CHECKING:
-    from ...hosts.cluster import Hosts
 
 __all__ = ["endure"]
 
@@ -150,8 +147,8 @@ def endure(
         run_and_check(cluster, applied, healed, invariants, coverage.update, adversary=adversary, eventually=eventually)
     if unproven := sorted(doubts.outages.union(text for text, is_made in doubts.checked.items() if not is_made)):
         warn_vacuous(f"endure passed, but {'; '.join(unproven)}")
-    if applied is given and cluster._traits.forks_by_replay:
-        for point in list(cast("Hosts", cluster)._site.crash_points.waiting)[:1]:
+    if applied is given and is_hosts(cluster):
+        for point in list(cluster._site.crash_points.waiting)[:1]:
             warn_vacuous(f"endure passed, but never reached the crash point {point.fields} (try a later until=)")
     if applied is given and has_lasting_faults(cluster):
         _warn_unless_lasting(applied, coverage)
@@ -222,7 +219,7 @@ def run_and_check(
             criteria = prepare(cluster, healed, invariants, plan)
             run_plan(cluster, plan, criteria, seen, stop_ns, cancelled, adversary, eventually)
     finally:
-        vars(cluster).pop("_control_origin", None)
+        cluster._swarm.origin = None
 
 
 def validate_setup(cluster: Cluster, healed: int, invariants: Invariants) -> Selection:
@@ -278,8 +275,7 @@ def run_plan(
     with _awaiting(cluster, eventually if stop_ns is None else None, criteria) as pending:
         _run(cluster, plan, criteria, seen, stop_ns, cancelled, adversary)
         if pending and plan._after_repair_ns[0] < LOAD_AFTER_REPAIR and cluster.tolerance.load is not None:
-            with cluster._recording_nested_calls(), cluster._written("", (), {}, _start_full_load):
-                _start_full_load(cluster)  # a correct replica may notice that it lags only by new requests
+            do_recorded(cluster, _start_full_load)  # a correct replica may notice that it lags only by new requests
     if stop_ns is not None:
         _check_prefix(cluster)
     else:
@@ -324,7 +320,7 @@ def _run(
 ) -> None:
     """Inject the faults, repair them, and run until requests have completed and the nodes have converged."""
     world, schedule = cluster._world, plan.schedule
-    cluster._is_in_fault_run = True
+    cluster._swarm.is_in_fault_run = True
     run = world.begin_fault_run(plan._for(cluster), criteria)
     plan._begin_variations(cluster)
     if not vars(cluster.tolerance).get("always_responds", True):
@@ -361,7 +357,7 @@ def _run(
         with nullcontext() if adversary is None else _recording(cluster, run, plan, adversary):
             cluster._run_with_callbacks(end, advance)
     finally:
-        if cluster._traits.forks_by_replay and (reached := cast("Hosts", cluster)._site.crash_points.reached):
+        if is_hosts(cluster) and (reached := cluster._site.crash_points.reached):
             coverage[AT_CRASH_POINT] = len(reached)
         seen(coverage | run.seen)
     if stop_ns is not None and not run.over:  # the cluster may still recover
@@ -407,8 +403,7 @@ def _recovers_under_full_load(cluster: Cluster, plan: Plan, criteria: dict[str, 
             _run(fork, Plan(), criteria, len, None, None)
         except InvariantViolation:
             return False
-    with cluster._recording_nested_calls(), cluster._written("", (), {}, start):
-        start(cluster)
+    do_recorded(cluster, start)
     _run(cluster, Plan(), criteria, len, None, None)
     return True
 
@@ -448,12 +443,12 @@ def _recording(cluster: Cluster, run: FaultRun, plan: Plan, adversary: Mapping[s
             plan._schedule = lambda: from_adversary(adversary["control"], world.adversary_steps(run))
 
     try:
-        with nullcontext() if search is None else cast("Hosts", cluster)._logged.searching(search, plan):
+        with cluster._logged.searching(search, plan) if search is not None and is_hosts(cluster) else nullcontext():
             yield
     except BaseException as error:
         with suppress(ClusterHalted):
             fill()
-        if isinstance(error, InvariantViolation) and error.seed == cluster.seed and cluster._writes_replays:
+        if isinstance(error, InvariantViolation) and error.seed == cluster.seed and cluster._swarm.writes_replays:
             record = cluster._run_record()
             error.plan, error.replay = record.plan, record.replay
         raise
@@ -487,7 +482,7 @@ def _check_parts(cluster: Cluster, check: Callable[[Cluster], None]) -> None:
 
 def _check_model(cluster: Cluster, history: History, model: str) -> None:
     """Check a history, without those of the fault model's own requests that the workload's data type does not have."""
-    if declared(getattr(cluster, "_system", cluster)) and len(history):
+    if declared(cluster._whole) and len(history):
         from ..services.own_history import check_known_kinds
 
         check_known_kinds(cluster, history, model, partial(_check_operations, cluster, model))
@@ -496,7 +491,7 @@ def _check_model(cluster: Cluster, history: History, model: str) -> None:
 
 
 def _check_operations(cluster: Cluster, model: str, history: History) -> None:
-    if not cluster._writes_replays:  # the code of a long schedule takes much longer than its run
+    if not cluster._swarm.writes_replays:  # the code of a long schedule takes much longer than its run
         history._run_record = None
     if len(history):
         with quietly():  # Evidence reports a run without results

@@ -4,20 +4,17 @@ from __future__ import annotations
 
 import random
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, cast
 
 from ... import units
 from ...cluster import Cluster
 from ...cluster.faults.crash_points import CrashSearch
-from ...cluster.faults.groups import STOPS, Limits
+from ...cluster.faults.groups import STOPS, Limits, draw_plan
 from ...cluster.faults.injection import Hazard
 from ...cluster.faults.plan import Plan, _ns
 from ...cluster.faults.tolerance import CRASHES
+from ..stories.host_reports import is_hosts
 from .outages import OUTAGES
 from .random_plans import draw
-
-if TYPE_CHECKING:
-    from ...hosts.cluster import Hosts
 
 __all__ = ["CYCLE_OF_HOSTS", "crash_search", "host_obstacles", "suits", "with_few_stops"]
 
@@ -40,7 +37,8 @@ def host_obstacles(cluster: Cluster, names: Sequence[str], beyond: Sequence[str]
 
 def suits(cluster: Cluster, strategy: str) -> bool:
     """Return whether a default swarm spends runs on a strategy: it needs files, or a host that can take over."""
-    hosts = [cast("Hosts", cluster)._site.hosts[name] for name in cluster.nodes]
+    assert is_hosts(cluster)
+    hosts = [cluster._site.hosts[name] for name in cluster.nodes]
     if strategy == "triggered":
         return any(host.disk.exists for host in hosts)
     return strategy != "late" or sum(host.program is not None for host in hosts) > 1
@@ -67,7 +65,7 @@ def crash_search(cluster: Cluster, until_ns: int, names: Sequence[str], beyond: 
     downtimes_ns = []
     if (lasts := vars(cluster.tolerance).get("lasts")) is not None:  # the planner is what samples distributions
         hazard = Hazard("pause", units.seconds(until_ns), lasts)
-        sample = cluster._random_plan([hazard], 0, 20 * until_ns, cluster.nodes, 1, (), cluster.seed)
+        sample = draw_plan(cluster, [hazard], 0, 20 * until_ns, cluster.nodes, 1, (), cluster.seed)
         downtimes_ns = [_ns(end - begin) for begin, end, _ in sample.episodes]
     return CrashSearch(_hazards_by_host(cluster, CRASHES, names, beyond), until_ns, downtimes_ns)
 

@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 
 from ... import units
 from ...cluster import Cluster
+from ...cluster.faults.groups import present_groups
 from ...cluster.faults.plan import Plan, _ns, named
 from ...cluster.faults.selection import OTHERS, Resolver, Target
 from ...cluster.faults.tolerance import LASTING
@@ -134,7 +135,7 @@ def with_lasting(cluster: Cluster, faults: list[Any], others: Plan, until_ns: in
     begin = units.seconds(cluster._world.now + int(share * (until_ns - cluster._world.now)))
     victims, most_down = {named(fault)[0] for fault in faults}, cluster.tolerance.most_down
     most_down = (len(cluster.nodes) - 1) // 2 if most_down is None else most_down
-    has_room = isinstance(most_down, int) and most_down > len(faults) and not cluster._fault_groups()
+    has_room = isinstance(most_down, int) and most_down > len(faults) and not present_groups(cluster)
     spare = set(cluster.nodes) - victims if has_room and victims <= set(cluster.nodes) else set()
     excluded, kept, busy_until = ("lie", *(_CUTS if "isolate" in faults[0] else ())), [], begin
     for part in others._as_parts():

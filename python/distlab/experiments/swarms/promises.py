@@ -177,12 +177,9 @@ def _test_system(system: type[Cluster], limit: Limit, runs: int, healed: int) ->
     ), tolerated
 
 
-def _make(system: Any, weaker: bool, seed: int) -> Cluster:
+def _make(system: type[Cluster], weaker: bool, seed: int) -> Cluster:
     limit = system._traits.breaking_point or Limit()
-    cluster: Cluster = system(
-        seed=seed, **with_defaults(system, {**limit.options, **(limit.weaker if weaker else {})}, {})
-    )
-    return cluster
+    return system(seed=seed, **with_defaults(system, {**limit.options, **(limit.weaker if weaker else {})}, {}))
 
 
 def _brief(value: Any) -> str:

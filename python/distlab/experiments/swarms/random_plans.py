@@ -16,11 +16,13 @@ from ...cluster.faults.groups import (
     STORMS,
     FaultGroup,
     Limits,
+    draw_plan,
     exposed,
     free_kinds,
     kinds_of,
     nodes_in,
     only_on_request,
+    with_full_role,
     with_ranked_role,
 )
 from ...cluster.faults.injection import NAMED_HAZARDS, Hazard
@@ -94,7 +96,7 @@ def random_plan(cluster: Cluster, until_ns: int, within: Sequence[str] | None, b
         chosen = sorted(nodes, key=lambda _: rng.random())[:count]
         if chosen:
             hazard = Hazard("lie", Exponential(one_of((0.3, 1.0))), Exponential(one_of((0.3, 1.0, 3.0))), "each")
-            lies = cluster._random_plan([hazard], cluster._world.now, until_ns, chosen, None, (), cluster.seed)
+            lies = draw_plan(cluster, [hazard], cluster._world.now, until_ns, chosen, None, (), cluster.seed)
     if not hazards:
         return lies
     plan = lies + draw(cluster, hazards, until_ns, cluster.seed, beyond)
@@ -144,11 +146,11 @@ def draw(cluster: Cluster, hazards: list[Hazard], until_ns: int, seed: int, beyo
     most_down = cast("int | None", model.most_down)
     hazards = [with_ranked_role(cluster, one) if one.role and _listed(one, model.hazards) else one for one in hazards]
     if ends == cluster.nodes:
-        return cluster._random_plan(hazards, start, until_ns, ends, most_down, (), seed)
+        return draw_plan(cluster, hazards, start, until_ns, ends, most_down, (), seed)
     plan = Plan()
     for of_links, nodes in (False, cluster.nodes), (True, ends):
         if some := [it for it in hazards if (it.strike in MULTI_NODE) == of_links]:
-            plan += cluster._random_plan(some, start, until_ns, nodes, most_down, (), seed ^ of_links << 63)
+            plan += draw_plan(cluster, some, start, until_ns, nodes, most_down, (), seed ^ of_links << 63)
     return plan
 
 
@@ -185,7 +187,7 @@ def _aimed(
     cluster: Cluster, hazard: Hazard, groups: list[FaultGroup], rng: random.Random
 ) -> Iterator[tuple[Hazard, list[str]]]:
     """Yield a hazard for each of some groups that tolerate it, or once for all of them and the links between them."""
-    groups, kinds, hazard = exposed(groups, hazard), kinds_of(hazard), cluster._with_full_role(hazard)
+    groups, kinds, hazard = exposed(groups, hazard), kinds_of(hazard), with_full_role(cluster, hazard)
     fewest = max((MIN_NODES.get(kind, 2) for kind in kinds if kind in MULTI_NODE), default=1)
     if with_role := [group for group in groups if hazard.role in group.roles]:
         chosen = with_role

@@ -90,8 +90,8 @@ def _require_each_kind(cluster: Cluster, healed: int, rerun: Rerun) -> None:
     if len(failed) >= MANY or not nodes.isdisjoint(failed):
         from ..services.probing import Probes
 
-        probes = Probes(healed, rerun, getattr(cluster, "_part_name", ""), latest_workloads(cluster))
-        probes.require_service(getattr(cluster, "_system", cluster))
+        probes = Probes(healed, rerun, cluster._part_name, latest_workloads(cluster))
+        probes.require_service(cluster._whole)
 
 
 def require_own_service(cluster: Cluster, rerun: Rerun, lasting: str = "", begin_ns: int = 0) -> None:
@@ -146,8 +146,7 @@ def _untested(cluster: Cluster, healed: int) -> list[dict[str, Any]]:
 
 def _probe(cluster: Cluster, healed: int, drain: Callable[[Cluster], None], rerun: Rerun) -> None:
     """Send rounds of requests until one succeeds or the recovery deadline passes."""
-    world, workloads = cluster._world, _untested(cluster, healed)
-    whole: Cluster = getattr(cluster, "_system", cluster)
+    world, whole, workloads = cluster._world, cluster._whole, _untested(cluster, healed)
     deadline = world.now + units.positive(whole.tolerance.heals, "heals")
     while True:
         for workload in workloads:

@@ -78,7 +78,7 @@ class Run:
                     cluster, plan, healed, self.invariants, seen.append, stop_ns, cancelled, adversary, self.eventually
                 )
             if self.check is not None and stop_ns is None:
-                unchecked, cluster._writes_replays = cluster._run_record(), True  # the check may read a replay
+                unchecked, cluster._swarm.writes_replays = cluster._run_record(), True  # the check may read a replay
                 result = self.check(cluster)
                 raise_if_failed(result)
         except Exception as error:

@@ -113,4 +113,4 @@ def _has_own_timeline(cluster: Cluster) -> bool:
 
 def _has_own_events(cluster: Cluster) -> bool:
     """Return whether the user has started a workload, or has scheduled calls or faults."""
-    return bool(cluster._loaded or cluster._scheduled or any(call.faults for call in cluster._recorded_calls))
+    return bool(cluster._loaded or cluster._scheduled or any(call.faults for call in cluster._journal.calls))

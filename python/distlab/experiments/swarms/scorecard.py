@@ -15,7 +15,7 @@ from ..._parallel._progress import progress_bar
 from ..._support import _deferred
 from ..._support._expect import FLAG, INTEGER, LIST, NONE, expect
 from ...checkers.records import table
-from ...cluster import Cluster, Traits
+from ...cluster import Cluster
 from ...cluster.faults.scenarios import MutantScenario
 from ...errors import ParameterError, ParameterTypeError
 from ...errors.runs import property_title
@@ -173,8 +173,8 @@ def _chosen(protocol: Callable[..., Cluster], mutants: Iterable[str] | None) -> 
 
 
 def _scenario(protocol: Callable[..., Cluster], mutant: str) -> MutantScenario:
-    traits: Traits = getattr(protocol, "_traits", Cluster._traits)  # a function has none
-    return traits.mutant_scenarios.get(mutant, MutantScenario())
+    kind = protocol if isinstance(protocol, type) and issubclass(protocol, Cluster) else Cluster
+    return kind._traits.mutant_scenarios.get(mutant, MutantScenario())
 
 
 def _make(

@@ -155,7 +155,7 @@ class Shrinker:
     def _outcome(self, plan: Plan, stop_ns: int | None, run: Run, *, traced: bool = False) -> Outcome:
         self._check_time()
         with repetition(lambda: run.make(self._seed), traced=traced) as cluster:
-            cluster._writes_replays = False
+            cluster._swarm.writes_replays = False
             return run(self._seed, cluster, plan, stop_ns)
 
     def _fails(
@@ -320,8 +320,8 @@ class Shrinker:
             return
         self._check_time()
         with repetition(lambda: self.run.make(self._seed), traced=True) as cluster:
-            cluster._writes_replays = False
-            cluster._after_step = observer = NodeObserver(cluster, self._begin_ns, _ns(schedule.until), (), {})
+            cluster._swarm.writes_replays = False
+            cluster._swarm.after_step = observer = NodeObserver(cluster, self._begin_ns, _ns(schedule.until), (), {})
             self.run(self._seed, cluster, whole, _ns(schedule.until))
             with suppress(DistlabError):
                 observer()  # the step that violates an invariant raises before it is observed

@@ -6,7 +6,7 @@ from bisect import bisect_right
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING, NamedTuple, cast
+from typing import TYPE_CHECKING, NamedTuple
 
 from ..._usercode.tracebacks import node_notes
 from ...checkers._trace_gaps import Gap
@@ -16,21 +16,19 @@ from ...cluster.replay.repeating import repetition
 from ...errors import ConsistencyViolation, DistlabError
 from ...errors.vacuous import quietly
 from ..stories.ending import ending, unserved_ops
-from ..stories.host_reports import without_output
+from ..stories.host_reports import is_hosts, without_output
 from ..stories.host_steps import HostObserver
 from ..stories.host_story import _suspect_ops, host_story
 from ..stories.node_steps import NodeObserver
 from ..stories.recording import rows_of
 from ..stories.selection import Clues, carry_clock_jumps, needed_steps, select, thread_of
 from ..stories.story_steps import Step, fault_step, numbered
-from ..stories.system_steps import call_steps, failed_part, local_numbers, part_of, stuck_part
+from ..stories.system_steps import call_steps, failed_part, is_system, local_numbers, part_of, stuck_part
 from .fault_run import repair_time, violated
 from .run import RECOVERY_CHECKS, Outcome, Run, raise_if_failed
 from .shrinking import _origin_of
 
 if TYPE_CHECKING:
-    from ...hosts.cluster import Hosts
-    from ...systems.joined import System
     from .failure import Failure
 
 __all__ = ["story_of", "story_of_hosts"]
@@ -57,9 +55,9 @@ def story_of_hosts(
     run: Run, seed: int, plan: Plan, title: str, broken: str, end_ns: int, max_steps: int | None, remark: str
 ) -> Story:
     """Repeat a run of hosts that failed at ``end_ns``, and observe all of it."""
-    with without_output(), repetition(lambda: run.make(seed), traced=True) as cluster:
-        hosts = cast("Hosts", cluster)
-        hosts._after_step = observer = HostObserver(hosts._world, hosts._site, end_ns)
+    with without_output(), repetition(lambda: run.make(seed), traced=True) as hosts:
+        assert is_hosts(hosts)
+        hosts._swarm.after_step = observer = HostObserver(hosts._world, hosts._site, end_ns)
         outcome = run(seed, hosts, plan)
         if outcome.error is None or violated(outcome.error) != broken:
             return Story(title, (), (), remark=_NOT_REPEATED)
@@ -191,9 +189,9 @@ def _steps(first: Outcome, window: _Window, calls: list[Step], nodes: set[str]) 
     if node_notes(first.error) and steps and steps[-1].label == "crash":
         steps.pop()  # it is no cause: a node is stopped after its handler has raised an exception
     if nodes:
-        numbers = local_numbers(cast("System", first.cluster)) if first.cluster._named_parts() else {}
+        numbers = local_numbers(first.cluster) if is_system(first.cluster) else {}
         with repetition(lambda: first.run.make(first.seed), traced=True) as cluster:
-            cluster._after_step = observer = NodeObserver(cluster, window.begin_ns, window.end_ns, steps, numbers)
+            cluster._swarm.after_step = observer = NodeObserver(cluster, window.begin_ns, window.end_ns, steps, numbers)
             first.run(first.seed, cluster, first.plan)
             with suppress(DistlabError):
                 observer()  # the step that violates an invariant raises before it is observed
@@ -224,14 +222,16 @@ def _until_check_fails(first: Outcome, steps: list[Step], end_ns: int) -> list[S
                 counts.append(len(inputs))
 
     with repetition(lambda: first.run.make(first.seed), traced=True) as cluster:
-        cluster._after_step = after_step
+        cluster._swarm.after_step = after_step
         first.run(first.seed, cluster, first.plan, end_ns)
     return steps[: steps.index(last[counts[0]])] if counts and counts[0] < len(last) else steps
 
 
 def _system_steps(outcome: Outcome, end_ns: int) -> tuple[list[Step], set[str]]:
     """Return the calls of a failed system, and the nodes whose every input matters: the failed part's or the user's."""
-    system, error = cast("System", outcome.cluster), cast("Exception", outcome.error)
+    system, error = outcome.cluster, outcome.error
+    assert is_system(system)
+    assert error is not None
     failed = failed_part(system, error, is_single_step=outcome.is_single_step)
     detailed = {failed} if failed else set(map(part_of, system._world.python_nodes()))
     if not failed and not outcome.is_single_step and outcome.unchecked is None:

@@ -12,7 +12,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ... import units
-from ...cluster.own_nodes import COMMON_ROLES
+from ...cluster.interface import COMMON_ROLES
 from ..common._records import LEADERSHIP, NO_NODE, UP, FaultInterval, Trace, column, columns_of
 from ..common._style import duration
 from ._connectivity import LINK_FAULTS, LinkFault, Split, listed, splits

@@ -67,7 +67,7 @@ class CommitOp(Op):
         """Return the kind of the reply, such as ``"committed"``, and its fields; empty while there is no reply."""
         if self.reply is None:
             return "", {}
-        ((word, fields),) = self.reply[self._cluster._protocol].items()
+        ((word, fields),) = self.reply[self._cluster._traits.protocol].items()
         return str(word), fields
 
     @property
@@ -144,7 +144,7 @@ class CommitClient:
             self._cluster._participant(node)
             listed = units.listed(ops, f"work[{node!r}]", "a list of operations")
             parts.append({"node": node, "ops": [_operation(op, f"work[{node!r}][{i}]") for i, op in enumerate(listed)]})
-        protocol = self._cluster._protocol
+        protocol = self._cluster._traits.protocol
         with ExitStack() as names:
             for at, node in enumerate(work):
                 names.enter_context(units.called(f"work[{node!r}]", f"call.{protocol}.transact.parts[{at}].ops"))
@@ -383,7 +383,7 @@ class AtomicCommit(Cluster):
 
     def _name_of(self, op: CommitOp) -> str | None:
         """Return the name of an operation's transaction. If it began only after a fork, look it up in this cluster."""
-        if op.txn is not None or op._cluster._lineage is not self._lineage:
+        if op.txn is not None or not self._shares_lineage(op._cluster):
             return op.txn
         here = CommitOp(self, op.number)
         known = op.number < len(self._world.outcomes()["called_ns"])

@@ -33,7 +33,6 @@ from ...cluster.workloads.workload import Load, Workload, think_time
 from ...errors import ParameterError, ParameterTypeError
 from ...exploring.exploration import Exploration
 from ...units import Bandwidth, Duration, Size
-from .._setup import call_now, exempt_from_service
 from . import speed
 from .arrays import Array, belongs
 from .costs import TREADMARKS, Costs
@@ -247,7 +246,7 @@ class Dsm(Cluster):
         }
         node = {"shared_memory": {"config": self._config, "initial": self._initial_content(initial)}}
         super().__init__({f"m{it}": node for it in range(count)}, **options)
-        exempt_from_service(self, options.get("service"), AT_ONCE)
+        self._exempt_from_service(options.get("service"), AT_ONCE)
         if timeout is None:  # a lost message is never sent again
             self.tolerance = replace(self.tolerance, hazards=(*DELAYS[:2], "duplicates"))
 
@@ -323,8 +322,8 @@ class Dsm(Cluster):
         return {*self._named.values(), *self._pages, *(it.rpartition("/")[0] for it in self._pages)}
 
     @classmethod
-    def _of(cls, world: World, notes: Mapping[str, Any]) -> Self:
-        dsm = super()._of(world, notes)
+    def _from_world(cls, world: World, notes: Mapping[str, Any]) -> Self:
+        dsm = super()._from_world(world, notes)
         dsm._programs = notes.get(PROGRAMS, {})
         return dsm
 
@@ -342,11 +341,11 @@ class Dsm(Cluster):
 
     def _call_now(self, node: str, call: Any) -> None:
         """Execute a call on one machine immediately, in no simulated time."""
-        call_now(self, [(node, {"shared_memory": call})])
+        self._execute_now([(node, {"shared_memory": call})])
 
     def _call_all(self, call: Any) -> None:
         """Execute a call on all machines immediately, in no simulated time."""
-        call_now(self, [(node, {"shared_memory": call}) for node in self.nodes])
+        self._execute_now([(node, {"shared_memory": call}) for node in self.nodes])
 
     def _free_names(self, prefix: str, count: int) -> list[str]:
         """Return names that no variable, page, array or lock has."""
@@ -751,7 +750,7 @@ class Dsm(Cluster):
         if not isinstance(condition, Run):
             return super().run_until(condition, timeout)
         run, window = condition, units.SECOND
-        if run._cluster._lineage is not self._lineage:
+        if not self._shares_lineage(run._cluster):
             raise ParameterError("condition", run, "a program of this cluster, or of one it was forked from")
         deadline = self._world.now + nanoseconds(timeout, "timeout")
         run = Run(self, run._index)

@@ -26,7 +26,6 @@ from ...cluster.workloads.workload import Load
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...exploring.exploration import Exploration
 from ...units import Bandwidth, Duration, Size
-from .._setup import call_now, exempt_from_service
 from .chunks import Chunk, Region, regions
 from .client import GfsClient, GfsOp, as_content, checked_path
 from .stale import stale_reads
@@ -285,7 +284,7 @@ class Gfs(Cluster):
         states |= {name: by_rack[self._rack(name)] for name in servers}
         states |= dict.fromkeys(masters[1:], master) | self._other_nodes()
         super().__init__(states, **options)
-        exempt_from_service(self, options.get("service"), self._instant)
+        self._exempt_from_service(options.get("service"), self._instant)
         if (heals := self._recovery_ns()) > nanoseconds(self.tolerance.heals, "heals"):
             self.tolerance = replace(self.tolerance, heals=units.seconds(min(heals, MAX_RECOVERY_NS)))
 
@@ -565,7 +564,7 @@ class Gfs(Cluster):
 
     def _call_now(self, node: str, call: Any) -> Any:
         """Execute a call on a node in no simulated time, and return its reply without waiting for the disk."""
-        (number,) = call_now(self, [(node, self._setup_call(call))])
+        (number,) = self._execute_now([(node, self._setup_call(call))])
         reply = self._world.op(number)["reply"]
         return "done" if reply is None else self._unwrapped(reply)  # only a successful call waits for the disk
 
@@ -576,7 +575,7 @@ class Gfs(Cluster):
         """Execute a call now, and then the follow-up calls in its reply. Their writes are synced immediately."""
         calls = [(node, call)]
         while calls := [it for it in calls if self._is_running(it[0])]:
-            numbers = call_now(self, [(name, self._setup_call(it)) for name, it in calls])
+            numbers = self._execute_now([(name, self._setup_call(it)) for name, it in calls])
             for name in dict.fromkeys(name for name, _ in calls):
                 self._world.edit(name)  # syncs its disk
             asked = (number for number, (_, it) in zip(numbers, calls, strict=True) if "store" not in it)

@@ -19,14 +19,15 @@ from ...checkers.history import History
 from ...cluster import Cluster, Traits
 from ...cluster.base import NODE_BYTES, _class_of_protocol
 from ...cluster.faults import watching
-from ...cluster.faults.fault_effects import Uses
+from ...cluster.faults.fault_effects import ALL_NODES, Uses
 from ...cluster.faults.groups import FaultGroup
 from ...cluster.faults.plan import Plan, named, renamed
 from ...cluster.faults.tolerance import Tolerance
-from ...cluster.invariants import Predicate, Selection, _ClassOrInstanceMethod, _predicates_in
+from ...cluster.invariants import Predicate, Selection, _ClassOrInstanceMethod
 from ...cluster.network import Network
 from ...cluster.nodes.portrait import LogSummary, NodeSummary, Verb
 from ...cluster.options import ClusterOptions
+from ...cluster.originals import Original
 from ...cluster.placement import OTHERS
 from ...cluster.replay.journal import journaled
 from ...cluster.workload_options import Clients
@@ -49,10 +50,9 @@ from .fault_model import DerivedTolerance, fault_groups
 from .graph import changes_around
 from .initial_state import with_initial_state
 from .invariants import predicates_of
-from .originals import Original
 from .part import Part, attributes_of, part_of
 from .pool import JoinedPool
-from .uncalled import warn_of_uncalled_parts
+from .uncalled import uncalled_parts, warn_of_uncalled_parts, warning_subject
 
 __all__ = ["System"]
 
@@ -156,7 +156,7 @@ class System(Cluster):
         network = self._world_settings["network"]
         self._hop_seconds, self._network_duplicates = {}, bool(network.get("duplicate"))
         self._network_delays = _moments_ns(network["latency"])[0], network.get("places")
-        self._is_recording = True  # the calls on the parts belong to the constructor
+        self._journal.is_recording = True  # the calls on the parts belong to the constructor
         self._construct_parts(described, given, call_timeout)
         if self._sites:
             names.warn_of_unused_regions(self, self._sites)
@@ -171,14 +171,14 @@ class System(Cluster):
                 self[name].watch(part.options["check_invariants"])
         if invariants is not False:
             self.watch(invariants)
-        self._is_recording = False
+        self._journal.is_recording = False
         for name, part in described.items():
             if part.tolerance is not None:
                 self[name].tolerance = part.tolerance
         self._originals = tuple(Original.of(part, name) for name, part in parts.items() if isinstance(part, Cluster))
-        if type(self) is System and self._made is not None:
+        if type(self) is System and (arguments := self._journal.made) is not None:
             made = {name: part._replace(tolerance=None) for name, part in described.items()}
-            self._made = (made,), {name: value for name, value in self._made[1].items() if name != "parts"}
+            self._journal.made = (made,), {name: value for name, value in arguments[1].items() if name != "parts"}
 
     # -- construction ---------------------------------------------------------------------------------
 
@@ -200,9 +200,9 @@ class System(Cluster):
         """Run the constructor of each part in this world, connect the parts, and start the nodes."""
         network = replace(options.get("network") or Network(), places=None, between=None)
         shared = {name: options[name] for name in ("disk", "service") if name in options} | {"network": network}
-        for name in sorted(described, key=lambda name: not described[name].kind._protocol):
+        for name in sorted(described, key=lambda name: not described[name].kind._traits.protocol):
             kind, arguments, own, *_ = described[name]
-            self._is_wiring = not kind._protocol  # the constructor of a built-in part reads its running nodes
+            self._is_wiring = not kind._traits.protocol  # the constructor of a built-in part reads its running nodes
             with quietly():  # the original has issued its warnings
                 self[name]._construct(arguments, own, shared)
         self._is_wiring = True
@@ -234,7 +234,7 @@ class System(Cluster):
 
     @staticmethod
     def _has_clients(part: Cluster) -> bool:
-        return bool(part._protocol) and hasattr(part, "client")
+        return bool(part._traits.protocol) and hasattr(part, "client")
 
     def _add_guests(self, name: str, nodes: Sequence[str]) -> None:
         """Give each of these nodes of a part a client of each part that it may call."""
@@ -260,8 +260,9 @@ class System(Cluster):
     def _after_run(self) -> None:
         super()._after_run()
         self._check_originals()
-        if not self._is_in_fault_run:  # its workloads reach every part
-            warn_of_uncalled_parts(self)
+        if not self._swarm.is_in_fault_run and (uncalled := uncalled_parts(self)):  # a fault run loads every part
+            self._warned |= set(map(warning_subject, uncalled))
+            warn_of_uncalled_parts(self, uncalled)
 
     def _check_originals(self) -> None:
         self._originals = tuple(original for original in self._originals if not original.is_settled)
@@ -360,6 +361,10 @@ class System(Cluster):
 
     def _note_service(self, rules: Iterable[tuple[str | None, Any]]) -> None:
         super()._note_service((member, takes) for node, takes in rules for member in names.members(self, node))
+
+    def _serves_part(self, name: str) -> bool:
+        """Return whether the system has given a service time to any node of a part."""
+        return any(node == ALL_NODES or node.startswith(f"{name}.") for node in self._served_nodes or ())
 
     # -- pictures -------------------------------------------------------------------------------------
 
@@ -497,7 +502,7 @@ class System(Cluster):
 
     @staticmethod
     def _is_store(part: Cluster) -> bool:
-        return bool(part._protocol) and not isinstance(part, LoadBalancer)
+        return bool(part._traits.protocol) and not isinstance(part, LoadBalancer)
 
     def _backends(self, name: str) -> tuple[str, ...]:
         """Return the parts to which a part passes its requests unchanged."""
@@ -623,7 +628,7 @@ class System(Cluster):
 
     @property
     def _declared_roles(self) -> tuple[str, ...]:
-        return tuple(self._gathered(lambda part: part._roles if part._protocol else part._declared_roles))
+        return tuple(self._gathered(lambda part: part._roles if part._traits.protocol else part._declared_roles))
 
     def _callees_first(self) -> list[str]:
         """Return the parts, each after its callees. Users' code that could call in a circle calls later parts."""
@@ -664,7 +669,7 @@ class System(Cluster):
         """Return the names of the parts' built-in invariants, and of predicates such as ``"locks.one_holder"``."""
         if isinstance(self, type):
             return sorted(World.invariants())
-        protocols = {part._protocol for part in self._each_part()} - {""}
+        protocols = {part._traits.protocol for part in self._each_part()} - {""}
         return sorted({*self._predicates(), *(name for protocol in protocols for name in World.invariants(protocol))})
 
     _selected: Selection = False  # the argument of the last call of watch()
@@ -680,51 +685,32 @@ class System(Cluster):
             chosen = [*(chosen or ()), *of_parts]
         return super()._split_invariants(chosen)
 
-    def _watch_part(self, part: Part, chosen: Selection) -> None:
-        """Check these invariants of a part, beside those that were chosen for the system."""
-        part._added = {**part._added, **_predicates_in(chosen)}
-        built_in, own = part._split_invariants(chosen)
-        if isinstance(built_in, bool):
-            built_in = World.invariants(part._protocol) if built_in and part._protocol else []
-        part._watched = (*built_in, *(f"{part._part_name}.{name}" for name in own))
-        self.watch(self._selected)
-
     # -- forks and saves ------------------------------------------------------------------------------
 
-    def _copy(self) -> Self:
-        system = super()._copy()
-        system._parts = {name: copy(attributes) for name, attributes in self._parts.items()}
-        for part in system._each_part():
+    def _unshare(self) -> None:
+        super()._unshare()
+        self._parts = {name: copy(attributes) for name, attributes in self._parts.items()}
+        for part in self._each_part():
             part._unshare()
-        return system
 
     @property
     def _saved_parts(self) -> dict[str, tuple[str, dict[str, Any]]]:
         """The protocol and the saved attributes of each part."""
-
-        def notes(part: Part) -> dict[str, Any]:
-            kept = (*part._saved_attributes(), *({"tolerance"} & vars(part).keys()))
-            return {name: getattr(part, name) for name in kept}
-
-        return {part._part_name: (part._protocol, notes(part)) for part in self._each_part()}
+        return {part._part_name: (part._traits.protocol, part._part_notes()) for part in self._each_part()}
 
     def _restore(self) -> None:
         self._parts = {}
         for index, (name, (protocol, notes)) in enumerate(vars(self).pop("_saved_parts").items()):
-            kind = _class_of_protocol(protocol)
-            kind._refuse_later(notes)
-            self._parts[name] = attributes_of(kind, index, name) | notes
+            self._parts[name] = attributes_of(_class_of_protocol(protocol), index, name)
+            self[name]._load_part_notes(notes)
         for part in self._each_part():
             part._restore()
-        self._recorded_calls.clear()
+        self._journal.calls.clear()
 
     def __reduce_ex__(self, protocol: Any) -> tuple[Any, ...]:
         """Add what a saved file lacks: the class of each part, and the attributes that users have set."""
         load, arguments, state = super().__reduce_ex__(protocol)
-        parts = {
-            part._part_name: part._unsaved_attributes() | {"_part_class": part._part_class}
-            for part in self._each_part()
-        }
+        parts = {part._part_name: part._unsaved_attributes() for part in self._each_part()}
         return _unpickled, (load, arguments, parts), state
 
     def _keep_code(self) -> None:

@@ -57,14 +57,14 @@ def _describe(parameter: str, part: Any, name: str) -> Description:
         return part
     if not isinstance(part, Cluster):
         raise ParameterTypeError(parameter, part, _PARTS)
-    is_python = not part._protocol and not part._traits.forks_by_replay and part._is_all_python
+    is_python = not part._traits.protocol and not part._traits.forks_by_replay and part._is_all_python
     if not part._traits.can_be_part and not is_python:
         raise ParameterError(parameter, part, _PARTS, f"{type(part).__name__} cannot be a part: expected {_PARTS}")
-    if part._made is None or part._world.now:
+    if part._journal.made is None or part._part_name or part._world.now:
         raise ParameterError(parameter, part, "a new cluster: one that has not run, and was not loaded or joined")
-    if part._recorded_calls or part._scheduled:
+    if part._journal.calls or part._scheduled:
         raise ParameterError(parameter, part, f"a new cluster: add clients, workloads and faults to system[{name!r}]")
-    arguments, options = part._made
+    arguments, options = part._journal.made
     for option in _OF_THE_SYSTEM:
         if options.get(option) is not None:
             problem = f"a system has one {option} for all parts: give it to the system, as dl.System(..., {option}=...)"
@@ -76,8 +76,8 @@ def _describe(parameter: str, part: Any, name: str) -> Description:
     backends, has_logic = (), bool(callers_of(part))
     if isinstance(part, LoadBalancer):
         backends, has_logic = part._settings.backends, part._settings.logic is not None  # type: ignore[assignment]
-    tolerance = vars(part).get("tolerance")
-    if tolerance is not None and part._protocol:  # one that the constructor derives must follow the system's network
+    tolerance, is_built_in = vars(part).get("tolerance"), bool(part._traits.protocol)
+    if tolerance is not None and is_built_in:  # one that the constructor derives must follow the system's network
         with quietly(), watching():
             tolerance = None if type(part)(*arguments, **options).tolerance == tolerance else tolerance
     takes_requests = not is_python or bool(part._callable_nodes())

@@ -32,7 +32,7 @@ def with_initial_state(system: System, history: History, front: str, entries: Co
         if foreign := sources[name].difference(reached, [_OUTSIDE] if name in entries else []):
             rows = np.flatnonzero(np.isin(part_of, list(foreign))[callers[name]]).tolist()
             part = system[name]
-            written = accessed_keys(part._raw_history(), rows, part._traits.administration, only_writes=True)
+            written = accessed_keys(part._world.history(), rows, part._traits.administration, only_writes=True)
             if written and not written.isdisjoint(map(repr, history.columns["key"])):
                 reason = f"the history lacks the writes that were sent to {name!r} directly"
                 return history._with_facts(unknown_start=reason)

@@ -16,14 +16,15 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Any, NoReturn, Self, cast
 
 from ... import units
+from ..._core import World
 from ...checkers._trace_gaps import Gap
 from ...cluster import Cluster, Op
-from ...cluster.faults.fault_effects import ALL_NODES
+from ...cluster.base import initial_attributes
 from ...cluster.faults.injection import Call
 from ...cluster.faults.plan import Plan, named, renamed
 from ...cluster.faults.selection import Target
 from ...cluster.faults.tolerance import Tolerance
-from ...cluster.invariants import Invariants
+from ...cluster.invariants import Invariants, _predicates_in
 from ...cluster.options import TraceLevel
 from ...cluster.replay.journal import journaled
 from ...errors import ParameterError
@@ -69,11 +70,8 @@ class _GrowingWorld(PartWorld):
         self._system._spawn(self._name, nodes)
 
     def node_load(self) -> dict[str, Any]:
-        load, system = super().node_load(), self._system
-        part = system[self._name]
-        is_served = any(node == ALL_NODES or self._is_own(node) for node in system._served_nodes or ())
-        is_timed = isinstance(part, LoadBalancer) or is_served or part._served_nodes
-        return load | {"has_service": bool(is_timed or load["busy_ns"].any())}
+        load = super().node_load()
+        return load | {"has_service": bool(self._system[self._name]._has_service() or load["busy_ns"].any())}
 
     def start_nodes(self) -> None:
         if not self._system._is_wiring:
@@ -95,20 +93,22 @@ class Part(_Base):
     """Precedes a cluster's class among the bases of a part."""
 
     _system: System
-    _part_name: str
     _part_index: int
     _part_class: type[Cluster]
     _watched: tuple[str, ...] = ()  # the names in the system of the invariants that watch() has chosen
 
-    _is_recording, _is_inside, _is_between = map(_of_system, ("_is_recording", "_is_inside", "_is_between"))
-    _is_in_fault_run, manual, _run_record = map(_of_system, ("_is_in_fault_run", "manual", "_run_record"))
+    _journal, _swarm, _warned = map(_of_system, ("_journal", "_swarm", "_warned"))
+    manual, _run_record, _may_have_had = map(_of_system, ("manual", "_run_record", "_may_have_had"))
     _after_run, _annotating_violations = map(_of_system, ("_after_run", "_annotating_violations"))
     _run_with_callbacks, _run_scheduled_code = map(_of_system, ("_run_with_callbacks", "_run_scheduled_code"))
-    _may_have_had, _writes_replays, _warned = map(_of_system, ("_may_have_had", "_writes_replays", "_warned"))
     _trace_lapses, _trace_mark = map(_of_system, ("_trace_lapses", "_trace_mark"))
     _trace_progress = _of_system("_trace_progress")
     save, live, snapshot, explore = map(_refused, ("save()", "live()", "snapshot()", "explore()"))
     _require_explorable, _require_fault_runs = _refused("model checking"), _refused("a swarm")
+
+    @property
+    def _whole(self) -> Cluster:
+        return self._system
 
     @property
     def _world(self) -> Any:  # type: ignore[override]
@@ -128,11 +128,16 @@ class Part(_Base):
         own = {name: value for name, value in own.items() if name != "check_invariants"}  # not before all parts exist
         self._part_class.__init__(self, *arguments, **own | options)
 
-    def _begin(self, settings: dict[str, Any], nodes: Mapping[str, Any]) -> None:
+    def _create_world(self, settings: dict[str, Any], nodes: Mapping[str, Any]) -> None:
         equipment = {"part": self._part_index, "disk": settings["disk"], "service": settings.get("service")}
         self._system._world.wire({"equip": equipment})
         self._system._hop_seconds[self._part_name] = hop_seconds(self._system._world_settings["network"], settings)
         self._join(nodes)
+
+    def _has_service(self) -> bool:
+        """Return whether any node of this part has been given a service time."""
+        is_served = bool(self._served_nodes) or self._system._serves_part(self._part_name)
+        return is_served or isinstance(self, LoadBalancer)
 
     def __setattr__(self, name: str, value: Any) -> None:
         if name != "tolerance":
@@ -145,13 +150,13 @@ class Part(_Base):
     @contextmanager
     def _written(self, *call: Any, **options: Any) -> Iterator[None]:
         system, count = self._system, self._system._world.node_count
-        with system._written(*call, **options, part=self._part_name):  # type: ignore[misc]
+        with self._journal.recording(system._world, *call, **options, part=self._part_name):
             yield
-        if system._world.node_count > count and not system._is_recording:  # so that the journal gets the new faults
+        if system._world.node_count > count and not self._journal.is_recording:  # so that it gets the new faults
             system._extend_part_faults()
 
     def run_until(self, condition: Op | Callable[..., object], timeout: units.Duration = "60s") -> bool:
-        if isinstance(condition, Op) and getattr(condition._cluster, "_part_name", None) != self._part_name:
+        if isinstance(condition, Op) and condition._cluster._part_name != self._part_name:
             return self._system.run_until(condition, timeout)
         return super().run_until(condition, timeout)
 
@@ -169,15 +174,9 @@ class Part(_Base):
             self._system._plan(time_ns, _InPart(self._part_name, action))
 
     @property
-    def _scheduled(self) -> list[Any]:
+    def _scheduled(self) -> list[Any]:  # type: ignore[override]
         own = (entry for entry in self._system._scheduled if self._is_own_call(entry[2]))
         return [(time_ns, number, Call(*cast("Call", call).arguments[1:])) for time_ns, number, call in own]
-
-    @_scheduled.setter
-    def _scheduled(self, entries: list[Any]) -> None:
-        self._system._scheduled = [entry for entry in self._system._scheduled if not self._is_own_call(entry[2])]
-        for time_ns, _, action in entries:
-            self._plan(time_ns, action)
 
     def _is_own_call(self, action: object) -> bool:
         return isinstance(action, Call) and action.verb == "_call_part" and action.arguments[0] == self._part_name
@@ -226,7 +225,13 @@ class Part(_Base):
 
     @journaled
     def watch(self, invariants: Invariants = True) -> Self:
-        self._system._watch_part(self, self._named_invariants(invariants))
+        chosen, protocol = self._named_invariants(invariants), self._protocol
+        self._added = {**self._added, **_predicates_in(chosen)}
+        built_in, own = self._split_invariants(chosen)
+        if isinstance(built_in, bool):
+            built_in = World.invariants(protocol) if built_in and protocol else []
+        self._watched = (*built_in, *(f"{self._part_name}.{name}" for name in own))
+        self._system.watch(self._system._selected)
         return self
 
     # -- copies and records ---------------------------------------------------------------------------
@@ -236,6 +241,17 @@ class Part(_Base):
 
     def again(self, *, trace: TraceLevel = "full") -> Self:
         return cast("Self", self._system.again(trace=trace)[self._part_name])
+
+    def _part_notes(self) -> dict[str, Any]:
+        """Return the data that is saved for this part."""
+        return self._saved_values() | ({"tolerance": self.tolerance} if "tolerance" in vars(self) else {})
+
+    def _load_part_notes(self, notes: Mapping[str, Any]) -> None:
+        self._refuse_later(notes)
+        self._load_values(notes)
+
+    def _unsaved_attributes(self) -> dict[str, Any]:
+        return super()._unsaved_attributes() | {"_part_class": self._part_class}
 
     def __reduce_ex__(self, protocol: Any) -> tuple[Any, ...]:
         return operator.getitem, (self._system, self._part_name)
@@ -282,8 +298,7 @@ def _class_of(kind: type[Cluster]) -> type[Part]:
 
 def attributes_of(kind: type[Cluster], index: int, name: str) -> dict[str, Any]:
     """Return the attributes of a part before its constructor has run."""
-    own = {"_part_class": kind, "_part_index": index, "_part_name": name}
-    return own | {"_recorded_calls": [], "_reconfigurations": [], "_steps": [], "_lineage": object()}
+    return {**initial_attributes(), "_part_class": kind, "_part_index": index, "_part_name": name}
 
 
 def part_of(system: System, attributes: dict[str, Any]) -> Part:

@@ -38,7 +38,6 @@ class JoinedPool(_Base):
     """Precedes ``LoadBalancer`` among the bases of a part."""
 
     _system: System
-    _part_name: str
 
     @property
     def _callees(self) -> dict[str, int]:  # type: ignore[override]

@@ -24,12 +24,13 @@ LONG_RUN = 1_000
 """The number of requests from which a search, whose time is linear in them, waits for a tenth more."""
 
 
-def warn_of_uncalled_parts(system: System) -> None:
-    """Warn once about each part that has neither got nor sent a request, unless it may be a spare or an idle shard."""
+def uncalled_parts(system: System) -> list[str]:
+    """Return the parts to warn about: they have neither got nor sent a request, and are no spares or idle shards."""
     idle = [part._part_name for part in system._each_part() if _is_idle(part)]
     count = system._world.op_count(None)
-    if all(_subject(name) in system._warned for name in idle) or LONG_RUN < count < 1.1 * system._checked_requests:
-        return
+    new = {name for name in idle if warning_subject(name) not in system._warned}
+    if not new or LONG_RUN < count < 1.1 * system._checked_requests:
+        return []
     system._checked_requests = count
     received: Counter[str] = Counter()
     callers = set()
@@ -41,23 +42,21 @@ def warn_of_uncalled_parts(system: System) -> None:
     active = [name for name in system.parts if name not in idle or name == system.parts[0]]
     silent = {name for name in active if name not in callers and received[name] >= ENOUGH}
     possible, expected = _reachable(system, active, ()), _reachable(system, active, silent)
-    found = [
-        name
-        for name in idle
-        if _subject(name) not in system._warned and _is_left_out(system, name, name in possible, name in expected)
-    ]
-    if found:
-        system._warned |= set(map(_subject, found))
-        first = found[0]
-        warn_no_effect(
-            f"no request has reached {listing([*map(repr, found)])}, so none depends on "
-            f"{'it or its' if len(found) == 1 else 'them or their'} faults. The system's workloads go to the first "
-            f"part, {system.parts[0]!r}. Name {first!r} in a pool's backend=, call it from your code, or start "
-            f"system[{first!r}].workload(...)"
-        )
+    return [name for name in idle if name in new and _is_left_out(system, name, name in possible, name in expected)]
 
 
-def _subject(name: str) -> str:
+def warn_of_uncalled_parts(system: System, found: list[str]) -> None:
+    """Issue the warning about these parts."""
+    warn_no_effect(
+        f"no request has reached {listing([*map(repr, found)])}, so none depends on "
+        f"{'it or its' if len(found) == 1 else 'them or their'} faults. The system's workloads go to the first "
+        f"part, {system.parts[0]!r}. Name {found[0]!r} in a pool's backend=, call it from your code, or start "
+        f"system[{found[0]!r}].workload(...)"
+    )
+
+
+def warning_subject(name: str) -> str:
+    """Return the key under which a system remembers its warning about a part."""
     return f"uncalled {name}"
 
 
@@ -67,7 +66,7 @@ def _is_idle(part: Any) -> bool:
     kinds = (world.op(number)["kind"] for number in range(part._system._world.op_count(part._part_index)))
     if any(kind not in part._traits.administration for kind in kinds):
         return False
-    return bool(part._protocol or part._callable_nodes()) and not world.load_numbers()
+    return bool(part._traits.protocol or part._callable_nodes()) and not world.load_numbers()
 
 
 def _reachable(system: System, sources: list[str], silent: Collection[str]) -> set[str]:

@@ -76,12 +76,7 @@ class PoolSchedule(Schedule):
         if not new:
             super()._fault(fault)
             return
-        trial = self._cluster.fork()  # validates the fault now, in a copy that has those servers
-        trial._scheduled = []
-        for name in new:
-            trial.add_server(name, *planned[name])
-        trial._plan_fault(self._time_ns, fault)
-        self._cluster._warned = trial._warned  # the fault has had its warnings
+        self._try_on_fork(fault, lambda trial: [trial.add_server(name, *planned[name]) for name in new])
         self._later("apply_fault", copy.deepcopy(fault))
 
     def _server(self, name: str) -> str:

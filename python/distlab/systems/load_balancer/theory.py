@@ -203,7 +203,7 @@ def undisturbed_until(pool: LoadBalancer) -> float:
         return 0.0
     timeline = world.timeline()
     is_traced = pool._trace_level != "off" and not timeline["dropped"]
-    if not is_traced and (record.made is None or record.left_out):
+    if not is_traced and not record.is_complete:
         return 0.0
     changes = ("service", "script_messages", "fates", "lie")  # older journals have "fates"
     times = [units.seconds(it.now_ns) for it in record.deeds if it.name in changes]

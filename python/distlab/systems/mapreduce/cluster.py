@@ -227,7 +227,7 @@ class MapReduce(Gfs):
         factor = (speed or 1) / (slow or 1)
         for place in range(slow_count):
             self.disk_slow(self._servers[(2 * place + 1) * count // (2 * slow_count)], factor=factor)
-        self._recorded_calls.clear()
+        self._journal.calls.clear()
 
     def _restore(self) -> None:
         super()._restore()
@@ -381,7 +381,7 @@ class MapReduce(Gfs):
             input, after = None, input  # noqa: A001
         if after is not None:
             units.instance(after, "after", JobOp)
-            if after.number not in self._saved_jobs or after._cluster._lineage is not self._lineage:
+            if after.number not in self._saved_jobs or not self._shares_lineage(after._cluster):
                 raise ParameterError("after", after, "a job of this cluster")
             if output is None and isinstance(input, str):
                 input, output = None, input  # noqa: A001

@@ -277,6 +277,7 @@ class Raft(LeaderCluster):
         }
 
     def _unshare(self) -> None:
+        super()._unshare()
         self._servers = list(self._servers)
         self._ticks = {name: (at, dict(ticks)) for name, (at, ticks) in self._ticks.items()}
         self._client_config = {**self._client_config, "servers": self._servers}

@@ -68,7 +68,7 @@ class ReplicaClient(StoreClient):
         >>> chain.run_until(read)
         >>> read.result  # None: the write is not acknowledged yet
         """
-        cluster, protocol = cast("ReplicatedCluster", self._cluster), self._cluster._protocol
+        cluster, protocol = cast("ReplicatedCluster", self._cluster), self._cluster._traits.protocol
         with units.called("op", f"call.{protocol}.execute.op"):
             call = {"op": operation(op), "server": cluster._server(server)}
             return cluster.call(self.name, {protocol: {"execute": call}})

@@ -20,6 +20,7 @@ from ...cluster.workload_options import (
     Clients,
     WorkloadOptions,
     calling_nodes,
+    unused_value,
     workload_method,
     workload_of,
 )
@@ -365,7 +366,7 @@ class Synod(ReadableCluster):
         True
         """
         names = calling_nodes(self, clients, self._proposers, options)
-        return self.load(workload_of(self, names, options, reads=0.0, first_value=self._unused_value()))
+        return self.load(workload_of(self, names, options, reads=0.0, first_value=unused_value(self._world)))
 
     def duel(self) -> Spec:
         """Return a specification in which two proposers without backoff compete for this cluster's acceptors.

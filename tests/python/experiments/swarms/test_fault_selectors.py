@@ -8,7 +8,7 @@ from itertools import pairwise
 import pytest
 
 import distlab as dl
-from distlab.cluster.faults.groups import Limits
+from distlab.cluster.faults.groups import Limits, present_groups
 from distlab.cluster.faults.selection import Target
 from distlab.experiments.swarms.strategies import STRATEGIES
 from support.tiers import scaled
@@ -254,7 +254,7 @@ def test_limits_say_what_may_hit_a_node():
     limits = Limits(cluster)
     assert list(map(limits.kinds_at, ["ctl", "b0", "c0"])) == [{"omit"}, {"crash", "omit"}, {"slow"}]
     assert list(map(limits.may_be_down, [["ctl"], ["b0", "b1"], ["b0", "c0", "c1"]])) == [False, False, True]
-    groups = [(group.nodes[0], group.hazards, group.most_down) for group in cluster._fault_groups()]
+    groups = [(group.nodes[0], group.hazards, group.most_down) for group in present_groups(cluster)]
     assert groups == [("ctl", ("crash", "omit"), 0), ("b0", ("crash", "omit"), 1), ("c0", ("slow",), 2)]
     assert not Limits(dl.Raft(3)).may_be_down(["n0", "n1"])
 

@@ -189,7 +189,7 @@ def test_a_submission_that_is_repeated_on_other_input_calls_the_functions():
     mr = cluster()
     assert output_of(mr, dl.Job(words, total)) == counts(1)
     other = dl.MapReduce(3).install({"/in/a": "x x", "/in/b": "y y"})
-    mr._recorded_calls[-1].do(other)
+    mr._journal.calls[-1].do(other)
     assert finished(other) == [counts(2)]
     assert finished(mr) == finished(mr.again()) == [counts(1)]
 

@@ -11,9 +11,9 @@ from functools import partial
 from typing import Any, NamedTuple
 from weakref import ref
 
-from ...cluster import Cluster
-from ...errors.no_effect import warn_no_effect
-from ...errors.vacuous import QUIET
+from ..errors.no_effect import warn_no_effect
+from ..errors.vacuous import QUIET
+from .base import Cluster
 
 _READERS = frozenset(
     {"history", "outcomes", "metrics", "trace", "timeline", "node_load", "fingerprint_of", "cuts"}
@@ -62,7 +62,7 @@ class Original(NamedTuple):
 
     def check(self, *, has_own_faults: bool) -> None:
         """Warn about the calls that have missed a system which runs. Otherwise watch for reads of the results."""
-        cluster, calls = self.cluster, self.cluster._recorded_calls
+        cluster, calls = self.cluster, self.cluster._journal.calls
         if self.is_settled or QUIET.get():
             return
         if has_own_faults and any(call.faults for call in calls):  # the same experiment is being set up twice
@@ -97,7 +97,7 @@ class _UnusedWorld:
         cluster = self._shared.cluster()
         if cluster is None or self._shared.is_settled:
             pass
-        elif cluster._recorded_calls or self._inner.now:  # it is being set up, and the system's next run checks that
+        elif cluster._journal.calls or self._inner.now:  # it is being set up, and the system's next run checks that
             cluster._world = self._inner
         elif member in _READERS and not (
             member == "status" and self._inner.python_nodes()

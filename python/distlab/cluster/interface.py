@@ -1,0 +1,284 @@
+"""The private members of a cluster that modules outside this folder may use. The mixins of ``Cluster`` derive from it.
+
+Those modules never assign a member. ``tests/python/package/test_cluster_interface.py`` enforces both rules, and mypy
+checks that ``Cluster`` implements the abstract methods. The other methods are defaults, which systems override.
+Model checking lies in a lower layer, and declares the members that it uses in ``exploring/explorable.py``.
+"""
+
+from __future__ import annotations
+
+import sys
+from abc import abstractmethod
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import AbstractContextManager
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self, cast
+
+from ..checkers._trace_gaps import Gap
+from ..errors import InvariantViolation, UnknownNode
+from .nodes.inspection import takes_calls
+
+if TYPE_CHECKING:
+    from .._core import World
+    from ..checkers.history import History
+    from ..checkers.records import Trace
+    from .base import Cluster
+    from .faults.groups import FaultGroup
+    from .faults.plan import Plan
+    from .faults.tolerance import Tolerance
+    from .invariants import Invariants, Predicate, Selection
+    from .nodes.portrait import LogSummary, NodeSummary, Verb
+    from .options import TraceLevel
+    from .replay.journal import Journal, RunRecord
+    from .traits import Traits
+
+COMMON_ROLES = ("leader", "follower", "candidate", "primary", "backup", "coordinator", "participant", "head", "tail")
+"""Roles that a fault may name before any node has them, if the nodes report roles but declare none."""
+
+
+class Checkpoint(Protocol):
+    """A moment of a run, from which it can be continued any number of times."""
+
+    def fork(self) -> Cluster:
+        """Return a cluster at that moment."""
+
+
+@dataclass
+class SwarmState:
+    """The state that swarms keep with a cluster. A fork gets a copy, and it is not saved."""
+
+    is_in_fault_run: bool = False  # whether a search injects faults too, after which any role may be vacant
+    writes_replays: bool = True  # whether violations get replay code, which for a schedule costs more than the run
+    after_step: Callable[[], None] | None = None  # from the next watch() on, called after each step before predicates
+    origin: Cluster | None = None  # a fork from before the faults, if the cluster cannot be created again
+    request_streams: tuple[Any, list[Any]] = field(default_factory=lambda: ([], []))  # functions, and their requests
+
+
+class ReaderInterface:
+    """The members that every module may use: plots, widgets, the command line, live clusters and helpers of systems."""
+
+    tolerance: Tolerance
+    _traits: ClassVar[Traits]  # the static properties of the system
+    _world: World  # the simulator
+    _world_settings: Mapping[str, Any] = {}  # the settings that the world was created with; empty if it was loaded
+    _journal: Journal  # the arguments of the constructor, and the calls since
+    _scheduled: list[tuple[int, int, Callable[[Any], object]]]  # Python code, sorted by time in ns and serial number
+    _loaded: int = 0  # the number of workloads started
+    _is_watched: bool = False  # whether the last call of watch() chose any invariants
+
+    # -- nodes and data -------------------------------------------------------------------------------
+
+    def _known(self, node: Any) -> str:
+        """Return the name of a node, or raise :class:`UnknownNode`."""
+        if not self._world.has_node(node):
+            raise UnknownNode(node, tuple(self._world.names))
+        return cast(str, node)
+
+    @property
+    def _is_all_python(self) -> bool:
+        """Whether every node is written in Python, so that no built-in invariant applies."""
+        return len(self._world.python_nodes()) == len(self._world.names)
+
+    def _callable_nodes(self) -> list[str]:
+        """Return the nodes on which users' code takes requests."""
+        return [name for name, node in self._world.python_nodes().items() if takes_calls(node)]
+
+    @property
+    def _declared_roles(self) -> tuple[str, ...]:
+        """The roles that the classes of the nodes list in ``roles``. Random faults target these."""
+        declared = (getattr(type(node), "roles", ()) for node in self._world.python_nodes().values())
+        listed = [it for it in declared if isinstance(it, tuple | list)]
+        return tuple(dict.fromkeys(role for roles in listed for role in roles if isinstance(role, str)))
+
+    @property
+    def _roles(self) -> tuple[str, ...]:
+        """The roles that a fault may name in place of a node."""
+        reported = [it["role"] for it in map(self._world.status, self._world.python_nodes()) if "role" in it]
+        possible = self._declared_roles or (COMMON_ROLES if reported else ())
+        return tuple(dict.fromkeys([*possible, *(role for role in reported if isinstance(role, str))]))
+
+    @property
+    def _spec(self) -> str | type | None:
+        """The default sequential specification for checking the history; None to infer it from the operations."""
+        return None
+
+    def _initial_variables(self) -> Mapping[str, Any] | None:
+        """Return the initial value of each key, if this is a store that has only the keys that were declared."""
+        return None
+
+    # -- records of the run ---------------------------------------------------------------------------
+
+    @property
+    def _trace_level(self) -> TraceLevel:
+        """The present level of the trace."""
+        return self._world.trace(sys.maxsize)["level"]
+
+    def _recorded(
+        self, what: str, level: TraceLevel = "summary", *, refuse: Gap = Gap.NONE, accept: Gap = Gap.CLEARED
+    ) -> Trace:
+        """Return the trace to a reader, after :meth:`Trace._checked` has compared it with the reader's needs."""
+        return cast("Cluster", self).trace._checked(what, level, refuse=refuse, accept=accept)
+
+    @abstractmethod
+    def _timeline(self) -> dict[str, Any]:
+        """Return the simulator's timeline, and the facts about the cluster that a plot of it needs."""
+
+    def _run_record(self) -> RunRecord:
+        """Return an immutable record of the run so far."""
+        return self._journal.record(self._world, type(cast("Cluster", self)), vars(self).get("tolerance"))
+
+    @abstractmethod
+    def _violation(self, invariant: str, detail: str, time: float | None = None) -> InvariantViolation:
+        """Build the violation of a property of the whole run, at a time in seconds or now, with its replay code."""
+
+    # -- pictures -------------------------------------------------------------------------------------
+
+    def _host_of(self, node: str) -> str:
+        """Return the node at which pictures show this one: itself, unless it is a guest in a system."""
+        return node
+
+    def _verbs_of(self, node: str) -> Mapping[str, Verb]:
+        """Return the actions that the player offers for a node."""
+        return self._traits.verbs
+
+    def _sketch(self, node: str) -> Any:
+        """Return a cheap value that changes whenever the summary does, ignoring the disk; None if not supported."""
+        return None
+
+    def _summary_since(self, node: str, known: LogSummary) -> NodeSummary:
+        """Like :meth:`node_summary`, but a subclass may omit the log entries that ``known`` already has."""
+        return cast("Cluster", self).node_summary(node)
+
+    def _require_playable(self) -> None:
+        """Raise an error if the player cannot run this cluster."""
+
+    # -- running a cluster, such as the player's copy -------------------------------------------------
+
+    @abstractmethod
+    def _run(self, time_ns: int, progress: bool) -> Self:
+        """Run until a time in nanoseconds, which is not validated."""
+
+    @abstractmethod
+    def _run_with_callbacks(self, time_ns: int, run: Callable[[int], bool]) -> bool:
+        """Run up to ``time_ns``, stopping to call scheduled Python code. Return True if ``run`` stopped early."""
+
+    @abstractmethod
+    def _plan(self, time_ns: int, action: Callable[[Any], object]) -> None:
+        """Schedule Python code, which is given the cluster."""
+
+    def _written(
+        self, name: str, arguments: tuple[Any, ...], options: Mapping[str, Any], again: Any = None
+    ) -> AbstractContextManager[None]:
+        """Record the block as one call in the journal. The parameters are fields of :class:`RecordedCall`."""
+        return self._journal.recording(self._world, name, arguments, options, again)
+
+    @abstractmethod
+    def _annotating_violations(self) -> AbstractContextManager[None]:
+        """Attach the trace, the fault plan and the replay code to an invariant violation raised in the block."""
+
+    @abstractmethod
+    def _use_world(self, world: World) -> None:
+        """Continue in another world, or in a proxy of the present one, with the same watched predicates."""
+
+    @abstractmethod
+    def _clear_trace(self, *, is_gap: bool) -> None:
+        """Delete the rows of the trace. With ``is_gap``, its readers learn that the rows until now are missing."""
+
+    def _checkpoint(self) -> Checkpoint:
+        """Return a checkpoint of the present moment."""
+        return cast("Cluster", self).fork()
+
+    def _release(self) -> None:
+        """Free the threads and files of a cluster that this package has created for one run, and no longer runs."""
+
+    # -- folders of live clusters ---------------------------------------------------------------------
+
+    def _stored_options(self) -> dict[str, Any]:
+        """Return the options that cannot change when a folder is reopened, as JSON values by their parameters."""
+        return {}
+
+    def _contradicted_options(self, folders: Mapping[str, Path], *, has_initial_ring: bool) -> Iterator[str]:
+        """Yield the options that the data of the nodes contradicts, for an old folder that has not stored any."""
+        yield from ()
+
+
+class ClusterInterface(ReaderInterface):
+    """Adds the members that only ``experiments/`` may use, for swarms, shrinking and stories."""
+
+    _swarm: SwarmState  # shared by a system and its parts
+    _monitored: Mapping[str, Predicate] = {}  # the predicates that are checked after every step; never changed in place
+    _part_name: str = ""  # the name of a part in its system; empty for a whole cluster
+
+    @property
+    def _whole(self) -> Cluster:
+        """The system that this cluster is a part of, or else itself."""
+        return cast("Cluster", self)
+
+    def _named_parts(self) -> dict[str, Cluster]:
+        """Return the parts, whose own guarantees a fault run checks too."""
+        return {}
+
+    # -- drawing faults, and setting up a fault run ---------------------------------------------------
+
+    @abstractmethod
+    def _fault_models(self) -> list[FaultGroup]:
+        """Return a group for each part, or one for all nodes if the fault model has selectors, or else none."""
+
+    def _link_ends(self) -> list[str]:
+        """Return the nodes between which the random faults of a fault run cut or disturb links."""
+        return cast("Cluster", self).nodes
+
+    def _resolved_plan(self, plan: Plan) -> Plan:
+        """Return a plan in which each name is that of a node or a role."""
+        return plan
+
+    def _require_fault_runs(self) -> None:
+        """Raise an error if ``swarm`` and ``endure`` cannot test this kind of cluster."""
+
+    @abstractmethod
+    def _named_invariants(self, invariants: Invariants) -> Selection:
+        """Validate a selection of invariants against those that this cluster has."""
+
+    @abstractmethod
+    def _plan_faults(self, plan: Plan) -> None:
+        """Schedule the faults of a plan, without a warning about those that cannot act."""
+
+    @abstractmethod
+    def _start_fault_workload(self, start: float, until: float) -> None:
+        """Start the workload of the fault model, which runs while faults are injected."""
+
+    @abstractmethod
+    def _request_data(self, node: str, request: Any, parameter: str) -> Any:
+        """Return a request in the simulator's form, without sending it. Errors name ``parameter``."""
+
+    @abstractmethod
+    def _observe_steps(self, observer: Callable[[], None] | None) -> None:
+        """Replace ``_swarm.after_step`` with immediate effect."""
+
+    # -- checking and reporting it --------------------------------------------------------------------
+
+    def _consistency_model(self) -> str | None:
+        """Return the consistency model that this configuration guarantees, or None if there is none."""
+        return self.tolerance.consistent
+
+    def _final_history(self) -> History:
+        """Return the history to check against that model after all faults are repaired."""
+        return cast("Cluster", self).history
+
+    def _check_results(self) -> None:
+        """Raise an error if a result outside the history is wrong after a fault run."""
+
+    def _unhandled_errors(self) -> list[tuple[str, BaseException]]:
+        """Return the exceptions in the nodes' code that did not stop the run, each with its node."""
+        return []
+
+    def _fault_count(self) -> int:
+        """Return the number of faults that were injected or planned, without their repairs. A schedule is one."""
+        plan = self._run_record().plan
+        return len(plan.episodes) or int(plan.schedule is not None and "messages" in plan.schedule.controls)
+
+    @classmethod
+    def _replay_remarks(cls) -> list[str]:
+        """Return the comments that precede the code of a replay."""
+        return []
