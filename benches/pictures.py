@@ -1,6 +1,6 @@
 """CPU time of runs with the default trace, and of their plots. It uses only the public interface.
 
-Usage: python benches/pictures.py [runs | plots] [NAME ...]
+Usage: python benches/pictures.py [runs | plots | sequence] [NAME ...]
 """
 
 import sys
@@ -84,6 +84,26 @@ def plots(names):
             print(f"  plot of {window or 'all'}: {plot:.2f} s, {plot / run:.2f} of the run")
 
 
+def sequence(_):
+    """Print the time of drawing and rendering about 150 messages of Raft, in a short run and in a long one."""
+    import matplotlib.pyplot as plt
+
+    def render(cluster, window):
+        figure = dl.plot.sequence(cluster, window=window).figure
+        figure.canvas.draw()
+        plt.close(figure)
+
+    plt.switch_backend("agg")
+    for seconds in (2, 600):
+        raft = dl.Raft(3, seed=1, trace="full").run_for(1)
+        raft.workload(1, think="1ms")
+        sent = raft.run(until=seconds).trace.columns["time"][raft.trace.columns["kind"] == 1]
+        window = (sent[-152], sent[-4])
+        render(raft, window)  # imports modules, and loads fonts
+        cost = median(cpu_seconds(render, raft, window) for _ in range(5))
+        print(f"sequence diagram in a trace of {len(raft.trace):,} rows: {cost:.2f} s")
+
+
 if __name__ == "__main__":
-    for part in sys.argv[1:2] or ["runs", "plots"]:
-        {"runs": runs, "plots": plots}[part](sys.argv[2:])
+    for part in sys.argv[1:2] or ["runs", "plots", "sequence"]:
+        {"runs": runs, "plots": plots, "sequence": sequence}[part](sys.argv[2:])

@@ -110,6 +110,8 @@ def plain_message(kind: str, payload: Any) -> tuple[str, tuple[str, ...]]:
             break
         texts.append(text)
     more = (f"+{len(parts) - len(texts):,} more",) if len(parts) > len(texts) else ()
+    if texts and kind == type(payload).__name__ and type(payload).__module__ == "builtins":  # it has no kind of its own
+        return ", ".join((*texts, *more)), ()
     return name, (*texts, *more)
 
 

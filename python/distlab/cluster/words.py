@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import string
-from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple
 
@@ -104,6 +104,8 @@ class Words:
     """The timers that end a wait of an operation, each with the name of that wait, such as "commit wait"."""
     notes: Mapping[str, str] = field(default_factory=dict)
     """The notes and remarks that diagrams show, as templates with ``{number}``."""
+    first_notes: Collection[str] = ()
+    """The notes that only the first node shows, because all others repeat them, such as the commit of an entry."""
     roles: Mapping[str, str] = field(default_factory=dict)
     """The text of each role, as a template with ``{term}``, if that is not its name. An empty text hides the role."""
     state: Callable[[NodeState], str] | None = None

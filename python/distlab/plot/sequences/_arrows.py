@@ -63,7 +63,7 @@ def _dashes(arrow: Arrow) -> object:
 
 
 def waves_of(scene: Scene, inks: Mapping[Arrow, str]) -> list[list[Arrow]]:
-    """Return the groups of messages that share a label: equal ones that are in flight together, and look like no other."""
+    """Return the groups of messages that share a label: equal ones in flight together that look like no other."""
     order = {step: index for index, step in enumerate(scene.steps)}
     spans = {arrow: (order[arrow.source], order[arrow.target or arrow.source]) for arrow in scene.arrows}
     looks = {arrow: (inks[arrow], _dashes(arrow)) for arrow in spans}

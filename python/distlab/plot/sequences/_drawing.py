@@ -240,9 +240,13 @@ class Diagram:
         y += (side.font.height(side.text) - side.font.size) / 2 * bool(side.reach)
         outer = -1 if self.scene.lanes.index(side.lane) < (len(self.scene.lanes) - 1) / 2 else 1
         moves = range(-2, int(min(max(side.reach - 14, 16), 80)), 3) if side.reach else range(-15, 16, 3)
-        cost = 1 if side.reach else 4
+        cost, x = 1 if side.reach else 4, self._x[side.lane]
+        # A text that reaches over the next lifeline seems to belong to that one.
+        crossed = {
+            sign: any(0 < sign * (other - x) < 2 * distance - 6 for other in self._x.values()) for sign in (-1, 1)
+        }
         return [
-            (self._x[side.lane] + sign * distance, y + move, 0.0, cost * abs(move) + 8 * (sign != outer))
+            (x + sign * distance, y + move, 0.0, cost * abs(move) + 8 * (sign != outer) + 150 * crossed[sign])
             for sign in (-1, 1)
             for move in moves
         ]

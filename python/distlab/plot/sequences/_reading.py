@@ -92,6 +92,7 @@ class _Reader:
         self._arrows: dict[int, Arrow] = {}
         self._inputs: dict[int, Step] = {}  # the step at which each input has arrived, by the id of its event
         self._calls: dict[tuple[str, int], Call] = {}
+        self._noted: set[tuple[int, str]] = set()
         self._recorded: dict[int, Step] = {}
         self._creators: list[tuple[int, int, Step]] = []  # the ids that each step has created, from and to
         self._open: tuple[int, Step] | None = None  # the end of the rows of the latest record, and its step
@@ -184,7 +185,7 @@ class _Reader:
         if row.kind == "start" and self.run.lane_of(row.node) != row.node:
             return
         arrow = self._arrows.get(row.id) if row.kind == "deliver" else None
-        if row.kind == "deliver" and arrow is None and not self.run.was_sent(row.id, row.number):
+        if row.kind == "deliver" and arrow is None and not self.run.was_sent(row.id):
             source = self._new(row.time, row.peer, "inject")
             source.sent.append(arrow := Arrow(row.id, row.label, source, self.run.lane_of(row.node), row.peer))
         guess = self._last.get(self.run.lane_of(row.node)) if row.kind == "timer" else None
@@ -214,7 +215,10 @@ class _Reader:
                 call.end = step
                 step.completes.append(call)
         elif text := self.run.vocabulary.note(row.node, row.label, row.id):
-            step.notes.append(text)
+            words = self.run.vocabulary.words_of(row.node)
+            if not (words and row.label in words.first_notes and (id(words), text) in self._noted):
+                step.notes.append(text)
+            self._noted.add((id(words), text))
 
     def _drop(self, row: Row) -> None:
         if (arrow := self._arrows.get(row.id)) is None:

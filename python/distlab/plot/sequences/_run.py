@@ -71,16 +71,15 @@ class Run:
         op: Mapping[str, Any] = (self.cluster[part] if part else self.cluster)._world.op(number)
         return {**op, "node": f"{part}.{op['node']}"} if part else op
 
-    def was_sent(self, id: int, row: int) -> bool:
-        """Return whether a message that is delivered in a row may have been sent, and not injected by the user."""
-        return bool(self.trace.dropped or self.trace._lapses) or id in self._sent_before(row)
-
-    def _sent_before(self, row: int) -> Any:
-        return self.trace.columns["id"][:row][self._is_send[:row]]
+    def was_sent(self, id: int) -> bool:
+        """Return whether a delivered message may have been sent by a node, and not injected by the user."""
+        if self.trace.dropped or self.trace._lapses:
+            return True
+        return bool(self._sent_ids[np.searchsorted(self._sent_ids, np.uint64(id)) :][:1].tolist() == [id])
 
     @cached_property
-    def _is_send(self) -> Any:
-        return self.has_kind("send", "duplicate")
+    def _sent_ids(self) -> Any:
+        return np.sort(self.trace.columns["id"][self.has_kind("send", "duplicate")], kind="stable")
 
     def time_of(self, row: int) -> int:
         """Return the time of a row, whose number counts dropped rows, or of the nearest one."""

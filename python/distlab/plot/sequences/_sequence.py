@@ -247,7 +247,7 @@ def _fitted(scene: Scene, lanes: list[str] | None, title: str, room: tuple[float
 
 
 def _parts(scene: Scene) -> Iterator[tuple[Scene, bool]]:
-    """Yield a scene if it is small enough, and then ever shorter first parts; each with whether something is cut off."""
+    """Yield a scene if it is small enough, and then ever shorter first parts; each with whether it is cut."""
     count = sum(
         max(len(step.sent), step.received is None and step.kind not in ("handle", "release")) for step in scene.steps
     )

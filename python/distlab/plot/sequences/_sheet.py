@@ -6,6 +6,7 @@ import math
 from collections import defaultdict
 from collections.abc import Sequence
 from functools import cache
+from itertools import pairwise
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
@@ -69,6 +70,16 @@ def _advance(char: str, family: tuple[str, ...], *, is_bold: bool) -> float:
     return float(font.load_char(ord(char)).linearHoriAdvance / 65536 / 100) if font.get_char_index(ord(char)) else 1.0
 
 
+def _box(place: Place, half_width: float, half_height: float, bevel: float) -> list[Point]:
+    """Return the corners of the box behind a text."""
+    x, y, angle, _ = place
+    side = [(half_width - bevel, -half_height), (half_width, bevel - half_height)]
+    side += [(across, -down) for across, down in reversed(side)]
+    cos, sin = math.cos(angle), math.sin(angle)
+    corners = [(sign * across, sign * down) for sign in (1, -1) for across, down in side]
+    return [(x + across * cos - down * sin, y + across * sin + down * cos) for across, down in corners]
+
+
 class Sheet:
     """The shapes of a picture. Nothing is passed to matplotlib before :meth:`draw`, so an attempt costs little.
 
@@ -96,7 +107,7 @@ class Sheet:
     ) -> None:
         """Add a line. ``weight`` is the cost of covering a part of it with a text."""
         self._lines[layer].append((points, colour, width, dashes))
-        for (x0, y0), (x1, y1) in zip(points, points[1:], strict=False) if weight else ():
+        for (x0, y0), (x1, y1) in pairwise(points) if weight else ():
             along = np.linspace(0, 1, int(math.hypot(x1 - x0, y1 - y0) / CELL) + 2)
             self._ink[self._cells(x0 + (x1 - x0) * along, y0 + (y1 - y0) * along)] += weight
 
@@ -134,6 +145,9 @@ class Sheet:
         self.clashes += bool(blocked[best])
         self._is_text[self._cells(*covered(best, 1))] = True
         self._texts.append((text, places[best], font, align))
+        # One collection of boxes is drawn several times as fast as a box for each text.
+        box = _box(places[best], half_width - 0.5, half_height - 0.5, 2.0 if font.tint else 0.0)
+        self.area(box, font.tint or "#FFFFFFCC", layer=8.5)
 
     def draw(self, ax: Axes, scale: float) -> None:
         """Draw on axes whose data coordinates are those of the sheet, and on which a unit measures ``scale`` points."""
@@ -159,7 +173,6 @@ class Sheet:
                 **look,
             )
         for text, (x, y, angle, _), font, align in self._texts:
-            box = {"boxstyle": "round,pad=0.2" if font.tint else "square,pad=0.02", "linewidth": 0}
             drawn = ax.text(
                 x - font.width(text) / 2 * (align == "left"),
                 y,
@@ -172,7 +185,6 @@ class Sheet:
                 rotation_mode="anchor",
                 horizontalalignment=align,
                 verticalalignment="center",
-                bbox={**box, "facecolor": font.tint or "white", "alpha": 1.0 if font.tint else 0.8},
                 zorder=9,
             )
             drawn.set_in_layout(False)

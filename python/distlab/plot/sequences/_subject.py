@@ -49,6 +49,8 @@ def choose(scene: Scene, followed: Collection[Call] | None, nodes: Collection[st
             is_hidden = not (is_allowed(arrow.source.lane) and is_allowed(arrow.to))
             reason = "other nodes" if is_hidden else arrow.label.background or "other operations"
             scene.left_out[reason] += 1
+    if followed is None:
+        scene.left_out["sent earlier"] = sum(step.kind == "deliver" and not step.received for step in scene.steps)
     scene.steps = [step for step in scene.steps if step in kept]
     _keep_only(scene.steps, shown, followed)
 
@@ -99,11 +101,11 @@ def _causes(scene: Scene, kept: set[Step], lanes: set[str], followed: Collection
             yield step
             if step.kind == "timer":
                 break
-            arrow = step.received
-            if followed and arrow is not None and arrow.owners and arrow.owners.isdisjoint(followed):
-                # Another operation's message explains a response, as the release of a lock does; not the next batch.
-                if not effect.completes and not effect.role and not any(map(_is_response, effect.sent)):
-                    break
+            # Another operation's message can explain a response, as the release of a lock does, but not a batch.
+            owners = step.received.owners if step.received and followed else None
+            is_response = effect.completes or effect.role or any(map(_is_response, effect.sent))
+            if owners and owners.isdisjoint(followed or ()) and not is_response:
+                break
             step = step.cause
 
 
@@ -229,7 +231,7 @@ def outage_after(step: Step, before: str) -> str:
 
 
 def arranged(scene: Scene, lanes: Iterable[str]) -> list[str]:
-    """Return lifelines in the order of drawing: clients outside, and servers in their own order or a much better one."""
+    """Return lifelines from left to right: clients outside, and servers in their own order or a much better one."""
     lanes = list(lanes)
     callers = [*dict.fromkeys(step.lane for step in scene.steps if step.begins and step.lane in lanes)]
     clients = [lane for lane in dict.fromkeys([*callers, *lanes]) if lane not in scene.servers]
@@ -247,7 +249,7 @@ def arranged(scene: Scene, lanes: Iterable[str]) -> list[str]:
     best = servers
     for _ in servers:  # moves one server at a time
         moves = [(best[:source] + best[source + 1 :], lane) for source, lane in enumerate(best)]
-        better = min((rest[:to] + [lane] + rest[to:] for rest, lane in moves for to in range(len(best))), key=length)
+        better = min(([*rest[:to], lane, *rest[to:]] for rest, lane in moves for to in range(len(best))), key=length)
         if length(better) >= length(best):
             break
         best = better

@@ -86,6 +86,7 @@ WORDS = Words(
         "answered from memory": "duplicate, not executed again",
         "quorum lost": "has lost its quorum",
     },
+    first_notes=("commit",),
     roles={
         "leader": "leader, term {term}",
         "candidate": "candidate, term {term}",

@@ -1,0 +1,272 @@
+"""The sequence diagram shows its subject legibly, and counts everything else."""
+
+import re
+from dataclasses import dataclass
+from typing import NamedTuple
+
+import matplotlib.pyplot as plt
+import pytest
+
+import distlab as dl
+from distlab.plot.sequences._run import Run
+from distlab.plot.sequences._sequence import scene_of
+from support.catalogue import IGNORE_WARNINGS, SYSTEMS, WITH_WORKLOAD, start
+from support.legible import faults
+
+
+def texts(source, **options):
+    ax = dl.plot.sequence(source, **options)
+    return [text.get_text().replace("\n", " ") for text in ax.texts]
+
+
+def caption(found):
+    return next(text for text in found if text.startswith("Time is in order"))
+
+
+def elected(nodes=3, seed=1, **options):
+    return dl.Raft(nodes, seed=seed, trace="full", **options).run_for("1s")
+
+
+def test_an_election_and_a_write_read_as_in_the_paper():
+    raft = elected()
+    raft.crash(raft.leader).run_for("0.5s").client("ann").put("x", 1)
+    found = texts(raft.run_for("0.5s"), window=("0.99s", "2s"), title="Failover")
+    expected = ["Failover", "crashes", "election timeout", "candidate, term 2", "RequestVote(term 2)", "vote granted"]
+    expected += ["leader, term 2", "write(x, 1)", "AppendEntries(x=1)", "ok, index 3", "commits 3", "1,000.0 ms"]
+    assert [text for text in expected if text not in found] == []
+    assert found.count("RequestVote(term 2)") == 1
+    assert re.search(r"Not drawn: heartbeats \(\d+ messages\)", caption(found))
+
+
+def test_follow_takes_the_batches_of_an_operation_and_no_others():
+    raft = elected(max_inflight=1)
+    clients = [raft.client(name) for name in ("ann", "bob", "cy")]
+    for client in clients:
+        raft.run_until(client.get("x"))
+    first = clients[0].put("a", 1)
+    raft.run_for("0.6ms")
+    later = [clients[1].put("b", 2), clients[2].put("c", 3)]
+    raft.run_for("1s")
+    of_first, of_last = " ".join(texts(raft, follow=first)), " ".join(texts(raft, follow=later[1]))
+    assert "a=1" in of_first and "b=2" not in of_first and "bob" not in of_first
+    assert re.search(r"AppendEntries\([^)]*c=3", of_last) and "ann" not in of_last
+
+
+class Stale(dl.Node):
+    value = None
+
+    def on_call(self, cx, op, call):
+        if call[0] == "write":
+            self.value = call[2]
+            cx.send("b", ("copy", call[1], call[2]))
+        cx.reply(op, self.value if call[0] == "read" else None)
+
+    def on_message(self, cx, sender, msg):
+        self.value = msg[2]
+
+
+def stale_read():
+    cluster = dl.Cluster.of({"a": Stale(), "b": Stale()}, seed=1, trace="full")
+    cluster.call("a", ("write", "y", 7))
+    cluster.run_for("1s").call("a", ("write", "x", 1))
+    cluster.run_for("0.1ms").call("b", ("read", "x"))
+    return cluster.run_for("1s")
+
+
+def test_follow_takes_a_failed_verdict():
+    cluster = stale_read()
+    found = texts(cluster, follow=cluster.history.check("linearizable"))
+    assert "read(x) → 7" in found and "write(y, 7) → ok" not in found
+
+
+def test_a_heartbeat_that_deposes_a_leader_is_drawn():
+    raft = elected()
+    old = raft.leader
+    raft.isolate(old).run_for("1s").heal().run_for("0.2s")
+    found = texts(raft, window=("1.99s", "2.2s"))
+    assert "all links work again" in found and "follower" in found
+    assert any(text.startswith("heartbeat(") for text in found)
+
+
+class Retrier(dl.Node):
+    def on_call(self, cx, op, call):
+        self.on_timer(cx, "retry")
+
+    def on_timer(self, cx, timer):
+        cx.send("b", ("help",))
+        cx.arm("retry", "100ms")
+
+    def on_message(self, cx, sender, msg):
+        pass
+
+
+def test_equal_episodes_are_folded():
+    cluster = dl.Cluster.of({"a": Retrier(), "b": Retrier()}, seed=1, trace="full").crash("b")
+    cluster.call("a", "go")
+    found = texts(cluster.run_for("100.05s"))
+    assert "\N{MULTIPLICATION SIGN} 1,000, every 100 ms" in found and found.count("help") == 2
+    assert "no response" in found
+
+
+@dataclass
+class Vote:
+    term: int
+    granted: bool
+
+
+class Ask(NamedTuple):
+    key: str
+
+
+class Sender(dl.Node):
+    def __init__(self, to="b", msg=None):
+        self.to, self.msg = to, msg
+
+    def on_start(self, cx):
+        if self.msg is not None:
+            cx.send(self.to, self.msg)
+
+    def on_message(self, cx, sender, msg):
+        pass
+
+
+@pytest.mark.parametrize(
+    ("msg", "label"),
+    [
+        (("put", "x", 1), "put(x, 1)"),
+        ("ping", "ping"),
+        (5, "5"),
+        ({"key": "x", "at": 2}, "key=x, at=2"),
+        ({"type": "vote", "term": 2}, "vote(term=2)"),
+        (Vote(2, True), "Vote(term=2, granted=True)"),
+        (Ask("x"), "Ask(key=x)"),
+        (("log", [(1, "a"), (1, "b")], "t" * 500, 18_000_001, 5), "log([2 items, 2 items], 500 characters, +2 more)"),
+        (("put", "$a$", "x\ny"), "put($a$, x\\ny)"),
+    ],
+)
+def test_the_messages_of_users_need_no_table(msg, label):
+    ax = dl.plot.sequence(dl.Cluster.of({"a": Sender(msg=msg), "b": Sender()}, trace="full").run())
+    (text,) = [text for text in ax.texts if text.get_text().replace("\n", " ") == label]
+    assert "$" not in label or not text.get_parse_math()
+    assert not faults(ax.figure)
+
+
+def test_messages_to_oneself_duplicates_losses_and_pauses_are_drawn():
+    nodes = {"a": Sender("a", "remind"), "b": Sender("c", "twice"), "c": Sender("a", "gone")}
+    cluster = dl.Cluster.of(nodes, seed=1, trace="full", manual=True)
+    pending = {event["label"]: event["id"] for event in cluster.pending()}
+    cluster.drop(pending["gone"])
+    cluster.duplicate(pending["twice"])
+    cluster.pause("c").inject("b", "a", "injected")
+    cluster.manual = False
+    found = texts(cluster.at("1s").resume("c").run(until="2s"))
+    expected = ["remind", "twice", "twice (duplicate)", "gone", "lost", "paused for 1 s", "injected"]
+    assert [text for text in expected if text not in found] == []
+
+
+@IGNORE_WARNINGS
+@pytest.mark.parametrize("name", WITH_WORKLOAD)
+def test_every_message_is_drawn_or_counted_and_in_order(name):
+    cluster = SYSTEMS[name](seed=2, trace="full").run_for("1s")
+    start(name, cluster, rate=500, limit=3)
+    cluster.at("1.002s").pause(cluster.nodes[0]).at("1.02s").resume(cluster.nodes[0]).run(until="1.06s")
+    scene = scene_of(Run(cluster), None, (1.0, 1.06), None, background=False)
+    rows = [row for row in cluster.trace.rows() if row["kind"] in ("send", "duplicate") and row["time"] >= 1.0]
+    folded = sum(
+        (fold.count_ - 1) * (arrow.to != step.lane)
+        for fold in scene.folds
+        for step in scene.steps[scene.steps.index(fold.first) : scene.steps.index(fold.last) + 1]
+        for arrow in step.sent
+    )
+    drawn = sum(arrow.to != arrow.source.lane for arrow in scene.arrows)
+    hidden = scene.left_out.total() - scene.left_out["sent earlier"]
+    assert drawn + folded + hidden == len(rows)
+    assert [step.time for step in scene.steps] == sorted(step.time for step in scene.steps)
+
+
+@pytest.mark.thorough
+def test_a_large_run_gets_its_first_part_and_advice():
+    raft = elected(5)
+    raft.workload(3, rate=500)
+    ax = dl.plot.sequence(raft.run_for("10s"))
+    assert "only the first part" in caption([text.get_text().replace("\n", " ") for text in ax.texts])
+    assert not faults(ax.figure)
+
+
+@pytest.mark.thorough
+def test_many_nodes_are_left_out_and_counted():
+    ax = dl.plot.sequence(elected(41))
+    words = caption([text.get_text().replace("\n", " ") for text in ax.texts])
+    assert "other nodes" in words and "nodes=" in words
+    assert not faults(ax.figure)
+
+
+@pytest.mark.parametrize("size", [(5, 3), (9, 9)])
+def test_the_diagram_fits_into_given_axes(size):
+    raft = elected()
+    raft.workload(1, limit=3)
+    _, ax = plt.subplots(figsize=size)
+    assert dl.plot.sequence(raft.run_for("1s"), ax=ax) is ax
+    assert not faults(ax.figure)
+
+
+def test_nodes_sets_the_lifelines_and_their_order():
+    ax = dl.plot.sequence(elected(), nodes=["n2", "n0"])
+    names = sorted(
+        (text.get_position()[0], text.get_text()) for text in ax.texts if re.fullmatch(r"n\d", text.get_text())
+    )
+    assert [name for _, name in names] == ["n2", "n0"]
+
+
+def test_a_part_and_a_system_follow_a_request_through_its_tiers():
+    site = dl.System({"web": dl.LoadBalancer(2, backend="db"), "db": dl.Raft(3)}, seed=1, trace="full").run_for("1s")
+    load = site.workload(1, limit=1, reads=0)
+    site.run_for("1s")
+    whole, store = texts(site, follow=load), texts(site["db"], follow=site["db"].history)
+    assert {"web.lb0", "db.n0", "db.n1", "db.n2"} <= set(whole) and "web.lb0" not in store
+    assert all(any(text.startswith("AppendEntries(k") for text in found) for found in (whole, store))
+
+
+def test_without_a_full_trace_the_error_names_the_option():
+    with pytest.raises(dl.ParameterError, match='trace="full"'):
+        dl.plot.sequence(dl.Raft(3).run_for("1s"))
+
+
+def test_a_trace_that_began_late_says_so():
+    raft = dl.Raft(3, seed=1).run_for("1s").set_trace("full")
+    raft.client("ann").put("x", 1)
+    assert "lacks the earlier messages" in caption(texts(raft.run_for("1s")))
+
+
+def test_an_empty_diagram_says_why():
+    with pytest.warns(dl.VacuousWarning, match="No message matches window"):
+        dl.plot.sequence(elected(), window=(5, 6))
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ({"nodes": ["n9"]}, "n0, n1, n2"),
+        ({"nodes": []}, "at least one"),
+        ({"follow": "x"}, "an operation"),
+        ({"follow": []}, "at least one"),
+        ({"follow": [7]}, "an operation"),
+        ({"window": (2, 1)}, "from < until"),
+        ({"title": 3}, "title"),
+    ],
+)
+def test_bad_arguments_are_named(options, message):
+    with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match=message):
+        dl.plot.sequence(elected(), **options)
+
+
+def test_operations_of_another_run_and_passed_verdicts_are_refused():
+    raft, other = elected(), elected(seed=2).run_for("1ms")
+    op = other.client("ann").put("x", 1)
+    other.run_for("1s")
+    raft.run_for("1s")
+    with pytest.raises(dl.ParameterError, match="another run"):
+        dl.plot.sequence(raft, follow=op)
+    other.run_until(other.client("ann").get("x"))
+    with pytest.raises(dl.ParameterError, match="no counterexample"):
+        dl.plot.sequence(other, follow=other.history.check("linearizable"))
