@@ -15,7 +15,7 @@ from ..diagrams._contents import payloads_of
 from ._run import Run
 from ._scene import DOWN, PAUSED, Arrow, Band, Lifeline, Scene, Step
 
-_START, _ROLE, _FAULT = 0, 1, 2
+_ROLE, _FAULT = 1, 2
 """The kinds of changes in the simulator's timeline."""
 
 _OUTAGES = {"crash": DOWN, "wipe": DOWN, "pause": PAUSED, "resume": "", "recover": ""}
@@ -85,7 +85,7 @@ def _add_bands(run: Run, scene: Scene) -> None:
             by_node[step.node].append(step)
     for node, steps in by_node.items():
         role, state, current = ("", 0), None, Lifeline()
-        changes = zip(_at_steps(roles[node], steps, begin, 1), _at_steps(states[node], steps, begin, 0), strict=True)
+        changes = zip(_at_steps(roles[node], steps, end, 1), _at_steps(states[node], steps, end, 0), strict=True)
         for step, (new_role, new_state) in zip([None, *steps], changes, strict=True):
             if step is not None and not new_role and not new_state:
                 continue
@@ -122,7 +122,7 @@ def _role_changes(run: Run, begin: int, end: int) -> Mapping[str, deque[Any]]:
     return found
 
 
-def _at_steps(changes: deque[Any], steps: list[Step], begin: int, which: int) -> Iterator[Any]:
+def _at_steps(changes: deque[Any], steps: list[Step], end: int, which: int) -> Iterator[Any]:
     """Yield the value before the first step, and then the new value at each step, or None.
 
     Of several changes at one time, each belongs to a step that is marked by ``changes[which]``. Without marks, all
@@ -135,7 +135,7 @@ def _at_steps(changes: deque[Any], steps: list[Step], begin: int, which: int) ->
             value, most = changes.popleft()[1], most - 1
         return value
 
-    yield taken(begin)
+    yield taken(steps[0].time if steps else end + 1)
     marks: dict[int, list[Step]] = defaultdict(list)
     last = {step.time: step for step in steps}
     for step in steps:
@@ -157,6 +157,7 @@ def _add_waits(run: Run, scene: Scene) -> None:
 def _add_faults(run: Run, scene: Scene, positions: list[int], rows: range) -> None:
     """Insert the faults that have no row of their own, and apply the earlier faults to the lifelines."""
     timeline, added, cut_off = run.timeline, [], list[list[str]]()
+    starts = {(step.node, step.time) for step in scene.steps if step.kind == "start"}
     indices = np.flatnonzero(np.asarray(timeline["kind"]) == _FAULT).tolist()
     for index, fault in zip(indices, timeline["faults"], strict=True):
         time, row = int(timeline["time_ns"][index]), int(timeline["row"][index])
@@ -169,7 +170,7 @@ def _add_faults(run: Run, scene: Scene, positions: list[int], rows: range) -> No
             scene.cut_off = cut_off
             if kind in _OUTAGES and node in scene.lifelines:
                 scene.lifelines[node] = scene.lifelines[node]._replace(outage=_OUTAGES[kind])
-        elif kind not in _OUTAGES and not (time == 0 and kind.startswith("clock")):  # that sets up a node's clock
+        elif kind not in _OUTAGES and not (kind.startswith("clock") and (node, time) in starts):  # its setup
             step = Step(time, node, node, "fault", kind, fault_text(fault))
             step.cut_off = cut_off if cut_off != before else None
             added.append((bisect_right(positions, row - 1), step))

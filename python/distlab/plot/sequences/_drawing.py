@@ -27,6 +27,8 @@ LINE, CUT_OFF, FOLD = "#9A9A9A", "#FDECEA", "#F4F4F4"
 MAX_SIDE_WIDTH = 150.0
 """The width from which a text beside a lifeline is wrapped."""
 
+MAX_TICKS = 50
+
 MIN_WIDTH, PADDING = 330.0, 8.0
 
 _WAITS = {"handle": "handled after {}", "release": "waits {} for the disk"}
@@ -196,7 +198,7 @@ class Diagram:
                 yield SideText(step.lane, step.cause.y + 8, text, font, step.y - step.cause.y)
         for call in self._calls:
             if call.end is None and call.result == "no response" and call is self._last_call(call.begin.lane):
-                yield SideText(call.begin.lane, self._height - 8, "no response", OPERATION._replace(colour=RED))
+                yield SideText(call.begin.lane, self._height - 8, "no response yet", OPERATION._replace(colour=GREY))
 
     def _last_call(self, lane: str) -> Call:
         return [call for call in self._calls if call.begin.lane == lane and call.end is None][-1]
@@ -374,9 +376,10 @@ class Diagram:
     def _draw_ticks(self, sheet: Sheet) -> None:
         """Write the true times of as many steps as fit."""
         taken: list[tuple[float, str]] = []
+        distance = max(13, self._height / MAX_TICKS)
         for step, text in self._tick_texts() if self.scene.is_timed else ():
             is_marked = step.sent or step.begins or step.completes or step.role or step.state or not step.received
-            if is_marked and all(abs(step.y - y) >= 13 and text != other for y, other in taken):
+            if is_marked and all(abs(step.y - y) >= distance and text != other for y, other in taken):
                 taken.append((step.y, text))
                 y = self._top + step.y
                 sheet.write(text, [(self._left - 4 - SMALL.width(text) / 2, y, 0, 0)], SMALL)

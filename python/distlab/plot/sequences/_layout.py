@@ -22,6 +22,9 @@ MIN_GAP, USUAL_GAP = 54.0, 110.0
 PAUSE = 4
 """The multiple of a usual message's delay from which a time without events is marked as a break."""
 
+_WAITS = {"wait": 26.0, "handle": 10.0, "release": 10.0}
+"""The least height of the bar for each kind of wait."""
+
 
 class Rows(NamedTuple):
     """The height of the steps, and the positions of the breaks in time."""
@@ -71,7 +74,7 @@ def rows(scene: Scene, texts_beside: Callable[[Step], int], zoom: float) -> Rows
             bottom = max(bottom, tails)
             breaks += [bottom + room] if is_break else []
             bottom += 2.2 * room
-        sent_earlier = [step for step in group if step.received and step.received.source.time < step.time]
+        sent_earlier = [step for step in group if step.cause and step.cause.time < step.time]
         floor = max([bottom + 3 * zoom, *(free[step.lane] for step in group[:1]), *map(arrival, sent_earlier)])
         previous: dict[str, Step] = {}
         for step in group:
@@ -108,7 +111,9 @@ def _arrivals(scene: Scene, places: dict[str, int], zoom: float) -> Callable[[St
 
     def arrival(step: Step) -> float:
         if (arrow := step.received) is None:
-            return step.cause.y if step.cause is not None else 0.0
+            if step.cause is None:
+                return 0.0
+            return step.cause.y + zoom * _WAITS.get(step.kind, 0) * (step.cause.time < step.time)
         # A crowd of messages needs steeper arrows, or their labels have no room between them.
         crowd = bisect_right(sends, order[arrow.source]) - bisect_left(ends, order[arrow.source] + 1)
         distance = abs(places[arrow.to] - places[arrow.source.lane])

@@ -87,7 +87,7 @@ class _Reader:
         self.run = run
         self.steps: list[Step] = []
         self.positions: list[int] = []
-        self._position = 0
+        self._position, self._last_send = 0, (0, 0)
         self._last: dict[str, Step] = {}  # by lifeline
         self._arrows: dict[int, Arrow] = {}
         self._inputs: dict[int, Step] = {}  # the step at which each input has arrived, by the id of its event
@@ -207,6 +207,7 @@ class _Reader:
         if row.kind == "send":
             self._arrows[row.id] = Arrow(row.id, row.label, step, self.run.lane_of(row.peer), row.node)
             step.sent.append(self._arrows[row.id])
+            self._last_send = row.number, row.id
         elif part and row.label == "called":
             if part == self.run.part:
                 self._begin(step, part, row.id)
@@ -224,7 +225,7 @@ class _Reader:
         if (arrow := self._arrows.get(row.id)) is None:
             return
         arrow.loss = row.label
-        if row.label == "down" or (row.label in ("cut", "omitted") and row.time > arrow.source.time):
+        if self._last_send != (row.number - 1, row.id) or row.label == "down":  # it was in flight for some time
             arrow.target = self._new(row.time, row.node, "drop", row.label, arrow.source)
             arrow.target.received = arrow
 

@@ -180,9 +180,10 @@ def scene_of(
         if is_whole or len(scene.arrows) > MAX_ARROWS:
             break
     scene.is_cut = not is_whole
-    times = run.trace.columns["time"]
-    lack = run.trace._lacks("full", Gap.INTERRUPTED | Gap.DROPPED)
-    if lack and (indices[0] == 0 or max(run.trace._lapses.values(), default=-1.0) > times[indices[0]]):
+    lapse = max(run.trace._lapses.values(), default=0.0)
+    if (run.trace.dropped and indices[0] == 0) or (
+        lapse > 0 and lapse >= run.trace.columns["time"][indices[0]] and not window and not operations
+    ):
         scene.remarks.append("The trace lacks the earlier messages.")
     return scene
 

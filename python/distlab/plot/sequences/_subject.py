@@ -47,7 +47,7 @@ def choose(scene: Scene, followed: Collection[Call] | None, nodes: Collection[st
     for arrow in arrows:
         if arrow not in shown and arrow.source in present:
             is_hidden = not (is_allowed(arrow.source.lane) and is_allowed(arrow.to))
-            reason = "other nodes" if is_hidden else arrow.label.background or "other operations"
+            reason = arrow.label.background or ("other nodes" if is_hidden else "other operations")
             scene.left_out[reason] += 1
     if followed is None:
         scene.left_out["sent earlier"] = sum(step.kind == "deliver" and not step.received for step in scene.steps)
@@ -253,4 +253,8 @@ def arranged(scene: Scene, lanes: Iterable[str]) -> list[str]:
         if length(better) >= length(best):
             break
         best = better
+    # A mirror image is about as good, and a chain should read from left to right.
+    first = {lane: place for place, lane in enumerate(dict.fromkeys(to for _, to in routes))}
+    if first.get(best[-1], len(first)) < first.get(best[0], len(first)) and length(best[::-1]) <= 1.2 * length(best):
+        best = best[::-1]
     return [*clients[:left], *(best if length(best) < 0.85 * length(servers) else servers), *clients[left:]]
