@@ -14,6 +14,7 @@ from ..cluster.options import ClusterOptions
 from ..errors import ParameterError
 from ..units import Duration
 from ._limits import allow_recovery, identical, limited_names
+from ._words.paxos import WORDS
 from .leader import LeaderCluster
 from .quorums import quorum_sizes
 from .raft.options import client_config, timing
@@ -122,6 +123,7 @@ class Paxos(LeaderCluster):
         simulated_only=dict.fromkeys(("campaign", "send_heartbeats"), "their timers fire by themselves"),
         verbs={name: verb for name, verb in VERBS.items() if name != "tick"},
         term_name="round",
+        words=WORDS,
     )
     _kept = ("_client_config", "_server_config", "_servers")
     tolerance = TOLERANCE

@@ -34,6 +34,7 @@ from ..errors.vacuous import warn_at_caller
 from ..units import Duration
 from ._limits import allow_recovery
 from ._timestamp_order import Footprint, in_timestamp_order, parts_by_server
+from ._words.transactions import WORDS
 from .sizes import KEY_ENTRIES, check_placement, check_width, client_names, limited_names, new_clients
 
 __all__ = ["Transaction", "TransactionClient", "Transactions", "Validation", "contention", "validate"]
@@ -190,13 +191,6 @@ class TransactionClient:
         return f"<TransactionClient {self.name} of {self._cluster!r}>"
 
 
-TRANSACTION_MEANINGS = {"refused": "an abort notice", "inquire": "a request for the outcome", "alive": "a keepalive"}
-MESSAGE_MEANINGS = TRANSACTION_MEANINGS | {
-    "access": "a request for a key", "answer": "a response", "doomed": "a deadlock abort",
-    "decide": "the decision", "done": "an acknowledgement", "waits": "a wait-for graph",
-}  # fmt: skip
-
-
 class Transactions(Cluster):
     """A sharded transactional store with a choice of concurrency control: data servers, a coordinator and clients.
 
@@ -265,7 +259,7 @@ class Transactions(Cluster):
         mutant_scenarios=PROVOKED,
         can_be_part=True,
         picture="_systems.draw_transactions",
-        message_meanings=MESSAGE_MEANINGS,
+        words=WORDS,
     )
     mutants = MUTANTS
     tolerance = Tolerance(

@@ -167,8 +167,6 @@ class CommitClient:
         return f"<CommitClient {self.name} of {self._cluster!r}>"
 
 
-MESSAGE_MEANINGS = {"work": "its operations", "start": "a request to commit", "ask": "a request for the decision"}
-
 MUTANT_SCENARIOS = {
     name: MutantScenario({"disk": Disk(sync=("0ms", "8ms"))}) for name in ("vote_before_sync", "decide_before_sync")
 } | {"guess_abort": MutantScenario({"cooperative": True})}
@@ -182,7 +180,6 @@ class AtomicCommit(Cluster):
         mutant_scenarios=MUTANT_SCENARIOS,
         can_be_part=True,
         picture="_systems.draw_commitment",
-        message_meanings=MESSAGE_MEANINGS,
     )
     mutants: ClassVar[tuple[str, ...]] = ()
     tolerance = Tolerance(

@@ -15,6 +15,7 @@ from ...cluster.network import Network
 from ...cluster.options import ClusterOptions
 from ...units import Duration
 from .cluster import AtomicCommit, parts_per_million
+from .words import THREE_PHASE_WORDS
 
 __all__ = ["ThreePhaseCommit"]
 
@@ -142,6 +143,7 @@ class ThreePhaseCommit(AtomicCommit):
         machine_parts=("disk",),
         breaking_point=Limit(("partition",)),
         mutant_scenarios=MUTANT_SCENARIOS,
+        words=THREE_PHASE_WORDS,
     )
     mutants: ClassVar[tuple[str, ...]] = (
         "forget_vote",

@@ -13,6 +13,7 @@ from ...cluster.faults.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES
 from ...cluster.options import ClusterOptions
 from ...units import Duration
 from .cluster import AtomicCommit, parts_per_million
+from .words import TWO_PHASE_WORDS
 
 __all__ = ["TwoPhaseCommit"]
 
@@ -82,6 +83,7 @@ class TwoPhaseCommit(AtomicCommit):
         protocol="two_phase_commit",
         machine_parts=("disk",),
         breaking_point=Limit(("disk_lies",), within=("crash",)),
+        words=TWO_PHASE_WORDS,
     )
     tolerance = replace(AtomicCommit.tolerance, hazards=HAZARDS)
     mutants: ClassVar[tuple[str, ...]] = (

@@ -8,17 +8,18 @@ from typing import Any
 from ...cluster.words import Label, Message, Words
 from .._machine_words import answer_label, batch_text, op_label, op_text, variant
 
-__all__ = ["WORDS"]
+__all__ = ["WORDS", "command_text", "identities"]
 
 _COMMANDS = {"noop": "no-op", "configure": "new configuration", "register": "RegisterClient"}
 
 
-def _command_text(command: Any) -> str:
+def command_text(command: Any) -> str:
+    """Return a command of the log as a field of a label."""
     name, fields = variant(command)
     return op_text(fields["op"]) if name == "apply" else _COMMANDS[name]
 
 
-def _identities(*commands: Any) -> Iterator[Hashable]:
+def identities(*commands: Any) -> Iterator[Hashable]:
     """Yield the session of each client's command, or its operation if there are no sessions."""
     for name, fields in map(variant, commands):
         if name in ("apply", "register"):
@@ -38,7 +39,7 @@ def _response(response: Any) -> Label | Message:
 
 
 def _append_entries(request: Any) -> Label:
-    if not (texts := [_command_text(entry["command"]) for entry in request["entries"]]):
+    if not (texts := [command_text(entry["command"]) for entry in request["entries"]]):
         return Label("heartbeat", (f"term {request['term']}",), background="heartbeats", is_reply=False)
     return Label("AppendEntries", (batch_text(texts),), is_reply=False)
 
@@ -63,7 +64,7 @@ WORDS = Words(
         "append_entries": Message(
             "AppendEntries",
             refine=_append_entries,
-            requests=lambda request: _identities(*(entry["command"] for entry in request["entries"])),
+            requests=lambda request: identities(*(entry["command"] for entry in request["entries"])),
         ),
         "append_entries_reply": Message(
             "AppendEntries reply", is_reply=True, refine=lambda reply: _APPENDED if reply["success"] else _REJECTED
@@ -72,7 +73,7 @@ WORDS = Words(
         "install_snapshot_reply": Message("chunk received", is_reply=True),
         "read_index": Message("ReadIndex"),
         "read_index_reply": Message("read index", "{index}", is_reply=True),
-        "request": Message("request", refine=_request, requests=lambda request: _identities(request["command"])),
+        "request": Message("request", refine=_request, requests=lambda request: identities(request["command"])),
         "query": _QUERY,
         "session_query": _QUERY,
         "response": Message("response", is_reply=True, refine=_response),

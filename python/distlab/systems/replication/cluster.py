@@ -19,10 +19,11 @@ from ...cluster.replay.journal import journaled
 from ...errors import ParameterError, UnknownNode
 from ...units import Duration
 from .._limits import allow_recovery, identical, limited_names
-from ..detectors import DETECTOR_MEANINGS, Detector, Timeout, Told, detection_ns, detector_data
+from ..detectors import Detector, Timeout, Told, detection_ns, detector_data
 from ..store import StoreClient, StoreCluster, contents, machine_kind, machine_spec, operation
 from .outages import JOINING, LEFT_OUT, SERVING, outages
 from .promises import LIMIT, PROVOKED, TOLERANCE, WITHOUT_JUMPS
+from .words import WORDS
 
 __all__ = ["ReplicaClient", "ReplicatedCluster"]
 
@@ -76,15 +77,6 @@ class ReplicaClient(StoreClient):
     ask = execute_at
 
 
-MESSAGE_MEANINGS = DETECTOR_MEANINGS | {
-    "answer": "a response", "forward": "an update", "blank": "a request for the state",
-    "who": "a request for the configuration", "complete": "a report that a server has caught up",
-    "seal": "an order to stop updates", "sealed": "a confirmation that updates have stopped",
-    "ready": "a confirmation of the configuration", "tested": "the result of test-and-set",
-    "version": "a version query", "version_is": "the committed version",
-}  # fmt: skip
-
-
 class ReplicatedCluster(StoreCluster):
     """The base of :class:`distlab.PrimaryBackup`, :class:`distlab.Chain` and :class:`distlab.ActiveReplication`.
 
@@ -100,7 +92,7 @@ class ReplicatedCluster(StoreCluster):
         can_be_part=True,
         roles_taken=(LEFT_OUT, JOINING, *SERVING),  # the first is a server's initial role
         role_names={"outside": LEFT_OUT},
-        message_meanings=MESSAGE_MEANINGS,
+        words=WORDS,
     )
     _scheme: ClassVar[str]
     _kept = ("_client_config", "_servers")

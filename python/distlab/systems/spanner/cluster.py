@@ -35,10 +35,11 @@ from ..sizes import (
     limited_names,
     new_clients,
 )
-from ..transactions import TRANSACTION_MEANINGS, aborted
+from ..transactions import aborted
 from .client import SpannerClient, name_of
 from .clocks import masters
 from .mutants import MUTANTS, PROVOKED
+from .words import WORDS
 
 __all__ = ["HeldLock", "InDoubt", "KeyVersion", "Spanner"]
 
@@ -91,14 +92,6 @@ class InDoubt(NamedTuple):
     coordinator: str
     seconds: float
     keys: list[str]
-
-
-MESSAGE_MEANINGS = TRANSACTION_MEANINGS | {
-    "raft": "a replication message", "who": "a query for leaders", "leads": "a leader's groups", "held": "a lock",
-    "answer": "the outcome", "seen": "a read's result", "gone": "a notice that a version is deleted",
-    "moved": "a redirect", "adopt": "a key range", "adopted": "an acknowledgement of a key range",
-    "behind": "a request to advance the safe time",
-}  # fmt: skip
 
 
 class Spanner(Cluster):
@@ -198,7 +191,7 @@ class Spanner(Cluster):
         breaking_point=Limit(("clock_jump",)),
         mutant_scenarios=PROVOKED,
         can_be_part=True,
-        message_meanings=MESSAGE_MEANINGS,
+        words=WORDS,
     )
     mutants: ClassVar[tuple[str, ...]] = MUTANTS
     tolerance = Tolerance(

@@ -33,6 +33,7 @@ from ..quorums import quorum_sizes
 from ..sizes import limited_names
 from .prefabricated import Ballot, Ballots
 from .scenarios import SCENARIOS
+from .words import WORDS
 
 if TYPE_CHECKING:
     from ...exploring.specification import Spec
@@ -85,6 +86,7 @@ class Synod(ReadableCluster):
         breaking_point=Limit(weaker={"quorums": (1, 1)}, within=("partition",), options={"proposers": 5}),
         mutant_scenarios=SCENARIOS,
         picture="_systems.draw_synod",
+        words=WORDS,
     )
     _kept = ("_acceptors", "_proposers", "_quorums")
     mutants: ClassVar[tuple[str, ...]] = tuple(SCENARIOS)

@@ -1,0 +1,1 @@
+"""The words of the systems that have no package of their own."""

@@ -1,0 +1,85 @@
+"""The words for primary-backup, chain and active replication, and for their configuration service."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+from typing import Any
+
+from ...cluster.words import Label, Message, Words
+from .._machine_words import answer_label, op_label, op_text
+from ..raft.words import WORDS as RAFT
+
+__all__ = ["WORDS"]
+
+_EPOCH = "epoch {epoch}"
+_WON, _LOST = Message("won", is_reply=True), Message("lost", is_refusal=True)
+
+
+def _session(message: Any) -> list[Hashable]:
+    return [repr(message["command"]["session"])]
+
+
+def _request(request: Any) -> Label | None:
+    effect = request["command"]["effect"]
+    return op_label(effect["op"]) if "op" in effect else None
+
+
+def _update(update: Any) -> Label:
+    effect = update["command"]["effect"]
+    text = op_text(effect["op"]) if "op" in effect else "new state"
+    return Label("update", (f"#{update['index']}", text), is_reply=False)
+
+
+def _configuration(announcement: Any) -> Label:
+    config = announcement["config"]
+    names = [member["node"] for member in config["serving"]]
+    members = " ".join(names) if 0 < len(names) <= 4 else f"{len(names)} servers"
+    joining = [member["node"] for member in config["joining"]]
+    members += f"; {joining[0] if len(joining) == 1 else len(joining)} joining" if joining else ""
+    return Label("configuration", (f"epoch {config['epoch']}: {members}",), is_reply=False)
+
+
+WORDS = Words(
+    messages={
+        # A replicated configuration service runs Raft, whose "request" and "query" differ from those of clients.
+        **RAFT.messages,
+        **{f"raft.{kind}": RAFT.messages[kind] for kind in ("request", "query")},
+        "request": Message("request", refine=_request, requests=_session),
+        "query": Message("query", refine=_request, requests=_session),
+        "answer": Message("response", is_reply=True, refine=lambda reply: answer_label(reply["answer"])),
+        "forward": Message("update", refine=_update, requests=_session),
+        "ack": Message("ack", "#{length}", is_reply=True),
+        "blank": Message("state?", is_reply=False),
+        "state": Message("state transfer", "up to #{snapshot.index}"),
+        "version": Message("version query", is_reply=False),
+        "version_is": Message("committed", "up to #{index}", is_reply=True),
+        "confirm": Message("still current?", _EPOCH, is_reply=False),
+        "confirmed": Message("still current", is_reply=True),
+        "join": Message("join", is_reply=False),
+        "seal": Message("fence", _EPOCH, is_reply=False),
+        "sealed": Message("fenced", "log length {length}", is_reply=True),
+        "config": Message("configuration", refine=_configuration),
+        "ready": Message("ready", is_reply=True),
+        "complete": Message("caught up", "{node}", is_reply=False),
+        "test_and_set": Message("test-and-set", "{value}", is_reply=False),
+        "tested": Message("test-and-set result", is_reply=True, refine=lambda reply: _WON if reply["won"] else _LOST),
+        "who": Message("configuration?", background="configuration lookups", is_reply=False),
+        "beat": Message("heartbeat", background="heartbeats", is_reply=False),
+        "heard": Message("lease", background="heartbeats", is_reply=True),
+    },
+    timers={
+        **RAFT.timers,
+        **dict.fromkeys(("resend", "join"), "timeout"),
+        "beat": "",
+        "silence": "heartbeat timeout",
+        "released": "lease expires",
+    },
+    notes={"suspected": "suspects a server", "steps down": "steps down"},
+    roles={"client": "", "configuration": "configuration service", "outside": "left out"},
+    tones={
+        **dict.fromkeys(("head", "tail", "sequencer"), "good"),
+        **dict.fromkeys(("middle", "replica", "configuration"), "calm"),
+        "joining": "waiting",
+        "left out": "bad",
+    },
+)

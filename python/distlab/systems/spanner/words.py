@@ -1,0 +1,132 @@
+"""The words for Spanner, from Corbett et al. (2012), where s is the commit timestamp."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from ...cluster.value_text import counted, value_text
+from ...cluster.vocabulary import outcome_text
+from ...cluster.words import Label, Message, Words, filled
+from .._machine_words import variant
+from .._transaction_words import (
+    ABORT_NOTES,
+    abort_label,
+    listed,
+    ops_text,
+    transaction_of,
+    transaction_texts,
+    writes_fields,
+)
+from ..raft.words import WORDS as RAFT
+
+__all__ = ["WORDS"]
+
+_RECORDS = {
+    "prepare": "log prepare",
+    "commit": "log commit, s={stamp:time}",
+    "abort": "log abort",
+    "promise": "log safe time {stamp:time}",
+    "give": "log move to g{to}",
+    "take": "log new key range",
+    "given": "log end of move",
+}
+
+
+def _replication(message: Any) -> Label | None:
+    """Return the label of a group's Raft message. One that carries records is named after them."""
+    kind, fields = variant(message["msg"])
+    commands = [variant(entry["command"]) for entry in fields["entries"]] if kind == "append_entries" else []
+    records = [variant(command["op"]["tablet"]) for name, command in commands if name == "apply"]
+    if not records:
+        label = RAFT.label(kind, message["msg"])
+        return Label("ok", is_reply=True) if label and label.name == "ok" else label
+    owned = [record for name, record in records if name in ("prepare", "commit", "abort")]
+    name, record = records[0]
+    text = filled(_RECORDS[name], record) if len(records) == 1 else f"log {counted(len(records), 'record')}"
+    if all(name == "promise" for name, _ in records):
+        return Label(text, background="safe-time records", is_reply=False)
+    return Label(text, is_reply=False, requests=tuple(txn for one in owned for txn in transaction_of(one)) or None)
+
+
+def _commit(request: Any) -> Label:
+    return Label("commit", writes_fields(request["share"]["writes"]), is_reply=False)
+
+
+def _vote(message: Any) -> Label:
+    vote = message["vote"]
+    if "Err" in vote:
+        return abort_label("vote no", vote["Err"])
+    return Label(filled("prepared at {Ok:time}", vote), is_reply=False)
+
+
+def _answer(reply: Any) -> Label | Message:
+    if "Err" in reply["end"]:
+        return abort_label("aborted", reply["end"]["Err"])
+    return Message("committed", "s={end.Ok:time}", is_reply=True)
+
+
+def _outcome(message: Any) -> Label:
+    return Label(filled("commit at s={end.committed:time}", message) or "abort", is_reply=False)
+
+
+def _values_text(values: Any, noun: str) -> str:
+    return listed([value_text(value) for value in values], noun)
+
+
+def _read(request: Any) -> Label:
+    fields = _values_text(request["query"]["keys"], "key"), filled("at {query.at:time}", request)
+    return Label("read", tuple(filter(None, fields)), is_reply=False)
+
+
+def _values(values: Any) -> Label:
+    text = _values_text(values, "value")
+    return Label(f"value {text}" if len(values) == 1 else text, is_reply=True)
+
+
+def _operation(op: Mapping[str, Any]) -> tuple[str, str] | None:
+    name, call = variant(variant(op["call"])[1])
+    reply = variant(variant(op["reply"])[1])[1] if op["outcome"] == "ok" else None
+    if name in ("read", "snapshot"):
+        result = _values_text(reply["values"], "value") if reply else outcome_text(op, None)
+        return f"read({_values_text(call['keys'], 'key')})", result
+    if name == "commit":
+        return f"commit({ops_text(call['ops'])})", "committed" if reply else outcome_text(op, None)
+    return transaction_texts(op)
+
+
+WORDS = Words(
+    messages={
+        "raft": Message("replication", refine=_replication),
+        "ask": Message("time?", background="time polls", is_reply=False),
+        "tell": Message("time", "{time:time}", "± {epsilon:duration}", background="time polls", is_reply=True),
+        "who": Message("leader?", background="leader lookups", is_reply=False),
+        "leads": Message("groups led", "{groups:count}", background="leader lookups", is_reply=True),
+        "lock": Message("read lock", "{key}", is_reply=False),
+        "held": Message("value", is_reply=True, refine=lambda reply: _values([reply["value"]])),
+        "refused": Message("aborted", is_refusal=True, refine=lambda reply: abort_label("aborted", reply["reason"])),
+        "alive": Message("keepalive", background="keepalives", is_reply=False),
+        "release": Message("release locks", is_reply=False),
+        "commit": Message("commit", refine=_commit, requests=transaction_of),
+        "vote": Message("vote", refine=_vote, requests=transaction_of),
+        "inquire": Message("decision?", is_reply=False, requests=transaction_of),
+        "outcome": Message("decision", refine=_outcome, requests=transaction_of),
+        "answer": Message("outcome", is_reply=True, refine=_answer, requests=transaction_of),
+        "query": Message("read", refine=_read),
+        "seen": Message("values", is_reply=True, refine=lambda reply: _values(reply["values"])),
+        "gone": Message("version too old", is_refusal=True),
+        "moved": Message("keys have moved", "try g{to}", is_refusal=True),
+        "adopt": Message("move keys", "from {what.first}", "to g{what.to}", is_reply=False),
+        "adopted": Message("keys received", is_reply=True),
+        "behind": Message("advance safe time", "to {stamp:time}", is_reply=False),
+    },
+    timers={
+        **dict.fromkeys(("time", "promise", "first"), ""),
+        **dict.fromkeys(("retry", "sweep"), "timeout"),
+        "raft": "Raft timer",
+        "backoff": "backoff ends",
+    },
+    waits={"passed": "commit wait"},
+    notes=ABORT_NOTES,
+    operation=_operation,
+)
