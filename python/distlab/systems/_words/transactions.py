@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from ...cluster.value_text import counted, value_text
+from ...cluster.value_text import value_text
 from ...cluster.words import Label, Message, NodeState, Words
 from .._machine_words import variant
 from .._transaction_words import ABORT_NOTES, abort_label, transaction_of, transaction_texts, writes_fields
@@ -12,7 +12,7 @@ from .._transaction_words import ABORT_NOTES, abort_label, transaction_of, trans
 __all__ = ["WORDS"]
 
 _ACCESSES = {"look": "read", "share": "read lock", "own": "write lock"}
-_STATES = ("", "waiting for a lock", "prepared", "locks held", "committing")
+_STATES = ("", "waiting for a lock", "prepared", "locks held", "commit round")
 _COMMIT, _ABORT = Label("Commit", is_reply=False), Label("Abort", is_reply=False)
 
 
@@ -46,9 +46,9 @@ def _install(request: Any) -> Label:
 
 def _wait_for_graph(message: Any) -> Label:
     edges = [f"{waiter['client']} waits for {holder['client']}" for waiter, holder in message["report"]["pairs"]]
-    if len(edges) == 1:
-        return Label(edges[0], is_reply=False)
-    return Label("wait-for graph", (counted(len(edges), "edge") if edges else "empty",), is_reply=False)
+    if not edges:
+        return Label("no waits", background="empty wait-for graphs", is_reply=False)
+    return Label(edges[0] if len(edges) == 1 else f"wait-for graph of {len(edges):,} edges", is_reply=False)
 
 
 def _state(state: NodeState) -> str:
@@ -82,6 +82,6 @@ WORDS = Words(
     },
     notes={**ABORT_NOTES, "deadlock": "finds a deadlock"},
     state=_state,
-    tones={"prepared": "waiting", "locks held": "calm", "committing": "calm"},
+    tones={"prepared": "waiting", "locks held": "calm", "commit round": "calm"},
     operation=transaction_texts,
 )

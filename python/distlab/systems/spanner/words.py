@@ -81,7 +81,13 @@ def _read(request: Any) -> Label:
 
 def _values(values: Any) -> Label:
     text = _values_text(values, "value")
-    return Label(f"value {text}" if len(values) == 1 else text, is_reply=True)
+    noun = "" if text == counted(len(values), "value") else "value " if len(values) == 1 else "values "
+    return Label(noun + text, is_reply=True)
+
+
+def _leads(reply: Any) -> Label:
+    groups = listed([f"g{group}" for group, _ in reply["groups"]], "group")
+    return Label(f"leads {groups or 'no group'}", background="leader lookups", is_reply=True)
 
 
 def _operation(op: Mapping[str, Any]) -> tuple[str, str] | None:
@@ -101,7 +107,7 @@ WORDS = Words(
         "ask": Message("time?", background="time polls", is_reply=False),
         "tell": Message("time", "{time:time}", "± {epsilon:duration}", background="time polls", is_reply=True),
         "who": Message("leader?", background="leader lookups", is_reply=False),
-        "leads": Message("groups led", "{groups:count}", background="leader lookups", is_reply=True),
+        "leads": Message("groups led", background="leader lookups", is_reply=True, refine=_leads),
         "lock": Message("read lock", "{key}", is_reply=False),
         "held": Message("value", is_reply=True, refine=lambda reply: _values([reply["value"]])),
         "refused": Message("aborted", is_refusal=True, refine=lambda reply: abort_label("aborted", reply["reason"])),
@@ -124,6 +130,7 @@ WORDS = Words(
         **dict.fromkeys(("time", "promise", "first"), ""),
         **dict.fromkeys(("retry", "sweep"), "timeout"),
         "raft": "Raft timer",
+        "passed": "commit wait ends",
         "backoff": "backoff ends",
     },
     waits={"passed": "commit wait"},
