@@ -35,6 +35,7 @@ from ..errors import DistlabError, ParameterError
 from ..units import Duration
 from ._limits import allow_recovery, identical, limited_names, narrow
 from ._readable import ReadableCluster, ReadableState, id_text, pairs, short
+from ._words.broadcast import WORDS
 
 __all__ = ["Broadcast"]
 
@@ -136,6 +137,7 @@ class Broadcast(ReadableCluster):
         breaking_point=Limit(("lie",)),
         mutant_scenarios=MUTANT_SCENARIOS,
         picture="_systems.draw_broadcast",
+        words=WORDS,
         verbs={**FAULT_VERBS, "broadcast": Verb("up", broadcast_next)},
     )
     _checks_deliveries = True  # check_broadcast() calls its check()

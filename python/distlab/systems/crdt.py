@@ -24,6 +24,7 @@ from ..units import Duration
 from ._crdt_text import message_text, state_facts
 from ._limits import allow_recovery, identical, limited_names
 from ._readable import ReadableCluster, ReadableState
+from ._words.crdt import WORDS
 
 __all__ = ["Crdt"]
 
@@ -105,6 +106,7 @@ class Crdt(ReadableCluster):
         can_be_part=True,
         is_one_object=True,
         picture="_systems.draw_crdt",
+        words=WORDS,
     )
     _kept = ("_kind",)
     _characters = 0  # inserted by update(); deleted characters stay in memory as tombstones

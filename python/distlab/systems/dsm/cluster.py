@@ -43,6 +43,7 @@ from .races import EVENT, events
 from .run import Run
 from .sections import accesses, critical_sections, in_whole_rounds
 from .speed import SpeedUp
+from .words import WORDS
 
 __all__ = ["Dsm", "speed_up"]
 
@@ -62,13 +63,6 @@ _COMMANDS = 10_000
 
 _ALLOWED_PLACE = "a mapping of names to (page, place), such as {'x': ('P', 0)}"
 
-
-MESSAGE_MEANINGS = {
-    "lock": "a lock request", "pass": "a forwarded lock request", "grant": "the lock",
-    "want": "a request for diffs", "ask": "a page request", "forward": "a forwarded page request",
-    "fetched": "a page", "arrive": "an arrival at the barrier", "depart": "the release of the barrier",
-    "settle": "a request to confirm again", **dict.fromkeys(("invalidated", "updated"), "an acknowledgement"),
-}  # fmt: skip
 
 MUTANTS = ("open_acquire", "only_last_holder", "no_own_diff", "late_tag", "unasked", "arrival_order")
 
@@ -165,7 +159,7 @@ class Dsm(Cluster):
         mutant_scenarios=MUTANT_SCENARIOS,
         can_be_part=True,
         picture="_systems.draw_dsm",
-        message_meanings=MESSAGE_MEANINGS,
+        words=WORDS,
     )
     _kept = ("_arrays", "_config", "_declared", "_initial", "_locks", "_named", "_pages", "_places", "_runs")
     _programs: Mapping[str, Callable[..., Any]] = {}

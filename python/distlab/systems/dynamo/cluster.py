@@ -30,6 +30,7 @@ from .mutants import MUTANTS, PROVOKED
 from .replacement import with_replaced
 from .stored_options import contradictions, stored_options
 from .versions import Version, has_write, name_of, short_version, version_of
+from .words import WORDS
 
 __all__ = ["Dynamo"]
 
@@ -54,16 +55,6 @@ REQUESTS = ("ask", "told", "pass", "passed", "store", "stored", "read", "holds")
 
 OPERATIONS = ("read", "write", "delete")
 """The kinds of client operations. All other kinds are administrative calls."""
-
-
-MESSAGE_MEANINGS = {
-    "ask": "a request", "told": "a response", "pass": "a forwarded request", "passed": "a forwarded response",
-    "store": "a write", "stored": "an acknowledgement", "holds": "a replica's versions",
-    "hand_off": "a hinted write", "took": "an acknowledgement of a hint", "compare": "Merkle tree hashes",
-    "leaf": "the keys of a Merkle leaf", "differs": "differing versions",
-    "bury": "a proposal to remove a tombstone", "buried": "consent to remove a tombstone",
-    "forget": "an order to remove a tombstone", **dict.fromkeys(("offer", "answer", "rest"), "membership gossip"),
-}  # fmt: skip
 
 
 class Dynamo(ClientCluster):
@@ -201,7 +192,7 @@ class Dynamo(ClientCluster):
         runs_live=True,
         membership_attributes=("_changes", "_members", "_servers"),
         picture="_systems.draw_dynamo",
-        message_meanings=MESSAGE_MEANINGS,
+        words=WORDS,
         has_hash_ring=True,
     )
     mutants: ClassVar[tuple[str, ...]] = MUTANTS

@@ -29,6 +29,7 @@ from ...units import Bandwidth, Duration, Size
 from .chunks import Chunk, Region, regions
 from .client import GfsClient, GfsOp, as_content, checked_path
 from .stale import stale_reads
+from .words import WORDS
 
 __all__ = ["Gfs"]
 
@@ -87,16 +88,6 @@ FAST_OPTIONS: Mapping[str, Any] = {
 }
 """Options with tiny chunks and short timeouts, for the scenarios that expose mutants."""
 
-
-MESSAGE_MEANINGS = {
-    "ask": "a namespace request", "told": "a response", "located": "a chunk's locations", "push": "data to buffer",
-    "pushed": "an acknowledgement of the data", "commit": "a write request", "apply": "a mutation",
-    "applied": "a mutation's result", "done": "a write's result", "full": "a notice that the chunk is full",
-    "beat": "a heartbeat", "orders": "a heartbeat response", "grant": "a new chunk version",
-    "granted": "an acknowledgement of the version", "revoke": "a lease revocation", "revoked": "a returned lease",
-    "copy": "a request for a replica's data", "copied": "a replica's data", "stock": "preloaded replicas",
-    "logged": "an acknowledgement of the log", "moved": "a redirect",
-}  # fmt: skip
 
 MUTANTS = (
     *("same_version", "late_lease", "any_version", "own_offsets", "as_it_comes"),
@@ -206,7 +197,7 @@ class Gfs(Cluster):
         breaking_point=Limit(("wipe",)),
         mutant_scenarios=MUTANT_SCENARIOS,
         picture="_systems.draw_gfs",
-        message_meanings=MESSAGE_MEANINGS,
+        words=WORDS,
     )
     _within: ClassVar[tuple[str, ...]] = ("gfs",)  # the keys above the GFS data in states, calls and replies
     _prefix: ClassVar[str] = "c"  # the prefix of the chunkservers' names

@@ -31,6 +31,7 @@ from ..gfs.client import checked_path
 from ..gfs.cluster import ADMINISTRATION, MAX_SERVERS, NO_RACK, Gfs, GfsOptions
 from .fault_runs import check_jobs, plan_jobs
 from .run import JobOp
+from .words import WORDS
 
 __all__ = ["MapReduce"]
 
@@ -144,7 +145,7 @@ class MapReduce(Gfs):
         breaking_point=Limit(("wipe",)),
         mutant_scenarios=dict.fromkeys(mutants, MutantScenario(_FAST_OPTIONS, begin=_count_words)),
         picture="_systems.draw_map_reduce",
-        message_meanings={**Gfs._traits.message_meanings, "fetch": "a request for map output", "pieces": "map output"},
+        words=WORDS,
     )
     _within = ("map_reduce", "files")
     _prefix = "m"
