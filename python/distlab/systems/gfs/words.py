@@ -110,6 +110,8 @@ def _state(state: NodeState) -> str:
 
 def _operation(op: Mapping[str, Any]) -> tuple[str, str] | None:
     kind, argument, result = op["kind"], op["argument"], op["result"]
+    if kind in ("install", "store", "replicate", "receive"):  # the calls by which ``install`` sets up files
+        return "preload", outcome_text(op, None)
     if kind not in ("read", "write", "append"):
         return None
     path = _path_text(op["key"])
