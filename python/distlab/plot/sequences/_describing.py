@@ -143,7 +143,8 @@ def _at_steps(changes: deque[Any], steps: list[Step], end: int, which: int) -> I
             marks[step.time].append(step)
     for step in steps:
         earlier, marked = taken(step.time), marks.get(step.time) or [last[step.time]]
-        yield (taken(step.time + 1, -1 if step is marked[-1] else 1) if step in marked else None) or earlier
+        count = -1 if step is marked[-1] else step.changes[which] if step.changes else 0
+        yield taken(step.time + 1, count) or earlier
 
 
 def _add_waits(run: Run, scene: Scene) -> None:

@@ -24,8 +24,11 @@ TINTS = ("#B9D7F2", "#E6C3E0", "#C9E7A8", "#D9CDB8", "#BFE8EA")
 
 LINE, CUT_OFF, FOLD = "#9A9A9A", "#FDECEA", "#F4F4F4"
 
-MAX_SIDE_WIDTH = 150.0
-"""The width from which a text beside a lifeline is wrapped."""
+MAX_SIDE_WIDTH, MAX_OPERATION_WIDTH = 150.0, 185.0
+"""The widths from which a text beside a lifeline is wrapped."""
+
+MAX_OPERATIONS = 8
+"""The maximum number of lines for the operations that begin or end in one step."""
 
 MAX_TICKS = 50
 
@@ -67,7 +70,7 @@ def heading_and_stretches(scene: Scene, lane: str) -> tuple[str, list[Stretch]]:
         if (band, outage) != stretches[-1][2:] and not outage == stretches[-1].outage == DOWN:
             stretches[-1] = stretches[-1]._replace(end=step)
             stretches.append(Stretch(step, None, band, outage))
-    return roles.pop() if is_fixed else "", stretches
+    return roles.pop() if is_fixed and roles != {lane} else "", stretches
 
 
 class Diagram:
@@ -147,9 +150,12 @@ class Diagram:
         arrows.draw(self._inks)
         self._draw_ticks(sheet)
         self._write_left(sheet, caption, sheet.height - PADDING - SMALL.height(caption) / 2, SMALL)
+        sides = list(self._side_texts())  # those that cannot move far go first
+        for side in (side for side in sides if side.font is OPERATION):
+            sheet.write(side.text, self._places_beside(side), side.font, self._x[side.lane])
         arrows.label(self._waves, self._inks)
-        for side in self._side_texts():
-            sheet.write(side.text, self._places_beside(side), side.font)
+        for side in sorted((side for side in sides if side.font is not OPERATION), key=lambda side: bool(side.reach)):
+            sheet.write(side.text, self._places_beside(side), side.font, self._x[side.lane])
         return sheet
 
     def _y(self, step: Step | None, default: float) -> float:
@@ -159,9 +165,14 @@ class Diagram:
 
     def _texts_of(self, step: Step) -> Iterator[SideText]:
         """Yield the texts of a step's operations, timer, notes and faults."""
-        texts = [(self._result_text(call), OPERATION, 0) for call in step.completes if call.begin is not step]
-        for call in step.begins:
-            texts.append((call.request + (f" → {call.result}" if call.end is step else ""), OPERATION, 0))
+        lines = [self._result_text(call) for call in step.completes if call.begin is not step]
+        lines += [call.request + (f" → {call.result}" if call.end is step else "") for call in step.begins]
+        if len(lines) > MAX_OPERATIONS:
+            lines[MAX_OPERATIONS - 1 :] = [f"and {len(lines) - MAX_OPERATIONS + 1:,} more"]
+        if lines and step.lane in self._lifelines:
+            text = "\n".join(OPERATION.wrapped(line, MAX_OPERATION_WIDTH) for line in lines)
+            yield SideText(step.lane, step.y + (OPERATION.height(text) - OPERATION.size) / 2, text, OPERATION)
+        texts: list[tuple[str, Font, float]] = []
         if (
             step.kind == "timer"
             and step.text
@@ -254,7 +265,7 @@ class Diagram:
         ]
 
     def _write_left(self, sheet: Sheet, text: str, y: float, font: Font, x: float = PADDING) -> None:
-        sheet.write(text, [(x + font.width(text) / 2, y, 0, 0)], font, "left")
+        sheet.write(text, [(x + font.width(text) / 2, y, 0, 0)], font, toward=0)
 
     def _caption(self) -> str:
         scene = self.scene

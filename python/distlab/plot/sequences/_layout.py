@@ -83,7 +83,7 @@ def rows(scene: Scene, texts_beside: Callable[[Step], int], zoom: float) -> Rows
             twin = previous.get(step.lane)
             is_twin = twin is not None and _shares_place(twin, step)
             step.y = max(twin.y if twin and is_twin else max(floor, free[step.lane]), arrival(step))
-            lines = max(texts_beside(step) / 1.5, 1.0 if step.sent or texts_beside(step) else 0.35)
+            lines = max(texts_beside(step) - 0.7, 1.0 if step.sent or texts_beside(step) else 0.35)
             free[step.lane] = max(free[step.lane], step.y + room * lines)
             drops = [stub_drop(arrow, places, zoom) for arrow in step.sent if arrow.target is None]
             tails, bottom = max([tails, *(step.y + drop for drop in drops)]), max(bottom, step.y)

@@ -122,9 +122,9 @@ class _Reader:
         """Begin the step of a handler's call, or find it."""
         self._position = record.rows[0]
         step = self._step_of(record, self.run.names[record.node])
-        known = step.changes or (False, False)
+        known = step.changes or (0, 0)
         if step.node == self.run.names[record.node]:  # a guest's state is not its host's
-            step.changes = (known[0] or record.changes[0], known[1] or record.changes[1])
+            step.changes = (known[0] + record.changes[0], known[1] + record.changes[1])
         self._recorded[record.number], self._open = step, (sum(record.rows), step)
         if record.events[1]:
             self._creators.append((record.events[0], sum(record.events), step))

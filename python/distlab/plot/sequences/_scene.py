@@ -53,8 +53,8 @@ class Step:
     begins: list[Call] = field(default_factory=list)
     completes: list[Call] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
-    changes: tuple[bool, bool] | None = None
-    """Whether it has changed the recorded state and the role; None if that was not recorded."""
+    changes: tuple[int, int] | None = None
+    """The numbers of its changes of the recorded state and of the role; None if that was not recorded."""
     role: Band | None = None
     """The node's new role, if that has changed."""
     state: Band | None = None

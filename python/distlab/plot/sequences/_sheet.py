@@ -27,6 +27,9 @@ CELL = 2.0
 
 LINE_HEIGHT = 1.2
 
+_UNITS = ("s", "ms", "µs", "ns", "KiB", "MiB", "GiB")
+"""The words that stay on the line of their number."""
+
 
 class Font(NamedTuple):
     """The style of a text. ``tint`` is the colour of a box around it."""
@@ -53,7 +56,7 @@ class Font(NamedTuple):
         """Break a text between words into lines of at most this width, as far as its words allow."""
         lines: list[str] = []
         for word in text.split(" "):
-            if lines and self.width(f"{lines[-1]} {word}") <= width:
+            if lines and (word.rstrip(",.)") in _UNITS or self.width(f"{lines[-1]} {word}") <= width):
                 lines[-1] += f" {word}"
             else:
                 lines.append(word)
@@ -125,8 +128,11 @@ class Sheet:
         x, y, cells = int(point[0] / CELL), int(point[1] / CELL), int(radius / CELL) + 1
         self._ink[max(x - cells, 0) : x + cells, max(y - cells, 0) : y + cells] += 8
 
-    def write(self, text: str, places: Sequence[Place], font: Font, align: str = "center") -> None:
-        """Add a text at the place where it covers least, and no other text if possible."""
+    def write(self, text: str, places: Sequence[Place], font: Font, toward: float | None = None) -> None:
+        """Add a text at the place where it covers least, and no other text if possible.
+
+        Its lines are centred, or aligned on the side that faces the position ``toward``.
+        """
         margin = 2.5 if font.tint else 1.0
         half_width, half_height = font.width(text) / 2 + margin + 0.5, font.height(text) / 2 + margin
         across, down = (np.linspace(-half, half, int(half * 2 / 1.4) + 2) for half in (half_width, half_height))
@@ -144,6 +150,7 @@ class Sheet:
         best = int(np.argmin(self._ink[cells].sum(1) + penalty[:, 0] + 1e4 * np.sqrt(blocked)))
         self.clashes += bool(blocked[best])
         self._is_text[self._cells(*covered(best, 1))] = True
+        align = "center" if toward is None else "left" if toward < places[best][0] else "right"
         self._texts.append((text, places[best], font, align))
         # One collection of boxes is drawn several times as fast as a box for each text.
         box = _box(places[best], half_width - 0.5, half_height - 0.5, 2.0 if font.tint else 0.0)
@@ -174,7 +181,7 @@ class Sheet:
             )
         for text, (x, y, angle, _), font, align in self._texts:
             drawn = ax.text(
-                x - font.width(text) / 2 * (align == "left"),
+                x + font.width(text) * {"left": -0.5, "center": 0, "right": 0.5}[align],
                 y,
                 text,
                 color=font.colour,

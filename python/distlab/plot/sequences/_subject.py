@@ -23,11 +23,11 @@ def choose(scene: Scene, followed: Collection[Call] | None, nodes: Collection[st
     possible = [arrow for arrow in arrows if is_allowed(arrow.source.lane) and is_allowed(arrow.to)]
     if followed is None:
         shown = {arrow for arrow in possible if background or not arrow.label.background} or set(possible)
-        own = [step for step in scene.steps if step.begins or step.completes or _has_own_notes(step)]
+        own = [step for step in scene.steps if step.begins or step.completes or step.notes]
     else:
         shown = {arrow for arrow in possible if not arrow.owners.isdisjoint(followed)}
         shown = {arrow for arrow in shown if background or not arrow.label.background}
-        own = [step for step in scene.steps if not step.owners.isdisjoint(followed) and _has_own_notes(step)]
+        own = [step for step in scene.steps if not step.owners.isdisjoint(followed) and step.notes]
         own += [step for call in followed for step in (call.begin, call.end) if step is not None]
         if all(call.end for call in followed):  # nothing after the subject explains it
             last = max(step.time for step in chain(own, *map(_ends, shown)))
@@ -53,10 +53,6 @@ def choose(scene: Scene, followed: Collection[Call] | None, nodes: Collection[st
         scene.left_out["sent earlier"] = sum(step.kind == "deliver" and not step.received for step in scene.steps)
     scene.steps = [step for step in scene.steps if step in kept]
     _keep_only(scene.steps, shown, followed)
-
-
-def _has_own_notes(step: Step) -> bool:
-    return bool(step.notes) and not (step.trigger and step.trigger.label.background)
 
 
 def _ends(arrow: Arrow) -> list[Step]:
