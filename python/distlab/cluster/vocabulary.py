@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from .base import _class_of_protocol
+from .packet_words import NETWORK_STACK
 from .value_text import MAX_ITEMS, plain_message, value_text
-from .words import Label, Message, Tone, Words, filled
+from .words import Label, Tone, Words, filled
 
-__all__ = ["Vocabulary"]
+__all__ = ["MAELSTROM", "SNAPSHOT_MESSAGES", "SOCKETS", "Vocabulary", "outcome_text"]
 
 _ACCESSES = {"r": "r({key})", "w": "{key}={value}", "append": "{key}+={value}"}
 
@@ -21,13 +22,19 @@ _TONES: Mapping[str, Tone] = {
 }
 """The tones of states that mean the same in every system."""
 
-_SHARED = Words(
-    messages={
-        "call": Message("call", "{request}"),
-        "result": Message("result", "{value}", is_reply=True),
-    }
-)
-"""The words for the messages that the nodes of any system may send: calls between parts, and those of snapshots."""
+SOCKETS, MAELSTROM = "sockets", "maelstrom"
+"""The protocols of users' programs, on hosts and as processes. Only the kinds of their messages are recorded."""
+
+SNAPSHOT_MESSAGES = {
+    "begin": "start a snapshot",
+    "marker": "marker",
+    "take": "record your state",
+    "report": "recorded state",
+    "late": "recorded message",
+}
+"""The control messages of global snapshots, which any node may send."""
+
+_SNAPSHOT_NOTES = {"snapshot": "records its state", "snapshot complete": "snapshot complete"}
 
 
 class Vocabulary:
@@ -37,10 +44,17 @@ class Vocabulary:
     ----------
     protocols : mapping of str to str
         The protocol of each part of a system, or that of all nodes under the name "".
+    names : sequence of str
+        The names of all nodes, in the order of their ids, for notes that are about a node.
     """
 
-    def __init__(self, protocols: Mapping[str, str]) -> None:
-        self._words = {part: _class_of_protocol(name)._traits.words for part, name in protocols.items() if name}
+    def __init__(self, protocols: Mapping[str, str], names: Sequence[str] = ()) -> None:
+        self._protocol, self._names = protocols.get("", ""), names
+        self._words = {
+            part: _class_of_protocol(protocol)._traits.words
+            for part, protocol in protocols.items()
+            if protocol not in ("", SOCKETS, MAELSTROM)
+        }
 
     def words_of(self, node: str) -> Words | None:
         """Return the words of a node's system, or None for a user's node."""
@@ -48,21 +62,40 @@ class Vocabulary:
 
     def message(self, sender: str, kind: str, payload: Any) -> Label:
         """Return the label of a message. Its payload is None if it was not recorded."""
-        words = self.words_of(sender)
-        label = words and (words.label(kind, payload) or _SHARED.label(kind, payload))
-        return label or Label(*plain_message(kind, payload))
+        if self._protocol == MAELSTROM:
+            return _maelstrom_label(kind)
+        if label := _snapshot_label(kind, payload) or _envelope_label(kind, payload):
+            return label
+        words = NETWORK_STACK if self._protocol == SOCKETS else self.words_of(sender)
+        if words is not None and isinstance(payload, dict) and len(payload) == 2 and "body" in payload:
+            message = {name: data for name, data in payload.items() if name != "body"}
+            return _with_body(self.message(sender, kind, message), payload["body"])
+        return (words and words.label(kind, payload)) or Label(*plain_message(kind, payload))
 
     def timer(self, node: str, kind: str) -> str:
         """Return the name of a timer, or "" if it is not worth showing."""
-        words, name = self.words_of(node), value_text(kind)
+        words, name = NETWORK_STACK if self._protocol == SOCKETS else self.words_of(node), value_text(kind)
         usual = name if name.endswith(("timer", "timeout")) else f"{name} timer"
         return usual if words is None else words.timers.get(kind, usual.replace("_", " "))
 
     def note(self, node: str, label: str, number: int) -> str:
-        """Return the text of a note, or "" if it is not worth showing."""
-        if (words := self.words_of(node)) is not None:
-            return filled(words.notes.get(label, ""), {"number": number})
-        return plain_message(label, None)[0] + (f" {value_text(number)}" if number else "")
+        """Return the text of a note, or "" if it is not worth showing.
+
+        A template of a system has the note's ``{number}``, or the ``{node}`` with that id.
+        """
+        if (words := self.words_of(node)) is None:
+            is_number_shown = number and label not in _SNAPSHOT_NOTES  # that of a snapshot is a serial number
+            return plain_message(label, None)[0] + (f" {value_text(number)}" if is_number_shown else "")
+        template = words.notes.get(label, _SNAPSHOT_NOTES.get(label, ""))
+        if "{node}" in template:  # not filled, which would summarize a long name
+            return template.replace("{node}", self._name_of(number, node))
+        return filled(template, {"number": number})
+
+    def _name_of(self, number: int, observer: str) -> str:
+        """Return the name of the node that another one knows by this id. Each part numbers its own nodes."""
+        prefix = "" if "" in self._words else observer.partition(".")[0] + "."
+        names = [name for name in self._names if name.startswith(prefix)] if prefix else self._names
+        return names[number] if number < len(names) else f"node {number}"
 
     def role(self, node: str, role: str, term: int) -> str:
         """Return the text of a role, or "" if it is not worth showing."""
@@ -98,6 +131,60 @@ def outcome_text(op: Mapping[str, Any], result: Any) -> str:
     if op["outcome"] != "ok":
         return {"fail": "failed", "info": "outcome unknown", None: "no response"}[op["outcome"]]
     return "ok" if result is None and op["kind"] not in ("read", "get") else value_text(result)
+
+
+def _snapshot_label(kind: str, payload: Any) -> Label | None:
+    """Return the label of a snapshot's control message. Its data tells it from an application's message of that kind."""
+    if kind not in SNAPSHOT_MESSAGES or not isinstance(payload, dict):
+        return None
+    if not _has_fields(payload.get(kind, payload), "initiator", "number", "algorithm"):
+        return None
+    return Label(SNAPSHOT_MESSAGES[kind], is_reply=kind in ("report", "late"))
+
+
+def _envelope_label(kind: str, payload: Any) -> Label | None:
+    """Return the label of a call between parts of a system, or of its result."""
+    envelope = payload.get(kind) if isinstance(payload, dict) else None
+    if envelope is not None and kind == "call" and _has_fields(envelope, "id", "request"):
+        return _request_label(envelope["request"])
+    if envelope is None or kind != "result" or not _has_fields(envelope, "id", "outcome", "value"):
+        return None
+    if envelope["outcome"] != "ok":
+        return Label(outcome_text(envelope, None), is_reply=True, is_refusal=True)
+    return _with_body(Label("ok", is_reply=True), envelope["value"])
+
+
+def _request_label(request: Any) -> Label:
+    """Return the label of a request between parts, which is usually a list such as ``["write", key, value]``."""
+    if not (isinstance(request, list | tuple) and request and isinstance(request[0], str)):
+        return Label("call", (value_text(request),), is_reply=False)
+    arguments = [value_text(argument) for argument in request[1 : 1 + MAX_ITEMS] if argument is not None]
+    return Label(plain_message(request[0], None)[0], tuple(arguments), is_reply=False)
+
+
+def _with_body(label: Label, body: Any) -> Label:
+    """Return the label of a message that carries another part's request or result."""
+    if body is None:
+        return label
+    if label.is_reply:
+        return label._replace(fields=(f"value {value_text(body)}",))
+    request = _request_label(body)
+    others = [field for field in label.fields if field not in request.fields]  # both may have the key
+    return label._replace(name=request.name, fields=(*request.fields, *others)[:MAX_ITEMS])
+
+
+def _maelstrom_label(kind: str) -> Label:
+    """Return the label of a message from its type, by Maelstrom's conventions."""
+    return Label(
+        plain_message(kind, None)[0],
+        background="init messages" if kind in ("init", "init_ok") else "",
+        is_reply=kind.endswith("_ok") or kind == "error" or None,
+        is_refusal=kind == "error",
+    )
+
+
+def _has_fields(data: Any, *names: str) -> bool:
+    return isinstance(data, dict) and data.keys() == set(names)
 
 
 def _are_accesses(value: Any) -> bool:

@@ -19,6 +19,7 @@ from ..cluster.interface import COMMON_ROLES
 from ..cluster.options import ClusterOptions, TraceLevel
 from ..cluster.replay.journal import journaled
 from ..cluster.snapshot import SnapshotAlgorithm
+from ..cluster.vocabulary import SOCKETS
 from ..cluster.workload_options import Clients, WorkloadOptions, unused_value, workload_method, workload_of
 from ..cluster.workloads.operation import Op
 from ..cluster.workloads.workload import Load, Workload
@@ -179,6 +180,9 @@ class Hosts(Cluster):
             if hasattr(self, "_close"):
                 self._close()
             raise
+
+    def _timeline(self) -> dict[str, Any]:
+        return super()._timeline() | {"protocols": {"": SOCKETS}}
 
     def _new_world(self, settings: dict[str, Any]) -> World:
         world = LoggedWorld(settings, self._new_site)

@@ -24,6 +24,7 @@ from ..cluster.nodes.portrait import NodeSummary
 from ..cluster.options import ClusterOptions
 from ..cluster.real_time import RealTime, finalize, refuse_options, refused
 from ..cluster.replay.journal import journaled
+from ..cluster.vocabulary import MAELSTROM
 from ..cluster.workloads.operation import Op
 from ..cluster.workloads.workload import Load
 from ..distributions import distribution, moments
@@ -154,6 +155,9 @@ class Processes(RealTime):
             self.close()
             raise
         self._setup_end_ns = self._world.now
+
+    def _timeline(self) -> dict[str, Any]:
+        return super()._timeline() | {"protocols": {"": MAELSTROM}}
 
     def _join(self, nodes: Mapping[str, Any]) -> None:
         """Leave the world empty, since the router adds the nodes."""

@@ -27,6 +27,7 @@ from ..cluster.workload_options import (
 from ..cluster.workloads.workload import Load, think_time
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
+from ._words.bank import WORDS
 from .sizes import MAX_CLIENTS, limited_names
 
 __all__ = ["Bank"]
@@ -71,6 +72,7 @@ class Bank(Cluster):
             ("lossy",), options={"nodes": 3, "balance": 100}, check=lambda bank: _check_total(bank, 300)
         ),
         picture="_systems.draw_bank",
+        words=WORDS,
     )
     tolerance = Tolerance(hazards=(*DELAYS, *CLOCKS), load={"rate": 40.0})
 

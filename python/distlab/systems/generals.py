@@ -21,6 +21,7 @@ from ..cluster.faults.tolerance import Tolerance
 from ..cluster.options import ClusterOptions, as_data
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
+from ._words.generals import WORDS
 from .sizes import limited_names
 
 if TYPE_CHECKING:
@@ -143,6 +144,7 @@ class Generals(Cluster):
         breaking_point=Limit(options={"nodes": 4}, weaker={"nodes": 3}, promise="a traitor among four"),
         mutant_scenarios={"count_all": MutantScenario({"nodes": 7, "rounds": 2})},
         picture="_systems.draw_generals",
+        words=WORDS,
     )
     tolerance = Tolerance(heals="24h", idle=("undecided",))  # its only faults are its traitors
     _kept = ("_anybody", "_config", "_settings", "_traitors")

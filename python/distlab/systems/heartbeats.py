@@ -15,8 +15,9 @@ from ..cluster.faults.tolerance import ALL, CLOCKS, CRASHES, DELAYS, LOSSES, Tol
 from ..cluster.options import ClusterOptions
 from ..units import Duration
 from ._limits import allow_recovery, identical, limited_names, loss_of, narrow
+from ._words.heartbeats import WORDS
 from .detection import DetectingCluster
-from .detectors import DETECTOR_MEANINGS, Detector, Phi, Timeout, Told, detection_ns, detector_and_heartbeat
+from .detectors import Detector, Phi, Timeout, Told, detection_ns, detector_and_heartbeat
 
 __all__ = ["Heartbeats"]
 
@@ -96,7 +97,7 @@ class Heartbeats(DetectingCluster):
             check=lambda beats: _check_accuracy(beats),
         ),
         mutant_scenarios=MUTANT_SCENARIOS,
-        message_meanings=DETECTOR_MEANINGS,
+        words=WORDS,
     )
     _kept = ("_is_told",)
     tolerance = Tolerance(

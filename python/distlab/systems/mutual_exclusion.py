@@ -30,6 +30,7 @@ from ..cluster.workload_options import (
 from ..cluster.workloads.workload import Load
 from ..errors import ParameterError
 from ..units import Duration
+from ._words.mutual_exclusion import WORDS
 from .sizes import limited_names
 
 __all__ = ["EntryOp", "MutualExclusion"]
@@ -115,6 +116,7 @@ class MutualExclusion(Cluster):
         breaking_point=Limit(("crash",)),
         mutant_scenarios=MUTANT_SCENARIOS,
         picture="_systems.draw_mutual_exclusion",
+        words=WORDS,
     )
     tolerance = Tolerance(hazards=(*DELAYS, *CLOCKS), load={"rate": 40.0})
 

@@ -17,6 +17,7 @@ from ..cluster.options import ClusterOptions
 from ..errors import ParameterError
 from ..units import Duration
 from ._limits import allow_recovery
+from ._words.pbft import WORDS
 from .sizes import limited_names
 from .store import StoreCluster, contents, machine_kind, machine_spec
 
@@ -132,7 +133,7 @@ class Pbft(StoreCluster):
         mutant_scenarios=MUTANT_SCENARIOS,
         can_be_part=True,
         runs_live=True,
-        message_meanings={"fetch": "a request for the state", "missed": "a state transfer"},
+        words=WORDS,
     )
     _roles = ("primary",)
     _kept = ("_client_config", "_read_only_optimization", "_servers")

@@ -18,6 +18,7 @@ from ..cluster.replay.journal import journaled
 from ..errors import ParameterError
 from ..units import Duration
 from ._limits import allow_recovery, identical, limited_names, loss_of, narrow
+from ._words.swim import WORDS
 from .detection import DetectingCluster
 
 __all__ = ["Swim"]
@@ -126,6 +127,7 @@ class Swim(DetectingCluster):
         machine_parts=("disk at start",),
         breaking_point=Limit(("lie",), within=("crash",), options={"nodes": 5}),
         mutant_scenarios=MUTANT_SCENARIOS,
+        words=WORDS,
     )
     _suspects = "declares dead"
     _kept = ("_config",)

@@ -30,6 +30,7 @@ from ..traffic.trace import trace_of
 from ..units import Duration, Size
 from ._limits import MAX_RECOVERY
 from ._tcp_probes import next_useful_event, run_while_useful
+from ._words.tcp import WORDS
 from .tcp_congestion import CongestionWindow, window_columns
 
 __all__ = ["Segment", "Segments", "Tcp", "captured"]
@@ -310,6 +311,7 @@ class Tcp(Cluster):
         min_load_after_repair_ns=units.SECOND,
         breaking_point=Limit(("crash",), within=("lossy",), options=_TRANSFER),
         mutant_scenarios=MUTANT_SCENARIOS,
+        words=WORDS,
     )
 
     tolerance = Tolerance(

@@ -77,6 +77,7 @@ from .theory import (
     warn_of_busy_balancers,
     warn_of_early_retries,
 )
+from .words import WORDS
 
 __all__ = ["LoadBalancer"]
 
@@ -85,12 +86,6 @@ PolicyName = Literal["random", "round-robin", "least-connections", "two-choices"
 DEFAULT_SERVERS = 10
 DEFAULT_WORK = Exponential("10ms")
 FIRST_CLIENT = "c0"
-
-
-MESSAGE_MEANINGS = {
-    "forward": "a request", "finished": "a result", "probe": "a health check", "alive": "a health report",
-    "holding": "the response to an audit",
-}  # fmt: skip
 
 
 class LoadBalancer(Measured, Cluster):
@@ -249,8 +244,8 @@ class LoadBalancer(Measured, Cluster):
         breaking_point=Limit(("lie",)),
         mutant_scenarios=MUTANT_SCENARIOS,
         can_be_part=True,
-        message_meanings=MESSAGE_MEANINGS,
         has_rate_control=True,
+        words=WORDS,
     )
     _kept = (
         *("_settings", "_scale", "_added_ns", "_policy_title", "_function", "_hop", "_costs", "_balancer_service"),

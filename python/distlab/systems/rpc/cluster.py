@@ -34,6 +34,7 @@ from .retry import DEFAULT_TRIES, Retry
 from .service import Service, attributes, methods, plain, refuse_async, state_of
 from .stack import LAYERS, CallStack, traced
 from .waiting import Waiting
+from .words import WORDS
 
 __all__ = ["Rpc", "RpcCall", "RpcClient"]
 
@@ -291,6 +292,7 @@ class Rpc(Cluster):
         breaking_point=Limit(("wipe",), within=("lossy",), options={"services": "counter", "clients": 3}),
         mutant_scenarios=MUTANT_SCENARIOS,
         picture="_systems.draw_rpc",
+        words=WORDS,
     )
     _kept = ("_config", "_options", "_costs", "_usual", "_faults_until")
     _options: dict[str, Any] | None = None  # the options of the clients' nodes; None in older files

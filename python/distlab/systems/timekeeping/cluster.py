@@ -29,9 +29,6 @@ class ClockOptions(ClusterOptions, total=False):
     drift_ppm: Mapping[str, float] | None
 
 
-TIME_MEANINGS = {"ask": "a request for the time", "tell": "the time", "adjust": "a clock correction"}
-
-
 class ClockCluster(Cluster):
     """The base class of clusters that synchronize clocks, such as :class:`distlab.Ntp`.
 

@@ -15,8 +15,9 @@ from ...cluster.faults.scenarios import Limit
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...units import Duration
 from .._limits import identical, limited_names
-from .cluster import TIME_MEANINGS, ClockCluster, ClockOptions, check_size, discipline, interval, tolerance
+from .cluster import ClockCluster, ClockOptions, check_size, discipline, interval, tolerance
 from .estimates import BerkeleyAverage, CristianEstimate, berkeley, cristian
+from .words import BERKELEY_WORDS, CRISTIAN_WORDS, NTP_WORDS
 
 __all__ = ["Berkeley", "Cristian", "Ntp"]
 
@@ -84,7 +85,11 @@ class Ntp(ClockCluster):
     """
 
     _traits = replace(
-        ClockCluster._traits, protocol="ntp", machine_parts=("clock",), breaking_point=Limit(("clock_jump",))
+        ClockCluster._traits,
+        protocol="ntp",
+        machine_parts=("clock",),
+        breaking_point=Limit(("clock_jump",)),
+        words=NTP_WORDS,
     )
     mutants: ClassVar[tuple[str, ...]] = ("always_step", "no_dispersion", "forget_root", "trust_stratum")
 
@@ -208,7 +213,7 @@ class Cristian(ClockCluster):
         protocol="cristian",
         machine_parts=("clock",),
         breaking_point=Limit(("clock_jump",), options={"poll": "1s"}),
-        message_meanings=TIME_MEANINGS,
+        words=CRISTIAN_WORDS,
     )
 
     @aliases(clients="nodes", most_delay="max_delay", least_way="min_delay")
@@ -316,7 +321,7 @@ class Berkeley(ClockCluster):
         protocol="berkeley",
         machine_parts=("clock",),
         breaking_point=Limit(),  # none: it guarantees no error bound, and the next round corrects any fault
-        message_meanings=TIME_MEANINGS,
+        words=BERKELEY_WORDS,
     )
 
     @aliases(members="nodes", patience="timeout")

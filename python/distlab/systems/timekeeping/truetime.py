@@ -25,7 +25,8 @@ from ...cluster.workloads.workload import Load, think_time
 from ...errors import ClockError, ParameterError
 from ...units import Duration
 from .._limits import allow_recovery, identical
-from .cluster import TIME_MEANINGS, ClockCluster, ClockOptions, check_size, interval, tolerance
+from .cluster import ClockCluster, ClockOptions, check_size, interval, tolerance
+from .words import TRUETIME_WORDS
 
 __all__ = ["TrueTime", "WaitOp"]
 
@@ -134,7 +135,7 @@ class TrueTime(ClockCluster):
         machine_parts=("clock",),
         breaking_point=Limit(("clock_jump",)),
         mutant_scenarios=MUTANT_SCENARIOS,
-        message_meanings=TIME_MEANINGS,
+        words=TRUETIME_WORDS,
     )
     mutants: ClassVar[tuple[str, ...]] = ("half_wait", "no_wait", "no_drift", "no_delay", "believe_all")
     tolerance = replace(ClockCluster.tolerance, load={"rate": 40.0}, heals="300s")
