@@ -134,7 +134,7 @@ def outcome_text(op: Mapping[str, Any], result: Any) -> str:
 
 
 def _snapshot_label(kind: str, payload: Any) -> Label | None:
-    """Return the label of a snapshot's control message. Its data tells it from an application's message of that kind."""
+    """Return the label of a snapshot's control message. Only its data tells it from an application's message."""
     if kind not in SNAPSHOT_MESSAGES or not isinstance(payload, dict):
         return None
     if not _has_fields(payload.get(kind, payload), "initiator", "number", "algorithm"):

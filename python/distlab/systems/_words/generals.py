@@ -11,10 +11,10 @@ __all__ = ["WORDS"]
 
 
 def _order(message: Any) -> Label:
-    """Return the commander's order, or a relayed one with the general from whom the sender claims to have it."""
+    """Return the commander's order, or a relayed one with the lieutenant from whom the sender claims to have it."""
     path = message["path"]
-    source = (f"from {value_text(path[-2])}",) if len(path) > 1 else ()
-    return Label(message["order"], source, is_reply=False)
+    source = (f"from {value_text(path[-2])}",) if len(path) > 2 else ()
+    return Label(("relays " if len(path) > 1 else "") + message["order"], source, is_reply=False)
 
 
 WORDS = Words(

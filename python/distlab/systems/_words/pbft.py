@@ -50,11 +50,12 @@ WORDS = Words(
     },
     timers={"retry": "timeout", "progress": "view-change timer"},
     notes={
+        "view": "enters view {number}",
         "is two-faced": "equivocates",
         "orders a read": "no quorum of equal replies",
         "takes over a checkpoint": "installs checkpoint {number}",
         "unauthenticated request": "invalid signature",
     },
-    roles={"primary": "primary, view {term}", "waiting for a primary": "view change", "client": ""},
+    roles={"waiting for a primary": "view change", "client": ""},
     tones={"view change": "waiting"},
 )

@@ -88,6 +88,6 @@ WORDS = Words(
     },
     timers={**TCP_TIMERS, "again": "timeout", "deadline": "deadline", "hedge": "hedging delay", "layers": ""},
     waits={"work": "executing"},
-    notes={"method": "executes the method", "stopped": "stops the method"},
+    notes={"method ends": "method returns", "stopped": "stops the method"},
     operation=_operation,
 )
