@@ -114,6 +114,8 @@ class Words:
     """The tone of each band, by the start of its text."""
     operation: Callable[[Mapping[str, Any]], tuple[str, str] | None] | None = None
     """Gets an operation as ``World.op`` returns it, and returns its request and result; None for the usual texts."""
+    queues_operations: bool = False
+    """Whether the operations are a program's steps, all invoked at the start. Diagrams show them only if followed."""
 
     def label(self, kind: str, payload: Any) -> Label | None:
         """Return the label of a message, which is its data inside its variants; None if its kind has no words."""

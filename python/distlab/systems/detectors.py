@@ -18,8 +18,6 @@ from ..units import Duration
 
 __all__ = ["Detector", "PerfectDetector", "Phi", "Timeout", "Told"]
 
-DETECTOR_MEANINGS = {"beat": "a heartbeat", "heard": "a lease", "up": "a heartbeat"}
-
 
 class Detector(Protocol):
     """The interface of every failure detector."""

@@ -27,6 +27,9 @@ LINE, CUT_OFF, FOLD = "#9A9A9A", "#FDECEA", "#F4F4F4"
 MAX_SIDE_WIDTH, MAX_OPERATION_WIDTH = 150.0, 185.0
 """The widths from which a text beside a lifeline is wrapped."""
 
+NARROW_WIDTH = 520.0
+"""The width of a sheet below which those texts are wrapped earlier."""
+
 MAX_OPERATIONS = 8
 """The maximum number of lines for the operations that begin or end in one step."""
 
@@ -82,7 +85,7 @@ class Diagram:
         self._lifelines = {lane: heading_and_stretches(scene, lane) for lane in scene.lanes}
         self._calls = [call for step in scene.steps for call in step.begins]
         self._present, self._tints = set(scene.steps), dict[str, str]()
-        self._height = 0.0
+        self._height, self._narrowing = 0.0, min(max_width / NARROW_WIDTH, 1.0) ** 2
         self._left = PADDING + (max(SMALL.width(text) for _, text in self._tick_texts()) + 4 if scene.is_timed else 0)
         self._x, self._width = self._columns(max_width)
         self._title = TITLE.wrapped(title, self._width - 2 * PADDING)
@@ -170,7 +173,7 @@ class Diagram:
         if len(lines) > MAX_OPERATIONS:
             lines[MAX_OPERATIONS - 1 :] = [f"and {len(lines) - MAX_OPERATIONS + 1:,} more"]
         if lines and step.lane in self._lifelines:
-            text = "\n".join(OPERATION.wrapped(line, MAX_OPERATION_WIDTH) for line in lines)
+            text = "\n".join(OPERATION.wrapped(line, MAX_OPERATION_WIDTH * self._narrowing) for line in lines)
             yield SideText(step.lane, step.y + (OPERATION.height(text) - OPERATION.size) / 2, text, OPERATION)
         texts: list[tuple[str, Font, float]] = []
         if (
@@ -183,7 +186,7 @@ class Diagram:
             texts.append((step.text, FAULT, 0))
         texts += [(", ".join(dict.fromkeys(step.notes)), NOTE, 0)] if step.notes else []
         for text, font, offset in texts if step.lane in self._lifelines else ():
-            yield SideText(step.lane, step.y + offset, font.wrapped(text, MAX_SIDE_WIDTH), font)
+            yield SideText(step.lane, step.y + offset, font.wrapped(text, MAX_SIDE_WIDTH * self._narrowing), font)
 
     def _result_text(self, call: Call) -> str:
         latency = call.end.time - call.begin.time if call.end and self.scene.is_timed else 0
@@ -240,7 +243,7 @@ class Diagram:
             is_timed = lasted and is_state and stretch.band.tone == "waiting" and stretch.end and stretch.end.state
             text = stretch.band.text + (f", {duration_text(lasted)}" if is_timed else "")
             font = STATE._replace(tint=self._tint(stretch.band))
-            yield SideText(lane, top + 9, font.wrapped(text, MAX_SIDE_WIDTH), font, max(bottom - top, 1))
+            yield SideText(lane, top + 9, font.wrapped(text, MAX_SIDE_WIDTH * self._narrowing), font, max(bottom - top, 1))
 
     def _tint(self, band: Band) -> str:
         if band.tone is not None:

@@ -88,6 +88,9 @@ def rows(scene: Scene, texts_beside: Callable[[Step], int], zoom: float) -> Rows
             drops = [stub_drop(arrow, places, zoom) for arrow in step.sent if arrow.target is None]
             tails, bottom = max([tails, *(step.y + drop for drop in drops)]), max(bottom, step.y)
             free[step.lane] = max([free[step.lane], *(step.y + drop - room for drop in drops)])
+            for arrow in step.sent:  # a later timeout at the receiver stands below the loss
+                if arrow.loss and arrow.target is None:
+                    free[arrow.to] = max(free[arrow.to], step.y + stub_drop(arrow, places, zoom) + 4)
             previous[step.lane], time = step, max(step.time, fold_ends.get(step, time))
             if step.kind in ("fault", "crash") or step in fold_ends:
                 floor = bottom = max(bottom, tails if step in fold_ends else 0) + 0.6 * room

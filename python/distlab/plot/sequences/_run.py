@@ -35,7 +35,7 @@ class Run:
         self.trace: Trace = source if self.cluster is None else self.cluster.trace
         self.timeline: Mapping[str, Any] = self.trace._timeline or {}
         self.names: list[str] = list(self.trace.columns["names"])
-        self.vocabulary = Vocabulary(self.timeline.get("protocols", {}))
+        self.vocabulary = Vocabulary(self.timeline.get("protocols", {}), self.names)
         self.has_faults = "faults" in self.timeline
         self._details: Mapping[str, Any] = self.trace._details or {}
         self._hosts: Mapping[str, str] = self.timeline.get("hosts", {})

@@ -170,6 +170,9 @@ def scene_of(
         if numbers is None:
             return Scene([], {})
         scene = described(run, *read_steps(run, read), numbers)
+        for step in scene.steps if operations is None else ():
+            if (words := run.vocabulary.words_of(step.node)) and words.queues_operations:
+                step.begins, step.completes = [], []
         is_whole = count >= len(indices)
         followed = None if operations is None else followed_calls(operations, scene, must_exist=is_whole and not window)
         if followed == []:

@@ -231,7 +231,7 @@ def arranged(scene: Scene, lanes: Iterable[str]) -> list[str]:
     lanes = list(lanes)
     callers = [*dict.fromkeys(step.lane for step in scene.steps if step.begins and step.lane in lanes)]
     clients = [lane for lane in dict.fromkeys([*callers, *lanes]) if lane not in scene.servers]
-    if not clients and len(callers) <= 2 < len(lanes):
+    if not clients and len(callers) <= min(2, len(lanes) - 1):
         clients = callers
     servers, left = [lane for lane in lanes if lane not in clients], (len(clients) + 1) // 2
     if not servers:

@@ -20,4 +20,6 @@ def _operation(op: Mapping[str, Any]) -> tuple[str, str]:
     return "read to the end" if name == "eof" else f"{name}({argument})", reason or outcome_text(op, None)
 
 
-WORDS = Words(messages=SEGMENTS, timers={**TCP_TIMERS, "wait": ""}, notes=TCP_NOTES, operation=_operation)
+WORDS = Words(
+    messages=SEGMENTS, timers={**TCP_TIMERS, "wait": ""}, notes=TCP_NOTES, operation=_operation, queues_operations=True
+)
