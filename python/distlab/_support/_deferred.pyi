@@ -5,12 +5,13 @@ from .. import widgets  # a failed test writes a player; stories and failed verd
 from ..checkers import exports, staleness, verdict  # methods of Trace and History delegate to them
 from ..live import cluster as live_cluster  # live() starts the processes
 from ..plot.diagrams import _questions as question_plots  # plot() of typed diagrams and schedules
+from ..plot.runs import _failure_sequence as failure_plots  # failures and counterexamples show their diagrams
 from ..plot.systems import _systems as system_plots  # each system's plot() draws its own picture
 from ..plot.systems import _tiers as tier_plots  # System.plot()
 from ..plot.systems import _waterfall as request_plots  # System.plot_request()
 from ..systems.dsm import programs as dsm_programs  # the only system whose nodes run programs
 
 __all__ = [
-    "cluster", "dsm_programs", "exports", "live_cluster", "plot", "question_plots", "request_plots", "staleness",
-    "system_plots", "systems", "tier_plots", "verdict", "widgets",
+    "cluster", "dsm_programs", "exports", "failure_plots", "live_cluster", "plot", "question_plots", "request_plots",
+    "staleness", "system_plots", "systems", "tier_plots", "verdict", "widgets",
 ]

@@ -7,6 +7,7 @@ import html
 import inspect
 import json
 import os
+import sys
 import zlib
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
@@ -40,7 +41,7 @@ class Counterexample:
 
     For a specification, ``states`` has its own values and ``actions`` the names of its actions. For a cluster, actions
     are steps (a message is delivered, a timer fires, a node crashes, ...) as data, and a state has the status of every
-    node.
+    node. A notebook shows a cluster's steps with the diagram that :func:`distlab.plot.sequence` draws.
 
     Attributes
     ----------
@@ -87,8 +88,9 @@ class Counterexample:
      2  press -> 2
     """
 
-    # The native trace of a cluster's steps, its number of rows before and after each step, and the messages' contents.
-    _recording: tuple[Mapping[str, Any], Sequence[int], Any] | None = None
+    # The native trace of a cluster's steps, its number of rows before and after each step, the messages' contents, and
+    # the details that a sequence diagram reads (see Trace). Files of earlier versions lack the details, or all four.
+    _recording: tuple[Any, ...] | None = None
 
     def __init__(
         self,
@@ -192,7 +194,10 @@ class Counterexample:
     def _repr_html_(self) -> str:
         if self._is_cluster:
             steps, final = self._rows()
-            return table(["", "step"], steps, self._headline()) + (table(["", "final state"], final) if final else "")
+            text = table(["", "step"], steps, self._headline()) + (table(["", "final state"], final) if final else "")
+            if self._recording is None:  # a diagram would need a replay, which runs the handlers
+                return text
+            return _deferred.failure_plots.image_html(_deferred.failure_plots.counterexample_excerpt(self)) + text
         first: list[list[Any]] = [[0, "", _shown(self.states[0])]]
         rows = [
             [i, _shown(action), _shown(self.states[i]) if i < len(self.states) else f"back to {self.lasso}"]
@@ -246,17 +251,32 @@ class Counterexample:
 
     def _keep_recording(self, replayed: Any) -> None:
         """Keep the trace of a cluster that has replayed the steps."""
-        self._recording = replayed._world.trace(), replayed._steps[len(self.before) :], replayed._world.payloads()
+        world = replayed._world
+        details = {
+            "operations": [world.op(number) for number in range(world.op_count(None))],
+            "timeline": world.timeline(),
+            "steps": world.steps(0, sys.maxsize),
+            "states": world.past_states(0, sys.maxsize, 0, sys.maxsize),
+        }
+        self._recording = world.trace(), replayed._steps[len(self.before) :], world.payloads(), details
 
-    def _trace_by_steps(self) -> Trace:
+    def _recorded_trace(self) -> Trace:
+        """Return the trace of a cluster's steps, with the messages' contents and the details that were kept."""
         if self._recording is None:  # a file of an earlier version has only the steps
             self._keep_recording(self.replay())
         assert self._recording is not None
-        raw, ends, payloads = self._recording[:3]
+        raw, _, payloads, *details = self._recording
         arrays = {name: np.asarray(raw[name], dtype) for name, dtype in _COLUMN_TYPES.items()}
-        dropped = raw["dropped"]
-        trace = Trace(_by_steps(Trace._of({**raw, **arrays}).columns, [end - dropped for end in ends]), dropped, "full")
-        trace._payloads = payloads
+        trace = Trace._of({**raw, **arrays, "level": "full"})
+        trace._payloads, trace._details = payloads, details[0] if details else {"steps": []}
+        return trace
+
+    def _trace_by_steps(self) -> Trace:
+        recorded = self._recorded_trace()
+        assert self._recording is not None
+        ends = [end - recorded.dropped for end in self._recording[1]]
+        trace = Trace(_by_steps(recorded.columns, ends), recorded.dropped, "full")
+        trace._payloads = recorded._payloads
         return trace._checked("the drawn steps")
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
@@ -291,9 +311,9 @@ class Counterexample:
         clock = {"clock": self.clock} if self.clock == "frozen" else {}
         data = {**{name: getattr(self, name) for name in names}, **clock, "cluster": cluster}
         if self._recording is not None:
-            raw, ends, payloads = self._recording[:3]
+            raw, ends, payloads, *details = self._recording
             lists = {name: np.asarray(raw[name], dtype).tolist() for name, dtype in _COLUMN_TYPES.items()}
-            data["recording"] = {**raw, **lists}, ends, bytes(payloads)
+            data["recording"] = {**raw, **lists}, ends, bytes(payloads), *map(_details_as_data, details)
         return data
 
     @classmethod
@@ -398,6 +418,13 @@ def unpacked(text: str) -> bytes:
         return zlib.decompress(base64.b85decode(units.text(text, "text")))
     except (ValueError, zlib.error):
         raise ParameterError("text", text, "text that Counterexample.to_pytest wrote") from None
+
+
+def _details_as_data(details: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the details of a recording with lists in place of the timeline's arrays."""
+    timeline = details["timeline"]
+    lists = {name: column.tolist() for name, column in timeline.items() if isinstance(column, np.ndarray)}
+    return {**details, "timeline": {**timeline, **lists}}
 
 
 def _by_steps(columns: Mapping[str, Any], ends: Sequence[int]) -> dict[str, Any]:

@@ -180,7 +180,32 @@ def test_a_counterexample_is_drawn_without_its_handlers():
     for copy in (found, pickle.loads(pickle.dumps(found))):
         show(copy)
         assert "41" in [text.get_text() for text in copy.plot().texts]
+        assert "ping(41)" in [text.get_text() for text in dl.plot.sequence(copy).texts]
+        assert "<img" in copy._repr_html_()
+    found._recording = None  # as in a file of version 0.1.0
+    assert "<img" not in found._repr_html_()
     assert not CALLS
+
+
+def test_the_diagram_of_a_failure_runs_no_more_code_than_its_story():
+    def make(seed):
+        CALLS.append("make")
+        cluster = dl.Cluster.of([Pinger(), Pinger()], seed=seed)
+        cluster.at("10ms").do(lambda cluster: cluster.call("n0", "go"))
+        return cluster
+
+    def is_silent(cluster):
+        CALLS.append("check")
+        return cluster.node("n1").got == 0
+
+    failure = dl.swarm(make, runs=1, until="0.1s", within=[], check=is_silent).failures[0].shrink()
+    CALLS.clear()
+    failure.story()
+    expected = list(CALLS)
+    CALLS.clear()
+    assert "<img" in failure._repr_html_() and expected == CALLS
+    CALLS.clear()
+    assert "ping(41)" in [text.get_text() for text in dl.plot.sequence(failure).texts] and expected == CALLS
 
 
 def test_a_failed_verdict_is_shown_without_its_state_machine():

@@ -1,4 +1,4 @@
-"""The artifacts of a failed test: its fault plan, and each cluster's trace, history, HTML player and replay code."""
+"""The artifacts of a failed test: its fault plan, and each cluster's trace, history, pictures and replay code."""
 
 from __future__ import annotations
 
@@ -22,9 +22,10 @@ from ..._usercode.watchdog import was_stopped
 from ...checkers._trace_gaps import Gap
 from ...cluster.faults.watching import watching
 from ...cluster.real_time import RealTime
-from ...cluster.replay.repeating import repetition
+from ...cluster.replay.repeating import TRACE_LEVEL, repetition
 from ...cluster.replay.source import refusal
 from ...errors import PropertyViolation
+from ..excerpt import Excerpt, excerpt_of
 
 if TYPE_CHECKING:
     from ...cluster import Cluster
@@ -57,18 +58,20 @@ def save_artifacts(config: Any, test: str, watcher: Watcher, lines: list[str]) -
         files[prefix + "trace.jsonl"] = partial(_trace, cluster, problems)
         files[prefix + "history.jsonl"] = partial(_history, cluster)
         files[prefix + "replay.py"] = partial(_replay, cluster, error=watcher.error, command=lines[0])
+        files[prefix + "sequence.png"] = partial(_sequence, cluster, watcher.error)
         if not isinstance(cluster, RealTime):  # a player needs forks
             files[prefix + "player.html"] = partial(_view, cluster)
     steps = watcher.error.counterexample if isinstance(watcher.error, PropertyViolation) else None
     if steps is not None and steps._is_cluster:
         files["counterexample.html"] = partial(_diagram, steps)
+        files["sequence.png"] = partial(_counterexample_sequence, steps)
     saved = []
-    # The player repeats the run, and with it the output and the warnings of the user's handlers.
+    # The pictures repeat the run, and with it the output and the warnings of the user's handlers.
     with redirect_stdout(StringIO()), redirect_stderr(StringIO()), warnings.catch_warnings(action="ignore"):
         for name, write in files.items():
             try:
                 write(folder / name)
-                saved.append(name)
+                saved += [name] if (folder / name).exists() else []
             except _HANDLER_ERRORS as error:
                 problems.append(f"no {name}: {_summary(error)}")
     here = config.invocation_params.dir
@@ -133,6 +136,39 @@ def _diagram(counterexample: Counterexample, path: Path) -> None:
     """Write a space-time diagram of a counterexample, whose steps are not part of the explored cluster's own run."""
     title = f"Counterexample to {counterexample.property}; each second stands for one step"
     _deferred.widgets.spacetime(counterexample._trace_by_steps(), title=title).to_html(path)
+
+
+def _counterexample_sequence(counterexample: Counterexample, path: Path) -> None:
+    _write_png(_deferred.failure_plots.counterexample_excerpt(counterexample), path)
+
+
+def _sequence(cluster: Cluster, error: BaseException | None, path: Path) -> None:
+    """Write the sequence diagram of a run's end. A run without a full trace is repeated with one, if that is safe."""
+    if not _deferred.failure_plots.can_draw():
+        return
+    title = "" if error is None else _summary(error)
+    if cluster._recorded("the messages", accept=Gap.ANY).level == "full":
+        _write_png(excerpt_of(cluster, error, title), path)
+        return
+    record = cluster._run_record()
+    if isinstance(cluster, RealTime) or not record.is_complete or (error is not None and was_stopped(error)):
+        return
+    token = TRACE_LEVEL.set("full")
+    try:
+        with watching() as repeated, suppress(*_HANDLER_ERRORS):  # it may end with the test's error
+            record.again(cluster._world.events + 1)._release()
+    finally:
+        TRACE_LEVEL.reset(token)
+    # Users' code may create other clusters meanwhile, and a run that depends on the test's state may differ.
+    for again in repeated.created:
+        if again.fingerprint == cluster.fingerprint:
+            _write_png(excerpt_of(again, error, title), path)
+            return
+
+
+def _write_png(excerpt: Excerpt, path: Path) -> None:
+    if (png := _deferred.failure_plots.png_of(excerpt)) is not None:
+        write_whole(path, png)
 
 
 def _view(cluster: Cluster, path: Path) -> None:

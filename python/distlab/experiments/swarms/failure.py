@@ -35,6 +35,8 @@ from .run import Make, Outcome, Run, _not_pickled
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
+    from ..excerpt import Excerpt
+
 
 __all__ = ["Failure", "Make", "Outcome", "Run", "failure_of"]
 
@@ -51,6 +53,8 @@ SHRINK_SECONDS = 60
 @dataclass(frozen=True)
 class Failure(Savable):
     """A run that failed, with everything needed to repeat it.
+
+    A notebook shows its :meth:`story` and, once it is shrunk, the diagram that :func:`distlab.plot.sequence` draws.
 
     Attributes
     ----------
@@ -172,20 +176,24 @@ class Failure(Savable):
         >>> story.culprit == len(story) < 40
         True
         """
+        return self._told(max_steps)[0]
+
+    def _told(self, max_steps: int | None = None) -> tuple[Story, Excerpt | None]:
+        """Return the story, and the part of its run that a sequence diagram shows; None if it was not repeated."""
         from .storytelling import story_of, story_of_hosts  # a search does not wait for this import
 
         count = MAX_STEPS[self.is_shrunk] if max_steps is None else units.count(max_steps, "max_steps")
         if self._stopped is not None or self.run.make is _not_pickled:
             remark = "The steps are not shown, since the run cannot be repeated here."
-            return Story(self._headline, (), (), remark=remark, diagnostics=self._diagnostics or ())
+            return Story(self._headline, (), (), remark=remark, diagnostics=self._diagnostics or ()), None
         remark = f"{FOUND_BY} {self.strategy!r}."
         if self._diagnostics is not None:
             remark += "" if self.is_shrunk else " shrink() finds the faults and variations that matter."
             limit = None if max_steps is None else count
-            story = story_of_hosts(
+            story, excerpt = story_of_hosts(
                 self.run, self.seed, self.plan, self._headline, self.broken, _ns(self.time), limit, remark
             )
-            return replace(story, diagnostics=story.diagnostics or self._diagnostics or ())
+            return replace(story, diagnostics=story.diagnostics or self._diagnostics or ()), excerpt
         return story_of(self, count, remark, is_default=max_steps is None)
 
     def to_html(self, path: str | os.PathLike[str]) -> Path:
@@ -193,7 +201,9 @@ class Failure(Savable):
         return self.story().to_html(path)
 
     def _repr_html_(self) -> str:
-        return self.story()._repr_html_()
+        story, excerpt = self._told()
+        image = _deferred.failure_plots.image_html(excerpt) if excerpt is not None and self.is_shrunk else ""
+        return _deferred.widgets.story_html(story, image)
 
     def _shrunk_exception(self) -> Exception:
         """Return the exception of the shrunk run, with its replay code in the message or in a note."""

@@ -8,6 +8,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple
 
+from ... import units
 from ..._usercode.tracebacks import node_notes
 from ...checkers._trace_gaps import Gap
 from ...checkers.story import Story, with_none
@@ -15,6 +16,7 @@ from ...cluster.faults.plan import Plan, _ns
 from ...cluster.replay.repeating import repetition
 from ...errors import ConsistencyViolation, DistlabError
 from ...errors.vacuous import quietly
+from ..excerpt import Excerpt, excerpt_of
 from ..stories.ending import ending, unserved_ops
 from ..stories.host_reports import is_hosts, without_output
 from ..stories.host_steps import HostObserver
@@ -53,18 +55,17 @@ _NOT_REPEATED = "The run did not fail again: the code under test is not determin
 
 def story_of_hosts(
     run: Run, seed: int, plan: Plan, title: str, broken: str, end_ns: int, max_steps: int | None, remark: str
-) -> Story:
-    """Repeat a run of hosts that failed at ``end_ns``, and observe all of it."""
+) -> tuple[Story, Excerpt | None]:
+    """Repeat a run of hosts that failed at ``end_ns``, and observe all of it. Return its story and its excerpt."""
     with without_output(), repetition(lambda: run.make(seed), traced=True) as hosts:
         assert is_hosts(hosts)
         hosts._swarm.after_step = observer = HostObserver(hosts._world, hosts._site, end_ns)
         outcome = run(seed, hosts, plan)
         if outcome.error is None or violated(outcome.error) != broken:
-            return Story(title, (), (), remark=_NOT_REPEATED)
+            return Story(title, (), (), remark=_NOT_REPEATED), None
         if _ns(outcome.time) != end_ns:
-            return Story(
-                title, (), (), remark="The run failed again at another time: the code under test is not deterministic."
-            )
+            remark = "The run failed again at another time: the code under test is not deterministic."
+            return Story(title, (), (), remark=remark), None
         with suppress(DistlabError):
             observer()  # a step that raises an exception has not been observed
         story = host_story(
@@ -77,18 +78,19 @@ def story_of_hosts(
             has_culprit=outcome.is_single_step,
             max_steps=max_steps,
         )
-    return replace(story, title=title if story.verdict is None else with_none(title), remark=remark)
+    story = replace(story, title=title if story.verdict is None else with_none(title), remark=remark)
+    return story, excerpt_of(hosts, outcome.error, story.title).of_story(story, units.seconds(end_ns))
 
 
-def story_of(failure: Failure, max_steps: int, remark: str, *, is_default: bool) -> Story:
+def story_of(failure: Failure, max_steps: int, remark: str, *, is_default: bool) -> tuple[Story, Excerpt | None]:
     """Repeat a failed run twice: first to find the inputs that may matter, and then to observe them.
 
-    ``is_default`` is whether ``max_steps`` is.
+    Return the story, and the excerpt of the first repetition. ``is_default`` is whether ``max_steps`` is.
     """
     with repetition(lambda: failure.run.make(failure.seed), traced=True) as cluster:
         first = failure.run(failure.seed, cluster, failure.plan)
     if first.error is None or violated(first.error) != failure.broken:
-        return Story(failure._headline, (), (), remark=_NOT_REPEATED)
+        return Story(failure._headline, (), (), remark=_NOT_REPEATED), None
     world, verdict = cluster._world, first.error.verdict if isinstance(first.error, ConsistencyViolation) else None
     has_culprit = first.is_single_step or failure._evident_ns is not None
     end_ns = _ns(first.time) if failure._evident_ns is None else failure._evident_ns
@@ -133,10 +135,11 @@ def story_of(failure: Failure, max_steps: int, remark: str, *, is_default: bool)
         verdict=verdict,
         remark=f"{remark} {note}".strip(),
     )
+    excerpt = excerpt_of(cluster, first.error, story.title).of_story(story, units.seconds(end_ns))
     if has_culprit:
-        return story
+        return story, excerpt
     later = window.later + (len(needed) - 1 - needed.index(shown[-1]) if shown else 0)
-    return replace(story, ending=tuple(ending(world, shown, stuck, unserved, later, healed, end_ns)))
+    return replace(story, ending=tuple(ending(world, shown, stuck, unserved, later, healed, end_ns))), excerpt
 
 
 def _notes(failure: Failure, *, has_culprit: bool, has_idle_steps: bool) -> Iterator[str]:

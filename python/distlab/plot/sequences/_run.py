@@ -29,7 +29,7 @@ class Run:
 
     def __init__(self, source: Any) -> None:
         if not isinstance(source, Cluster | Trace):
-            raise ParameterTypeError("cluster", source, "a cluster, or its trace")
+            raise ParameterTypeError("cluster", source, "a cluster, its trace, a failure, or a counterexample")
         self.part: str = getattr(source, "_part_name", "")
         self.cluster: Any = source._system if self.part else source if isinstance(source, Cluster) else None
         self.trace: Trace = source if self.cluster is None else self.cluster.trace

@@ -10,10 +10,13 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ... import units
+from ..._support import _deferred
 from ..._support._expect import FLAG, NONE, TEXT, expect
 from ...checkers._trace_gaps import Gap
 from ...cluster.value_text import counted, duration_text
 from ...errors import ParameterError
+from ...experiments.swarms.failure import Failure
+from ...exploring.counterexample import Counterexample
 from ..common import _arguments as given
 from ..common import _style as style
 from ..common._empty import nothing_to_draw
@@ -70,8 +73,10 @@ def sequence(
 
     Parameters
     ----------
-    cluster : Cluster or Trace
-        The run, which needs ``trace="full"``. A trace alone lacks the requests, results and states.
+    cluster : Cluster, Trace, Failure or Counterexample
+        The run, which needs ``trace="full"``. A trace alone lacks the requests, results and states. A failure is
+        repeated, as for its story. By default, its diagram has the offending operations or the steps of the story, the
+        violation as its title, and the last part if it is too large.
     follow : Op, Operation, list of these, History, Load or Verdict, optional
         The operations whose messages to draw; for a failed verdict, those of its counterexample. By default all.
     window : (duration, duration), optional
@@ -115,6 +120,8 @@ def sequence(
     expect(TEXT, NONE, title=title)
     expect(FLAG, background=background)
     style.pyplot()
+    if isinstance(cluster, Failure | Counterexample):
+        return _deferred.failure_plots.sequence_of(cluster, follow, window, nodes, ax, title, background=background)
     run, bounds = Run(cluster), None if window is None else given.window(window)
     operations = None if follow is None else operations_of(follow)
     lanes = _chosen_lanes(run, nodes)

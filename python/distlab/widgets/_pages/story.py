@@ -46,9 +46,13 @@ def story_page(story: Story) -> str:
     return document("distlab: the story of a failure", _summary(story, has_links=True), sections)
 
 
-def story_html(story: Story) -> str:
-    """Return the contents of :func:`story_page` as HTML for a notebook, with styles that apply to nothing else."""
-    return fragment(_summary(story, has_links=False), _step_table(story, has_anchors=False), _explanation(story))
+def story_html(story: Story, image: str = "") -> str:
+    """Return the contents of :func:`story_page` as HTML for a notebook, with styles that apply to nothing else.
+
+    ``image`` is the markup of a sequence diagram. With one, the diagram of the numbered steps is folded.
+    """
+    summary = _summary(story, has_links=False, image=image)
+    return fragment(summary, _step_table(story, has_anchors=False), _explanation(story))
 
 
 def _shown(story: Story) -> Sequence[StoryStep]:
@@ -57,7 +61,7 @@ def _shown(story: Story) -> Sequence[StoryStep]:
     return steps[max(end - MAX_STEPS, 0) :][:MAX_STEPS]
 
 
-def _summary(story: Story, *, has_links: bool) -> Html:
+def _summary(story: Story, *, has_links: bool, image: str = "") -> Html:
     """Return the violation, the diagnostics and the diagram."""
     steps = _shown(story)
     headline, _, reason = story.title.partition("\n")
@@ -81,10 +85,13 @@ def _summary(story: Story, *, has_links: bool) -> Html:
         remarks.append(f"Only steps {steps[0].number:,} to {steps[-1].number:,} of {len(story.steps):,} are shown.")
     if remarks:
         parts.append(note(" ".join(remarks)))
+    if image:
+        parts.append(tag("figure", Html(image)))
     if steps:
         active = dict.fromkeys(step.node for step in steps if step.node)
         nodes = [node for node in story.nodes if node in active or len(story.nodes) <= MAX_IDLE_LANES]
-        parts.append(lamport_diagram(list(dict.fromkeys([*nodes, *active])), steps, story.culprit, has_links=has_links))
+        diagram = lamport_diagram(list(dict.fromkeys([*nodes, *active])), steps, story.culprit, has_links=has_links)
+        parts.append(folded("Diagram of the numbered steps", diagram) if image else diagram)
     return join(*parts)
 
 

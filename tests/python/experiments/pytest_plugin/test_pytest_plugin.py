@@ -80,7 +80,7 @@ def test_a_failure_prints_its_command_and_saves_artifacts(pytester, run):
     result.stdout.fnmatch_lines(["*InvariantViolation*", "reproduce: pytest test_a_failure*::test_raft --dl-seed=0x*"])
     result.stdout.fnmatch_lines(["minimal failing fault plan, found in * runs:", "dl.Plan(*"])
     (folder,) = (pytester.path / "kept").iterdir()
-    names = {"failure.txt", "history.jsonl", "plan.json", "player.html", "replay.py", "trace.jsonl"}
+    names = {"failure.txt", "history.jsonl", "plan.json", "player.html", "replay.py", "sequence.png", "trace.jsonl"}
     assert {it.name for it in folder.iterdir()} == names
     assert len((folder / "plan.json").read_text()) < 1_000 and len((folder / "player.html").read_text()) > 50_000
     again = run(*replay_of(result))
@@ -103,8 +103,8 @@ def test_the_artifacts_of_a_system_leave_out_the_originals_of_its_parts(pytester
     """)
     result = run("--dl-artifacts=kept")
     result.stdout.fnmatch_lines(["minimal failing fault plan, found in * runs:", "*crash*web.*"])
-    names = {"failure.txt", "history.jsonl", "plan.json", "player.html", "replay.py", "trace.jsonl"}  # not numbered
-    assert {path.name for path in pytester.path.glob("kept/*/*")} == names
+    names = {"failure.txt", "history.jsonl", "plan.json", "player.html", "replay.py", "sequence.png", "trace.jsonl"}
+    assert {path.name for path in pytester.path.glob("kept/*/*")} == names  # not numbered
     assert "db.n0" in next(pytester.path.glob("kept/*/player.html")).read_text(encoding="utf-8")
 
 
