@@ -4,8 +4,8 @@ from .. import systems  # load() finds the class of a saved cluster
 from .. import widgets  # a failed test writes a player; stories and failed verdicts are shown as HTML
 from ..checkers import exports, staleness, verdict  # methods of Trace and History delegate to them
 from ..live import cluster as live_cluster  # live() starts the processes
+from ..plot import _failure_sequence as failure_plots  # failures and counterexamples show their diagrams
 from ..plot.diagrams import _questions as question_plots  # plot() of typed diagrams and schedules
-from ..plot.runs import _failure_sequence as failure_plots  # failures and counterexamples show their diagrams
 from ..plot.systems import _systems as system_plots  # each system's plot() draws its own picture
 from ..plot.systems import _tiers as tier_plots  # System.plot()
 from ..plot.systems import _waterfall as request_plots  # System.plot_request()

@@ -1,6 +1,7 @@
 """Failures and counterexamples come with the sequence diagram of their end: in notebooks, plots and pytest."""
 
 import pickle
+import socket
 import sys
 from dataclasses import replace
 from pathlib import Path
@@ -12,7 +13,7 @@ import pytest
 import distlab as dl
 from distlab.cluster.faults.watching import watching
 from distlab.experiments.pytest.artifacts import save_artifacts
-from distlab.plot.runs import _failure_sequence
+from distlab.plot import _failure_sequence
 
 pytestmark = pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 
@@ -201,3 +202,17 @@ def test_a_failed_test_without_messages_does_not_mention_the_diagram(tmp_path):
 def test_a_failed_test_without_matplotlib_does_not_mention_the_diagram(tmp_path, without_matplotlib):
     for name in ("default trace", "exploration"):
         assert "sequence" not in artifacts_of(FAILING[name], tmp_path)
+
+
+def send_datagram():
+    with socket.socket(type=socket.SOCK_DGRAM) as sender:
+        sender.sendto(b"hello", ("b", 53))
+
+
+@pytest.mark.thorough
+def test_a_failed_test_of_hosts_stores_the_diagram(tmp_path):
+    def test():
+        with dl.Hosts({"a": send_datagram, "b": dict}) as hosts:
+            assert not hosts.run(until="1s").now
+
+    assert ", sequence.png, " in artifacts_of(test, tmp_path)

@@ -12,19 +12,19 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from ..._support._extras import MissingExtra, optional
-from ..._support._printable import printable
-from ...errors import ParameterError
-from ...experiments.excerpt import Excerpt
-from ...experiments.swarms.failure import Failure
-from ...exploring.counterexample import Counterexample
-from ..common import _style as style
-from ..common._text import literal_text
-from ..sequences._drawing import Diagram
-from ..sequences._following import operations_of
-from ..sequences._run import Run
-from ..sequences._scene import Scene, Step
-from ..sequences._sequence import (
+from .._support._extras import MissingExtra, optional
+from .._support._printable import printable
+from ..errors import ParameterError
+from ..experiments.excerpt import Excerpt
+from ..experiments.swarms.failure import Failure
+from ..exploring.counterexample import Counterexample
+from .common import _style as style
+from .common._text import literal_text
+from .sequences._drawing import Diagram
+from .sequences._following import operations_of
+from .sequences._run import Run
+from .sequences._scene import Scene, Step
+from .sequences._sequence import (
     FIRST_ARROWS,
     MAX_WIDTH,
     MIN_ARROWS,
@@ -36,8 +36,8 @@ from ..sequences._sequence import (
     scene_of,
     sequence,
 )
-from ..sequences._sheet import Sheet
-from ..sequences._subject import _keep_only, outage_after
+from .sequences._sheet import Sheet
+from .sequences._subject import _keep_only, outage_after
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
