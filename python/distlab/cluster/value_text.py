@@ -97,6 +97,8 @@ def plain_message(kind: str, payload: Any) -> tuple[str, tuple[str, ...]]:
         if name != kind and not (isinstance(inner, dict) and inner.keys() == {kind}):
             break
         payload = inner
+    if kind in ("tuple", "list") and isinstance(payload, tuple | list) and payload and isinstance(payload[0], str):
+        kind = payload[0] if 0 < len(payload[0]) <= MAX_CHARACTERS else kind  # only an identifier becomes a kind
     name, parts = _printable(kind[: 2 * MAX_CHARACTERS]), _named(payload)
     if parts is None:
         items = payload if isinstance(payload, list | tuple) else [] if payload is None else [payload]

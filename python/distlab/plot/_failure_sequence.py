@@ -7,7 +7,6 @@ import html
 import io
 import math
 import warnings
-from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -19,34 +18,17 @@ from ..experiments.excerpt import Excerpt
 from ..experiments.swarms.failure import Failure
 from ..exploring.counterexample import Counterexample
 from .common import _style as style
-from .common._text import literal_text
-from .sequences._drawing import Diagram
+from .sequences._fitting import draw_scene
 from .sequences._following import operations_of
 from .sequences._run import Run
-from .sequences._scene import Scene, Step
-from .sequences._sequence import (
-    FIRST_ARROWS,
-    MAX_WIDTH,
-    MIN_ARROWS,
-    MIN_SCALE,
-    ROWS_READ,
-    ZOOMS,
-    _chosen_lanes,
-    _set_lanes,
-    scene_of,
-    sequence,
-)
-from .sequences._sheet import Sheet
-from .sequences._subject import _keep_only, outage_after
+from .sequences._scene import Scene
+from .sequences._sequence import ROWS_READ, chosen_lanes, scene_of, sequence
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
 FEW_ARROWS = 30
 """The number of messages up to which a failure is drawn with its heartbeats and other background."""
-
-MAX_LANES = 10
-"""The number of lifelines beyond which a shorter part is drawn, so that none of the last steps lacks its node."""
 
 MAX_TITLE = 300
 """The length of a title, in characters."""
@@ -76,12 +58,10 @@ def sequence_of(
         excerpt = told
     title = _title(excerpt) if title is None else title
     if follow is None and window is None:
-        room = (MAX_WIDTH, math.inf) if ax is None else (style.width(ax) / MIN_SCALE, style.height(ax) / MIN_SCALE)
         run = Run(excerpt.source)
-        lanes = None if nodes is None else _chosen_lanes(run, nodes)
+        lanes = None if nodes is None else chosen_lanes(run, nodes)
         if (scene := _scene(run, excerpt, lanes, background=background)).steps:
-            sheet = _fitted_end(scene, lanes, title, room)
-            return _drawn(sheet, ax or _axes_for(sheet, style.pyplot().figure))
+            return draw_scene(scene, lanes, title, ax, style.pyplot().figure, keeps_end=True)
     return sequence(excerpt.source, follow, window, nodes, ax, title=title, background=background)
 
 
@@ -129,8 +109,8 @@ def png_of(excerpt: Excerpt) -> bytes | None:
         scene = _scene(Run(excerpt.source), excerpt, None, background=False)
         if not scene.arrows:
             return None
-        sheet, file = _fitted_end(scene, None, _title(excerpt), (MAX_WIDTH, math.inf)), io.BytesIO()
-        style.figure_of(_drawn(sheet, _axes_for(sheet, Figure))).savefig(file, format="png", dpi=DPI, facecolor="white")
+        ax, file = draw_scene(scene, None, _title(excerpt), None, Figure, keeps_end=True), io.BytesIO()
+        style.figure_of(ax).savefig(file, format="png", dpi=DPI, facecolor="white")
     return file.getvalue()
 
 
@@ -144,12 +124,12 @@ def image_html(excerpt: Excerpt) -> str:
 
 def _title(excerpt: Excerpt) -> str:
     line = printable(excerpt.title.partition("\n")[0])
-    return line if len(line) <= MAX_TITLE else f"{line[: MAX_TITLE - 3]}..."
+    return line if len(line) <= MAX_TITLE else line[:MAX_TITLE].partition(":")[0]  # the name of the violation
 
 
 def _scene(run: Run, excerpt: Excerpt, lanes: list[str] | None, *, background: bool) -> Scene:
     """Return the scene of a verdict's operations if the trace has them, and otherwise that of the window."""
-    lanes = lanes or _chosen_lanes(run, None)
+    lanes = lanes or chosen_lanes(run, None)
     if excerpt.verdict is not None and excerpt.verdict.counterexample:
         operations = operations_of(excerpt.verdict)
         end = float(np.nanmax([(op.invoked, op.completed) for op in operations]))
@@ -188,76 +168,3 @@ def _end_of_window(
         scene.remarks.append("The last instant has too many steps to read, and its later ones are missing.")
     scene.is_cut = is_cut
     return scene
-
-
-def _fitted_end(scene: Scene, lanes: list[str] | None, title: str, room: tuple[float, float]) -> Sheet:
-    """Return the sheet of the largest last part of a scene that fits into ``room`` with no text over another."""
-    remarks = scene.remarks
-    for _ in _shorter_ends(scene):
-        advice = " Choose another with window= or follow=." if scene.is_timed else ""
-        scene.remarks = [*remarks, *([f"This is only the last part.{advice}"] if scene.is_cut else [])]
-        _set_lanes(scene, lanes, room[0])
-        diagram = Diagram(scene, title, room[0])
-        for zoom in ZOOMS:
-            sheet = diagram.sheet(zoom)
-            if not sheet.clashes or sheet.height > room[1]:
-                break
-        if not sheet.clashes and sheet.height <= room[1]:
-            break
-    return sheet
-
-
-def _shorter_ends(scene: Scene) -> Iterator[None]:
-    """Remove ever more of a scene's first steps, and yield whenever it is small enough to try."""
-    count = min(sum(map(_size, scene.steps)), 2 * FIRST_ARROWS)
-    while True:
-        _keep_end(scene, count)
-        lanes = {step.lane for step in scene.steps} | {arrow.to for arrow in scene.arrows}
-        is_least = count * 2 // 3 < MIN_ARROWS
-        if is_least or (len(lanes - {""}) <= MAX_LANES and len(scene.arrows) <= FIRST_ARROWS):
-            yield
-        if is_least:
-            return
-        count = count * 2 // 3
-
-
-def _size(step: Step) -> int:
-    return max(len(step.sent), step.received is None)
-
-
-def _keep_end(scene: Scene, count: int) -> None:
-    """Keep the last steps, with about this many messages or other events. The others become the initial conditions."""
-    first = len(scene.steps)
-    while first and count > 0:
-        first -= 1
-        count -= _size(scene.steps[first])
-    for fold in scene.folds:  # a fold stands for its repetitions only as a whole
-        if scene.steps.index(fold.first) < first <= scene.steps.index(fold.last):
-            first = scene.steps.index(fold.first)
-    if not first:
-        return
-    for step in scene.steps[:first]:
-        scene.cut_off = scene.cut_off if step.cut_off is None else step.cut_off
-        if (before := scene.lifelines.get(step.lane)) is not None:
-            role, state = step.role or before.role, step.state or before.state
-            outage = outage_after(step, before.outage)
-            scene.lifelines[step.lane] = before._replace(role=role, state=state, outage=outage)
-    scene.steps, scene.is_cut = scene.steps[first:], True
-    scene.folds = [fold for fold in scene.folds if fold.first in scene.steps]
-    _keep_only(scene.steps, set(scene.arrows), None)
-
-
-def _axes_for(sheet: Sheet, new_figure: Any) -> Axes:
-    ax: Axes = new_figure(figsize=(sheet.width / 72, sheet.height / 72)).add_axes((0, 0, 1, 1))
-    return ax
-
-
-@literal_text
-def _drawn(sheet: Sheet, ax: Axes) -> Axes:
-    width, height = style.width(ax), style.height(ax)
-    scale = max(min(width / sheet.width, height / sheet.height, 1.0), MIN_SCALE)
-    left = min((sheet.width - width / scale) / 2, 0.0)
-    ax.set(xlim=(left, left + width / scale), ylim=(height / scale, 0), xticks=[], yticks=[])
-    ax.set_axis_off()
-    sheet.draw(ax, scale)
-    return ax

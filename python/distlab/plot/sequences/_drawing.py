@@ -176,11 +176,7 @@ class Diagram:
             text = "\n".join(OPERATION.wrapped(line, MAX_OPERATION_WIDTH * self._narrowing) for line in lines)
             yield SideText(step.lane, step.y + (OPERATION.height(text) - OPERATION.size) / 2, text, OPERATION)
         texts: list[tuple[str, Font, float]] = []
-        if (
-            step.kind == "timer"
-            and step.text
-            and (step.sent or step.completes or step.role or step.state or step.notes)
-        ):
+        if step.kind == "timer" and step.text:
             texts.append((step.text, TIMER, -6))
         elif step.kind == "fault" and step.lane:
             texts.append((step.text, FAULT, 0))
@@ -243,7 +239,9 @@ class Diagram:
             is_timed = lasted and is_state and stretch.band.tone == "waiting" and stretch.end and stretch.end.state
             text = stretch.band.text + (f", {duration_text(lasted)}" if is_timed else "")
             font = STATE._replace(tint=self._tint(stretch.band))
-            yield SideText(lane, top + 9, font.wrapped(text, MAX_SIDE_WIDTH * self._narrowing), font, max(bottom - top, 1))
+            yield SideText(
+                lane, top + 9, font.wrapped(text, MAX_SIDE_WIDTH * self._narrowing), font, max(bottom - top, 1)
+            )
 
     def _tint(self, band: Band) -> str:
         if band.tone is not None:

@@ -66,6 +66,11 @@ class Step:
     y: float = 0.0
 
     @property
+    def size(self) -> int:
+        """Its share of a diagram: the number of its messages, or 1 for an event that is no arrival."""
+        return max(len(self.sent), self.received is None and self.kind not in ("handle", "release"))
+
+    @property
     def trigger(self) -> Arrow | None:
         """The message that this step handles, also if that has waited."""
         step: Step | None = self

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Sequence
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -13,7 +13,6 @@ from ... import units
 from ..._support import _deferred
 from ..._support._expect import FLAG, NONE, TEXT, expect
 from ...checkers._trace_gaps import Gap
-from ...cluster.value_text import counted, duration_text
 from ...errors import ParameterError
 from ...experiments.swarms.failure import Failure
 from ...exploring.counterexample import Counterexample
@@ -22,31 +21,18 @@ from ..common import _style as style
 from ..common._empty import nothing_to_draw
 from ..common._text import literal_text
 from ._describing import described
-from ._drawing import Diagram
+from ._fitting import MAX_ARROWS, draw_scene
 from ._following import Followed, followed_calls, operations_of
-from ._layout import MIN_GAP
 from ._reading import read_steps
 from ._run import Run
 from ._scene import Scene
-from ._sheet import Sheet
-from ._subject import absorb_starts, arranged, choose, first_part, fold, without_lanes
+from ._subject import absorb_starts, choose, fold
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
-MAX_ARROWS, FIRST_ARROWS, MIN_ARROWS = 150, 60, 4
-"""The most messages of a diagram; the number in the first part of a larger run; and the least that is then drawn."""
-
 ROWS_READ = (4_000, 16_000, 64_000)
 """The numbers of rows that are read in turn, until they have enough messages besides the background."""
-
-MAX_WIDTH = 960.0
-"""The width in points up to which the smallest text keeps 7 points when a notebook shrinks the figure to 12 inches."""
-
-MIN_SCALE = 7 / 8
-"""The factor by which a diagram may shrink to fit into the caller's axes."""
-
-ZOOMS = (1.0, 1.25, 1.55, 1.9, 2.4)
 
 
 @literal_text
@@ -124,26 +110,16 @@ def sequence(
         return _deferred.failure_plots.sequence_of(cluster, follow, window, nodes, ax, title, background=background)
     run, bounds = Run(cluster), None if window is None else given.window(window)
     operations = None if follow is None else operations_of(follow)
-    lanes = _chosen_lanes(run, nodes)
+    lanes = chosen_lanes(run, nodes)
     scene = scene_of(run, operations, bounds, lanes, background=background)
     if not scene.steps:
         nothing_to_draw(ax := given.axes(ax), _why_empty(run, bounds, has_nodes=nodes is not None))
         ax.set_axis_off()
         return ax
-    room = (MAX_WIDTH, math.inf) if ax is None else (style.width(ax) / MIN_SCALE, style.height(ax) / MIN_SCALE)
-    sheet = _fitted(scene, lanes if nodes is not None else None, title or "", room)
-    if ax is None:
-        ax = style.pyplot().figure(figsize=(sheet.width / 72, sheet.height / 72)).add_axes((0, 0, 1, 1))
-    width, height = style.width(ax), style.height(ax)
-    scale = max(min(width / sheet.width, height / sheet.height, 1.0), MIN_SCALE)
-    left = (sheet.width - width / scale) / 2 if width / scale > sheet.width else 0.0
-    ax.set(xlim=(left, left + width / scale), ylim=(height / scale, 0), xticks=[], yticks=[])
-    ax.set_axis_off()
-    sheet.draw(ax, scale)
-    return ax
+    return draw_scene(scene, None if nodes is None else lanes, title or "", ax, style.pyplot().figure)
 
 
-def _chosen_lanes(run: Run, nodes: Any) -> list[str] | None:
+def chosen_lanes(run: Run, nodes: Any) -> list[str] | None:
     """Return the lifelines that ``nodes`` names. Those of a part are its nodes and their callers."""
     lanes = run.timeline.get("lanes", run.names)
     if nodes is None:
@@ -230,59 +206,3 @@ def _why_empty(run: Run, window: tuple[float, float] | None, *, has_nodes: bool)
         return "The run has no message yet. Run the cluster first, and send it a request if it is idle."
     chosen = " and ".join(name for name, is_given in (("window", window), ("nodes", has_nodes)) if is_given) or "follow"
     return f"No message matches {chosen}. The messages were sent between {sent[0]:g} s and {sent[-1]:g} s."
-
-
-def _fitted(scene: Scene, lanes: list[str] | None, title: str, room: tuple[float, float]) -> Sheet:
-    """Return the sheet of the largest first part of a scene that fits into ``room`` with no text over another."""
-    remarks, left_out, total = scene.remarks, scene.left_out, len(scene.arrows)
-    for part, is_cut in _parts(scene):
-        part.remarks, part.left_out = [*remarks], left_out.copy()
-        _set_lanes(part, lanes, room[0])
-        if is_cut:
-            more = "" if scene.is_cut else f" of {total:,}"
-            until = f", up to {duration_text(part.steps[-1].time)}" if scene.is_timed else ""
-            larger = ", or pass larger axes" if math.isfinite(room[1]) else ""
-            part.remarks.append(
-                f"This is only the first part: {len(part.arrows):,}{more} messages{until}. "
-                f"Choose another with follow=, window= or nodes={larger}."
-            )
-        left_out = part.left_out
-        diagram = Diagram(part, title, room[0])
-        for zoom in ZOOMS:
-            sheet = diagram.sheet(zoom)
-            if not sheet.clashes or sheet.height > room[1]:
-                break
-        if not sheet.clashes and sheet.height <= room[1]:
-            break
-    return sheet
-
-
-def _parts(scene: Scene) -> Iterator[tuple[Scene, bool]]:
-    """Yield a scene if it is small enough, and then ever shorter first parts; each with whether it is cut."""
-    count = sum(
-        max(len(step.sent), step.received is None and step.kind not in ("handle", "release")) for step in scene.steps
-    )
-    if len(scene.arrows) <= MAX_ARROWS and count <= 2 * MAX_ARROWS:
-        yield scene, scene.is_cut
-        count = count * 2 // 3
-    count = min(count, FIRST_ARROWS)
-    while count >= MIN_ARROWS:
-        scene = first_part(scene, count)
-        yield scene, True
-        count = count * 2 // 3
-
-
-def _set_lanes(scene: Scene, chosen: list[str] | None, width: float) -> None:
-    """Set the lifelines of a scene. Of too many, the first that take part are kept."""
-    active = [*dict.fromkeys(lane for step in scene.steps for lane in (step.lane, *(arrow.to for arrow in step.sent)))]
-    busy = {
-        lane for step in scene.steps if step.sent or step.begins for lane in (step.lane, *(a.to for a in step.sent))
-    }
-    lanes = chosen or sorted((lane for lane in active if lane in scene.lifelines), key=lambda lane: lane not in busy)
-    most = max(int((width - 260) / (MIN_GAP + 6)) + 1, 3)
-    if len(lanes) > most:
-        scene.remarks.append(f"Only {counted(most, 'node')} fit: choose others with nodes=.")
-        lanes = lanes[:most]
-    without_lanes(scene, {lane for lane in active if lane and lane not in lanes})
-    scene.lanes = lanes if chosen else arranged(scene, (lane for lane in scene.lifelines if lane in lanes))
-    scene.lanes = scene.lanes or list(scene.lifelines)[:most]

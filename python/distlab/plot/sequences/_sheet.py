@@ -27,6 +27,9 @@ CELL = 2.0
 
 LINE_HEIGHT = 1.2
 
+HINTING = 1.03
+"""The factor by which a text may be wider on a screen than in its outlines."""
+
 _UNITS = ("s", "ms", "µs", "ns", "KiB", "MiB", "GiB")
 """The words that stay on the line of their number."""
 
@@ -46,7 +49,8 @@ class Font(NamedTuple):
 
         family = tuple(rcParams["font.family"])
         lines = text.split("\n")
-        return self.size * max(sum(_advance(char, family, is_bold=self.is_bold) for char in line) for line in lines)
+        widths = (sum(_advance(char, family, is_bold=self.is_bold) for char in line) for line in lines)
+        return HINTING * self.size * max(widths)
 
     def height(self, text: str) -> float:
         """Return the height of a text."""

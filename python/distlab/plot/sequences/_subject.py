@@ -24,6 +24,9 @@ def choose(scene: Scene, followed: Collection[Call] | None, nodes: Collection[st
     if followed is None:
         shown = {arrow for arrow in possible if background or not arrow.label.background} or set(possible)
         own = [step for step in scene.steps if step.begins or step.completes or step.notes]
+        # A timer that has no visible effect may still be the step that violates an invariant.
+        timers = scene.steps[-1:] if scene.is_timed else scene.steps
+        own += [step for step in timers if step.kind == "timer" and step.text and background]
     else:
         shown = {arrow for arrow in possible if not arrow.owners.isdisjoint(followed)}
         shown = {arrow for arrow in shown if background or not arrow.label.background}
@@ -196,7 +199,7 @@ def first_part(scene: Scene, max_arrows: int) -> Scene:
     folded = {scene.steps.index(fold.first): scene.steps.index(fold.last) for fold in scene.folds[: 2 * max_arrows]}
     while end < len(scene.steps) and count < max_arrows:
         last = folded.get(end, end)
-        count += sum(max(len(step.sent), step.received is None) for step in scene.steps[end : last + 1])
+        count += sum(step.size for step in scene.steps[end : last + 1])
         end = last + 1
     kept = set(scene.steps[:end])
     # The messages that are in flight may arrive, as long as no other message is sent before.
@@ -207,6 +210,28 @@ def first_part(scene: Scene, max_arrows: int) -> Scene:
         if arrow.target is not None and arrow.target not in kept:
             arrow.target, arrow.loss = None, ""
     return replace(scene, steps=scene.steps[:end], folds=[fold for fold in scene.folds if fold.last in kept])
+
+
+def keep_end(scene: Scene, count: int) -> None:
+    """Keep the last steps, with about this many messages or other events. The others become the initial conditions."""
+    first = len(scene.steps)
+    while first and count > 0:
+        first -= 1
+        count -= scene.steps[first].size
+    for fold in scene.folds:  # a fold stands for its repetitions only as a whole
+        if scene.steps.index(fold.first) < first <= scene.steps.index(fold.last):
+            first = scene.steps.index(fold.first)
+    if not first:
+        return
+    for step in scene.steps[:first]:
+        scene.cut_off = scene.cut_off if step.cut_off is None else step.cut_off
+        if (before := scene.lifelines.get(step.lane)) is not None:
+            role, state = step.role or before.role, step.state or before.state
+            outage = outage_after(step, before.outage)
+            scene.lifelines[step.lane] = before._replace(role=role, state=state, outage=outage)
+    scene.steps, scene.is_cut = scene.steps[first:], True
+    scene.folds = [fold for fold in scene.folds if fold.first in scene.steps]
+    _keep_only(scene.steps, set(scene.arrows), None)
 
 
 def without_lanes(scene: Scene, hidden: Collection[str]) -> None:

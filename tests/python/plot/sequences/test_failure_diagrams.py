@@ -13,7 +13,7 @@ import pytest
 import distlab as dl
 from distlab.cluster.faults.watching import watching
 from distlab.experiments.pytest.artifacts import save_artifacts
-from distlab.plot import _failure_sequence
+from distlab.plot.sequences import _fitting
 
 pytestmark = pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 
@@ -185,8 +185,8 @@ FAILING = {
 
 @pytest.mark.parametrize("name", FAILING)
 def test_a_failed_test_stores_the_diagram(name, tmp_path, monkeypatch):
-    drawn, draw = [], _failure_sequence._drawn
-    monkeypatch.setattr(_failure_sequence, "_drawn", lambda *given: drawn.append(draw(*given)) or drawn[-1])
+    drawn, draw = [], _fitting._drawn
+    monkeypatch.setattr(_fitting, "_drawn", lambda *given: drawn.append(draw(*given)) or drawn[-1])
     report = artifacts_of(FAILING[name], tmp_path)
     assert ", sequence.png, " in report and next(tmp_path.glob("*/sequence.png")).read_bytes().startswith(b"\x89PNG")
     assert [balls(ax) for ax in drawn] == [[1, 2, 3]]
