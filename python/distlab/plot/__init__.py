@@ -19,7 +19,7 @@ matplotlib is imported by the first call that draws. Install it with ``pip insta
   client operations; :func:`latency_breakdown`: the share of each part of a system in it;
 - :func:`node_load`: the requests, messages, queue length and utilization of each node over time;
 - :func:`heatmap`: a value measured over two parameters; :func:`sweep`: the results of a parameter sweep;
-- :func:`bars`: named values, such as counters;
+- :func:`bars`: named values, such as counters; :func:`axes`: empty axes in this style, for a plot of your own;
 - :func:`timeline`: the roles, downtime and other faults of each node over time, and the sides of partitions;
 - :func:`plan`, :func:`failure`: the nodes that each fault affects, and its duration;
 - :func:`sequence`: the messages between nodes, as in a textbook;
@@ -55,6 +55,7 @@ matplotlib is imported by the first call that draws. Install it with ``pip insta
 from __future__ import annotations
 
 from .._compat import _moved
+from .common._axes import axes
 from .common._bars import bars
 from .common._heatmap import heatmap
 from .common._records import FaultInterval
@@ -101,6 +102,7 @@ __all__ = [
     "MissingExtra",
     "TooManyArrows",
     "TooManyStates",
+    "axes",
     "bars",
     "behavior",
     "call_stack",
