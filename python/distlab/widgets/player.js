@@ -22,7 +22,7 @@ const PLAYER_CSS = `
 .dlpl-pool{display:flex;gap:14px;align-items:center;padding:4px 12px;border-top:1px solid var(--edge);font-variant-numeric:tabular-nums}
 .dlpl-pool label{display:flex;flex-direction:column;flex:0 1 190px;min-width:90px}
 .dlpl-pool input{margin:2px 0;width:100%;accent-color:var(--past)}
-.dlpl-pool canvas{flex:1;width:0;height:54px}
+.dlpl-pool canvas{flex:1;width:0;height:110px}
 .dlpl-latency{white-space:pre-line;flex:0 1 235px}
 .dlpl-told b{font-weight:600}
 .dlpl-strip{position:relative;border-top:1px solid var(--edge);background:var(--panel);flex:none}

@@ -99,9 +99,10 @@ class PoolBar {
     g.scale(ratio, ratio);
     Object.assign(g, { font: TINY, textAlign: "right", fillStyle: look.soft });
     g.fillText(duration(top / 1e9), left - 5, 10);
+    g.fillText(duration(top / 2e9), left - 5, height / 2 + 4);
     g.fillText("0", left - 5, height - 1);
     g.fillStyle = look.edge;
-    for (const y of [2, height - 2]) g.fillRect(left, y, width - left, 1);
+    for (const y of [2, height / 2, height - 2]) g.fillRect(left, y, width - left, 1);
     for (let i = 0; i < count; i++) {
       const x = left + ((response_time[i] - course.start) / (course.end - course.start)) * (width - left - 3);
       g.fillStyle = response_failed[i] ? look.lost : look.past;

@@ -6,7 +6,7 @@ const WORD_LIMIT = 7;
 /** The maximum number of lines between two columns of nodes. */
 const LINK_LIMIT = 200;
 const TAU = 2 * Math.PI;
-const TONES = { leading: "#0072B2", running: "#E69F00" };
+const TONES = { leading: "#0072B2", running: "#E69F00", good: "#009E73", bad: "#CC79A7" };
 const ROLE_COLOURS = ["#009E73", "#CC79A7", "#56B4E9", "#B2912F", "#5B4DB2", "#8C8C8C"];
 /** Colours of groups of log entries, such as terms. Adjacent colours are distinct for colour-blind readers too. */
 const GROUPS = ["#8C8C8C", "#2BB389", "#CC79A7", "#56B4E9", "#D9C22E", "#5B4DB2", "#E08A5B"];
@@ -49,6 +49,7 @@ class Ring {
   constructor(data, canvas) {
     Object.assign(this, { canvas, g: canvas.getContext("2d"), width: 0, height: 0, ratio: 1 });
     Object.assign(this, { hover: null, chosen: -1, picked: null, stats: { frames: 0, messages: 0, milliseconds: 0 } });
+    this.shapeOf = new Map();
     this.theme(false);
     this.adopt(data);
   }
@@ -59,7 +60,9 @@ class Ring {
     for (const { columns } of data.recordings)
       for (const label of columns.message_label) sent.set(label, (sent.get(label) ?? 0) + 1);
     this.kinds = [...sent].sort((a, b) => b[1] - a[1] || a[0] - b[0]).map(([label]) => label);
-    this.shapeOf = new Map(this.kinds.map((label, i) => [label, SHAPES[i % SHAPES.length]]));
+    // A new branch changes the order of the kinds, but each keeps its shape.
+    for (const label of this.kinds)
+      if (!this.shapeOf.has(label)) this.shapeOf.set(label, SHAPES[this.shapeOf.size % SHAPES.length]);
     this.meaningOf = new Map();
     for (const { columns } of data.recordings)
       columns.message_meaning.forEach((text, i) => text && this.meaningOf.set(columns.message_label[i], data.texts[text]));

@@ -5,6 +5,16 @@ const LANE = 22,
   SIDE = 12;
 const LANES = 7;
 
+/** Returns the time and the label of each tick of an axis with about `most` ticks. An empty axis has one. */
+function timeTicks(start, end, most, byHand = false) {
+  if (end - start < 2e-9) return [[start, byHand ? number(start) : moment(start)]];
+  const by = Math.max(step(end - start, most), byHand ? 1 : 1e-9),
+    first = Math.ceil(start / by - 1e-6) + 0,
+    times = Array.from({ length: Math.floor(end / by + 1e-6) - first + 1 }, (_, i) => (first + i) * by);
+  // `duration` has four digits, which cannot tell the ticks of a short and late recording apart.
+  return times.map((time) => [time, byHand ? number(time) : end / by < 1000 ? duration(time) : moment(time)]);
+}
+
 /** Draws each branch as a lane, with the point at which it leaves its parent and markers for its notable events. */
 class Strip {
   constructor(data, canvas) {
@@ -94,14 +104,13 @@ class Strip {
     g.setTransform(ratio, 0, 0, ratio, 0, 0);
     Object.assign(g, { fillStyle: look.panel, lineCap: "round", lineJoin: "round" });
     g.fillRect(0, 0, width, height);
-    const by = Math.max(step(this.end - this.start, Math.max(width / 90, 1)), data.byHand ? 1 : 0);
     Object.assign(g, { font: TINY, textAlign: "center", textBaseline: "middle", lineWidth: 1 });
-    for (let i = Math.ceil(this.start / by - 1e-9) + 0; i * by <= this.end * (1 + 1e-9); i++) {
-      const x = this.x(i * by);
+    for (const [time, label] of timeTicks(this.start, this.end, width / 90, data.byHand)) {
+      const x = this.x(time);
       g.fillStyle = look.edge;
       g.fillRect(x - 0.5, 4, 1, height - AXIS);
       g.fillStyle = look.soft;
-      g.fillText(data.byHand ? number(i * by) : duration(i * by), clamp(x, 22, width - 22), height - AXIS / 2);
+      g.fillText(label, clamp(x, 22, width - 22), height - AXIS / 2);
     }
     for (const recording of data.recordings) this.drawPart(g, recording, recording.end, look.line, 1.6);
     const parts = new Set(head.course.parts.map((it) => data.recordings.indexOf(it.recording)));

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 __all__ = ["LogPortrait", "LogSummary", "NodeSummary", "Portrait", "Verb", "plain_portrait"]
 
-Tone = Literal["", "calm", "running", "leading"]
+Tone = Literal["", "calm", "running", "leading", "good", "bad"]
 
 
 @dataclass(frozen=True)
@@ -69,8 +69,8 @@ class NodeSummary(Savable):
     ----------
     role : str
         The present role of the node, in a word or two.
-    tone : {"", "calm", "running", "leading"}
-        The style in which the role is drawn; by default each role has its own colour.
+    tone : {"", "calm", "running", "leading", "good", "bad"}
+        The colour in which the role is drawn: neutral, orange, blue, green or pink. By default each role has its own.
     badge : str
         Text in the middle of the node: at most five characters.
     below : str

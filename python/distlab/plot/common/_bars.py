@@ -17,6 +17,7 @@ from ._text import literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
+    from numpy.typing import ArrayLike
 
 _MAX_BARS = 40
 
@@ -44,7 +45,7 @@ def bars(
     title : str, optional
         Written above the axes.
     logarithmic : bool
-        Whether the axis is logarithmic above 1.
+        Whether the axis is logarithmic above 1. The values are then dots, since the length of a bar would mislead.
 
     Returns
     -------
@@ -74,9 +75,13 @@ def bars(
     names = list(values)
     shown = np.sort(np.argsort(-lengths, kind="stable")[:_MAX_BARS])
     ax = given.axes(ax, (6.4, 1.3 + 0.24 * len(shown)))
-    ax.barh(range(len(shown)), lengths[shown], 0.7, color=style.BLUE)
+    if logarithmic:
+        dots(ax, lengths[shown])
+    else:
+        ax.barh(range(len(shown)), lengths[shown], 0.7, color=style.BLUE)
     for row, length in enumerate(lengths[shown].tolist()):
-        style.write(ax, f"{length:,.0f}" if length >= 1000 else f"{length:.4g}", (length, row), (3, 0), va="center")
+        number = f"{length:,.0f}" if length >= 1000 else f"{length:.4g}"
+        style.write(ax, number, (length, row), (6 if logarithmic else 3, 0), va="center", path_effects=style.halo())
     ax.set_yticks(range(len(shown)), _labels([str(names[it]) for it in shown], 48), fontsize=style.SMALL + 1)
     ax.tick_params(axis="y", length=0)
     longest = float(lengths.max()) or 1.0
@@ -89,6 +94,12 @@ def bars(
     entitle(ax, title)
     style.caption(ax, f"{len(names) - len(shown):,} more are left out" if len(names) > len(shown) else None)
     return ax
+
+
+def dots(ax: Axes, values: ArrayLike) -> None:
+    """Draw one value in each of the rows 0, 1, ... as a dot on a faint line. Use it for bars on a logarithmic axis."""
+    ax.plot(values, np.arange(np.size(values)), "o", color=style.BLUE, markersize=6, clip_on=False, zorder=3)
+    ax.grid(axis="y", color="0.92")
 
 
 def entitle(ax: Axes, title: str | None) -> None:

@@ -72,6 +72,14 @@ def notice(ax: Axes, text: str) -> None:
     ax.text(0.5, 0.5, lines, transform=ax.transAxes, ha="center", va="center", fontsize=SMALL + 1, bbox=box, zorder=9)
 
 
+def ink_on(colour: str) -> str:
+    """Return black or white, whichever has the higher contrast with a background of this colour."""
+    from matplotlib.colors import to_rgb
+
+    luminance = np.dot(np.power(to_rgb(colour), 2.2), (0.2126, 0.7152, 0.0722))
+    return BLACK if luminance > 0.18 else "white"
+
+
 def halo() -> list[Any]:
     """Return path effects that outline text in white, so that it is legible on top of lines."""
     from matplotlib.patheffects import withStroke

@@ -305,7 +305,7 @@ def _surface(
     box = {"facecolor": "white", "edgecolor": "none", "pad": 0.5}
     for (column, row), note in notes.items():
         below = 0 if np.isnan(surface[row, column]) else -8.5
-        look: dict[str, Any] = {"ha": "center", "va": "center", "fontsize": style.SMALL - 2, "color": style.VERMILLION}
+        look: dict[str, Any] = {"ha": "center", "va": "center", "fontsize": style.SMALL - 1, "color": style.VERMILLION}
         style.write(ax, note, (column, row), (0, below), bbox=box, **look)
     crosses = f"\N{MULTIPLICATION SIGN}: runs with {result.reasons()}" if result.reasons() else None
     has_rings = any(note.endswith("%") for note in notes.values())

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from ...cluster import Cluster
 
 #: Fill colour of a node by `NodeSummary.tone`. Roles without a tone take a colour from `ROLES`.
-TONES = {"leading": style.BLUE, "running": style.ORANGE, "calm": "#F6F7F9"}
+TONES = {"leading": style.BLUE, "running": style.ORANGE, "good": style.GREEN, "bad": style.PURPLE, "calm": "#F6F7F9"}
 ROLES = (style.GREEN, style.PURPLE, style.SKY, style.GREY)
 
 RADIUS = 0.17
@@ -158,7 +158,7 @@ def _draw_node(
     edge = style.GREY if colour == TONES["calm"] else colour
     outline = {"edgecolor": edge, "linewidth": 1.4} if up else {"edgecolor": style.VERMILLION, "linestyle": "--"}
     ax.add_patch(Circle((x, y), radius, facecolor=colour, zorder=4, **cast("dict[str, Any]", outline)))
-    ink = "white" if colour == style.BLUE else style.BLACK
+    ink = style.ink_on(colour)
     bold: dict[str, Any] = {"ha": "center", "va": "center", "fontsize": style.SMALL, "weight": "bold", "zorder": 6}
     if not up:
         ax.plot([x], [y], "x", color=style.VERMILLION, markersize=14, zorder=5)
@@ -234,9 +234,10 @@ def _draw_logs(ax: Axes, logs: Mapping[str, LogSummary | None], top: float) -> N
     size, columns = 0.19, 18
     last = max(log.last for log in logs.values() if log is not None)
     first = max(1, last - columns + 1)
-    small: dict[str, Any] = {"ha": "center", "va": "bottom", "fontsize": 6, "color": style.GREY}
+    small: dict[str, Any] = {"ha": "center", "va": "bottom", "fontsize": style.SMALL - 1, "color": style.GREY}
     for index in range(first, last + 1):
-        ax.text(-1.55 + (index - first + 0.5) * size, top + 0.02, str(index), **small)
+        if index % len(str(last)) == 0 or last < 100:  # longer numbers are wider than a box
+            ax.text(-1.55 + (index - first + 0.5) * size, top + 0.02, str(index), **small)
     for i, (name, log) in enumerate(logs.items()):
         assert log is not None
         y = top - 0.24 * (i + 1)

@@ -207,7 +207,7 @@ class Lanes:
             self.ax.vlines(changes, -0.5, len(self.row) - 0.5, color="white", linewidth=1, zorder=2.5)
         box = {"boxstyle": "circle,pad=0.15", "facecolor": "white", "edgecolor": "none"}
         for start, row, letter in letters if len(letters) <= MAX_TEXTS else ():
-            look: dict[str, Any] = {"ha": "center", "va": "center", "fontsize": style.SMALL - 1.5, "zorder": 5}
+            look: dict[str, Any] = {"ha": "center", "va": "center", "fontsize": style.SMALL - 1, "zorder": 5}
             style.write(self.ax, letter, (start, row), (7, 0), bbox=box, **look)
             self.occupied.setdefault(row, []).append((start, start + 14 * self.point))
         self._draw_cuts(splits)

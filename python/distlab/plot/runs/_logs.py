@@ -82,10 +82,11 @@ def logs(
         raise ParameterError("first", first, f"an index up to {end}")
     columns = max(end - begin + 1, 1)
     is_empty = all(it.last < begin for it in found.values())
-    width = 6.4 if is_empty else min(1.2 + (0.62 if words else 0.36) * columns, 16.0)
+    width = 6.4 if is_empty else min(1.2 + (0.8 if words else 0.36) * columns, 16.0)
     ax = given.axes(ax, (width, 0.6 + 0.42 * len(found)))
+    fontsize = style.SMALL - 1 if words else min(max(0.5 * style.width(ax) / columns, style.SMALL - 1), 11)
     for row, log in enumerate(found.values()):
-        draw_boxes(ax, log, -row - 0.4, 0.8, (begin, end), lambda index: index - 0.5, words)
+        draw_boxes(ax, log, -row - 0.4, 0.8, (begin, end), lambda index: index - 0.5, words, fontsize)
         if begin <= log.applied <= end:
             ax.plot([log.applied], [-row - 0.49], "^", color=style.GREY, markersize=4, clip_on=False)
     ax.set(xlim=(begin - 0.6, max(end, begin) + 0.6), ylim=(0.5 - len(found), 0.5), xlabel="log index")
@@ -129,6 +130,7 @@ def draw_boxes(
     window: tuple[int, int],
     x: Callable[[int], float],
     words: bool = False,
+    fontsize: float = style.SMALL,
 ) -> None:
     """Draw one log as a row of boxes with its lower edge at ``y``. ``x`` maps an index to its box's left edge."""
     from matplotlib.patches import Rectangle
@@ -151,4 +153,5 @@ def draw_boxes(
         middle, text = (x(index) + pitch / 2, y + size / 2), str(group)
         if words:
             text = f"{text}\n{log.words(content)}"
-        ax.text(*middle, text, ha="center", va="center", fontsize=5.5 if words else style.SMALL - 1, zorder=4)
+        ink = style.ink_on(appearance["facecolor"])
+        ax.text(*middle, text, ha="center", va="center", color=ink, fontsize=fontsize, zorder=4)

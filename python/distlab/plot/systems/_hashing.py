@@ -16,6 +16,7 @@ from ...hashing._keys import reiterable
 from ...units import text, whole
 from ..common import _arguments as given
 from ..common import _style as style
+from ..common._bars import dots
 from ..common._text import legend, literal_text
 
 if TYPE_CHECKING:
@@ -494,11 +495,13 @@ def comparison(found: Comparison, ax: Axes | None = None) -> Axes:
     for row, ideal in zip(rows, found.join_ideal, strict=True):
         movement.plot([100 * ideal] * 2, [row - 0.42, row + 0.42], color=style.BLACK, linewidth=1.2)
     movement.set(title="keys moved on a join", xlabel="% of the keys", xlim=(0, 100))
-    cost.barh(rows, found.lookup_ns, **bars)
+    dots(cost, found.lookup_ns)
     cost.set(title="ns per lookup", xscale="log")
     _log_axis(cost.xaxis, 1, "")
-    memory.barh(rows, found.size_bytes, **bars)
+    dots(memory, found.size_bytes)
     memory.set(title="memory (bytes)", xscale="log")
+    for panel in (cost, memory):
+        panel.margins(x=0.12)
     for panel in panels:
         panel.set_yticks(rows, found.scheme)
         panel.tick_params(axis="y", length=0, labelleft=panel is balance)
@@ -643,7 +646,7 @@ def _pruned(
                 offset: dict[str, Any] = {
                     "ha": "center",
                     "va": "center",
-                    "fontsize": style.SMALL - 2,
+                    "fontsize": style.SMALL - 1,
                     "color": style.GREY,
                 }
                 ax.text(x, y + 0.5, f"{count:,}", **offset)

@@ -97,11 +97,11 @@ def _by_machine(ax: Axes, tasks: Mapping[str, Any], nodes: Sequence[str], ends: 
         top = rows[tasks["node"][at]] + (0.0 if kind == "map" else 0.4)
         ax.barh(top - 0.2, end - start, 0.38, start, **appearance)
         room = 60 * (end - start) / max(float(np.max(ends)), 1e-9)
-        if room > 1.2:
+        if room > 0.7 * max(len(str(tasks["task"][at])), 2):
             text: dict[str, Any] = {
                 "ha": "center",
                 "va": "center",
-                "fontsize": style.SMALL - 2,
+                "fontsize": style.SMALL - 1,
                 "color": "white" if is_valid else "black",
             }
             ax.text((start + end) / 2, top - 0.2, str(tasks["task"][at]), clip_on=True, **text)

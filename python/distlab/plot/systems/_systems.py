@@ -18,6 +18,7 @@ from ...errors import ParameterTypeError
 from ...systems._past import MAX_CHANGES, SAMPLES, State, is_recorded, is_short, sample_count
 from ...systems._readable import ballot_text, short
 from ..common import _style as style
+from ..common._records import Floats
 from ..common._text import literal_text
 from ..runs._phases import BLUE, CYAN, GREEN, LIGHT, ORANGE, PINK, RED, VIOLET, YELLOW, Change, Past, Phase, Picture
 
@@ -34,6 +35,9 @@ MAX_MARKS = 3
 
 OUTCOMES = {"pending": YELLOW, "ok": GREEN, "info": PINK, "fail": RED}
 """The colours of a wait and of the responses, in the order of drawing."""
+
+CLOCK_INTEGERS = 7
+"""The number of integers in the recorded state of every clock. Those of a clock with an error bound follow them."""
 
 Period = tuple[str, float, float, Any]
 """A node, a start and an end in seconds (nan if it has not ended), and a value."""
@@ -395,7 +399,7 @@ def draw_detection(picture: Picture, cluster: Any) -> Axes:
 
 def _clock_error(state: State, time_ns: int) -> float:
     """Return a node's clock minus true time in milliseconds, at a time at which the state holds."""
-    corrected_at, correction, left, slew_ppb, since_ns, error, drift_ppb = state.integers
+    corrected_at, correction, left, slew_ppb, since_ns, error, drift_ppb = state.integers[:CLOCK_INTEGERS]
     error += (time_ns - since_ns) * drift_ppb // 10**9
     slewed = min(max(time_ns + error - corrected_at, 0) * slew_ppb // 10**9, abs(left))
     return (error + correction + math.copysign(slewed, left)) / 1e6 if state.is_up else math.nan
@@ -408,6 +412,7 @@ def draw_clocks(picture: Picture, cluster: Any) -> Axes:
     gaps = [(start * units.SECOND, end * units.SECOND) for start, end in picture.run.gaps]
     gaps += filter(None, [cluster._world.missing_states()[2]])
     latest, waiting = dict[str, State](), states[::-1]
+    samples: dict[str, list[tuple[int, State | None]]] = {}
     for time_ns in map(int, times):
         while waiting and waiting[-1].time_ns <= time_ns:
             state = waiting.pop()
@@ -416,4 +421,53 @@ def draw_clocks(picture: Picture, cluster: Any) -> Axes:
         for node, state in latest.items():
             error = _clock_error(state, state.time_ns if is_unknown else time_ns)
             errors.changes.append(Change(units.seconds(time_ns), node, error))
-    return picture.curves(errors, "clock minus true time (ms)", steps=False)
+            samples.setdefault(node, []).append((time_ns, None if is_unknown else state))
+    ax = picture.curves(errors, "clock minus true time (ms)", steps=False)
+    _shade_epsilon(ax, cluster, samples)
+    return ax
+
+
+def _shade_epsilon(ax: Axes, cluster: Any, samples: Mapping[str, list[tuple[int, State | None]]]) -> None:
+    """Shade the error bound of each clock that has one, on both sides of zero."""
+    bounds = {node: _epsilons_ms(cluster, node, own) for node, own in samples.items()}
+    bounds = {node: epsilon for node, epsilon in bounds.items() if (epsilon > 0).any()}
+    for index, (node, epsilon) in enumerate(bounds.items()):
+        times = [units.seconds(time_ns) for time_ns, _ in samples[node]]
+        look: dict[str, Any] = {"facecolor": (0.34, 0.71, 0.91, max(0.3 / len(bounds), 0.01)), "edgecolor": style.GREY}
+        label = None if index else "± epsilon"
+        ax.fill_between(times, -epsilon, epsilon, linewidth=0.7, label=label, gid=f"epsilon of {node}", **look)
+    if bounds:
+        style.legend(ax, loc="upper left", bbox_to_anchor=(1.0, 1.0))
+
+
+def _epsilons_ms(cluster: Any, node: str, samples: list[tuple[int, State | None]]) -> Floats:
+    """Return a clock's error bound at each sample, and nan where it has none or it is not known.
+
+    The bound grows linearly with the hardware clock from the latest synchronization on. If the states do not record
+    that line, only the present one is known, which holds since the latest synchronization.
+    """
+    present = _present_bound(cluster, node)
+    epsilons = np.full(len(samples), math.nan)
+    for index, (time_ns, state) in reversed(list(enumerate(samples))):
+        if state is None or not state.is_up:
+            present = None
+            continue
+        since_ns, error, drift_ppb = state.integers[CLOCK_INTEGERS - 3 : CLOCK_INTEGERS]
+        reading_ns = time_ns + error + (time_ns - since_ns) * drift_ppb // 10**9
+        if present is not None and reading_ns < present[0]:
+            present = None
+        if bound := state.integers[CLOCK_INTEGERS:] or present:
+            synchronized_ns, base_ns, growth_ppb = bound
+            if base_ns >= 0:
+                epsilons[index] = (base_ns + max(reading_ns - synchronized_ns, 0) * growth_ppb / 1e9) / 1e6
+    return epsilons
+
+
+def _present_bound(cluster: Any, node: str) -> tuple[int, int, float] | None:
+    """Return the hardware reading and the error bound of a clock's latest synchronization, and its growth in ppb."""
+    status = cluster.status(node)
+    if "base_ns" not in status or math.isnan((clock := cluster.clock(node)).bound):
+        return None
+    synchronized_ns, base_ns = status["synchronized_at_ns"], status["base_ns"]
+    age_ns = max(clock.hardware * units.SECOND - synchronized_ns, 1)
+    return synchronized_ns, base_ns, (clock.bound * units.SECOND - base_ns) / age_ns * 1e9

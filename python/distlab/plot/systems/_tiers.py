@@ -168,7 +168,7 @@ class _Row:
 def _grid(ax: Axes | None, rows: int, columns: int) -> Any:
     """Return an array of panels with one time axis, in a new figure or in the area of ``ax``."""
     if ax is None:
-        size = max(8.0, 1.0 + 2.9 * columns), 1.4 + 1.45 * rows
+        size = max(8.0, 1.0 + 2.75 * columns), 1.4 + 1.45 * rows  # four columns fit a notebook unscaled
         grid = style.pyplot().subplots(rows, columns, figsize=size, layout="constrained", squeeze=False)[1]
     elif rows == columns == 1:
         grid = np.array([[ax]])

@@ -18,6 +18,7 @@ from ...cluster import Cluster, Op, Traits
 from ...cluster.faults.scenarios import MutantScenario
 from ...cluster.faults.tolerance import ALL, CRASHES, Amid, Tolerance
 from ...cluster.network import Disk, Network
+from ...cluster.nodes.portrait import NodeSummary
 from ...cluster.options import ClusterOptions
 from ...cluster.replay.journal import journaled
 from ...cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
@@ -27,6 +28,7 @@ from ...units import Duration
 from ..sizes import MAX_CLIENTS, client_names, limited_names, new_clients
 from ..transactions import name_of, without_retries
 from .doubts import DECIDED, doubts
+from .portrait import summary_of
 
 __all__ = ["AtomicCommit", "CommitClient", "CommitOp"]
 
@@ -242,6 +244,19 @@ class AtomicCommit(Cluster):
         """The names of the clients."""
         others = set(self.nodes)
         return [name for name in self._world.names if name not in others]
+
+    def node_summary(self, node: str) -> NodeSummary:
+        """Return the summary of a node for plots and the player. Its role is its state in the protocol.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> cluster = dl.TwoPhaseCommit(nodes=2, network=dl.Network(latency="5ms"))
+        >>> cluster.client("c0").transaction({"db0": [("put", "x", 1)]})
+        >>> [cluster.run(until="12ms").node_summary(name).role for name in cluster.nodes]
+        ['deciding', 'in doubt', 'participant']
+        """
+        return summary_of(self, node)
 
     def _participant(self, node: Any) -> str:
         if node not in self._participants:

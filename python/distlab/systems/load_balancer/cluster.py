@@ -19,7 +19,7 @@ from ...cluster import Cluster, Traits
 from ...cluster.faults.fault_effects import NO_DISK, Uses
 from ...cluster.faults.injection import Call
 from ...cluster.faults.scenarios import Limit
-from ...cluster.nodes.portrait import NodeSummary
+from ...cluster.nodes.portrait import NodeSummary, Tone
 from ...cluster.options import ClusterOptions
 from ...cluster.replay.journal import journaled
 from ...cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
@@ -797,15 +797,26 @@ class LoadBalancer(Measured, Cluster):
             role = "drained" if not self._settings.weights[node] else "busy" if facts["queue"] else "idle"
         held = sum(facts.get(it, 0) for it in ("queue", "outstanding", "waiting", "open"))
         badge = "" if role == "down" else str(held) if held < 100_000 else f"{min(held // 1_000, 9_999)}k"
+        if role in ("busy", "idle") and self._is_slow(node):
+            role = "slow"
+        tones: dict[str, Tone] = {"busy": "running", "idle": "calm", "slow": "bad", "client": "calm"}
         return NodeSummary(
             role,
-            "running" if role == "busy" else "calm" if role == "idle" else "",
+            tones.get(role, ""),
             badge,
+            below="slow" if role == "slow" else "",
             facts=facts,
             column=2 if node in self._settings.work else 1 if node in self._settings.balancers else 0,
             waiting=facts.get("waiting", 0) + facts.get("queue", 0) - facts.get("busy", 0),
             in_service=facts.get("busy", 0),
         )
+
+    def _is_slow(self, node: str) -> bool:
+        """Return whether a slowdown of the node is in force."""
+        for _, fault in reversed(self._world.fault_log() or []):
+            if isinstance(fault, dict) and (slowdown := fault.get("slow")) and slowdown["node"] == node:
+                return bool(slowdown["factor"] > 1 or slowdown["extra"])
+        return False
 
     def __repr__(self) -> str:
         count, load = len(self._settings.work), self._present_load()

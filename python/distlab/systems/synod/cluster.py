@@ -13,6 +13,7 @@ from ...cluster import Op, Traits
 from ...cluster.faults.fault_effects import Uses
 from ...cluster.faults.scenarios import Limit
 from ...cluster.faults.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
+from ...cluster.nodes.portrait import NodeSummary
 from ...cluster.options import ClusterOptions
 from ...cluster.replay.journal import journaled
 from ...cluster.workload_options import (
@@ -31,6 +32,7 @@ from .._limits import allow_recovery
 from .._readable import ReadableCluster, ReadableState, ballot_text, short
 from ..quorums import quorum_sizes
 from ..sizes import limited_names
+from .portrait import summary_of
 from .prefabricated import Ballot, Ballots
 from .scenarios import SCENARIOS
 from .words import WORDS
@@ -317,6 +319,19 @@ class Synod(ReadableCluster):
             ballot = (disk["round"], node) if disk["round"] else None
             facts = {"ballot": ballot, "value": value, "learned": status["learned"]}
         return ReadableState(node, data, {"role": status["role"], **facts})
+
+    def node_summary(self, node: str) -> NodeSummary:
+        """Return the summary of a node for plots and the player. Its role is its state in the latest ballot.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> synod = dl.Synod()
+        >>> synod.propose("p0", "tea")
+        >>> [synod.run(until="1s").node_summary(name).role for name in ("a0", "p0", "p1")]
+        ['accepted', 'learned', 'proposer']
+        """
+        return summary_of(self.state(node)) if self.up(node) else NodeSummary("down")
 
     def _content_text(self, kind: str, fields: Any) -> str:
         text = ballot_text(self._ballots.read(fields["ballot"]))

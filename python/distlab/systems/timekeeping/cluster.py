@@ -103,7 +103,7 @@ class ClockCluster(Cluster):
         return ClockReading(units.seconds(hardware), units.seconds(time), bound, units.seconds(time - self._world.now))
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
-        """Plot the error of each node's clock over time.
+        """Plot the error of each node's clock over time, and for TrueTime its bound epsilon as a band.
 
         The options are those of :func:`distlab.plot.timeline`, which draws only roles and faults.
         """
