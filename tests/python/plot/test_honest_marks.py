@@ -2,6 +2,7 @@
 
 import matplotlib.pyplot as plt
 import pytest
+from matplotlib.text import Text
 
 import distlab as dl
 
@@ -47,3 +48,12 @@ def test_the_plot_of_truetime_has_the_bound_that_the_clock_reported():
     assert "± epsilon" in [text.get_text() for text in ax.get_legend().get_texts()]
     assert ax.get_ylim()[1] > edge[80] > 4
     assert not dl.Berkeley().run(until="1s").plot().collections
+
+
+def test_small_labels_have_at_least_seven_points():
+    split = dl.Raft(3, seed=1).partition(["n0"], ["n1", "n2"]).run(until="0.5s")
+    here = dl.hashing.MerkleTree({"a": 1}, leaves=256)
+    there = here.copy()
+    there.put("a", 2)
+    for ax in (split.plot(), here.diff(there).plot(), dl.plot.cluster_ring(split.run(until="1s"))):
+        assert min(text.get_fontsize() for text in ax.findobj(Text) if text.get_text()) >= 7

@@ -83,7 +83,7 @@ def bars(
         number = f"{length:,.0f}" if length >= 1000 else f"{length:.4g}"
         style.write(ax, number, (length, row), (6 if logarithmic else 3, 0), va="center", path_effects=style.halo())
     ax.set_yticks(range(len(shown)), _labels([str(names[it]) for it in shown], 48), fontsize=style.SMALL + 1)
-    ax.tick_params(axis="y", length=0)
+    ax.tick_params(axis="y", length=0, pad=6)
     longest = float(lengths.max()) or 1.0
     if logarithmic:
         ax.set_xscale("symlog", linthresh=1, linscale=0.5)

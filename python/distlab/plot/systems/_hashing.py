@@ -315,7 +315,7 @@ def vnode_balance(
     spread = _spread_of_spread(grid, n)
     band = (theory * np.maximum(1 - 2 * spread, 0), theory * (1 + 2 * spread))
     ax.fill_between(grid, *band, color=style.BLACK, alpha=0.1, linewidth=0, label="expected range of 95 % of rings")
-    ax.plot(grid, theory, color=style.BLACK, linewidth=1.2, label="theory: √((n - 1) / (nv + 1))")
+    ax.plot(grid, theory, color=style.BLACK, linewidth=1.2, label="theory: √(n - 1) / √(nv + 1)")
     for i, (v, table) in enumerate(tables.items()):
         each = table.std(axis=1) / table.mean(axis=1)
         jitter = v * np.exp(np.linspace(-0.06, 0.06, len(each)))
@@ -502,6 +502,7 @@ def comparison(found: Comparison, ax: Axes | None = None) -> Axes:
     memory.set(title="memory (bytes)", xscale="log")
     for panel in (cost, memory):
         panel.margins(x=0.12)
+        panel.tick_params(axis="x", labelsize=style.SMALL)
     for panel in panels:
         panel.set_yticks(rows, found.scheme)
         panel.tick_params(axis="y", length=0, labelleft=panel is balance)

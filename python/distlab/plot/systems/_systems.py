@@ -422,17 +422,19 @@ def draw_clocks(picture: Picture, cluster: Any) -> Axes:
             error = _clock_error(state, state.time_ns if is_unknown else time_ns)
             errors.changes.append(Change(units.seconds(time_ns), node, error))
             samples.setdefault(node, []).append((time_ns, None if is_unknown else state))
-    ax = picture.curves(errors, "clock minus true time (ms)", steps=False)
-    _shade_epsilon(ax, cluster, samples)
+    bounds = {node: _epsilons_ms(cluster, node, own) for node, own in samples.items()}
+    bounds = {node: epsilon for node, epsilon in bounds.items() if (epsilon > 0).any()}
+    is_partial = bounds and len(states[0].integers) == CLOCK_INTEGERS
+    remark = "epsilon is drawn since the latest synchronization" if is_partial else None
+    ax = picture.curves(errors, "clock minus true time (ms)", remark=remark, steps=False)
+    _shade_epsilon(ax, np.divide(times, units.SECOND), bounds)
     return ax
 
 
-def _shade_epsilon(ax: Axes, cluster: Any, samples: Mapping[str, list[tuple[int, State | None]]]) -> None:
-    """Shade the error bound of each clock that has one, on both sides of zero."""
-    bounds = {node: _epsilons_ms(cluster, node, own) for node, own in samples.items()}
-    bounds = {node: epsilon for node, epsilon in bounds.items() if (epsilon > 0).any()}
+def _shade_epsilon(ax: Axes, all_times: Floats, bounds: Mapping[str, Floats]) -> None:
+    """Shade each clock's error bound on both sides of zero. The bounds of a clock that starts late are fewer."""
     for index, (node, epsilon) in enumerate(bounds.items()):
-        times = [units.seconds(time_ns) for time_ns, _ in samples[node]]
+        times = all_times[-len(epsilon) :]
         look: dict[str, Any] = {"facecolor": (0.34, 0.71, 0.91, max(0.3 / len(bounds), 0.01)), "edgecolor": style.GREY}
         label = None if index else "± epsilon"
         ax.fill_between(times, -epsilon, epsilon, linewidth=0.7, label=label, gid=f"epsilon of {node}", **look)

@@ -44,6 +44,9 @@ FIELDS: Mapping[str, tuple[str, ...]] = {
 CLIENT_MESSAGES = ("work", "start", "result")
 """Messages to and from clients, which are not part of the commit protocol."""
 
+MAX_SHOWN_DECISIONS = 50
+"""The number of transactions above which a node's summary omits its decision, which takes a read of its whole log."""
+
 DAY = 86_400.0
 """Maximum simulated time to wait for an in-doubt transaction, in seconds."""
 
@@ -256,7 +259,11 @@ class AtomicCommit(Cluster):
         >>> [cluster.run(until="12ms").node_summary(name).role for name in cluster.nodes]
         ['deciding', 'in doubt', 'participant']
         """
-        return summary_of(self, node)
+        if not self.up(node):
+            return NodeSummary("down")
+        count = self._world.metrics()["calls"]
+        is_shown = 0 < count <= MAX_SHOWN_DECISIONS and node in self.nodes
+        return summary_of(self.status(node), self.decision(node, CommitOp(self, count - 1)) if is_shown else None)
 
     def _participant(self, node: Any) -> str:
         if node not in self._participants:

@@ -3,15 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
+from typing import Any
 
 from ...cluster.nodes.portrait import NodeSummary, Tone
-
-if TYPE_CHECKING:
-    from ...cluster import Cluster
-
-MAX_NODES = 200
-"""The number of nodes above which summaries omit the latest decision, because reading one reads those of all nodes."""
 
 TONES: Mapping[str, Tone] = {
     "deciding": "leading",
@@ -30,11 +24,8 @@ COUNTS = {
 """The names under which the counts in a node's status are shown."""
 
 
-def summary_of(cluster: Cluster, node: str) -> NodeSummary:
-    """Return a node's state in its open transactions, or else its latest decision."""
-    status = cluster.status(node)
-    if not cluster.up(node):
-        return NodeSummary("down")
+def summary_of(status: Mapping[str, Any], decision: str | None) -> NodeSummary:
+    """Return the state of a node in its open transactions, or else its ``decision`` on the latest transaction."""
     if status.get("in_doubt"):
         role = "in doubt"
     elif status.get("undecided"):
@@ -42,15 +33,8 @@ def summary_of(cluster: Cluster, node: str) -> NodeSummary:
     elif status.get("working"):
         role = "executing"
     else:
-        role = _latest_decision(cluster, node) or status["role"]
+        role = {"commit": "committed", "abort": "aborted"}.get(decision or "", status["role"])
     counts = {name: status[key] for key, name in COUNTS.items() if status.get(key)}
     if role in ("in doubt", "deciding"):  # the role already says that there is one
         counts = {name: count for name, count in counts.items() if count > 1 or name == COUNTS["locks"]}
     return NodeSummary(role, TONES.get(role, "calm"), facts=counts)
-
-
-def _latest_decision(cluster: Cluster, node: str) -> str:
-    """Return ``"committed"`` or ``"aborted"``, or an empty string if the node has decided nothing."""
-    states = cluster._world.present_states() if cluster._world.node_count <= MAX_NODES else []
-    decision: int = next((integers[1] for _, name, _, integers, _ in states if name == node and integers), 0)
-    return ("", "committed", "aborted")[decision]
