@@ -126,7 +126,8 @@ impl Hash for Payload {
             Self::Nothing => state.write_u8(0),
             Self::Counted { first, len } => (1_u8, first, len).hash(state),
             Self::Part { of, from, to } => {
-                (2_u8, from, to, &of.bytes[*from as usize..*to as usize]).hash(state);
+                // A Byzantine sender may have falsified the range.
+                (2_u8, from, to, of.bytes.get(*from as usize..*to as usize).unwrap_or_default()).hash(state);
                 if *from == 0 {
                     of.aside.hash(state);
                 }
@@ -147,7 +148,7 @@ impl Payload {
         match self {
             Self::Nothing => 0,
             Self::Counted { len, .. } => u64::from(*len),
-            Self::Part { from, to, .. } => u64::from(to - from),
+            Self::Part { from, to, .. } => u64::from(to.saturating_sub(*from)),
         }
     }
 

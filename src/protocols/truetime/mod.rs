@@ -187,8 +187,13 @@ impl Protocol for Node {
     }
 
     fn trace_state(&self, _: &Self::Disk, recorder: &mut StateRecorder<'_>) {
-        let ahead = self.known.filter(|_| !self.evicted).map_or(0, |known| middle(known.ahead));
-        recorder.record_clock([0, ahead, 0, 0]);
+        let Some(known) = self.known.filter(|_| !self.evicted) else {
+            return recorder.record_bounded_clock(0, [0, -1, 0]);
+        };
+        let signed = |time: Time| i64::try_from(time).unwrap_or(i64::MAX);
+        let growth = self.config.drift(0, 1_000_000_000);
+        let bound = [known.at, signed(known.ahead.epsilon()), signed(growth)];
+        recorder.record_bounded_clock(middle(known.ahead), bound);
     }
 
     fn time(&self, reading: Reading) -> TimeEstimate {

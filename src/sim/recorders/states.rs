@@ -23,8 +23,8 @@ const OVERHEAD_BYTES: usize = 128;
 /// one comparison.
 const MAX_WORK: usize = 50_000;
 const WORK_PER_EVENT: usize = 12;
-/// The maximum length of an entry without its value, which allows for eight integers.
-const MAX_ENTRY_BYTES: usize = 96;
+/// The maximum length of an entry without its value, which allows for ten integers.
+const MAX_ENTRY_BYTES: usize = 128;
 /// The flags in the header of an entry, and the factor of its number of integers.
 const IS_UP: u64 = 1;
 const HAS_VALUE: u64 = 2;
@@ -343,7 +343,7 @@ pub struct StateRecorder<'a> {
 }
 
 impl StateRecorder<'_> {
-    /// Records a state of one to eight integers, if it differs from the node's last one.
+    /// Records a state of one to ten integers, if it differs from the node's last one.
     #[inline(always)] // most events change nothing, and then make no call
     pub fn record(&mut self, integers: &[i64], value: Option<&Value>) {
         let latest = &mut self.states.nodes.as_mut_slice()[self.node.index()].latest;
@@ -369,6 +369,14 @@ impl StateRecorder<'_> {
     pub fn record_clock(&mut self, [a, b, c, d]: [i64; 4]) {
         let [since, error, ppb] = self.clock.error_line();
         self.record(&[a, b, c, d, since, error, ppb], None);
+    }
+
+    /// Records a clock that is corrected by `offset`, as `record_clock` does, followed by its error bound: the
+    /// reading at which it was set, its value then (negative if there is none), and its growth in parts per billion.
+    #[inline]
+    pub fn record_bounded_clock(&mut self, offset: i64, [at, bound, growth]: [i64; 3]) {
+        let [since, error, ppb] = self.clock.error_line();
+        self.record(&[0, offset, 0, 0, since, error, ppb, at, bound, growth], None);
     }
 
     /// Returns `true` if the node may spend `work` on reading its state. So a large state is read less often.

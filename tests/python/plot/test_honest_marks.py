@@ -42,7 +42,7 @@ def test_the_plot_of_truetime_has_the_bound_that_the_clock_reported():
 
     ax = run("80s").plot()
     edge = band(ax, "dc0.d0")
-    assert max(edge) == 80 and min(edge) < 61
+    assert max(edge) == 80 and min(edge) < 1
     for time in sorted(edge)[:: len(edge) // 7]:
         assert edge[time] == pytest.approx(1e3 * run(time).clock("dc0.d0").bound, abs=1e-3)
     assert "± epsilon" in [text.get_text() for text in ax.get_legend().get_texts()]

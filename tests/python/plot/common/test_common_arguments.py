@@ -46,6 +46,7 @@ WITH_TIMES = {
     "node_load": lambda t: dl.plot.node_load(raft(), quantity="sent", every=t(0.25), start=t(0.25), until=t(0.75)),
     "phi": lambda t: dl.plot.phi(dl.Phi(8), [t(1.0), t(1.25)]),
     "plan": lambda t: dl.plot.plan(raft(), until=t(2.0)),
+    "sequence": lambda t: dl.plot.sequence(raft(), window=(t(0.25), t(0.5))),
     "spacetime": lambda t: dl.plot.spacetime(raft(), (t(0.25), t(0.5)), contents=False),
     "throughput": lambda t: dl.plot.throughput(raft(), bin_width=t(0.25), faults=[(t(0.25), t(0.5), "x")]),
     "timeline": lambda t: dl.plot.timeline(raft(), window=(t(0.25), t(0.75)), faults=[(t(0.25), t(0.5), "x")]),

@@ -187,3 +187,12 @@ def test_model_checking_ignores_the_probes_of_idle_connections():
 @pytest.mark.parametrize("system", [dl.Rpc, dl.Tcp, dl.Raft])
 def test_signature_shows_the_default_trace_level(system):
     assert inspect.signature(system).parameters["trace"].default == system().trace.level
+
+
+def test_falsified_segments_do_not_panic():
+    for seed in range(10):
+        rpc = dl.Rpc("arith", nodes=["ann"], seed=seed, transport="tcp")
+        for node in rpc.nodes:
+            rpc.lie(node, slight=True)
+        rpc.workload(limit=10)
+        assert rpc.run_for("1s").metrics["delivered"]
