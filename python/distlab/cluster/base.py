@@ -10,33 +10,26 @@ from numbers import Integral
 from typing import TYPE_CHECKING, Any, ClassVar, Self, Unpack, cast
 
 from .. import units
-from .._compat._aliases import normalized
 from .._compat._saved import refuse_later, write_whole
 from .._core import World, nanoseconds
 from .._support import _deferred
 from .._support._room import fits
 from ..checkers.records import table
-from ..errors import (
-    InvariantViolation,
-    ParameterError,
-    ParameterTypeError,
-    SaveFileError,
-    SerializationError,
-)
+from ..errors import InvariantViolation, ParameterError, ParameterTypeError, SaveFileError, SerializationError
 from ..errors._tla import advises_on_tla
 from ..errors.guesses import explains_options
 from ..errors.vacuous import quietly
 from ..units import Duration
 from .by_hand import ByHand
-from .faults import watching
 from .faults._durations import in_nanoseconds
 from .faults.disk_errors import refuse_disk_errors
 from .faults.groups import FaultGroup, is_selective, nemesis_plan, whole
 from .faults.injection import Call, FaultVerbs, Hazard
 from .faults.plan import Plan, to_core
 from .faults.tolerance import Tolerance
+from .faults.watching import planned
 from .going_live import GoingLive
-from .interface import Checkpoint, SwarmState
+from .interface import Checkpoint
 from .invariants import Invariants, Monitored
 from .network import Disk, Network
 from .observed import Observed
@@ -50,16 +43,16 @@ from .options import (
 )
 from .pickling import reduced
 from .placement import NodeRegions, sites_by_name
-from .replay.journal import Journal, journaled
+from .replay.journal import journaled
 from .replay.repeating import TRACE_LEVEL
 from .running import LATER, PROGRAMS, opened
 from .snapshot import ALGORITHMS, Snapshot, SnapshotAlgorithm, check_channels, check_size
-from .timing import Timed
+from .timing import Timed, initial_attributes
 from .traits import Traits
 from .wiring import Wiring
 from .workload_options import Clients, WorkloadOptions, calling_nodes, unused_value, workload_method, workload_of
 from .workloads.operation import Op
-from .workloads.requests import bound_request, is_named, own_protocol_errors, request_data
+from .workloads.requests import bound_request, is_named, own_protocol_errors
 from .workloads.workload import Load, Workload
 
 if TYPE_CHECKING:
@@ -121,20 +114,13 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, GoingLive)
     """
 
     _traits: ClassVar[Traits] = Traits(runs_live=True)
-    _protocol: ClassVar[str] = ""  # short for _traits.protocol, for use in this folder and in the systems
+    _protocol: ClassVar[str] = ""  # short for _traits.protocol, for use in this folder, and on self in subclasses
     tolerance: Tolerance = Tolerance()
     """The protocol's fault model: the faults that it tolerates, and what it guarantees under them."""
     _value_offset: int = 0  # added to the values that workloads write, so that those of earlier live runs do not recur
     # The attributes to save, besides those of base classes.
     _kept: ClassVar[tuple[str, ...]] = ("_loaded",)
     _regions: NodeRegions
-
-    def __new__(cls, *arguments: Any, **options: Any) -> Self:
-        self = super().__new__(cls)
-        vars(self).update(initial_attributes())
-        self._journal.made = normalized(cls, arguments, options)
-        watching.made(self)
-        return self
 
     @rejects_unknown_options
     def __init__(
@@ -282,7 +268,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, GoingLive)
             return nemesis_plan(self, [*map(Hazard.of, some)], (start_ns, until_ns), targets, most_down, groups, seed)
 
         drawn = draw(hazards, self.seed if seed is None else units.seed(seed))
-        plan = watching.planned(drawn)
+        plan = planned(drawn)
         self._plan_faults(plan)
         self._check_nemesis([Hazard.of(it) for it in hazards], drawn, draw, has_zones=bool(groups))
         return plan
@@ -366,9 +352,6 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, GoingLive)
                     if row["kind"] == "call":
                         self._world.deliver(row["id"])
         return op
-
-    def _request_data(self, node: str, request: Any, parameter: str) -> Any:
-        return request_data(self, node, request, parameter)
 
     def _client_at(self, node: str) -> object | None:
         """Return the object whose methods send the requests of a client node, or None for another node."""
@@ -534,7 +517,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, GoingLive)
         ParameterError
             If Python code is scheduled with ``at(...).do(...)``, because code cannot be saved.
         """
-        if code := [it for _, _, it in self._scheduled if not isinstance(it, Call)]:
+        if code := [it for _, it in self._scheduled if not isinstance(it, Call)]:
             raise ParameterError("at(...).do(...)", len(code), "no scheduled Python code in a saved cluster")
         saved = self._world.save(self._notes())
         self._keep_code()
@@ -576,7 +559,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, GoingLive)
         if memories := self._world.save_memories():
             own[_MEMORIES] = memories
         if self._scheduled:
-            own[_AGENDA] = [(at, it.verb, it.arguments) for at, _, it in self._scheduled if isinstance(it, Call)]
+            own[_AGENDA] = [(at, it.verb, it.arguments) for at, it in self._scheduled if isinstance(it, Call)]
         return {_SYSTEM: self._protocol, **own} | self._saved_values()
 
     def _saved_values(self) -> dict[str, Any]:
@@ -794,12 +777,6 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, GoingLive)
         head = list(dict.fromkeys(key for _, _, status in rows for key in status))
         lines = [[name, up, *(status.get(key, "") for key in head)] for name, up, status in rows]
         return table(["node", "", *head], lines, repr(self))
-
-
-def initial_attributes() -> dict[str, Any]:
-    """Return the attributes that every cluster begins with, also one that is created without its constructor."""
-    members = {"_journal": Journal(), "_regions": NodeRegions(), "_swarm": SwarmState()}
-    return {**members, "_scheduled": [], "_lineage": object()}
 
 
 @advises_on_tla

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import sys
 from abc import abstractmethod
+from bisect import insort
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
@@ -18,6 +19,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self, cast
 from ..checkers._trace_gaps import Gap
 from ..errors import InvariantViolation, UnknownNode
 from .nodes.inspection import takes_calls
+from .workloads.requests import request_data
 
 if TYPE_CHECKING:
     from .._core import World
@@ -63,9 +65,10 @@ class ReaderInterface:
     _world: World  # the simulator
     _world_settings: Mapping[str, Any] = {}  # the settings that the world was created with; empty if it was loaded
     _journal: Journal  # the arguments of the constructor, and the calls since
-    _scheduled: list[tuple[int, int, Callable[[Any], object]]]  # Python code, sorted by time in ns and serial number
+    _scheduled: list[tuple[int, Callable[[Any], object]]]  # Python code with its time in ns, sorted by that time
     _loaded: int = 0  # the number of workloads started
     _is_watched: bool = False  # whether the last call of watch() chose any invariants
+    _part_name: str = ""  # the name of a part in its system; empty for a whole cluster
 
     # -- nodes and data -------------------------------------------------------------------------------
 
@@ -163,9 +166,9 @@ class ReaderInterface:
     def _run_with_callbacks(self, time_ns: int, run: Callable[[int], bool]) -> bool:
         """Run up to ``time_ns``, stopping to call scheduled Python code. Return True if ``run`` stopped early."""
 
-    @abstractmethod
     def _plan(self, time_ns: int, action: Callable[[Any], object]) -> None:
-        """Schedule Python code, which is given the cluster."""
+        """Schedule Python code, which is given the cluster. Code of one instant runs in the order of these calls."""
+        insort(self._scheduled, (time_ns, action), key=lambda entry: entry[0])
 
     def _written(
         self, name: str, arguments: tuple[Any, ...], options: Mapping[str, Any], again: Any = None
@@ -208,7 +211,6 @@ class ClusterInterface(ReaderInterface):
 
     _swarm: SwarmState  # shared by a system and its parts
     _monitored: Mapping[str, Predicate] = {}  # the predicates that are checked after every step; never changed in place
-    _part_name: str = ""  # the name of a part in its system; empty for a whole cluster
 
     @property
     def _whole(self) -> Cluster:
@@ -248,9 +250,9 @@ class ClusterInterface(ReaderInterface):
     def _start_fault_workload(self, start: float, until: float) -> None:
         """Start the workload of the fault model, which runs while faults are injected."""
 
-    @abstractmethod
     def _request_data(self, node: str, request: Any, parameter: str) -> Any:
         """Return a request in the simulator's form, without sending it. Errors name ``parameter``."""
+        return request_data(cast("Cluster", self), node, request, parameter)
 
     @abstractmethod
     def _observe_steps(self, observer: Callable[[], None] | None) -> None:

@@ -367,6 +367,11 @@ class Observed(ClusterInterface):
         raw: Mapping[str, Any] = self._world.history(start)
         return raw
 
+    def _data_rows(self, raw: Mapping[str, Any]) -> Any:
+        """Select the operations that are no administration, and do not precede a restored snapshot."""
+        is_data = np.array([kind not in self._traits.administration for kind in raw["kinds"]], np.bool_)
+        return np.logical_and(is_data[raw["kind"]], np.arange(len(raw["kind"])) >= self._asked_before)
+
     def _load_history(self, load: int) -> History:
         """Return the operations of one workload. A system overrides this if its own history has more facts."""
         raw = self._records()

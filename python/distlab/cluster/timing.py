@@ -1,20 +1,23 @@
-"""Running a cluster in simulated time."""
+"""The beginning of a run, running it in simulated time, and repeating it."""
 
 from __future__ import annotations
 
 from abc import abstractmethod
-from bisect import insort
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Self, cast
 
 from .. import units
+from .._compat._aliases import normalized
 from .._core import nanoseconds
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.guesses import explains_options
 from ..units import Duration
+from .faults import watching
 from .faults.injection import Schedule
-from .interface import ClusterInterface
+from .interface import ClusterInterface, SwarmState
 from .options import TraceLevel
+from .placement import NodeRegions
+from .replay.journal import Journal
 from .running import progress_bar, without_arguments
 from .workloads.operation import Op
 
@@ -24,12 +27,25 @@ if TYPE_CHECKING:
 __all__ = ["Timed"]
 
 
+def initial_attributes() -> dict[str, Any]:
+    """Return the attributes that every cluster begins with, also one that is created without its constructor."""
+    members = {"_journal": Journal(), "_regions": NodeRegions(), "_swarm": SwarmState()}
+    return {**members, "_scheduled": [], "_lineage": object()}
+
+
 class Timed(ClusterInterface):
     """Runs a cluster in simulated time, calls scheduled Python code when it is due, and repeats the run."""
 
     _warned: frozenset[str]
-    _planned: int = 0  # the serial number of the latest scheduled code
     _lineage: object  # token shared by a cluster and its forks, compared by identity
+
+    # In Cluster itself, this would hide the parameters of __init__ from inspect.signature.
+    def __new__(cls, *arguments: Any, **options: Any) -> Self:
+        self = super().__new__(cls)
+        vars(self).update(initial_attributes())
+        self._journal.made = normalized(cls, arguments, options)
+        watching.made(self)
+        return self
 
     @abstractmethod
     def _after_run(self) -> None:
@@ -192,7 +208,7 @@ class Timed(ClusterInterface):
                 journal.is_between = True
                 if run(self._scheduled[0][0]):
                     return True
-                _, _, action = self._scheduled.pop(0)
+                _, action = self._scheduled.pop(0)
                 journal.is_between = between
                 with journal.recording_nested_calls():
                     action(self)
@@ -200,10 +216,6 @@ class Timed(ClusterInterface):
             journal.is_between = run(time_ns)
         self._after_run()
         return journal.is_between
-
-    def _plan(self, time_ns: int, action: Callable[[Any], object]) -> None:
-        self._planned += 1
-        insort(self._scheduled, (time_ns, self._planned, action), key=lambda it: it[:2])
 
     def at(self, time: Duration) -> Schedule:
         """Schedule faults for a simulated time: ``raft.at("5s").crash("n0").at("8s").recover("n0")``.

@@ -70,7 +70,7 @@ class LiveCluster(Refusals):
         """Start the nodes of a simulation, and repeat the faults that were applied to it or scheduled."""
         calls = source._journal.calls
         self._check_faults(fault for call in calls for _, fault in call.faults)
-        for _, _, action in self._scheduled:
+        for _, action in self._scheduled:
             if isinstance(action, Call) and action.verb in ("fates", "service"):
                 raise unavailable(
                     f"at(...).{RENAMED_METHODS.get(action.verb, action.verb)}()", "it describes a simulation"

@@ -14,11 +14,11 @@ from .._compat._aliases import aliases
 from .._compat._saved import savable
 from .._support import _deferred
 from ..cluster import Cluster, Traits
-from ..cluster.base import initial_attributes
 from ..cluster.faults.fault_effects import Uses
 from ..cluster.faults.scenarios import Limit, MutantScenario
 from ..cluster.faults.tolerance import Tolerance
 from ..cluster.options import ClusterOptions, as_data
+from ..cluster.timing import initial_attributes
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
 from ._words.generals import WORDS

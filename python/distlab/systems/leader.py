@@ -8,7 +8,7 @@ from .. import units
 from .._support import _deferred
 from ..checkers._trace_gaps import Gap
 from ..cluster import Op
-from ..errors import ParameterError, UnknownNode
+from ..errors import ParameterError
 from .store import StoreCluster, machine_spec, operation
 
 __all__ = ["LeaderCluster"]
@@ -31,11 +31,6 @@ class LeaderCluster(StoreCluster):
 
     def _server_data(self) -> dict[str, Any]:
         return {self._protocol: {"server": {"config": self._server_config}}}
-
-    def _server(self, node: Any) -> str:
-        if node not in self._servers:
-            raise UnknownNode(node, tuple(self._servers))
-        return str(node)
 
     def status(self, node: str) -> dict[str, Any]:
         """Return a summary of a server or client: ``role, term, leader, commit, ...``."""

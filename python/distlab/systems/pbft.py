@@ -19,7 +19,7 @@ from ..units import Duration
 from ._limits import allow_recovery
 from ._words.pbft import WORDS
 from .sizes import limited_names
-from .store import StoreCluster, contents, machine_kind, machine_spec
+from .store import StoreCluster, contents, machine_kind
 
 __all__ = ["Pbft"]
 
@@ -275,10 +275,6 @@ class Pbft(StoreCluster):
         status = self.status(node)
         machine = contents(state["pbft"]["server"]["state"]["machine"])
         return {"role": status["role"], "view": status["view"], "applied": status["applied"], "machine": machine}
-
-    @property
-    def _spec(self) -> str | type | None:
-        return machine_spec(self._client_config["machine"])
 
 
 ACTIVE_ROLES = ("primary", "backup")

@@ -11,7 +11,8 @@ from ..cluster import Cluster, Op, Traits
 from ..cluster.replay.journal import journaled
 from ..cluster.workload_options import Clients, WorkloadOptions, usable_by_machine, workload_method, workload_of
 from ..cluster.workloads.workload import Commands, Load, for_machine, trace_for_machine
-from ..errors import ParameterError, ParameterTypeError
+from ..errors import ParameterError, ParameterTypeError, UnknownNode
+from ._clients import NodeHandle
 from ._limits import MAX_NODES, identical, limited_names
 
 __all__ = ["ClientCluster", "StoreClient", "StoreCluster", "contents", "machine_kind", "machine_spec", "operation"]
@@ -22,17 +23,13 @@ MAX_PAIRS = 100_000_000
 """Maximum of clients times servers in a workload. It bounds memory, since every client stores a list of the servers."""
 
 
-class StoreClient:
+class StoreClient(NodeHandle["StoreCluster"]):
     """A client of a cluster. It runs on its own node, and retries each request until it gets a response.
 
     Its commands have serial numbers, so that each is executed only once, however often it is retried.
 
     Every method returns an operation, which is pending until the cluster has run for long enough.
     """
-
-    def __init__(self, cluster: StoreCluster, name: str) -> None:
-        self._cluster = cluster
-        self.name = name
 
     def execute(self, op: Any) -> Op:
         """Execute any operation: a dict such as ``{"put": {"key": "x", "value": 1}}``, or ``("put", "x", 1)``."""
@@ -124,9 +121,6 @@ class StoreClient:
         with units.called("question", "command"):
             return self._start_kind("query", command=question)
 
-    def __repr__(self) -> str:
-        return f"<{type(self).__name__} {self.name} of {self._cluster!r}>"
-
 
 class ClientCluster(Cluster):
     """The base class of clusters that have servers and clients of one protocol."""
@@ -149,6 +143,11 @@ class ClientCluster(Cluster):
     def _non_clients(self) -> Sequence[str]:
         """Return the names of all nodes that are not clients."""
         return self._servers
+
+    def _server(self, node: Any) -> str:
+        if node not in self._servers:
+            raise UnknownNode(node, tuple(self._servers))
+        return str(node)
 
     def _client_node(self, name: str) -> str:
         """Return the name of a client's node, adding the node if it does not exist yet."""
@@ -229,6 +228,10 @@ class StoreCluster(ClientCluster):
     def client(self, name: str) -> StoreClient:
         """Return the client with this name. The first call with a name adds it to the cluster."""
         return StoreClient(self, self._client_node(name))
+
+    @property
+    def _spec(self) -> str | type | None:
+        return machine_spec(self._client_config["machine"])
 
 
 def machine_kind(machine: Any) -> Any:

@@ -32,6 +32,7 @@ from ..cluster.workloads.workload import YCSB, Load, Zipf
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from ..errors.vacuous import warn_at_caller
 from ..units import Duration
+from ._clients import NodeHandle
 from ._limits import allow_recovery
 from ._timestamp_order import Footprint, in_timestamp_order, parts_by_server
 from ._words.transactions import WORDS
@@ -77,30 +78,12 @@ MAX_CONFLICTS = 5_000_000
 _OPERATIONS = {"get": (), "put": ("value",), "delete": (), "add": ("by",), "take": ("by",), "append": ("value",)}
 
 
-class Transaction(Op):
-    """A transaction. It may still be running.
-
-    Attributes
-    ----------
-    status : str
-        ``"pending"``, ``"ok"`` (committed), ``"fail"`` (aborted), ``"info"`` (unknown).
-    result : list or None
-        If it committed, the values that its ``get``, ``add`` and ``take`` read, in order.
-    reason : str or None
-        If it was aborted, why: ``"stale"`` (a value that it read was overwritten), ``"cycle"`` (of dependencies),
-        ``"timestamp"`` (too late for its timestamp), ``"wounded"`` or ``"died"`` (by the rules of wound-wait and
-        wait-die), ``"deadlock"``, ``"timeout"`` (waiting for a lock), ``"lost"`` (a server lost its locks),
-        ``"silent"`` (a server did not vote), ``"rollback"`` (``take`` of too much), ``"wrong_type"``.
-    attempts : int
-        The number of attempts, or 0 until the transaction has ended.
-    accesses : list of (str, key, value)
-        The reads and writes, once the transaction has ended:
-        ``("r", key, value), ("w", key, value), ("append", key, element)``.
-    """
+class _TransactionOp(Op):
+    """An operation whose reply says that a transaction has committed or was aborted."""
 
     def _reply_fields(self, kind: str) -> dict[str, Any]:
-        reply = self.reply["concurrency_control"] if isinstance(self.reply, dict) else {}
-        found = reply.get(kind, {})
+        reply = self.reply[self._cluster._traits.protocol] if isinstance(self.reply, dict) else {}
+        found = reply.get(kind, {}) if isinstance(reply, dict) else {}
         return found if isinstance(found, dict) else {}
 
     @property
@@ -123,6 +106,28 @@ class Transaction(Op):
         return [tuple(it) for it in done.get("accesses", ())]
 
 
+class Transaction(_TransactionOp):
+    """A transaction. It may still be running.
+
+    Attributes
+    ----------
+    status : str
+        ``"pending"``, ``"ok"`` (committed), ``"fail"`` (aborted), ``"info"`` (unknown).
+    result : list or None
+        If it committed, the values that its ``get``, ``add`` and ``take`` read, in order.
+    reason : str or None
+        If it was aborted, why: ``"stale"`` (a value that it read was overwritten), ``"cycle"`` (of dependencies),
+        ``"timestamp"`` (too late for its timestamp), ``"wounded"`` or ``"died"`` (by the rules of wound-wait and
+        wait-die), ``"deadlock"``, ``"timeout"`` (waiting for a lock), ``"lost"`` (a server lost its locks),
+        ``"silent"`` (a server did not vote), ``"rollback"`` (``take`` of too much), ``"wrong_type"``.
+    attempts : int
+        The number of attempts, or 0 until the transaction has ended.
+    accesses : list of (str, key, value)
+        The reads and writes, once the transaction has ended:
+        ``("r", key, value), ("w", key, value), ("append", key, element)``.
+    """
+
+
 def name_of(txn: Any) -> str:
     """Format a transaction ID as ``client.count``, or as ``client.incarnation.count`` once the client has crashed."""
     client, seq = (txn["client"], txn["seq"]) if isinstance(txn, dict) else txn
@@ -130,12 +135,8 @@ def name_of(txn: Any) -> str:
     return f"{client}.{count}" if incarnation == 1 else f"{client}.{incarnation}.{count}"
 
 
-class TransactionClient:
+class TransactionClient(NodeHandle["Transactions"]):
     """A client node that runs transactions. :meth:`Transactions.client` creates it."""
-
-    def __init__(self, cluster: Transactions, name: str) -> None:
-        self._cluster = cluster
-        self.name = name
 
     def transaction(self, ops: Iterable[Sequence[Any]]) -> Transaction:
         """Run operations in order, as one transaction: all of them take effect, or none.
@@ -186,9 +187,6 @@ class TransactionClient:
         if amount < 0:
             return self.transaction([("add", taken, -amount), ("take", given, -amount)])
         return self.transaction([("take", taken, amount), ("add", given, amount)])
-
-    def __repr__(self) -> str:
-        return f"<TransactionClient {self.name} of {self._cluster!r}>"
 
 
 class Transactions(Cluster):

@@ -224,7 +224,7 @@ class Recording(Runner):
     def next_ns(self) -> int | None:
         """The time of the next pending event, or None if there is none."""
         waiting = [row["at_ns"] for row in self._world.pending(False)[:1] if row["at_ns"] < FOREVER]
-        return min(waiting + [at_ns for at_ns, *_ in self.cluster._scheduled[:1]], default=None)
+        return min(waiting + [at_ns for at_ns, _ in self.cluster._scheduled[:1]], default=None)
 
     def begin(self, done: bool) -> None:
         """Take the first checkpoint. If ``done`` is set, an action was just applied, and is recorded first."""
@@ -521,10 +521,6 @@ def fact_words(value: Any) -> str:
     >>> fact_words(None), fact_words(0.000328093), fact_words(True)
     ('-', '0.0003281', 'yes')
     """
-    if value is None:
-        return "-"
-    if isinstance(value, bool):
-        return "yes" if value else "no"
     return _truncate(number_text(value, 4) if isinstance(value, float) else _compact(value))
 
 

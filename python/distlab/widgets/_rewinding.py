@@ -25,7 +25,7 @@ class Repeat:
 
 def is_call_due(cluster: Cluster) -> bool:
     """Return whether the original run made a call at this point, which may lie between two events of one instant."""
-    if not cluster._scheduled or not isinstance(action := cluster._scheduled[0][2], Repeat):
+    if not cluster._scheduled or not isinstance(action := cluster._scheduled[0][1], Repeat):
         return False
     return cluster._world.now >= action.call.now_ns and cluster._world.events >= (action.call.events_before or 0)
 
@@ -46,7 +46,7 @@ def rewound(cluster: Cluster, start_ns: int) -> Cluster:
         copy._world.run_while(lambda: copy._world.now < start_ns, start_ns)
     for call in record.deeds[len(earlier) :]:
         copy._plan(call.now_ns, Repeat(call))
-    for time_ns, _, action in cluster._scheduled:
+    for time_ns, action in cluster._scheduled:
         copy._plan(time_ns, action)
     return copy
 

@@ -100,7 +100,6 @@ BESIDE = {
     "_journal",
     "_world_settings",
     "_is_watched",
-    "_planned",
     "_jobs",
     *("_parts", "_last_derived", "_is_wiring", "_originals", "_checked_requests"),
 }

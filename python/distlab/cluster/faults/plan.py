@@ -26,6 +26,7 @@ from .crash_points import is_crash_point, without_point
 from .delta_debugging import minimize
 from .disk_errors import as_omission, from_omission, refuse_disk_errors
 from .event_schedule import EventSchedule, Step
+from .event_schedule import _ns as _ns
 from .injection import FaultVerbs
 from .selection import Target
 from .variations import checked_variations, fewest_variations, reseeded
@@ -804,10 +805,6 @@ def _from_core(faults: Iterable[tuple[int, Any]]) -> Plan:
     plan = _as_is(sorted(((units.seconds(at), from_core(fault)) for at, fault in faults), key=_TIME))
     plan._is_normal = True
     return plan
-
-
-def _ns(seconds: float) -> int:
-    return round(seconds * units.SECOND)
 
 
 def _end(seconds: float) -> str:

@@ -14,13 +14,13 @@ from ... import units
 from ...errors import InvariantViolation, ParameterError, ParameterTypeError, UnknownNode
 from ...errors.vacuous import quietly
 from ..faults.plan import Plan, brief, from_core
-from ..interface import ClusterInterface
 from .repeating import repetition
 from .source import Source, refusal
 
 if TYPE_CHECKING:
     from ..._core import World
     from ..base import Cluster
+    from ..interface import ClusterInterface
 
 __all__ = ["Journal", "RunRecord", "journaled"]
 
@@ -42,7 +42,7 @@ _RECONFIGURATIONS = frozenset(
 
 _P = ParamSpec("_P")
 _R = TypeVar("_R")
-_C = TypeVar("_C", bound=ClusterInterface)
+_C = TypeVar("_C", bound="ClusterInterface")
 
 
 class RecordedCall(NamedTuple):
@@ -133,7 +133,7 @@ def journaled(method: Callable[Concatenate[_C, _P], _R]) -> Callable[Concatenate
 
     @wraps(method)
     def calls(self: _C, /, *arguments: _P.args, **options: _P.kwargs) -> _R:
-        if not isinstance(self, ClusterInterface):  # called on the class
+        if not hasattr(self, "_journal"):  # called on the class
             allowed = f"a cluster, as in cluster.{method.__name__}(...); use dl.load(...) to open a saved cluster"
             raise ParameterTypeError("self", self, allowed)
         if self._journal.is_recording:

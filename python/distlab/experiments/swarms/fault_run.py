@@ -392,18 +392,14 @@ def _recovers_under_full_load(cluster: Cluster, plan: Plan, criteria: dict[str, 
     """
     if plan._after_repair_ns[0] >= LOAD_AFTER_REPAIR or cluster.tolerance.load is None:
         return False
-    now, criteria = cluster._world.now, _from_now(cluster, criteria)
-
-    def start(cluster: Cluster) -> None:
-        cluster._start_fault_workload(units.seconds(now), units.seconds(now + LOAD_AFTER_REPAIR))
-
+    criteria = _from_now(cluster, criteria)
     if not cluster._traits.forks_by_replay:
         try:
-            start(fork := cluster.fork())
+            _start_full_load(fork := cluster.fork())
             _run(fork, Plan(), criteria, len, None, None)
         except InvariantViolation:
             return False
-    do_recorded(cluster, start)
+    do_recorded(cluster, _start_full_load)
     _run(cluster, Plan(), criteria, len, None, None)
     return True
 

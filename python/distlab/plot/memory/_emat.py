@@ -16,6 +16,7 @@ from ...memory.access_time import _DEFAULTS, _TIMES, Form, _numbers, _with_hit_r
 from ...units import choice, flag, text
 from ..common import _arguments as given
 from ..common import _style as style
+from ..common._bars import entitle
 from ..common._text import literal_text
 
 if TYPE_CHECKING:
@@ -300,8 +301,7 @@ def _finish(ax: Axes, unit: str, title: str | None, *, logarithmic: bool = False
         ax.autoscale(axis="y")  # an earlier plot on these axes has fixed the limits
         ax.set_ylim(bottom=0)
     ax.grid(color="0.92")
-    if title:
-        ax.set_title(title, fontsize="medium")
+    entitle(ax, title)
     style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
 
 
@@ -381,8 +381,7 @@ def emat_breakdown(
     ax.set_ylim(len(rows) - 0.4, -0.6)
     ax.locator_params(axis="x", nbins=4)
     ax.xaxis.set_major_formatter("{x:,.10g}")
-    if title:
-        ax.set_title(title, fontsize="medium")
+    entitle(ax, title)
     style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
     _caption(ax, notes)
     return ax

@@ -13,6 +13,7 @@ from ...memory import _arguments as arguments
 from ...units import flag, text, whole
 from ..common import _arguments as given
 from ..common import _style as style
+from ..common._bars import entitle
 from ..common._empty import nothing_to_draw
 from ..common._text import literal_text
 
@@ -95,8 +96,7 @@ def miss_ratio_curves(
         _plain_ticks(ax)
     ax.set(xlabel="frames", ylabel="miss ratio")
     ax.set_ylim(bottom=0)
-    if title:
-        ax.set_title(title, fontsize="medium")
+    entitle(ax, title)
     if not any(np.isfinite(ratios).any() for _, ratios in curves.values()):
         nothing_to_draw(ax, _NO_RATIOS)
     if len(ax.lines) > 1:
@@ -344,8 +344,7 @@ def reference_pattern(
     ax.set_xlim(0, len(addresses))
     ax.locator_params(axis="x", nbins=5)
     ax.xaxis.set_major_formatter(_formatter(_whole))
-    if title:
-        ax.set_title(title, fontsize="medium")
+    entitle(ax, title)
     if kinds is not None:
         style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5), markerscale=3)
     return ax

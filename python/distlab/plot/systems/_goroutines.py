@@ -11,6 +11,7 @@ from ...errors import ParameterError
 from ...units import choice, number_text
 from ..common import _arguments as given
 from ..common import _style as style
+from ..common._bars import entitle
 from ..common._empty import nothing_to_draw
 from ..common._text import literal_text
 
@@ -113,8 +114,7 @@ def goroutines(found: Timeline, ax: Axes | None = None, *, by: str | None = None
     style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
     if not len(found):
         nothing_to_draw(ax, "The timeline is empty: no goroutine has had a turn. Run the program first.")
-    if title:
-        ax.set_title(title, fontsize="medium")
+    entitle(ax, title)
     return ax
 
 
@@ -156,8 +156,7 @@ def _cores(found: Timeline, ax: Axes | None, title: str | None) -> Axes:
     ax.set(xlabel="time (s)", ylim=(len(kinds) - 0.4, -0.6), xlim=(0, max(float(columns["end"].max()), 1e-9)))
     ax.tick_params(axis="y", length=0)
     style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
-    if title:
-        ax.set_title(title, fontsize="medium")
+    entitle(ax, title)
     return ax
 
 
@@ -211,8 +210,7 @@ def interleaving(found: Interleaving, ax: Axes | None = None, *, title: str | No
         style.caption(ax, f"output: {printed}")
     if not steps:
         nothing_to_draw(ax, "This interleaving has no steps: the program shares nothing between goroutines.")
-    if title:
-        ax.set_title(title, fontsize="medium")
+    entitle(ax, title)
     return ax
 
 
@@ -264,6 +262,5 @@ def tasks(found: Threads, ax: Axes | None = None, *, title: str | None = None) -
     style.caption(ax, f"{number_text(found.makespan)} s", f"{found.utilization:.0%} busy")
     if not found.runs:
         nothing_to_draw(ax, 'No task has used a core. Give the tasks steps such as ("cpu", "1s").')
-    if title:
-        ax.set_title(title, fontsize="medium")
+    entitle(ax, title)
     return ax

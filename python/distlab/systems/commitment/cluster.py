@@ -25,6 +25,7 @@ from ...cluster.workload_options import Clients, WorkloadOptions, workload_metho
 from ...cluster.workloads.workload import Load
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...units import Duration
+from .._clients import NodeHandle
 from ..sizes import MAX_CLIENTS, client_names, limited_names, new_clients
 from ..transactions import name_of, without_retries
 from .doubts import DECIDED, doubts
@@ -98,12 +99,8 @@ class CommitOp(Op):
         return None
 
 
-class CommitClient:
+class CommitClient(NodeHandle["AtomicCommit"]):
     """A client that runs transactions. It runs on its own node."""
-
-    def __init__(self, cluster: AtomicCommit, name: str) -> None:
-        self._cluster = cluster
-        self.name = name
 
     def transaction(self, work: Mapping[str, Iterable[Any]]) -> CommitOp:
         """Run a transaction on several participants. Either all of its operations take effect, or none.
@@ -167,9 +164,6 @@ class CommitClient:
         work[payer].append(("add", key, -abs(amount), least))
         work[payee].append(("add", key, abs(amount)))
         return self.transaction(work)
-
-    def __repr__(self) -> str:
-        return f"<CommitClient {self.name} of {self._cluster!r}>"
 
 
 MUTANT_SCENARIOS = {

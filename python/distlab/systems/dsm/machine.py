@@ -9,6 +9,7 @@ from ..._core import Content, nanoseconds
 from ...cluster import Op
 from ...errors import ParameterError, ParameterTypeError
 from ...units import Duration
+from .._clients import NodeHandle
 from .arrays import Array
 
 if TYPE_CHECKING:
@@ -52,7 +53,7 @@ class DsmOp(Op):
         return ended["refused"]["reason"] if isinstance(ended, dict) and "refused" in ended else None
 
 
-class DsmMachine:
+class DsmMachine(NodeHandle["Dsm"]):
     """A machine of a distributed shared memory: ``dsm.machine("m0")``.
 
     Every method returns an operation, which is pending until the cluster has run for long enough. A machine executes
@@ -69,10 +70,6 @@ class DsmMachine:
     >>> dsm.run_until(op), op.result
     (True, 7)
     """
-
-    def __init__(self, cluster: Dsm, name: str) -> None:
-        self._cluster = cluster
-        self.name = name
 
     def _request(self, call: Any, place: Array | None = None) -> DsmOp:
         self._cluster._finalize_runs()

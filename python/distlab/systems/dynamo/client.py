@@ -9,6 +9,7 @@ from ... import units
 from ..._core import stored_value
 from ...cluster import Op
 from ...errors import ParameterError, ParameterTypeError
+from .._clients import NodeHandle
 from .versions import VersionContext
 
 if TYPE_CHECKING:
@@ -52,17 +53,13 @@ class DynamoOp(Op):
         return self._reply_fields.get("node")
 
 
-class DynamoClient:
+class DynamoClient(NodeHandle["Dynamo"]):
     """A Dynamo client. It routes requests by the ring, and fails over to another node on a timeout.
 
     Every method returns an operation, which is pending until the cluster has run for long enough. Its status becomes
     "ok" on success. If the quorum is not reached, it becomes "info" when some node may have stored the write, and
     "fail" when none has. A node that has just restarted cannot rule out an earlier attempt, and so reports "info".
     """
-
-    def __init__(self, cluster: Dynamo, name: str) -> None:
-        self._cluster = cluster
-        self.name = name
 
     def get(self, key: str, **options: Any) -> DynamoOp:
         """Read all versions of a key.
@@ -170,9 +167,6 @@ class DynamoClient:
         manner: dict[str, Any] = {} if node is None else {"node": self._cluster._server(node)}
         numbers = {name: it for name, it in options.items() if name != "node"}
         return {**manner, "quorum": self._cluster._quorum(numbers)} if numbers else manner
-
-    def __repr__(self) -> str:
-        return f"<DynamoClient {self.name} of {self._cluster!r}>"
 
 
 def _context_data(key: str, context: Any) -> Any:

@@ -20,7 +20,7 @@ from ...cluster.faults.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Amid, T
 from ...cluster.nodes.portrait import NodeSummary, plain_portrait
 from ...cluster.options import ClusterOptions
 from ...cluster.replay.journal import journaled
-from ...errors import ParameterError, ParameterTypeError, UnknownNode
+from ...errors import ParameterError, ParameterTypeError
 from ...units import Duration, Rate
 from .._limits import allow_recovery, identical, limited_names, narrow
 from ..store import ClientCluster
@@ -315,11 +315,6 @@ class Dynamo(ClientCluster):
     def client(self, name: str) -> DynamoClient:
         """Return the client with this name. The first call with a name adds it to the cluster."""
         return DynamoClient(self, self._client_node(name))
-
-    def _server(self, node: Any) -> str:
-        if node not in self._servers:
-            raise UnknownNode(node, tuple(self._servers))
-        return str(node)
 
     def _admin_call(self, node: str, call: Any) -> Any:
         """Make an administrative call to a server, run until it replies, and return the reply."""

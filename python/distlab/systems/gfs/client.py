@@ -12,6 +12,7 @@ from ..._core import Content
 from ...cluster import Op
 from ...errors import ParameterError, ParameterTypeError
 from ...units import Size
+from .._clients import NodeHandle
 from .records import framed, unframed
 
 if TYPE_CHECKING:
@@ -85,7 +86,7 @@ class GfsRecords(GfsOp):
         return None if found is None else unframed(found)
 
 
-class GfsClient:
+class GfsClient(NodeHandle["Gfs"]):
     """A client of the Google File System. Each client is a separate node.
 
     Every method returns an operation, which is pending until the cluster has run for long enough.
@@ -101,10 +102,6 @@ class GfsClient:
     >>> gfs.run_until(op), op.result
     (True, b'GET /')
     """
-
-    def __init__(self, cluster: Gfs, name: str) -> None:
-        self._cluster = cluster
-        self.name = name
 
     def _request(self, call: Any) -> GfsOp:
         with units.called("", ".".join(("call", *self._cluster._within))):

@@ -6,8 +6,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, ClassVar, Literal, Unpack, cast
 
-import numpy as np
-
 from ... import units
 from ..._compat._aliases import aliases
 from ..._core import Content, nanoseconds
@@ -524,10 +522,7 @@ class Gfs(Cluster):
     def history(self) -> History:
         """The history of all operations on files. No consistency model describes them: see :meth:`regions`."""
         raw = self._world.history()
-        about = np.array([kind in self._traits.administration for kind in raw["kinds"]], dtype=bool)
-        chosen = ~about[raw["kind"]]
-        chosen[: self._asked_before] = False
-        return self._with_run(History._of(raw, chosen, self._spec))
+        return self._with_run(History._of(raw, self._data_rows(raw), self._spec))
 
     def plot_layout(self, ax: Any = None, **options: Any) -> Any:
         """Plot the placement of chunks on chunkservers: :func:`distlab.plot.chunk_layout`."""

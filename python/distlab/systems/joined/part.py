@@ -19,7 +19,6 @@ from ... import units
 from ..._core import World
 from ...checkers._trace_gaps import Gap
 from ...cluster import Cluster, Op
-from ...cluster.base import initial_attributes
 from ...cluster.faults.injection import Call
 from ...cluster.faults.plan import Plan, named, renamed
 from ...cluster.faults.selection import Target
@@ -27,6 +26,7 @@ from ...cluster.faults.tolerance import Tolerance
 from ...cluster.invariants import Invariants, _predicates_in
 from ...cluster.options import TraceLevel
 from ...cluster.replay.journal import journaled
+from ...cluster.timing import initial_attributes
 from ...errors import ParameterError
 from ..load_balancer import LoadBalancer
 from ..load_balancer._filling import warm_time
@@ -97,7 +97,7 @@ class Part(_Base):
     _part_class: type[Cluster]
     _watched: tuple[str, ...] = ()  # the names in the system of the invariants that watch() has chosen
 
-    _journal, _swarm, _warned = map(_of_system, ("_journal", "_swarm", "_warned"))
+    _journal, _swarm, _warned, _whole = map(_of_system, ("_journal", "_swarm", "_warned", "_whole"))
     manual, _run_record, _may_have_had = map(_of_system, ("manual", "_run_record", "_may_have_had"))
     _after_run, _annotating_violations = map(_of_system, ("_after_run", "_annotating_violations"))
     _run_with_callbacks, _run_scheduled_code = map(_of_system, ("_run_with_callbacks", "_run_scheduled_code"))
@@ -105,10 +105,6 @@ class Part(_Base):
     _trace_progress = _of_system("_trace_progress")
     save, live, snapshot, explore = map(_refused, ("save()", "live()", "snapshot()", "explore()"))
     _require_explorable, _require_fault_runs = _refused("model checking"), _refused("a swarm")
-
-    @property
-    def _whole(self) -> Cluster:
-        return self._system
 
     @property
     def _world(self) -> Any:  # type: ignore[override]
@@ -175,8 +171,8 @@ class Part(_Base):
 
     @property
     def _scheduled(self) -> list[Any]:  # type: ignore[override]
-        own = (entry for entry in self._system._scheduled if self._is_own_call(entry[2]))
-        return [(time_ns, number, Call(*cast("Call", call).arguments[1:])) for time_ns, number, call in own]
+        own = ((time_ns, action) for time_ns, action in self._system._scheduled if self._is_own_call(action))
+        return [(time_ns, Call(*cast("Call", call).arguments[1:])) for time_ns, call in own]
 
     def _is_own_call(self, action: object) -> bool:
         return isinstance(action, Call) and action.verb == "_call_part" and action.arguments[0] == self._part_name

@@ -157,8 +157,7 @@ class JoinedPool(_Base):
     def history(self) -> History:
         """The requests that the pool has received, from outside and from other parts."""
         raw = self._raw_history()
-        is_data = np.array([kind not in self._traits.administration for kind in raw["kinds"]], np.bool_)
-        history = History._of(raw, is_data[raw["kind"]], self._spec)
+        history = History._of(raw, self._data_rows(raw), self._spec)
         return self._with_run(with_initial_state(self._system, history, self._part_name))
 
     def _load_history(self, load: int) -> History:

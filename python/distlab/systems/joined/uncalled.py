@@ -85,7 +85,7 @@ def _is_left_out(system: System, name: str, is_possible: bool, is_expected: bool
     faults, now = system._first_faults, system.now
     if faults.get(name, now + 1) > now:
         has_tiers = any(system._callees.values()) or any(isinstance(part, LoadBalancer) for part in system._each_part())
-        has_code_due = not all(isinstance(action, Call) for _, _, action in system._scheduled)  # it may send requests
+        has_code_due = not all(isinstance(action, Call) for _, action in system._scheduled)  # it may send requests
         return has_tiers and not is_expected and not has_code_due and _responses(system, 0) >= ENOUGH
     if not is_possible:
         return _responses(system, 0) > 0

@@ -10,6 +10,7 @@ from ..._core import nanoseconds
 from ...cluster import Op
 from ...errors import ParameterError, ParameterTypeError
 from ...units import Duration
+from .._clients import NodeHandle
 from .demands import read_priority
 from .nodes import PROTOCOL
 
@@ -72,12 +73,8 @@ class PoolRequest(Op):
         return f"<PoolRequest {self.number} of {row['node']}{key}: {outcome}{effort}>"
 
 
-class LoadBalancerClient:
+class LoadBalancerClient(NodeHandle["Cluster"]):
     """A client that sends requests to the balancers. It has its own retry budget and circuit breaker."""
-
-    def __init__(self, cluster: Cluster, name: str) -> None:
-        self._cluster = cluster
-        self.name = name
 
     def request(
         self, key: str | None = None, *, cost: Duration | None = None, priority: int | None = None

@@ -674,7 +674,7 @@ class LoadBalancer(Measured, Cluster):
         """Return the work and weight of each server that is scheduled to be added, up to a time or at any time."""
         return {
             call.arguments[0]: call.arguments[1:]
-            for at_ns, _, call in self._scheduled
+            for at_ns, call in self._scheduled
             if isinstance(call, Call) and call.verb == "add_server" and (until_ns is None or at_ns <= until_ns)
         }
 

@@ -462,9 +462,7 @@ class Raft(LeaderCluster):
     def history(self) -> History:
         """The history of all operations on the state machine. Changes of leader and members are left out."""
         raw = self._raw_history()
-        administrative = np.array([kind in ADMINISTRATION for kind in raw["kinds"]], dtype=bool)
-        chosen = ~administrative[raw["kind"]]
-        chosen[: self._asked_before] = False
+        chosen = self._data_rows(raw)
         sessions = [number for number, name in enumerate(raw["nodes"]) if MARK in name and name not in self._servers]
         for row in np.flatnonzero(np.isin(raw["node"], sessions)).tolist():
             chosen[row] = not retried(self._world.op(row)["call"])

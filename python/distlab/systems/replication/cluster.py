@@ -6,8 +6,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any, ClassVar, Self, Unpack, cast
 
-import numpy as np
-
 from ... import units
 from ..._compat._aliases import aliases
 from ...checkers._trace_gaps import Gap
@@ -16,11 +14,11 @@ from ...cluster import Cluster, Op
 from ...cluster.faults.fault_effects import Uses
 from ...cluster.options import ClusterOptions
 from ...cluster.replay.journal import journaled
-from ...errors import ParameterError, UnknownNode
+from ...errors import ParameterError
 from ...units import Duration
 from .._limits import allow_recovery, identical, limited_names
 from ..detectors import Detector, Timeout, Told, detection_ns, detector_data
-from ..store import StoreClient, StoreCluster, contents, machine_kind, machine_spec, operation
+from ..store import StoreClient, StoreCluster, contents, machine_kind, operation
 from .outages import JOINING, LEFT_OUT, SERVING, outages
 from .promises import LIMIT, PROVOKED, TOLERANCE, WITHOUT_JUMPS
 from .words import WORDS
@@ -171,11 +169,6 @@ class ReplicatedCluster(StoreCluster):
     def client(self, name: str) -> ReplicaClient:
         """Return the client with this name. The first call with a name adds it to the cluster."""
         return ReplicaClient(self, self._client_node(name))
-
-    def _server(self, node: Any) -> str:
-        if node not in self._servers:
-            raise UnknownNode(node, tuple(self._servers))
-        return str(node)
 
     def config(self) -> dict[str, Any]:
         """Return the latest configuration that the configuration service has decided.
@@ -384,17 +377,10 @@ class ReplicatedCluster(StoreCluster):
     # -- results --------------------------------------------------------------------------------------
 
     @property
-    def _spec(self) -> str | type | None:
-        return machine_spec(self._client_config["machine"])
-
-    @property
     def history(self) -> History:
         """The history of all operations on the replicated state machine. Changes of configuration are left out."""
         raw = self._raw_history()
-        administrative = np.array([kind in ADMINISTRATION for kind in raw["kinds"]], dtype=bool)
-        chosen = ~administrative[raw["kind"]]
-        chosen[: self._asked_before] = False
-        return self._with_run(History._of(raw, chosen, self._spec))
+        return self._with_run(History._of(raw, self._data_rows(raw), self._spec))
 
     def _consistency_model(self) -> str | None:
         """Return the guaranteed consistency model. ``reads="trust"`` is linearizable only with a perfect detector."""

@@ -27,6 +27,7 @@ from ...distributions import distribution
 from ...errors import ParameterError, ParameterTypeError, SerializationError
 from ...exploring.exploration import Exploration
 from ...units import Duration
+from .._clients import NodeHandle
 from ..sizes import KEY_ENTRIES, client_names, new_clients
 from ..tcp import Segments, captured
 from .exploring import ends, example, has_calls
@@ -135,12 +136,8 @@ class RpcCall(Op):
         )
 
 
-class RpcClient:
+class RpcClient(NodeHandle["Rpc"]):
     """A client that calls methods of services."""
-
-    def __init__(self, cluster: Rpc, name: str) -> None:
-        self._cluster = cluster
-        self.name = name
 
     @aliases(attempt="timeout")
     def call(

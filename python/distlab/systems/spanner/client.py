@@ -11,7 +11,8 @@ from ..._core import nanoseconds, stored_value
 from ...cluster import Op
 from ...errors import ManualModeError, ParameterError, TransactionAborted, TransactionPending
 from ...units import Duration
-from ..transactions import _operation
+from .._clients import NodeHandle
+from ..transactions import _operation, _TransactionOp
 from ..transactions import name_of as name_of
 
 if TYPE_CHECKING:
@@ -20,7 +21,7 @@ if TYPE_CHECKING:
 __all__ = ["SpannerClient", "SpannerRead", "SpannerSteps", "SpannerTransaction"]
 
 
-class SpannerTransaction(Op):
+class SpannerTransaction(_TransactionOp):
     """A read-write transaction. It may still be running.
 
     Attributes
@@ -50,16 +51,6 @@ class SpannerTransaction(Op):
 
     _cluster: Spanner
 
-    def _reply_fields(self, kind: str) -> dict[str, Any]:
-        reply = self.reply["spanner"] if isinstance(self.reply, dict) else {}
-        found = reply.get(kind, {}) if isinstance(reply, dict) else {}
-        return found if isinstance(found, dict) else {}
-
-    @property
-    def result(self) -> list[Any] | None:
-        done = self._reply_fields("committed")
-        return [value for kind, _, value in done["accesses"] if kind == "r"] if done else None
-
     @property
     def stamp(self) -> float | None:
         done = self._reply_fields("committed")
@@ -84,17 +75,7 @@ class SpannerTransaction(Op):
     def reason(self) -> str | None:
         if self._reply_fields("refused"):  # the client has no such transaction
             return "lost"
-        reason = self._reply_fields("aborted").get("reason")
-        return None if reason is None else str(reason)
-
-    @property
-    def attempts(self) -> int:
-        return int((self._reply_fields("committed") or self._reply_fields("aborted")).get("attempts", 0))
-
-    @property
-    def accesses(self) -> list[tuple[Any, ...]]:
-        done = self._reply_fields("committed") or self._reply_fields("aborted")
-        return [tuple(it) for it in done.get("accesses", ())]
+        return super().reason
 
 
 class SpannerRead(Op):
@@ -259,12 +240,8 @@ class SpannerSteps:
         return f"<SpannerSteps of {self._client}: {self._ended or 'open'}>"
 
 
-class SpannerClient:
+class SpannerClient(NodeHandle["Spanner"]):
     """A client node, which runs transactions and retries those that abort. :meth:`Spanner.client` creates it."""
-
-    def __init__(self, cluster: Spanner, name: str) -> None:
-        self._cluster = cluster
-        self.name = name
 
     def transaction(self, ops: Iterable[Sequence[Any]]) -> SpannerTransaction:
         """Run operations in order, as one read-write transaction: all of them take effect, or none.
@@ -368,6 +345,3 @@ class SpannerClient:
             when = {"ago": ago} if at is None else {"stamp": units.offset(at, "at")}
             call = {"snapshot": {"keys": given, "at": when}}
         return SpannerRead(self._cluster, self._cluster.call(self.name, {"spanner": call}).number)
-
-    def __repr__(self) -> str:
-        return f"<SpannerClient {self.name} of {self._cluster!r}>"
