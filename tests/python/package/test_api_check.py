@@ -138,3 +138,12 @@ def test_an_allowed_break_needs_a_reason_and_must_occur(released):
     assert "'tiny.*.run(until)' matches no change" in said
     edit(released, "clusters", "until=None", "")
     assert run(released)[0] == 0
+
+
+@pytest.mark.thorough
+def test_a_correction_can_allow_one_change_of_a_name_and_no_other(released):
+    (released / "v1" / "corrections.toml").write_text('"*: is no longer a ValueError" = "it was never caught so"\n')
+    edit(released, "clusters", "(ValueError)", "(KeyError)")
+    assert run(released)[0] == 0
+    edit(released, "clusters", "class Refused(KeyError): ...", "Refused = 1")
+    assert run(released)[0] == 1
