@@ -5,6 +5,7 @@ from contextlib import suppress
 from types import SimpleNamespace
 
 import distlab as dl
+from distlab.cluster.vocabulary import Vocabulary
 from distlab.experiments.stories.differences import TEXT
 from distlab.experiments.stories.recording import rows_of
 
@@ -20,6 +21,7 @@ class Oracle:
         self.cluster = cluster = failure.run.make(failure.seed)
         self.world, self.events, self.rows, self.end_ns = cluster._world, [], [], ns(failure.time)
         self.schedule = failure.plan.schedule
+        self.words = Vocabulary(cluster._timeline()["protocols"])
         self.world.set_trace("full")
         self.world.take_inputs()
         self.snapshots = {node: self.snapshot(node) for node in self.world.names}
@@ -35,12 +37,40 @@ class Oracle:
         is_wrapped = isinstance(value, dict) and len(value) == 1 and value.keys() <= protocols
         return next(iter(value.values())) if is_wrapped else value
 
+    def has_words(self, node):
+        return self.words.words_of(node) is not None
+
+    def message(self, sender, kind, payload):
+        if self.has_words(sender):
+            return self.words.message(sender, kind, payload).text
+        return repr(kind) if payload is None else TEXT.repr(self.bare(payload))
+
+    def timer(self, node, kind, payload):
+        if not self.has_words(node):
+            return TEXT.repr(self.bare(payload))
+        name = self.words.words_of(node).waits.get(kind) or self.words.timer(node, kind)
+        return re.sub(" ?(timer|timeout)$", "", name) or kind.replace("_", " ")
+
+    def request(self, op):
+        return self.words.operation(op)[0] if self.has_words(op["node"]) else TEXT.repr(self.bare(op["call"]))
+
+    def note(self, row):
+        text = self.has_words(row.node) and self.words.note(row.node, row.label, row.id)
+        return (text, 0) if text else (row.label, row.id)
+
+    def input(self, event):
+        if event.kind == "message":
+            return self.message(event.sender, event.label, event.content)
+        if event.kind == "timer":
+            return self.timer(event.node, event.label, event.content)
+        return self.request(self.ops[event.op]) if self.has_words(event.node) else TEXT.repr(self.bare(event.content))
+
     def snapshot(self, node):
         world, index = self.world, self.world.names.index(node)
         state, disk = world.state(node)
         if state is not None and node not in world.python_nodes():
             state = self.cluster.status(node)
-        timers = {TEXT.repr(self.bare(name)) for _, name in world.machine_state(node)["timers"]}
+        timers = {self.timer(node, *timer) for timer in world.machine_state(node)["timers"]}
         return SimpleNamespace(
             state=state, disk=self.bare(disk), timers=timers, clock=world.clocks()["hardware_ns"][index]
         )
@@ -62,13 +92,15 @@ class Oracle:
     def content(self, row):
         part = self.cluster._named_parts().get(row.node.partition(".")[0], self.cluster)
         found = self.world.payloads().read([row.id], part._world.names)
-        return TEXT.repr(self.bare(found[row.id])) if found else repr(row.label)
+        return self.message(row.node, row.label, found.get(row.id))
 
     def verify(self, story):
         """Raise an AssertionError unless the steps happened in their order, each as it is told."""
         matched, position = {}, 0
+        detailed = {step.node.partition(".")[0] for step in story.steps if step.kind in ("message", "timer")}
         for step in story.steps:
-            if step.kind == "event" or (step.kind == "request" and re.match(r"\w+\(", step.content)):
+            is_summary = self.cluster._named_parts() and step.node.partition(".")[0] not in detailed
+            if step.kind == "event" or (step.kind == "request" and is_summary):
                 self.verify_call(step)
                 continue
             error = AssertionError(f"no such event: {step}")
@@ -99,9 +131,9 @@ class Oracle:
 
     def verify_input(self, step, event, matched):
         assert step.node == event.node
-        assert step.kind in ("start", "notice") or step.content == TEXT.repr(self.bare(event.content))
+        assert step.kind in ("start", "notice") or step.content == self.input(event)
         verify_changes(step.changes, event.before.state or {}, event.after.state)
-        assert list(step.notes) == [(row.label, row.id) for row in event.rows if row.kind == "note"]
+        assert list(step.notes) == [self.note(row) for row in event.rows if row.kind == "note"]
         has_written = any(row.kind == "write" for row in event.rows) and event.before.disk != event.after.disk
         assert bool(step.writes) == has_written
         assert all(shows(new, name, event.after.disk) for name, new in step.writes)
@@ -128,7 +160,7 @@ class Oracle:
         return row.node == event.node and any((sync.node, sync.cause) == (row.node, row.cause) for sync in syncs)
 
     def is_response(self, text, op, event):
-        outcome, call = op["outcome"], TEXT.repr(self.bare(op["call"]))
+        outcome, call = op["outcome"], self.request(op)
         short = [f"{outcome} to {call}"] if op["result"] is None else []
         if text not in (f"{outcome} {TEXT.repr(op['result'])} to {call}", *short):
             return False
@@ -178,11 +210,11 @@ class Oracle:
             assert not any(row.kind in ("send", "reply") for event in events for row in event.rows)
         elif found := re.fullmatch(r"The timer (.*) of (\S+) does not fire after step (\d+).", line):
             timers = [event for event in after(found[3]) if (event.kind, event.node) == ("timer", found[2])]
-            assert found[1] not in [TEXT.repr(self.bare(event.content)) for event in timers]
+            assert found[1] not in [self.input(event) for event in timers]
         elif found := re.fullmatch(r"(\S+) stays down after step (\d+).", line):
             assert not self.world.is_up(found[1]) and found[1] not in [event.node for event in after(found[2])]
         else:
-            found = re.fullmatch(r"No message '(.*)' from (\S+) reaches (\S+) after step (\d+).", line)
+            found = re.fullmatch(r"No message (?:.* \()?'(.*)'\)? from (\S+) reaches (\S+) after step (\d+).", line)
             rows = self.rows[matched[int(found[4])].first_row :]
             assert ("deliver", found[3], found[2], found[1]) not in {row[1:5] for row in rows}
 

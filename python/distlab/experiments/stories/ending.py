@@ -39,17 +39,19 @@ def ending(
     rest = f", after {later:,} more step{'s' * (later > 1)}" if later else ""
     yield f"{repaired * has_repair}The check fails at {units.seconds(end_ns):.4f} s{rest}."
     if unserved:
-        yield _unserved(world, shown, stuck[0].ops[0] if stuck else unserved[0], len(unserved), end_ns)
+        number = stuck[0].ops[0] if stuck else unserved[0]
+        call = stuck[0].content if stuck else TEXT.repr(world.op(number)["call"])
+        yield _unserved(world, shown, number, call, len(unserved), end_ns)
     thread = set(stuck)
-    if silent := [str(number) for number, step in enumerate(shown, 1) if step in thread and step.is_silent]:
+    if silent := [str(index) for index, step in enumerate(shown, 1) if step in thread and step.is_silent]:
         yield f"It leads to step{'s' * (len(silent) > 1)} {', '.join(silent)}, in which nothing is sent."
     if not evicted_rows(world):
         yield from _never_replaced(world, shown, end_ns)
 
 
-def _unserved(world: World, shown: list[Step], number: int, count: int, end_ns: int) -> str:
+def _unserved(world: World, shown: list[Step], number: int, call: str, count: int, end_ns: int) -> str:
     op = world.op(number)
-    request = f"{TEXT.repr(op['call'])} to {op['node']} at {units.seconds(op['called_ns']):.4f} s"
+    request = f"{call} to {op['node']} at {units.seconds(op['called_ns']):.4f} s"
     for index, step in enumerate(shown, 1):
         request = f"{step.content} of step {index}" if number in step.ops else request
     is_open = op["replied_ns"] is None or op["replied_ns"] > end_ns
@@ -70,10 +72,9 @@ def _never_replaced(world: World, shown: list[Step], end_ns: int) -> Iterator[st
         for text, label in step.lost_timers.items():
             if step.node not in down and last.get(key := ("timer", step.node, "", label), -1) < step.position:
                 timers.setdefault(key, f"The timer {text} of {step.node} does not fire after step {number}.")
-        for receiver, _, _, label in step.lost_messages:
+        for receiver, _, _, label, name in step.lost_messages:
             is_traced = receiver != step.node and world.has_node(receiver) and receiver not in down
             if is_traced and last.get(key := ("deliver", receiver, step.node, label), -1) < step.position:
-                messages.setdefault(
-                    key, f"No message {label!r} from {step.node} reaches {receiver} after step {number}."
-                )
+                kind = repr(label) if name == label else f"{name} ({label!r})"  # several kinds may share a name
+                messages.setdefault(key, f"No message {kind} from {step.node} reaches {receiver} after step {number}.")
     yield from (*islice(timers.values(), MAX_SENTENCES), *islice(messages.values(), MAX_SENTENCES), *down.values())

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ...cluster.faults.event_schedule import EventSchedule
 from ...cluster.faults.plan import _ns
+from ...cluster.vocabulary import Vocabulary
 from .differences import differences
 from .recording import Row
 from .story_steps import LostMessage, Observer, Step
@@ -41,6 +42,8 @@ class _Output(NamedTuple):
 
 class NodeObserver(Observer):
     """Collects the steps of built-in nodes and nodes in Python between two times.
+
+    Inputs of built-in nodes have the words of their system. Those of users' nodes are shown as the code has made them.
 
     Parameters
     ----------
@@ -76,8 +79,9 @@ class NodeObserver(Observer):
         def state_of(node: str) -> Mapping[str, Any]:
             return world.state(node, {"state": True})[0] if node in own else cluster.status(node)
 
-        protocols = {part._traits.protocol for part in (cluster, *self._parts.values())} - {""}
-        super().__init__(world, state_of, begin_ns, end_ns, protocols)
+        protocols = {name: part._traits.protocol for name, part in (self._parts or {"": cluster}).items()}
+        self._vocabulary = Vocabulary(protocols)
+        super().__init__(world, state_of, begin_ns, end_ns, set(protocols.values()) - {""})
 
     def _begin(self) -> None:
         super()._begin()
@@ -124,7 +128,7 @@ class NodeObserver(Observer):
         timers = self._timers.setdefault(step.node, {})
         count = len(timers)
         if step.kind == "timer":
-            _, step.armed_in = timers.pop(step.content, ("", None))
+            _, step.armed_in = timers.pop(self._text(handled["content"]), ("", None))
         self._read_machine(step.node, step)
         step.ends_timer = len(self._timers[step.node]) < count
 
@@ -153,19 +157,60 @@ class NodeObserver(Observer):
 
     def _crash(self, node: str, step: Step) -> None:
         step.changes = self._disk_changes(node, "disk")
-        step.lost_timers = {text: label for text, (label, _) in self._timers.get(node, {}).items()}
+        step.lost_timers = {
+            self._timer(node, label, text): label for text, (label, _) in self._timers.get(node, {}).items()
+        }
         down = {name for name in self._timers if not self._world.is_up(name)}  # with the node's guests
         for name in down:
             self._timers[name] = {}
             for output in self._held.pop(name, ()):
                 if output.step is not None:
-                    lost = LostMessage(
-                        output.receiver or "its client", self._text(output.content), "unsynced", output.label
-                    )
-                    output.step.lost_messages.append(lost)
+                    output.step.lost_messages.append(self._unsynced(output))
         self._local = [output for output in self._local if output.receiver not in down]
         for key in [key for key in self._arrived if key[0] in down]:
             self._fates.update(dict.fromkeys(self._arrived.pop(key), "crash"))
+
+    def _unsynced(self, output: _Output) -> LostMessage:
+        if output.receiver is None:
+            return LostMessage("its client", self._text(output.content), "unsynced", output.label, output.label)
+        return self._lost(output.node, output.receiver, output.label, output.content, "unsynced")
+
+    # -- words ----------------------------------------------------------------------------------------
+
+    def _has_words(self, node: str) -> bool:
+        return node not in self._own and self._vocabulary.words_of(node) is not None
+
+    def _describe(self, handled: Mapping[str, Any]) -> tuple[str, str, str]:
+        kind, label, text = super()._describe(handled)
+        node, op = handled["node"], handled["op"]
+        if kind == "message" and self._has_words(handled["sender"]):
+            text = self._vocabulary.message(handled["sender"], label, handled["content"]).text
+        elif kind == "timer":
+            text = self._timer(node, label, text)
+        elif kind == "request" and self._has_words(node) and op is not None and op < self._world.op_count(None):
+            text = self._request(self._world.op(op))
+        return kind, label, text
+
+    def _request(self, op: Mapping[str, Any]) -> str:
+        return self._vocabulary.operation(op)[0] if self._has_words(op["node"]) else super()._request(op)
+
+    def _timer(self, node: str, label: str, text: str) -> str:
+        """Return the name of a timer for a sentence that says "times out" or "timer" itself."""
+        if not self._has_words(node) or (words := self._vocabulary.words_of(node)) is None:
+            return text
+        name = words.waits.get(label) or self._vocabulary.timer(node, label)
+        return name.removesuffix("timer").removesuffix("timeout").strip() or label.replace("_", " ")
+
+    def _note(self, row: Row) -> tuple[str, int]:
+        text = self._vocabulary.note(row.node, row.label, row.id) if self._has_words(row.node) else ""
+        return (text, 0) if text else (row.label, row.id)
+
+    def _lost(self, sender: str, receiver: str, kind: str, payload: Any, fate: str) -> LostMessage:
+        """Describe a lost message. Its payload is None if the trace has not kept it."""
+        if not self._has_words(sender):
+            return LostMessage(receiver, repr(kind) if payload is None else self._text(payload), fate, kind, kind)
+        label, name = self._vocabulary.message(sender, kind, payload), self._vocabulary.message(sender, kind, None).name
+        return LostMessage(receiver, label.text, fate, kind, name)
 
     # -- messages and responses -----------------------------------------------------------------------
 
@@ -175,7 +220,7 @@ class NodeObserver(Observer):
             return None
         if waiting := self._arrived[node, sender, handled["label"]]:
             may_be_older = self._first_ns and number not in waiting  # it may have waited since before the observation
-            if may_be_older and self._contents(node, waiting[:1]) != {waiting[0]: self._text(handled["content"])}:
+            if may_be_older and self._text(self._payload(node, waiting[0])) != self._text(handled["content"]):
                 return None
             return super()._origin(handled)
         index = bisect_right(self._events, number, key=itemgetter(0))
@@ -207,7 +252,7 @@ class NodeObserver(Observer):
         elif row.kind in ("deliver", "drop"):
             self._fates[row.id] = row.label if row.kind == "drop" else ""
         elif row.kind == "note" and step is not None:
-            step.notes.append((row.label, row.id))
+            step.notes.append(self._note(row))
         elif row.kind == "reply":
             step = step or _take(self._released, row.node, None, self._local_numbers.get(row.id, row.id))
             if step is not None and row.id not in self._answered and row.id < self._world.op_count(None):
@@ -217,12 +262,11 @@ class NodeObserver(Observer):
         if row.kind in ("send", "reply") and step is not None:
             step.is_silent = False
 
-    def _contents(self, node: str, numbers: list[int]) -> dict[int, str]:
-        """Return the text of those of a node's messages that the trace has kept."""
+    def _payload(self, node: str, number: int) -> Any:
+        """Return the contents of one of a node's messages, or None if the trace has not kept them."""
         names = (self._parts[part_of(node)]._world if self._parts else self._world).names
         payloads = self._world.payloads()
-        found = {} if payloads is None else payloads.read(numbers, names)
-        return {number: self._text(content) for number, content in found.items()}
+        return None if payloads is None else payloads.read([number], names).get(number)
 
     def add_lost_messages(self, schedule: EventSchedule | None) -> None:
         """Give each step its messages of which no copy has reached a handler, nor is still on its way."""
@@ -231,8 +275,8 @@ class NodeObserver(Observer):
         for number, row in self._sent.items():
             fate, step = self._fates.get(number, "undelivered" if is_held else ""), self._senders[number]
             if fate and step is not None and number not in copied:
-                content = self._contents(row.node, [number]).get(number, repr(row.label))
-                step.lost_messages.append(LostMessage(row.peer, content, fate, row.label))
+                payload = self._payload(row.node, number)
+                step.lost_messages.append(self._lost(row.node, row.peer, row.label, payload, fate))
 
 
 def _take(released: list[_Output], node: str, receiver: str | None, op: int | None) -> Step | None:

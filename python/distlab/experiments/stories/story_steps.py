@@ -25,6 +25,7 @@ class LostMessage(NamedTuple):
     content: str
     fate: str
     label: str
+    name: str  # of its kind, in the words of its system
 
 
 @dataclass(eq=False)
@@ -157,7 +158,10 @@ class Observer:
 
     def _response(self, op: Mapping[str, Any]) -> str:
         result = "" if op["result"] is None and op["kind"] != "read" else f" {TEXT.repr(op['result'])}"
-        return f"{op['outcome']}{result} to {self._text(op['call'])}"
+        return f"{op['outcome']}{result} to {self._request(op)}"
+
+    def _request(self, op: Mapping[str, Any]) -> str:
+        return self._text(op["call"])
 
 
 def fault_step(time_ns: int, fault: Any, names: list[str]) -> Step:

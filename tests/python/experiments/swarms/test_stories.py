@@ -188,3 +188,13 @@ def test_a_correct_system_needs_no_load_after_the_repair(system):
     cluster = system(seed=1)
     faults = [(0.5, {"isolate": {"node": cluster.nodes[-1]}}), (1, "heal")]
     dl.endure(cluster, dl.Plan(faults, after_repair=0))
+
+
+def test_a_story_of_a_built_in_system_has_the_words_of_its_paper():
+    few = {"few": lambda view: view.history.counts()["ok"] < 2}
+    found = dl.swarm(lambda seed: dl.Raft(3, seed=seed), runs=1, until="1s", invariants=few)
+    story = found.failures[0].story(300)
+    inputs = {(step.label, step.content) for step in story.steps}
+    assert {("election", "election"), ("request_vote", "RequestVote(term 1)")} <= inputs
+    assert re.search(r"replies ok to write\(k\d+, \d+\)", str(story))
+    assert not any("{" in content for _, content in inputs)
