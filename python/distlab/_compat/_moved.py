@@ -132,7 +132,7 @@ _GROUPS = {
         "_changes _cluster _connectivity _exploration _history _lanes _load _logs _node_columns _node_load _phases "
         "_plan _run _timeline"
     ),
-    ("plot", "plot.diagrams"): ("_arrow_labels _arrows _causality _contents _message_text _overlays _spacetime"),
+    ("plot", "plot.diagrams"): ("_arrow_labels _arrows _causality _contents _overlays _spacetime"),
     ("plot", "plot.systems"): (
         "_calls _clocks _congestion _elections _failures _goroutines _hashing _jobs _layout _placement _policies "
         "_pool _queueing _replication _speed_up _systems _timetable"

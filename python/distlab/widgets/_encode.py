@@ -18,8 +18,7 @@ from ..errors import ParameterError, ParameterTypeError
 from ..plot.common import _records
 from ..plot.common._kind_colours import colours_of
 from ..plot.diagrams._causality import DrawnCut
-from ..plot.diagrams._contents import contents_of
-from ..plot.diagrams._message_text import in_full, wordings
+from ..plot.diagrams._contents import TraceWords
 from ..plot.diagrams._spacetime import lane_breaks, network_faults
 from ._knowledge import Lasting
 
@@ -30,7 +29,7 @@ TEXT_LIMIT = 2_000
 """The maximum length of a detail text. A longer one is truncated, and ends with the number of omitted characters."""
 
 MAX_CONTENTS = 1_000
-"""The maximum number of messages whose contents a view has."""
+"""The maximum number of messages whose contents a view has, and of notes whose texts it has."""
 
 _NANOS = 1_000_000_000
 
@@ -133,21 +132,31 @@ def _colours(rows: _records.Trace, labels: Sequence[str]) -> tuple[list[str], li
     return colours, [colours.index(named.get(str(it), "#8C8C8C")) for it in labels]
 
 
-def encode_contents(source: Any, trace: records.Trace, since: float) -> dict[str, Any]:
-    """Encode the contents of the first messages sent from the time ``since`` on, or else of the last before it.
+def encode_words(source: Any, trace: records.Trace, since: float | None) -> dict[str, Any]:
+    """Encode the name of each kind of message, and the texts of the notes and messages from the time ``since`` on.
 
-    ``texts`` has a line for each of the ``rows``: the content in full, then ever shorter wordings, with tabs between.
+    With ``since=None``, there are only the notes from the start. ``texts`` has a line for each of the ``rows``: the
+    text of a note, or the label of a message and its name with a tab between.
     """
-    columns, kinds = trace.columns, list(trace.columns["kinds"])
-    sends = np.flatnonzero(np.isin(columns["kind"], [kinds.index("send"), kinds.index("duplicate")]))
-    first = int(np.searchsorted(columns["time"][sends], since)) - MAX_CONTENTS // 10  # some are in flight at that time
-    sends = sends[max(min(first, len(sends) - MAX_CONTENTS), 0) :][:MAX_CONTENTS]
-    ids = columns["id"][sends].tolist()
-    labels = {id: str(columns["labels"][it]) for id, it in zip(ids, columns["label"][sends].tolist(), strict=True)}
-    found, problem = contents_of(source, labels)
-    known = {row: found[id] for row, id in zip(sends.tolist(), ids, strict=True) if found.get(id)}
-    texts = ["\t".join([in_full(it), *wordings(it)[1:]]).replace("\n", " ") for it in known.values()]
-    return {"rows": column(np.asarray(list(known), np.int64)), "texts": words(texts), "problem": problem}
+    rows = _records.Trace.of(trace)
+    wording = TraceWords(source if isinstance(source, Mapping) else trace, rows)
+    sends = [] if since is None else _rows_from(rows, ["send", "duplicate"], since)
+    labels, problem = wording.messages(sends)
+    texts = {row: f"{label.text}\t{label.name}" for row, label in zip(sends, labels, strict=True)}
+    texts |= {row: wording.note(row) for row in _rows_from(rows, ["note"], since or 0.0)}
+    names = wording.kind_names()
+    return {
+        "kind_names": [names.get(label, label) for label in map(str, trace.columns["labels"])],
+        "contents": {"rows": column(np.asarray(list(texts), np.int64)), "texts": words(list(texts.values()))},
+        "notice": problem or trace.gap,
+    }
+
+
+def _rows_from(rows: _records.Trace, kinds: list[str], since: float) -> list[int]:
+    """Return the first ``MAX_CONTENTS`` rows of these kinds from the time ``since`` on, or else the last before it."""
+    found = np.flatnonzero(np.isin(rows.kind, kinds))
+    first = int(np.searchsorted(rows.time[found], since)) - MAX_CONTENTS // 10  # some are in flight at that time
+    return [int(row) for row in found[max(min(first, len(found) - MAX_CONTENTS), 0) :][:MAX_CONTENTS]]
 
 
 def encode_cut(cut: DrawnCut) -> dict[str, Any]:

@@ -17,7 +17,7 @@ from ..checkers.records import Trace
 from ..cluster.nodes.portrait import LogSummary, NodeSummary
 from ..errors import InvariantViolation
 from ..plot.common._records import NO_NODE
-from ..plot.diagrams._message_text import has_body
+from ..plot.diagrams._contents import has_body
 from ..units import number_text
 from . import _encode
 from ._observed_world import ObservedWorld

@@ -10,11 +10,13 @@ import numpy as np
 
 from .. import units
 from .._core import nanoseconds
+from ..cluster.value_text import counted
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from ..errors.vacuous import quietly
 from ..plot.common._style import SMALL
 from ..plot.diagrams._causality import chain_of, cuts_of, event_of, order_of, ordered_trace
 from ..plot.diagrams._guests import at_hosts
+from ..plot.diagrams._spacetime import active_nodes, title_pad
 from . import _encode
 from ._picture import Picture, height_of
 
@@ -57,7 +59,7 @@ def spacetime(
     nodes : collection of str, optional
         The nodes to show at first, from top to bottom; all by default.
     labels : collection of str, optional
-        The kinds of messages to show at first; all by default.
+        The kinds of messages to show at first, as the trace names them; all by default.
     kinds : collection of str
         The kinds of events to mark at first: any of ``start, timer, call, reply, write, sync, note, crash, pause,
         resume, fault``.
@@ -72,7 +74,7 @@ def spacetime(
         texts, or a list with a text (or None) for every row. Other values are converted by ``str``. Texts are cut off
         after 2,000 characters. See :func:`distlab.widgets.watched`.
     contents : bool
-        Whether to show the contents of 1,000 messages from the start of ``window`` on: on their arrows where there is
+        Whether to show the labels of 1,000 messages from the start of ``window`` on: on their arrows where there is
         room, and in their tooltips. They are read as in :func:`distlab.plot.spacetime`.
     title : str
         The title above the view.
@@ -130,11 +132,9 @@ def spacetime(
         "hidden_labels": [i for i, it in enumerate(allowed) if it not in chosen],
         "marked": marked,
         "title": units.text(title, "title"),
-        "notice": trace.gap,
     }
-    if units.flag(contents, "contents"):
-        payload["contents"] = _encode.encode_contents(recorded, trace, (_window(window) or [0.0])[0])
-        payload["notice"] = payload["contents"].pop("problem") or trace.gap
+    since = (_window(window) or [0.0])[0] if units.flag(contents, "contents") else None
+    payload |= _encode.encode_words(recorded, original, since)
     selected = -1 if cone is None else event_of(order, cone, "cone")
     shown = {"window": payload["window"], "nodes": nodes, "labels": labels, "cut": cut, "cone": cone, "chain": chain}
     return SpaceTime(original, payload, selected, height_of(height), shown | {"contents": contents})
@@ -181,16 +181,23 @@ class SpaceTime(Picture):
         return still(self.trace, ax=ax, **(self._shown | options))
 
     def _sketch(self) -> Any:
-        """Plot the initial window, limited to its first ``STILL_LIMIT`` messages."""
+        """Plot the initial window, limited to its first ``STILL_LIMIT`` messages and to the nodes that take part."""
         time, kind = (np.asarray(self.trace.columns[it]) for it in ("time", "kind"))
         begin, end = self.payload["window"] or (-np.inf, np.inf)
         sent = time[(kind == list(self.trace.columns["kinds"]).index("send")) & (time >= begin) & (time <= end)]
-        if len(sent) <= STILL_LIMIT:
-            with quietly():  # the view and its still image already say what is missing
-                return self.plot()
-        begin, end = float(sent[0]), float(sent[STILL_LIMIT])
-        ax = self.plot(window=(begin, max(end, np.nextafter(begin, np.inf))), limit=len(self.trace))
-        ax.set_title(f"the first {STILL_LIMIT:,} of {len(sent):,} messages", fontsize=SMALL, loc="left")
+        options: dict[str, Any] = {}
+        if len(sent) > STILL_LIMIT:
+            begin, end = float(sent[0]), max(float(sent[STILL_LIMIT]), np.nextafter(sent[0], np.inf))
+            options = {"window": (begin, end), "limit": len(self.trace)}
+        names = self.payload["names"]
+        if all(self._shown[option] is None for option in ("nodes", "cut", "cone", "chain")):
+            options["nodes"] = active_nodes(self.trace, (begin, end), names, self._shown["labels"])
+        with quietly():  # the view and its still image already say what is missing
+            ax = self.plot(**options)
+        parts = [f"the first {STILL_LIMIT:,} of {len(sent):,} messages"] if len(sent) > STILL_LIMIT else []
+        if idle := len(names) - len(options.get("nodes", names)):
+            parts.append(f"{counted(idle, 'idle node')} left out")
+        ax.set_title("; ".join(parts), fontsize=SMALL, loc="left", pad=title_pad(ax))
         return ax
 
     def __repr__(self) -> str:

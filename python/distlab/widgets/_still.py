@@ -10,24 +10,29 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
-from .. import units
+from ..cluster.value_text import counted
 from ..errors.vacuous import quietly
 from ..plot.common import _style as style
 from ..plot.common._records import NO_NODE
 from ..plot.common._text import literal_text
 from ..plot.diagrams._causality import KINDS as TRACE_KINDS
-from ..plot.diagrams._spacetime import spacetime
+from ..plot.diagrams._spacetime import MAX_CONTENTS, active_nodes, spacetime, title_pad
 from ._manual import BEAT, KINDS
 from ._recording import LOST, Message, Recording
-from ._systems import pool
+from ._systems import narration, pool
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
-MAX_BRANCHES, MAX_MESSAGES, MAX_LABELLED, MAX_CAPTIONS = 3, 130, 24, 6
-"""The limits of an image: its branches, the messages of each, those with contents, and the captions of a script."""
+    from ..cluster import Cluster
+
+MAX_BRANCHES, MAX_MESSAGES, MAX_CAPTIONS = 3, 130, 6
+"""The limits of an image: its branches, the messages of each, and the captions of a script."""
 
 WIDTH = 10.0
+
+AXIS_CHARACTERS = 60
+"""The number of digits that fit along the time axis, beside a wide legend."""
 
 
 class Course(NamedTuple):
@@ -52,6 +57,19 @@ class Row(NamedTuple):
     id: int
     label: str
     message: Message | None = None
+    sentence: str = ""
+
+
+class Excerpt(NamedTuple):
+    """The part of a branch that is drawn: the arguments of its diagram, its ticks, and its texts."""
+
+    trace: dict[str, Any]
+    window: tuple[float, float]
+    lanes: list[str]
+    ticks: dict[float, str]
+    xlabel: str
+    title: str
+    height: float  # in inches
 
 
 @literal_text
@@ -66,13 +84,16 @@ def draw(courses: Sequence[Course], remark: str) -> Axes:
             _draw_pool(style.axes(queues), style.axes(latencies), course)
     else:
         rings = first.rings()
-        heights = [min(max(1.4 + 0.42 * len(set(course.own._hosts())), 2.6), 7) for course in shown]
-        heights[0] += 0.17 * min(len(first.captions), MAX_CAPTIONS)
+        excerpts = [_excerpt(course) for course in shown]
+        heights = [excerpt.height if excerpt else 2.6 for excerpt in excerpts]
         figure.set_size_inches(WIDTH + 2 * bool(rings), sum(heights))
         widths = [4, 1] if rings else [1]
         grid = figure.add_gridspec(len(shown), len(widths), height_ratios=heights, width_ratios=widths)
-        for index, course in enumerate(shown):
-            _draw_messages(figure.add_subplot(grid[index, 0]), course)
+        for index, (course, excerpt) in enumerate(zip(shown, excerpts, strict=True)):
+            if excerpt is None:
+                style.notice(figure.add_subplot(grid[index, 0]), f"{course.title}: no event")
+            else:
+                _draw_messages(figure.add_subplot(grid[index, 0]), excerpt)
         if rings:
             _draw_ring(figure.add_subplot(grid[0, 1]), rings[-1])
     more = f"The first {len(shown)} of {len(courses)} branches. " if len(courses) > len(shown) else ""
@@ -84,17 +105,19 @@ def draw(courses: Sequence[Course], remark: str) -> Axes:
 
 def _rows(course: Course) -> Iterator[Row]:
     labels, kinds = list(course.own.tables.labels), (*TRACE_KINDS, *KINDS)
-    first = course.parts[0][0]
+    first, texts = course.parts[0][0], list(course.own.tables.texts)
     for node, state in _states(first, 0):
         if not state["up"] or state["paused"]:
             yield Row(first.start_ns, "pause" if state["up"] else "crash", node, NO_NODE, 0, "")
     if json.loads(list(first.tables.cuts)[first._cuts[0][1]]):
         yield Row(first.start_ns, "fault", NO_NODE, NO_NODE, 0, "cut links")
     for recording, last in course.parts:
-        for position, kind, node, label, *_ in recording._rows:
+        for position, kind, node, label, sentence in recording._rows:
             if position <= last and kinds[kind] != "remark":
                 actor = NO_NODE if node < 0 else node
-                yield Row(recording.time_ns(position), kinds[kind], actor, NO_NODE, 0, labels[label])
+                yield Row(
+                    recording.time_ns(position), kinds[kind], actor, NO_NODE, 0, labels[label], None, texts[sentence]
+                )
         for message in recording._messages:
             source, target, about = message.source, message.target, (message.id, labels[message.label])
             if source == target:
@@ -111,7 +134,7 @@ def _states(recording: Recording, at: int) -> list[tuple[int, Any]]:
     return [(node, json.loads(states[state])) for position, node, state in recording._states if position == at]
 
 
-def _excerpt(rows: list[Row], course: Course) -> tuple[int, int]:
+def _period(rows: list[Row], course: Course) -> tuple[int, int]:
     """Return the times of the part to draw: all, or the messages around the start of the branch or the first fault."""
     sent = [row.time_ns for row in rows if row.message]
     if len(sent) <= MAX_MESSAGES:
@@ -130,49 +153,80 @@ def _longest_gap(rows: list[Row], span_ns: int) -> float:
     return 2 * usual if 0 < 30 * usual < span_ns else math.inf
 
 
-def _draw_messages(ax: Axes, course: Course) -> None:
+def _excerpt(course: Course) -> Excerpt | None:
+    """Return the part of a branch to draw, or None if it has no event."""
     rows, cluster = sorted(_rows(course), key=lambda row: row.time_ns), course.own.cluster
     if not rows:
-        style.notice(ax, f"{course.title}: no event")
-        return
-    begin, end = _excerpt(rows, course)
+        return None
+    begin, end = _period(rows, course)
     times = np.unique([row.time_ns for row in rows])
     gaps, longest = np.diff(times, prepend=times[0]), math.inf if cluster.manual else _longest_gap(rows, end - begin)
     places = np.cumsum(np.minimum(gaps, longest)) / 1e9
     left, right = np.interp([begin, end], times, places)
     margin = 0.03 * (right - left) or 1e-3
-    sends = [(row, row.message) for row in rows if row.message and begin <= row.time_ns <= end]
-    names, total = cluster._world.names, sum(row.kind == "send" for row in rows)
-    trace: dict[str, Any] = {name: [getattr(row, name) for row in rows] for name in Row._fields[1:-1]}
-    trace |= {"time": np.interp([row.time_ns for row in rows], times, places) + margin, "names": names}
+    places, window = places + margin, (left, right + 2 * margin)
+    trace = _trace(cluster, rows) | {"time": np.interp([row.time_ns for row in rows], times, places)}
+    hosts = [name for name in trace["names"] if cluster._host_of(name) == name]
+    lanes = active_nodes(trace, window, hosts)
+    sends = [row.label for row in rows if row.message and begin <= row.time_ns <= end]
+    axis = ["step" if cluster.manual else "time (s), idle periods shortened" if gaps.max() > longest else "time (s)"]
+    if len(sends) < (total := sum(row.kind == "send" for row in rows)):
+        axis.append(f"an excerpt of a run with {total:,} messages")
+    if len(lanes) < len(hosts):
+        axis.append(f"{counted(len(hosts) - len(lanes), 'idle node')} left out")
+    ticks = _ticks(times, places, (left + margin, right + margin), is_manual=cluster.manual)
+    title = _title(course, [row for row in rows if row.kind == "step" and begin <= row.time_ns <= end])
+    pitch, legend_entries = 0.7 if len(sends) <= MAX_CONTENTS else 0.5, min(len(set(sends)), 11) + 7
+    height = 1.3 + 0.17 * title.count("\n") + min(max(pitch * len(lanes), 0.18 * legend_entries), 7)
+    return Excerpt(trace, window, lanes, ticks, "; ".join(axis), title, height)
+
+
+def _trace(cluster: Cluster, rows: list[Row]) -> dict[str, Any]:
+    """Return the rows as the columns of a trace, without their times. Notes have the player's sentences."""
+    names = cluster._world.names
+    trace: dict[str, Any] = {
+        name: [getattr(row, name) for row in rows] for name in ("kind", "node", "peer", "id", "label")
+    }
+    trace |= {"names": names, "_protocols": cluster._timeline()["protocols"], "_notes": {}}
+    for index, row in enumerate(rows):
+        if row.kind == "note":
+            is_shown = narration.is_shown(cluster, names[row.node], row.label)
+            trace["_notes"][index] = row.sentence.removeprefix(names[row.node]).lstrip(": ") if is_shown else ""
     if not cluster._traits.forks_by_replay:  # the packets of hosts would show only sequence numbers
-        trace["payloads"] = {row.id: message.payload for row, message in sends if message.payload is not None}
-    lanes = [name for name in names if cluster._host_of(name) == name]
+        trace["payloads"] = {row.id: row.message.payload for row in rows if row.message}
+    return trace
+
+
+def _title(course: Course, steps: list[Row]) -> str:
+    """Return the name of a branch, with the first captions of its script."""
+    lines = [textwrap.fill(f"step {math.ceil(row.time_ns / BEAT)}: {row.label}", 90) for row in steps[:MAX_CAPTIONS]]
+    more = [f"and {counted(len(steps) - MAX_CAPTIONS, 'more step')}"] if len(steps) > MAX_CAPTIONS else []
+    return "\n".join([course.title, *lines, *more]).strip()
+
+
+def _ticks(times_ns: Any, places: Any, span: tuple[float, float], *, is_manual: bool) -> dict[float, str]:
+    """Return round times by their places on an axis that may be uneven. Rounder times are chosen first."""
+    values = times_ns / BEAT + 0.5 if is_manual else times_ns  # in steps or nanoseconds
+    in_view, ticks = np.interp(np.linspace(*span, 200), places, values), dict[float, str]()
+    character = (span[1] - span[0]) / AXIS_CHARACTERS
+    for step in (factor * 10**power for power in range(15, -1, -1) for factor in (5, 1)):
+        for value in (np.unique(np.round(in_view / step)) * step).tolist():
+            place = float(np.interp(value, values, places))
+            text = np.format_float_positional(value if is_manual else value / 1e9, 9, trim="-")
+            gaps = (abs(place - at) / character - (len(text) + len(other)) / 2 for at, other in ticks.items())
+            if in_view[0] - 0.5 <= value <= in_view[-1] + 0.5 and min(gaps, default=2) >= 2:
+                ticks[place] = text
+        if len(ticks) >= 4:
+            break
+    return dict(sorted(ticks.items()))
+
+
+def _draw_messages(ax: Axes, excerpt: Excerpt) -> None:
     with quietly():
-        window = (left, right + 2 * margin)
-        spacetime(trace, window, ax, nodes=lanes, contents=len(sends) <= MAX_LABELLED, limit=len(rows))
-    ticks = [int(np.searchsorted(times, begin))]
-    while (tick := int(np.searchsorted(places, places[ticks[-1]] + 3.5 * margin))) < len(times) and times[tick] <= end:
-        ticks.append(tick)
-    ax.set_xticks(places[ticks] + margin, _tick_labels(times[ticks], is_manual=cluster.manual))
-    label = "step" if cluster.manual else "time (s), idle periods shortened" if gaps.max() > longest else "time (s)"
-    ax.set_xlabel(label + (f"; {len(sends):,} of {total:,} messages" if len(sends) < total else ""))
-    steps = [row for row in rows if row.kind == "step" and begin <= row.time_ns <= end]
-    captions = [f"step {math.ceil(row.time_ns / BEAT)}: {row.label[:100]}" for row in steps[:MAX_CAPTIONS]]
-    script = "\n".join(captions) + " ..." * (len(steps) > MAX_CAPTIONS)
-    ax.set_title(f"{course.title}\n{script}".strip(), loc="left", fontsize=style.SMALL + 2, pad=14)
-    texts, legend = list(course.own.tables.texts), ax.get_legend()
-    meanings = {row.label: texts[message.meaning] for row, message in sends if message.meaning}
-    for text in legend.get_texts() if legend else ():
-        if (kind := text.get_text()) in meanings:
-            text.set_text(textwrap.fill(f"{kind}: {meanings[kind]}", 36))
-
-
-def _tick_labels(times_ns: Any, *, is_manual: bool) -> list[str]:
-    if is_manual:
-        return [str(math.ceil(time / BEAT)) for time in times_ns]
-    digits = min(10 - int(math.log10(np.diff(times_ns).min(initial=units.SECOND))), 9)
-    return [np.format_float_positional(time / 1e9, digits, trim="-") for time in times_ns]
+        spacetime(excerpt.trace, excerpt.window, ax, nodes=excerpt.lanes, limit=len(excerpt.trace["time"]))
+    ax.set_xticks(list(excerpt.ticks), list(excerpt.ticks.values()))
+    ax.set_xlabel(excerpt.xlabel)
+    ax.set_title(excerpt.title, loc="left", fontsize=style.SMALL + 2, pad=title_pad(ax))
 
 
 def _draw_pool(queues: Axes, latencies: Axes, course: Course) -> None:

@@ -230,7 +230,7 @@ class Arrows extends View {
     g.stroke();
   }
 
-  /** Labels each arrow with as much as fits along it: its kind and content, a part of its content, or its kind. */
+  /** Labels each arrow with as much as fits along it: its whole label, or only its name. */
   writeKinds(count) {
     const { g, sent, placed, found, data } = this,
       taken = [];
@@ -240,14 +240,13 @@ class Arrows extends View {
     for (let k = 0; k < count; k++) {
       const message = placed.order[found[k]],
         [x0, y0, x1, y1] = this.ends(found[k]);
-      const kind = data.labels[sent.label[message]],
-        wordings = data.contents.get(sent.row[message]) ?? [],
+      const wordings = data.contents.get(sent.row[message]) ?? [data.kind_names[sent.label[message]]],
         angle = Math.atan2(y1 - y0, x1 - x0),
         length = Math.hypot(x1 - x0, y1 - y0),
         along = [Math.cos(angle), Math.sin(angle)];
       const turn = Math.abs(angle) > Math.PI / 2 ? angle + Math.PI : angle,
         [left, top] = [x0 + 8 * Math.sin(turn), y0 - 8 * Math.cos(turn)]; // a label is beside its arrow
-      const word = [...wordings.slice(0, 2).map((it) => `${kind} ${it}`), ...wordings.slice(1), kind]
+      const word = wordings
         .flatMap((text) => {
           const half = g.measureText(text).width / 2;
           return [0.5, 0.7, 0.3]

@@ -237,7 +237,8 @@ class Diagram extends Lanes {
       ];
       if (data.contents.has(row)) pairs.unshift(["content", data.contents.get(row)[0]]);
       if (sent.copy[message]) pairs.push(["duplicate", "made by the network"]);
-      return [data.labels[sent.label[message]], [...pairs, ...this.detailsOf(row)]];
+      pairs.push(["kind", data.labels[sent.label[message]]]);
+      return [data.kind_names[sent.label[message]], [...pairs, ...this.detailsOf(row)]];
     }
     const row = hit.row,
       kind = data.kinds[data.kind[row]],
@@ -253,6 +254,7 @@ class Diagram extends Lanes {
       ["row", number(row)],
       ...this.detailsOf(row),
     ];
+    if (kind === "note" && data.contents.get(row)?.[0]) pairs.unshift(["content", data.contents.get(row)[0]]);
     const beside = this.simultaneous(row);
     if (beside.length) pairs.push(["at the same time", beside.join(", ")]);
     return [`${kind} ${data.labels[data.label[row]]}`, pairs];

@@ -209,7 +209,8 @@ class Lanes extends Arrows {
         if (at - last[kind] < 1.5) continue;
         last[kind] = at;
         paths[kind].push(at, y, role && !role[row] ? 0 : 1);
-        if (kind === data.code.note) words.push([at, y, data.labels[data.label[row]]]);
+        const text = kind === data.code.note && (data.contents.get(row)?.[0] ?? data.labels[data.label[row]]);
+        if (text) words.push([at, y, text]);
       }
     });
     paths.forEach((points, kind) => {

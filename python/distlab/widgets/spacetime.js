@@ -99,6 +99,7 @@ class Page {
         frequent,
         (it) => arrowSample(colours[data.colour_of[it]]),
         (it) => data.labels[it],
+        (it) => data.kind_names[it],
       ),
       this.group(
         "Events",
@@ -118,7 +119,7 @@ class Page {
     );
   }
 
-  group(title, wanted, entries, picture, word) {
+  group(title, wanted, entries, picture, word, caption = word) {
     if (!entries.length) return "";
     const boxes = entries.map(([index]) => {
       const box = make("input", { type: "checkbox", "data-name": word(index) });
@@ -149,7 +150,7 @@ class Page {
           { title: word(index) },
           boxes[i],
           ...(picture ? [picture(index)] : []),
-          make("span", {}, word(index)),
+          make("span", {}, caption(index)),
           make("small", {}, number(count)),
         ),
       ),

@@ -25,7 +25,7 @@ export async function decode(payload) {
   );
   const { contents } = payload,
     [rows, texts] = contents ? await Promise.all([column(contents.rows), words(contents.texts)]) : [[], []];
-  // The content of a message by the row of its send: in full, and in ever shorter wordings.
+  // By row, the label and the name of the message that it sends, or the text of its note.
   data.contents = new Map(texts.map((it, i) => [rows[i], it.split("\t")]));
   data.code = Object.fromEntries(payload.kinds.map((name, code) => [name, code]));
   return data;

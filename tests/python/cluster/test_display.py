@@ -133,7 +133,7 @@ def busy():
 def test_labels_in_a_diagram_neither_overlap_nor_are_clipped(busy):
     figure = busy.get_figure()
     figure.draw_without_rendering()
-    boxes = [it.get_window_extent() for it in busy.texts if it.get_text()]
+    boxes = [it.get_window_extent() for it in busy.texts if it.get_text().strip() and it.get_visible()]
     assert len(boxes) > 12
     for i, one in enumerate(boxes):
         assert figure.bbox.x0 <= one.x0
@@ -146,11 +146,8 @@ def test_labels_in_a_diagram_neither_overlap_nor_are_clipped(busy):
             assert width <= 1 or height <= 2.5, (one, other)
 
 
-def test_the_legend_counts_omitted_labels(busy):
-    words = [it.get_text() for it in busy.get_legend().get_texts()]
-    notes = sum(int(found[1]) for it in words if (found := re.match(r"note \((\d+) not labelled", it)))
-    faults = sum(int(found[1]) for it in words if (found := re.match(r"(\d+) more faults", it)))
-    assert notes + faults > 0
+def test_the_caption_counts_omitted_labels(busy):
+    assert any(re.search(r"\d+ (notes?|faults?).*: see dl.plot.sequence", text.get_text()) for text in busy.texts)
 
 
 def test_keys_with_digits_do_not_run_into_values():

@@ -67,9 +67,11 @@ def test_a_picture_can_be_in_a_new_file(tmp_path, monkeypatch):
 
 def test_the_player_takes_its_words_from_the_record():
     class Own(dl.Raft):
-        _traits = Traits(protocol="raft", can_be_part=True, message_meanings={"vote": "a ballot"}, term_name="era")
+        _traits = Traits(protocol="raft", can_be_part=True, term_name="era")
 
     for cluster, node in ((Own(3), "n0"), (dl.System({"db": Own(3)}), "db.n0")):
-        assert narration.meaning(cluster, node, "vote") == "a ballot"
+        assert narration.meaning(cluster, node, "request_vote") == "RequestVote"
         assert narration.sentence(cluster, "note", node, "", "leader", 2) == f"{node} becomes leader in era 2"
-    assert narration.meaning(dl.Raft(3), "n0", "vote") == ""
+        assert narration.sentence(cluster, "timer", node, "", "election", 0) == f"{node}: election timeout fires"
+        assert narration.sentence(cluster, "note", node, "", "truncated", 2) == f"{node}: truncates its log"
+    assert narration.meaning(dl.Raft(3), "n0", "request") == ""

@@ -9,7 +9,7 @@ mpl.use("Agg")
 import matplotlib.pyplot as plt
 
 import distlab as dl
-from distlab.plot.diagrams._contents import contents_of
+from distlab.plot.diagrams._contents import payloads_of
 from distlab.systems.joined.graph import calls_of, tiers_of
 
 Pool = dl.LoadBalancer
@@ -120,9 +120,9 @@ def test_a_diagram_has_guests_at_their_hosts_and_the_names_of_each_part():
     assert labels(dl.plot.spacetime(trace, contents=False)) == lanes
     assert labels(dl.spacetime(trace, nodes=["db.cache.m", "db"], contents=False).plot()) == ["db.cache.m", *lanes[-3:]]
     assert trace.rows() == site.trace.rows()
-    sent = {row["id"]: row["label"] for row in trace.rows("send") if row["node"] == "cache.lb0"}
-    forward, response = map(contents_of(trace, sent).fields.get, sent)
-    assert ("", "[write,x,7]") in forward and ("server", "m") in response
+    sent = {row["id"]: row["node"] for row in trace.rows("send") if row["node"] == "cache.lb0"}
+    forward, response = map(payloads_of(trace, sent)[0].get, sent)
+    assert list(forward["body"]) == ["write", "x", 7] and response["load_balancer"]["response"]["server"] == "m"
     site.crash("web.s0").run_for("1s").recover("web.s0").isolate("cache.m").run_for("1s")
     assert labels(dl.plot.timeline(site)) == site.nodes
 

@@ -69,13 +69,13 @@ def test_a_scripted_page_goes_step_by_step(opened):
     rest(driven)
     assert driven.place == [0, 1, 1]
     assert caption(driven) == "n0 runs"
-    assert driven.told == "n0: election timer fires; n0 becomes candidate in term 1"
+    assert driven.told == "n0: election timeout fires; n0 becomes candidate in term 1"
     before = token_at(driven, "n0", "n1")
     driven.press("ArrowRight")
     rest(driven)
     assert driven.place == [0, 2, 2]
     assert caption(driven) == "it wins"
-    assert driven.told.startswith("n1 receives request_vote from n0")
+    assert driven.told.startswith("n1 receives RequestVote (request_vote) from n0")
     assert token_at(driven, "n1", "n0") != before
     driven.press("ArrowLeft")
     assert driven.place == [0, 1, 1]

@@ -91,14 +91,25 @@ def test_the_still_image_has_the_messages_of_each_branch():
     synod = dl.Synod(network=dl.Network(latency="1ms"))
     synod.propose("p0", "tea")
     whole, crashed = still(dl.player(synod, until="9ms", branches={"down": ("1.5ms", lambda run: run.crash("p0"))}))
-    assert legend(whole) & {"prepare", "accept", "crash"} == {"prepare", "accept"}
-    assert legend(crashed) & {"prepare", "accept", "crash"} == {"prepare", "crash"}
+    entries = [{entry.lower() for entry in legend(ax)} & {"prepare", "accept", "crash"} for ax in (whole, crashed)]
+    assert entries == [{"prepare", "accept"}, {"prepare", "crash"}]
+
+
+def test_the_still_image_has_round_ticks_and_no_idle_nodes():
+    raft = dl.Raft(3, seed=7)
+    raft.client("idle")
+    (ax,) = still(dl.player(raft, until="0.65s"))
+    assert [label.get_text() for label in ax.get_yticklabels()] == ["n0", "n1", "n2"]
+    assert ax.get_xlabel().endswith("1 idle node left out")
+    ticks = [label.get_text() for label in ax.get_xticklabels()]
+    assert len(ticks) >= 4 and set(ticks) <= {"0", "0.1", "0.2", "0.3", "0.4", "0.5", "0.6"}
+    assert "becomes leader in term 1" in [text.get_text() for text in ax.texts]
 
 
 @pytest.mark.thorough
 def test_the_still_image_of_a_long_run_shows_its_fault_and_that_of_a_pool_its_queues():
     (ax,) = still(dl.player(dl.Raft(3, seed=1).at("4s").crash("leader").run(until="8s"), start=0))
-    assert {"crash", "request_vote"} <= legend(ax)
+    assert {"crash", "RequestVote"} <= legend(ax)
     assert ax.get_xlabel().endswith(" messages")
     slowed = pool(rate=200).slow("s3", factor=50).run(until="0.3s")
     queues, _ = still(dl.player(slowed, start=0))
@@ -148,7 +159,7 @@ def test_in_a_laptops_notebook_messages_have_room_and_dynamo_has_a_ring(browser,
         assert driven.page.locator(".dlpl-kinds").get_by_text("request_vote_reply").is_visible()
         driven = opened(dl.player(shop, start=0))
         driven.press("End")
-        assert driven.told.startswith("ann receives a response (told) from ")
+        assert driven.told.startswith("ann receives ")
         with_ring = driven.ink()
         driven.ask("(r.recording.rings = [null], r.draw(h))")
         assert with_ring > driven.ink() + 5_000

@@ -379,8 +379,11 @@ def test_a_trace_without_messages_says_so_above_the_picture(opened):
 
 
 def test_arrows_and_tooltips_show_the_contents_of_messages(opened):
-    synod = dl.Synod(network=dl.Network(latency="1ms"), trace="full")
-    synod.propose("p0", "<b>tea")
-    driven = opened(dl.spacetime(synod.run_for("5ms")))
-    assert "accept ballot=(1,p0) value=<b>tea" in driven.ask("d.stats.words")
-    assert driven.ask("d.describe({ row: -1, place: 6 })[1][0]") == ["content", "ballot=(1,p0) value=<b>tea"]
+    cluster = dl.Raft(3, seed=1, network=dl.Network(latency="1ms"), trace="full").run_for("1s")
+    cluster.run_until(cluster.client("ann").put("x", 0))
+    start = cluster.now
+    cluster.run_until(cluster.client("ann").put("x", "<b>tea"))
+    driven = opened(dl.spacetime(cluster, (start, cluster.now)))
+    assert "AppendEntries(x=<b>tea)" in driven.ask("d.stats.words")
+    name, pairs = driven.ask("d.describe({ row: -1, place: 0 })")
+    assert (name, pairs[0]) == ("RequestVote", ["content", "RequestVote(term 1)"])

@@ -10,10 +10,10 @@ from numpy.typing import NDArray
 
 from . import _style as style
 
-#: Colours of the message kinds. Vermillion is reserved for losses and errors.
+#: Colours of the message kinds, each with a hue of its own. Vermillion is reserved for losses and errors.
 COLOURS = (
-    *(style.BLUE, style.GREEN, style.PURPLE, style.ORANGE, style.SKY),
-    *("#882255", "#999933", "#44AA99", "#5B4DB2", style.BLACK),
+    *(style.BLUE, style.GREEN, style.PURPLE, style.ORANGE, "#7B3FE4"),
+    *("#8C510A", "#A50F4B", style.BLACK, "#C9C400", "#00D0D0"),
 )
 
 _RAFT = "append_entries append_entries_reply request_vote request_vote_reply"

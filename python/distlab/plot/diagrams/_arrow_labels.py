@@ -1,4 +1,4 @@
-"""Writes the contents of messages on their arrows, so that no label covers another one or a node's line.
+"""Writes the labels of arrows and notes, so that no text covers another one or a node's line.
 
 The size of the axes is final only when the figure is drawn, so an artist places the labels at that moment. This module
 imports matplotlib.
@@ -14,14 +14,16 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from matplotlib.artist import Artist
 from matplotlib.colors import to_rgb
+from matplotlib.text import Text
 from numpy.typing import NDArray
 
+from ...cluster.value_text import counted
 from ..common import _style as style
 from ..common import _text
+from ._arrows import ADVICE
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
-    from matplotlib.text import Text
 
     from ._arrows import Lines
 
@@ -45,111 +47,178 @@ SHIFTS = np.array([0.0, -0.5, 0.5, -0.95, 0.95])
 """The sideways shifts that are tried, as fractions of half a label's width. The label always touches its arrow."""
 
 
+NOTE_SHIFTS = np.array([(side, level) for level in (1, -1, 3, -3) for side in (1, -1, 0)])
+"""The places around its mark that are tried for a note, in halves of its width and height."""
+
+NOTE_BOX = {"boxstyle": "round,pad=0.1", "facecolor": "white", "edgecolor": "none", "alpha": 0.88}
+
+
 @dataclass(frozen=True)
-class Label:
-    """The content of the messages with the indices ``arrows``, in several wordings from the longest to the shortest."""
+class ArrowLabel:
+    """The label of the messages with the indices ``arrows``, in several wordings from the best to the shortest."""
 
     wordings: Sequence[str]
     arrows: Sequence[int]
     colour: str
     alpha: float
+    is_background: bool
 
 
-class ArrowLabels(Artist):
-    """Adds a text for each label to the axes, and moves the texts to free places before they are drawn."""
+@dataclass(frozen=True)
+class NoteLabel:
+    """The text of a note, and the position of its mark in data coordinates."""
+
+    text: str
+    mark: tuple[float, float]
+
+
+class Labels(Artist):
+    """Adds a text for each label to the axes, and moves the texts to free places before they are drawn.
+
+    A text without a place is hidden, and counted in a line of the caption. The labels of ``faults`` are in their places
+    already, which were chosen for an estimate of the axes' width.
+    """
 
     zorder = -1
 
-    def __init__(self, ax: Axes, labels: Sequence[Label], lines: Lines) -> None:
+    def __init__(
+        self, ax: Axes, labels: Sequence[ArrowLabel], lines: Lines, notes: Sequence[NoteLabel], faults: Sequence[Text]
+    ) -> None:
         super().__init__()
-        self._ax, self._labels, self._lines = ax, labels, lines
-        self._obstacles = list(ax.texts)
-        self._texts = [_add_text(ax, it) for it in labels]
-        self._sizes = [
-            [_size(text, it) for it in label.wordings] for text, label in zip(self._texts, labels, strict=True)
-        ]
-        self._remark = ax.annotate(
-            "", (0, 0), (0, -36), "axes fraction", "offset points", va="top", color=style.GREY, fontsize=style.SMALL
-        )
+        self._ax, self._labels, self._lines, self._notes, self._faults = ax, labels, lines, notes, faults
+        above = sum(text.get_text().count("\n") + 1 for text in ax.texts if text.get_gid() == "caption")
+        # The blank reserves a line in the layout, which is computed before the labels are placed.
+        style.write(ax, " ", (1, 0), (0, -36 - 10 * above), "axes fraction", ha="right", va="top", color=style.GREY)
+        self._remark = ax.texts[-1]
+        self._texts = [_add_label(ax, label) for label in labels]
+        self._note_texts = [_add_text(ax, gid="note", color=style.BROWN, bbox=NOTE_BOX) for _ in notes]
         self._frame: Any = None
         self.set_in_layout(False)
         ax.add_artist(self)
-        self._arrange()
+        self._arrange(None)
 
     def draw(self, renderer: Any) -> None:
-        self._arrange()
+        self._arrange(renderer)
 
-    def _arrange(self) -> None:
-        """Use the longest wordings with which the most labels fit."""
-        ax = self._ax
-        frame = (*np.array(ax.bbox.size) / style.figure_of(ax).dpi, *ax.viewLim.bounds)
+    def _arrange(self, renderer: Any) -> None:
+        ax, own = self._ax, {self._remark, *self._texts, *self._note_texts, *self._faults}
+        others = [child for child in ax.get_children() if isinstance(child, Text) and child not in own]
+        taken = [self._box(text) for text in others if text.get_visible() and text.get_text()]
+        frame = (style.figure_of(ax).dpi, ax.bbox.bounds, ax.viewLim.bounds, np.array(taken).tolist())
         if frame == self._frame:
             return
-        self._frame, best = frame, dict[int, tuple[int, Floats]]()
-        for first in range(max(len(it.wordings) for it in self._labels)):
-            best = max(best, self._places(first), key=len)
-            if len(best) == len(self._labels):
-                break
-        for index, (text, label) in enumerate(zip(self._texts, self._labels, strict=True)):
-            text.set_visible(index in best)
-            if index in best:
-                wording, centre = best[index]
-                text.set_text(label.wordings[wording])
-                text.set_position(tuple(ax.transData.inverted().transform(centre)))
-        missing = len(self._labels) - len(best)
-        self._remark.set_text(f"{missing} of {len(self._labels)} labels do not fit" if missing else "")
+        self._frame = frame
+        missing = {"fault": self._check_faults(taken)}
+        lanes = ax.transData.transform([(0, lane) for lane in range(math.ceil(max(ax.get_ylim())))])[:, 1]
+        clearance = LANE_CLEARANCE * self._scale
+        taken += [np.array([-np.inf, y - clearance, np.inf, y + clearance]) for y in lanes]
+        missing["note"] = self._place_notes(taken, renderer)
+        missing["arrow"] = self._place_labels(taken, renderer)
+        counts = ", ".join(counted(count, noun) for noun, count in missing.items() if count)
+        self._remark.set_text(f"no room to label {counts}: {ADVICE}" if counts else " ")
 
-    def _places(self, first: int) -> dict[int, tuple[int, Floats]]:
-        """Return the wording, from number ``first`` on, and the centre in pixels of each label that fits."""
-        ax, lines, scale = self._ax, self._lines, style.figure_of(self._ax).dpi / 72
+    @property
+    def _scale(self) -> float:
+        """The number of pixels in a point."""
+        return float(style.figure_of(self._ax).dpi / 72)
+
+    def _box(self, text: Text) -> Floats:
+        """Return the corners of a text and its frame, in pixels."""
+        margin = 0.0 if text.get_bbox_patch() is None else style.SMALL * self._scale
+        return np.array(_text.extent(text).padded(margin).extents)
+
+    def _half(self, text: Text, words: str, padding: float, renderer: Any) -> Floats:
+        """Return half the width and height of ``words`` with a padding in points, in pixels."""
+        text.set(text=words, visible=True)
+        return np.asarray(text.get_window_extent(renderer).size / 2 + padding * self._scale)
+
+    def _put(self, text: Text, words: str, centre: Floats | None) -> None:
+        text.set(text=words, visible=centre is not None)
+        if centre is not None:
+            text.set_position(tuple(self._ax.transData.inverted().transform(centre)))
+
+    def _check_faults(self, taken: list[Floats]) -> int:
+        """Hide the labels of faults that cover another text or leave the figure, and return their number."""
+        figure = np.array(style.figure_of(self._ax).bbox.extents)
+        for text in self._faults:
+            text.set_visible(True)
+            box = self._box(text)
+            centre, half = (box[:2] + box[2:]) / 2, (box[2:] - box[:2]) / 2
+            text.set_visible(bool(_are_free(centre[None], half, taken, figure)[0]))
+            taken += [box] if text.get_visible() else []
+        return sum(not text.get_visible() for text in self._faults)
+
+    def _place_notes(self, taken: list[Floats], renderer: Any) -> int:
+        """Put the notes beside their marks, and return the number of those that do not fit."""
+        ax, gap = self._ax, (0, (LANE_CLEARANCE + 0.1) * self._scale)
+        for text, note in zip(self._note_texts, self._notes, strict=True):
+            half = self._half(text, note.text, 1.2, renderer)
+            centres = ax.transData.transform(note.mark) + NOTE_SHIFTS * half + np.sign(NOTE_SHIFTS) * gap
+            lanes = ax.transData.inverted().transform(centres)[:, 1]
+            is_near = (np.abs(lanes - note.mark[1]) < 0.5) | (lanes < note.mark[1]) & (note.mark[1] == 0)
+            free = centres[is_near & _are_free(centres, half, taken, np.array(ax.bbox.extents))]
+            self._put(text, note.text, free[0] if len(free) else None)
+            taken += [np.r_[centre - half, centre + half] for centre in free[:1]]
+        return sum(not text.get_visible() for text in self._note_texts)
+
+    def _place_labels(self, taken: list[Floats], renderer: Any) -> int:
+        """Put the labels on their arrows, and return the number of arrows whose label does not fit.
+
+        All names are placed before any label grows, so that the fields of one message never displace another's name.
+        """
+        ax, lines, labels, clearance = self._ax, self._lines, self._labels, LANE_CLEARANCE * self._scale
         starts = ax.transData.transform(np.column_stack([lines.x0, lines.y0]))
         ends = ax.transData.transform(np.column_stack([lines.x1, lines.y1]))
-        lanes = ax.transData.transform([(0, it) for it in range(math.ceil(max(ax.get_ylim())))])[:, 1]
-        taken = [[-np.inf, y - LANE_CLEARANCE * scale, np.inf, y + LANE_CLEARANCE * scale] for y in lanes]
-        taken += [list(_text.extent(it).extents) for it in self._obstacles if it.get_text()]
-        taken += [[*(it - LANE_CLEARANCE * scale), *(it + LANE_CLEARANCE * scale)] for it in ends]  # such as crosses
-        room = [np.abs(ends - starts)[list(it.arrows), 1].sum() for it in self._labels]
-        found = {}
-        for index in np.argsort(room, kind="stable").tolist():  # the labels with the fewest choices come first
-            sizes, own = self._sizes[index], list(self._labels[index].arrows)
-            for wording in range(min(first, len(sizes) - 1), len(sizes)):
-                half = (sizes[wording] / 2 + PADDING) * scale
-                centre = _best_centre(half, own, (starts, ends), np.array(taken), np.array(ax.bbox.extents))
-                if centre is not None:
-                    found[index] = (wording, centre)
-                    taken.append([*(centre - half), *(centre + half)])
-                    break
-        return found
+        taken = taken + [np.r_[end - clearance, end + clearance] for end in (ends if labels else ())]  # such as crosses
+        boxes: dict[int, Floats] = {}
+
+        def place(index: int, words: str) -> bool:
+            half = self._half(self._texts[index], words, PADDING, renderer)
+            others = taken + [box for other, box in boxes.items() if other != index]
+            centre = _best_centre(half, list(labels[index].arrows), (starts, ends), others, np.array(ax.bbox.extents))
+            self._put(self._texts[index], words, centre)
+            if centre is not None:
+                boxes[index] = np.r_[centre - half, centre + half]
+            return centre is not None
+
+        room = [np.abs(ends - starts)[list(label.arrows), 1].sum() for label in labels]  # few choices come first
+        order = sorted(range(len(labels)), key=lambda index: (labels[index].is_background, room[index]))
+        for index in [index for index in order if place(index, labels[index].wordings[-1])]:
+            *longer, name = labels[index].wordings
+            if longer and not any(place(index, words) for words in longer):
+                self._texts[index].set(text=name, visible=True)
+        return sum(len(label.arrows) for index, label in enumerate(labels) if index not in boxes)
 
 
-def _add_text(ax: Axes, label: Label) -> Text:
+def _add_text(ax: Axes, **options: Any) -> Text:
+    look: dict[str, Any] = {"ha": "center", "va": "center", "fontsize": FONT_SIZE, "linespacing": 1.05, "zorder": 6}
+    return ax.text(0, 0, "", parse_math=False, usetex=False, in_layout=False, **look, **options)
+
+
+def _add_label(ax: Axes, label: ArrowLabel) -> Text:
     red, green, blue = (0.7 * it for it in to_rgb(label.colour))  # darker, since thin letters look paler than lines
     box = {"boxstyle": "round,pad=0.18", "facecolor": "white", "edgecolor": label.colour, "linewidth": 0.6}
-    look: dict[str, Any] = {"ha": "center", "va": "center", "fontsize": FONT_SIZE, "linespacing": 1.05, "zorder": 6}
-    literal: dict[str, Any] = {"parse_math": False, "usetex": False, "in_layout": False, "gid": "content"}
     colour = (red, green, blue, label.alpha)
-    return ax.text(0, 0, "", color=colour, bbox=box | {"alpha": 0.92 * label.alpha}, **look, **literal)
+    return _add_text(ax, gid="content", color=colour, bbox=box | {"alpha": 0.92 * label.alpha})
 
 
-def _size(text: Text, words: str) -> Floats:
-    """Return the width and height of ``words`` in points."""
-    text.set_text(words)
-    figure: Any = text.figure
-    return np.asarray(text.get_window_extent().size * 72 / figure.dpi)
+def _are_free(centres: Floats, half: Floats, taken: list[Floats], frame: Floats) -> NDArray[np.bool_]:
+    """Return a mask of the boxes around ``centres`` that lie inside ``frame`` and overlap no box in ``taken``."""
+    low, high, boxes = centres - half, centres + half, np.array(taken).reshape(-1, 4)
+    boxes = boxes[((boxes[:, :2] < high.max(axis=0)) & (boxes[:, 2:] > low.min(axis=0))).all(axis=1)]
+    overlaps: Any = ((low[:, None] < boxes[:, 2:]) & (high[:, None] > boxes[:, :2])).all(axis=2)
+    return np.asarray(((low >= frame[:2]) & (high <= frame[2:])).all(axis=1) & ~overlaps.any(axis=1))
 
 
 def _best_centre(
-    half: Floats, own: list[int], arrows: tuple[Floats, Floats], taken: Floats, frame: Floats
+    half: Floats, own: list[int], arrows: tuple[Floats, Floats], taken: list[Floats], frame: Floats
 ) -> Floats | None:
     """Return the free place on the arrows ``own`` that covers the fewest other arrows, or None if there is none."""
     starts, ends = arrows
     along = starts[own, None] + SHARES[:, None] * (ends - starts)[own, None]
     centres = (along[:, :, None] + np.outer(SHIFTS, (half[0], 0))).reshape(-1, 2)
     cost = np.tile((np.abs(SHARES - 0.5)[:, None] + 0.4 * np.abs(SHIFTS)).ravel(), len(own))
-    low, high = centres - half, centres + half
-    is_free = ((low >= frame[:2]) & (high <= frame[2:])).all(axis=1)
-    overlaps: Any = ((low[:, None] < taken[:, 2:]) & (high[:, None] > taken[:, :2])).all(axis=2)
-    is_free &= ~overlaps.any(axis=1)
+    is_free = _are_free(centres, half, taken, frame)
     if not is_free.any():
         return None
     centres, cost = centres[is_free], cost[is_free]

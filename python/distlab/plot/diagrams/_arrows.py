@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
@@ -27,6 +27,9 @@ PENDING, COPY = (0, (5, 3)), (0, (1.5, 1.5))
 
 #: Opacity of the messages outside the causal past and future of the selected event.
 FAINT = 0.16
+
+#: The advice of a caption that counts the labels that were left out.
+ADVICE = "see dl.plot.sequence"
 
 
 @dataclass(frozen=True)
@@ -116,7 +119,12 @@ def _median_delay(messages: Messages, default: float) -> float:
 
 
 def draw_messages(
-    ax: Axes, messages: Messages, lines: Lines, faint: NDArray[np.bool_], colours: dict[str | None, str]
+    ax: Axes,
+    messages: Messages,
+    lines: Lines,
+    faint: NDArray[np.bool_],
+    colours: dict[str | None, str],
+    names: Mapping[str, str],
 ) -> None:
     """Draw the messages, those in the mask ``faint`` translucently. More than ``DENSE`` become thin lines."""
     pending, dense = ~np.isfinite(messages.arrived), len(messages.sent) > DENSE
@@ -137,7 +145,7 @@ def draw_messages(
             segments(ax, lines, some & copied, colour, linewidths=0.9, linestyles=COPY, alpha=alpha)
             heads = some & copied & ~messages.lost & ~pending
             ax.plot(lines.x1[heads], lines.y1[heads], ">", color=colour, markersize=3.5, linestyle="none", alpha=alpha)
-        ax.plot([], [], "-", color=colour, label="other kinds" if name is None else name)
+        ax.plot([], [], "-", color=colour, label="other kinds" if name is None else names[name])
     for some, style_of, name in ((pending & ~messages.copy, PENDING, "in flight"), (copied, COPY, "duplicate")):
         if some.any():
             ax.plot([], [], linestyle=style_of, color=style.GREY, label=name)

@@ -1,41 +1,85 @@
-"""Finds the contents of a trace's messages."""
+"""Finds the contents of a trace's messages, and describes its messages and notes in the words of their systems."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
-from typing import Any, NamedTuple
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
 
 import numpy as np
 
 from ..._core import Payloads
+from ...cluster.vocabulary import Vocabulary
+from ...cluster.words import Label
 from ...errors import DistlabError, ParameterTypeError
-from ._message_text import Field, fields_of
+from ..common._records import Trace
+
+ROLE_NOTES = (
+    *("follower", "pre_candidate", "candidate", "leader"),
+    *("head", "middle", "tail", "primary", "backup", "master"),
+)
+"""The notes in which built-in nodes announce a role. Their number is the term or the epoch."""
 
 
-class Contents(NamedTuple):
-    """The fields of messages by id, and the reason if some are missing."""
+class TraceWords:
+    """The texts for the rows of one trace.
 
-    fields: Mapping[int, list[Field]]
-    problem: str | None = None
+    Parameters
+    ----------
+    source : Trace or mapping
+        The trace as it was recorded: a guest of a system has the words of its own part, and not those of its host. The
+        player's mappings have the private keys ``_protocols``, and ``_notes`` for the text of each note by its row.
+    rows : Trace
+        Its decoded rows.
+    """
 
+    def __init__(self, source: Any, rows: Trace) -> None:
+        self._source, self._rows = source, rows
+        private, timeline = source if isinstance(source, Mapping) else {}, getattr(source, "_timeline", None) or {}
+        self._vocabulary = Vocabulary(private.get("_protocols") or timeline.get("protocols", {}))
+        self._notes: Mapping[int, str] | None = private.get("_notes")
 
-def contents_of(trace: Any, kinds: Mapping[int, str]) -> Contents:
-    """Return the contents of the messages with the ids in ``kinds``."""
-    if isinstance(trace, Mapping):
-        payloads = trace.get("payloads", {})
-        if not isinstance(payloads, Mapping):
+    def kind_names(self) -> dict[str, str]:
+        """Return a distinct name for each kind of message. Kinds that share a name have themselves in parentheses."""
+        rows, names = self._rows, defaultdict[str, set[str]](set)
+        is_sent = np.isin(rows.kind, ["send", "duplicate"])
+        for node, kind in set(zip(rows.node[is_sent].tolist(), rows.label[is_sent].tolist(), strict=True)):
+            names[kind].add(self._vocabulary.message(rows.name(node), kind, None).name)
+        joined = {kind: " or ".join(sorted(names[kind])) for kind in names}
+        uses = Counter(joined.values())
+        return {kind: name if uses[name] == 1 or name == kind else f"{name} ({kind})" for kind, name in joined.items()}
+
+    def messages(self, sends: Sequence[int]) -> tuple[list[Label], str | None]:
+        """Return the label of the message that each of these rows sends, and the reason if contents are missing."""
+        rows = self._rows
+        sent = [(int(rows.id[row]), rows.name(int(rows.node[row])), str(rows.label[row])) for row in sends]
+        payloads, problem = self._payloads({id: sender for id, sender, _ in sent})
+        return [self._vocabulary.message(sender, kind, payloads.get(id)) for id, sender, kind in sent], problem
+
+    def _payloads(self, senders: Mapping[int, str]) -> tuple[Mapping[int, Any], str | None]:
+        if not isinstance(self._source, Mapping):
+            return ({}, None) if getattr(self._source, "level", None) is None else payloads_of(self._source, senders)
+        if not isinstance(payloads := self._source.get("payloads", {}), Mapping):
             raise ParameterTypeError("trace['payloads']", payloads, "a mapping of ids of messages to their payloads")
-        return Contents({id: fields_of(payloads[id], kind) for id, kind in kinds.items() if id in payloads})
-    if not kinds or getattr(trace, "level", None) is None:
-        return Contents({})
-    columns = trace.columns
-    codes = [list(columns["kinds"]).index(kind) for kind in ("send", "duplicate", "deliver")]
-    rows = np.isin(columns["kind"], codes) & np.isin(columns["id"], np.array(list(kinds), np.uint64))
-    senders = {
-        id: columns["names"][node] for id, node in zip(columns["id"][rows].tolist(), columns["node"][rows], strict=True)
-    }
-    found, problem = payloads_of(trace, senders)
-    return Contents({id: fields_of(payload, kinds[id]) for id, payload in found.items()}, problem)
+        return payloads, None
+
+    def note(self, row: int) -> str:
+        """Return the text of the note in a row, or "" if its system does not show it."""
+        if self._notes is not None:
+            return self._notes[row]
+        rows = self._rows
+        return note_text(self._vocabulary, rows.name(int(rows.node[row])), str(rows.label[row]), int(rows.id[row]))
+
+
+def note_text(vocabulary: Vocabulary, node: str, label: str, number: int) -> str:
+    """Return the text of a note, which may announce a role, or "" if its system does not show it."""
+    text = vocabulary.note(node, label, number)
+    return vocabulary.role(node, label, number) if not text and label in ROLE_NOTES else text
+
+
+def has_body(payload: Any) -> bool:
+    """Return whether a payload is that of a pool in a system, with a request or a result beside it."""
+    return isinstance(payload, dict) and payload.keys() == {"load_balancer", "body"}
 
 
 def payloads_of(trace: Any, senders: Mapping[int, str]) -> tuple[dict[int, Any], str | None]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import textwrap
 from collections.abc import Collection, Iterable
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
@@ -13,6 +14,8 @@ from numpy.typing import NDArray
 from ... import units
 from ..._support._expect import FLAG, INTEGER, LIST, NONE, TEXT, expect
 from ...checkers import records
+from ...cluster.value_text import counted
+from ...cluster.words import Label
 from ...errors import DistlabError, ParameterError, ParameterTypeError
 from ..common import _arguments as given
 from ..common import _style as style
@@ -22,35 +25,47 @@ from ..common._records import NO_NODE, UP, FaultInterval, Trace
 from ..common._sources import TRACE_OFF, trace_of
 from ..common._text import literal_text
 from ..runs._changes import traced_faults
-from ._arrows import DENSE, FAINT, Lines, Messages, draw_messages, lines_of, messages_of
+from ._arrows import ADVICE, DENSE, FAINT, Lines, Messages, draw_messages, lines_of, messages_of
 from ._causality import chain_of, cuts_of, event_of, order_of
-from ._contents import Contents, contents_of
+from ._contents import TraceWords
 from ._guests import at_hosts
-from ._message_text import wordings
 from ._overlays import cone_of, draw_chain, draw_cone, draw_cuts
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
+    from matplotlib.text import Text
 
     from ...checkers.causality import Causality
+    from ._arrow_labels import ArrowLabel
+
+_Note = tuple[str, tuple[float, float]]
+"""The text of a note, and its time and lane."""
 
 #: The marker, colour and legend entry of each kind of local event.
 MARKS = {
     "timer": ("v", style.BLACK, "timer"),
-    "call": ("o", style.GREEN, "request"),
-    "reply": ("s", style.GREEN, "response"),
+    "call": ("o", style.GREEN, "operation starts"),
+    "reply": ("s", style.GREEN, "operation ends"),
     "write": ("|", style.PURPLE, "disk write"),
     "sync": ("D", style.PURPLE, "disk sync"),
     "note": ("*", style.ORANGE, "note"),
 }
 
+_OTHER_ENTRIES = frozenset({"crash", "duplicate", "in flight", "lost", *(name for _, _, name in MARKS.values())})
+"""The entries of a legend that are not kinds of messages."""
 
 #: Above this number of notes, they are marked but not labelled.
 MAX_LABELLED_NOTES = 60
 MAX_LANE_LABELS = 100
 
 MAX_CONTENTS = 60
-"""Above this number of messages in the window, arrows are not labelled with their contents."""
+"""Above this number of messages in the window, arrows are not labelled."""
+
+MAX_LINE = 28
+"""The number of characters above which a label or a name is broken into lines."""
+
+LEGEND_PITCH = 12.5
+"""The height of a line of the legend, in points."""
 
 
 class TooManyArrows(DistlabError, ValueError):
@@ -105,11 +120,11 @@ def spacetime(
     Arrows lead from sender to receiver and are coloured by the kind of message. A lost message ends in a cross, one
     still in flight at the end of the trace is dashed, and a duplicate made by the network is dotted. More than 400
     messages are drawn as thin lines. A node's line is interrupted while the node is down, and dotted while it is
-    paused. Network faults are shaded. If there are at most 60 notes, they are labelled where there is space. With more
-    than 100 nodes, only some lanes are labelled.
+    paused. Network faults are shaded. With more than 100 nodes, only some lanes are labelled.
 
-    If the window has at most 60 messages, arrows are labelled with their contents, which are shortened where room is
-    scarce. Equal messages that a node sends at once share one label.
+    Messages and notes have the words of their system's paper, such as ``RequestVote(term 2)``. If the window has at
+    most 60 messages, each arrow has its label, or only its name where room is scarce. Equal messages that a node sends
+    at once share one label. Up to 60 notes are labelled too. The caption counts the labels that are left out.
 
     Parameters
     ----------
@@ -127,9 +142,9 @@ def spacetime(
     kinds : collection of str
         The kinds of local events to mark: any of ``timer, call, reply, write, sync, note``.
     labels : collection of str, optional
-        The kinds of messages to draw; all by default.
+        The kinds of messages to draw, as the trace names them, such as ``"request_vote"``; all by default.
     notes : collection of str, optional
-        The labels of the notes to mark; all by default.
+        The labels of the notes to mark; by default all except the bookkeeping of built-in systems.
     axis : {"time", "order"}
         "time" places events at their true time, "order" at their Lamport timestamp: the length of the longest chain of
         events that leads to them. Network faults are not drawn then.
@@ -164,6 +179,7 @@ def spacetime(
 
     See Also
     --------
+    sequence : a diagram with a row for each step, in which every label has room.
     distlab.spacetime : the interactive version, with zoom and filters.
 
     Examples
@@ -184,6 +200,7 @@ def spacetime(
     given.check_common(ax, seed)
     trace, nodes = at_hosts(recorded := trace_of(trace), nodes)
     rows, order = Trace.of(trace), None
+    words = TraceWords(recorded, rows if trace is recorded else Trace.of(recorded))
     limit = _limit(limit)
     units.choice(axis, "axis", ("time", "order"))
     if axis == "order" or any(it is not None for it in (cut, cone, chain)):
@@ -200,33 +217,66 @@ def spacetime(
     if len(messages.sent) > limit:
         raise TooManyArrows(len(messages.sent), limit)
     around = None if cone is None or order is None else cone_of(order, event_of(order, cone, "cone"), rows.time)
-    said = _contents(recorded, rows, messages) if contents else Contents({})
-    ax = style.axes(ax, _figure_size(len(lanes), has_contents=any(said.fields.values())))
-    ax.set(
-        xlim=(begin, end),
-        ylim=(max(len(lanes), 1) - 0.5, -1.0 if "note" in kinds and (rows.kind == "note").any() else -0.5),
-    )
+    is_dense = contents and len(messages.row) > MAX_CONTENTS
+    said, problem = words.messages(messages.row.tolist() if contents and not is_dense else [])
+    noted = _notes(rows, words, lanes, (begin, end), notes) if "note" in kinds else {}
+    is_own_figure, ax = ax is None, style.axes(ax, _figure_size(len(lanes), has_contents=bool(said)))
+    ax.set(xlim=(begin, end), ylim=(max(len(lanes), 1) - 0.5, -1.0 if noted else -0.5))
     _draw_lanes(ax, rows, lanes, begin, end)
     colours = _colours(rows, messages.label)
     lines = lines_of(messages, lanes, (end - begin) / 20)
     faint = np.zeros(len(messages.sent), np.bool_) if around is None else ~around.touches(messages.row, messages.fate)
-    draw_messages(ax, messages, lines, faint, colours)
+    draw_messages(ax, messages, lines, faint, colours, _legend_names(words))
     size = 1.0 if len(messages.sent) <= DENSE else 0.6
-    has_marks = _draw_marks(ax, rows.without_notes(notes), lanes, begin, end, kinds, size)
+    has_marks = _draw_marks(ax, rows, lanes, (begin, end), kinds, noted, size)
     if around is not None:
         draw_cone(ax, around, rows, lanes)
     if order is not None:
         draw_chain(ax, chain_of(order, chain), rows, order, lanes)
         draw_cuts(ax, cuts_of(order, cut), rows, order, lanes)
-    _name_lanes(ax, [rows.name(it) for it in lanes])
-    ax.set(xlabel="time (s)" if axis == "time" else "Lamport timestamp")
-    if axis == "time":
-        style.shade_faults(ax, network_faults(trace, end), fills=False)
-    style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
-    style.caption(ax, said.problem, _dropped_text(recorded, rows, begin), style.seed_text(seed))
-    _label_arrows(ax, messages, lines, [said.fields.get(it) for it in rows.id[messages.row].tolist()], faint, colours)
+    _name_axes(ax, [rows.name(it) for it in lanes], "time (s)" if axis == "time" else "Lamport timestamp")
+    faults = _shade_faults(ax, network_faults(trace, end)) if axis == "time" else []
+    _add_legend(ax, may_grow=is_own_figure)
+    remarks = [problem, _crowd_text(len(messages.row) if is_dense else 0, len(noted))]
+    style.caption(ax, _dropped_text(recorded, rows, begin), style.seed_text(seed), remarks=[*filter(None, remarks)])
     _explain(ax, trace, rows, (begin, end), has_events=has_marks or bool(len(messages.sent)))
+    _write_labels(ax, _arrow_labels(ax, messages, lines, said, faint, colours), lines, [*noted.values()], faults)
     return ax
+
+
+def active_nodes(
+    trace: Any, window: tuple[float, float], nodes: Collection[str], labels: Collection[str] | None = None
+) -> list[str]:
+    """Return those of the nodes that have a message, a request or an outage in a window; all if none has a message."""
+    rows = Trace.of(trace)
+    messages = messages_of(rows, *window, _lanes(rows, nodes), labels)
+    requests = rows.node[(rows.kind == "call") & (rows.time >= window[0]) & (rows.time <= window[1])]
+    active = {*messages.source.tolist(), *messages.target.tolist(), *requests.tolist(), *_nodes_out(rows, window)}
+    return [rows.name(node) for node in _lanes(rows, nodes) if node in active or not len(messages.row)]
+
+
+def title_pad(ax: Axes) -> float:
+    """Return the distance in points at which a title clears the labels of faults above a diagram."""
+    from matplotlib.text import Annotation
+
+    offsets = [text.xyann[1] for text in ax.texts if isinstance(text, Annotation)]
+    return float(max(offsets, default=0) + 12 if max(offsets, default=0) > 0 else 6)
+
+
+def _nodes_out(rows: Trace, window: tuple[float, float]) -> set[int]:
+    """Return the nodes that are down or paused at some time in a window."""
+    return {
+        node
+        for node, first, last, _ in lane_breaks(rows)
+        if rows.time[first] <= window[1] and rows.time[last] >= window[0]  # row -1 is the end of the trace
+    }
+
+
+def _crowd_text(messages: int, notes: int) -> str | None:
+    """Return a caption that counts these unlabelled messages, and the notes if they are too many to label."""
+    counts = {"message": messages, "note": notes if notes > MAX_LABELLED_NOTES else 0}
+    text = " and ".join(counted(count, noun) for noun, count in counts.items() if count)
+    return f"{text} are too many to label: {ADVICE}" if text else None
 
 
 def _dropped_text(trace: Any, rows: Trace, begin: float) -> str | None:
@@ -247,47 +297,90 @@ def _figure_size(lanes: int, *, has_contents: bool) -> tuple[float, float]:
     return 10.0 if has_contents else 8.0, 0.9 + pitch * min(max(lanes, 2), 8) + 0.3 * min(max(lanes - 8, 0), 40)
 
 
-def _name_lanes(ax: Axes, names: list[str]) -> None:
-    named = range(0, len(names), math.ceil(len(names) / MAX_LANE_LABELS) or 1)
-    ax.set_yticks(named, [names[lane] for lane in named])
+def _name_axes(ax: Axes, lanes: list[str], xlabel: str) -> None:
+    room = min(MAX_LANE_LABELS, max(style.height(ax) // 10, 1))
+    named = range(0, len(lanes), math.ceil(len(lanes) / room) or 1)
+    ax.set_yticks(named, [_wrapped(lanes[lane]) if len(lanes) < room / 4 else lanes[lane] for lane in named])
     ax.tick_params(axis="y", length=0)
     ax.spines["left"].set_visible(False)
+    ax.locator_params(axis="x", nbins=int(np.clip(style.width(ax) // 70, 2, 7)))  # narrow windows have long numbers
+    ax.set_xlabel(xlabel)
 
 
-def _contents(trace: Any, rows: Trace, messages: Messages) -> Contents:
-    """Return the contents of the messages, if they are few enough to label."""
-    if not 0 < len(messages.row) <= MAX_CONTENTS:
-        return Contents({})
-    kinds = dict(zip(rows.id[messages.row].tolist(), messages.label.tolist(), strict=True))
-    return contents_of(trace, kinds)
+def _wrapped(name: str) -> str:
+    return name if len(name) <= MAX_LINE else textwrap.fill(name, MAX_LINE)
 
 
-def _label_arrows(
+def _legend_names(words: TraceWords) -> dict[str, str]:
+    names = words.kind_names().items()
+    return {kind: _wrapped(f"{name} message" if name in _OTHER_ENTRIES else name) for kind, name in names}
+
+
+def _add_legend(ax: Axes, *, may_grow: bool) -> None:
+    """Add the legend beside the axes. If it is taller than they are, grow the figure or use several columns."""
+    needed = LEGEND_PITCH * sum(label.count("\n") + 1 for label in ax.get_legend_handles_labels()[1])
+    figure = style.figure_of(ax)
+    if may_grow:
+        figure.set_figheight(max(figure.get_figheight(), needed / 72 + 0.9))
+    columns = 1 if may_grow else math.ceil(needed / (style.height(ax) + 2 * LEGEND_PITCH)) or 1
+    style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5), ncols=columns)
+
+
+def _shade_faults(ax: Axes, faults: list[FaultInterval]) -> list[Text]:
+    """Shade the faults, and return their labels."""
+    earlier = len(ax.texts)
+    style.shade_faults(ax, faults, fills=False)
+    return list(ax.texts)[earlier:]
+
+
+def _notes(
+    rows: Trace, words: TraceWords, lanes: list[int], window: tuple[float, float], chosen: Collection[str] | None
+) -> dict[int, _Note]:
+    """Return the notes to mark, by their rows. A note without words is left out, unless it is in ``chosen``."""
+    is_shown = (rows.kind == "note") & (rows.time >= window[0]) & (rows.time <= window[1]) & np.isin(rows.node, lanes)
+    if chosen is not None:
+        is_shown &= np.isin(rows.label, list(chosen))
+    lane_of, notes = {node: lane for lane, node in enumerate(lanes)}, {}
+    for row in np.flatnonzero(is_shown).tolist():
+        if text := words.note(row) or ("" if chosen is None else str(rows.label[row])):
+            notes[row] = text, (float(rows.time[row]), float(lane_of[int(rows.node[row])]))
+    return notes
+
+
+def _arrow_labels(
     ax: Axes,
     messages: Messages,
     lines: Lines,
-    contents: list[list[tuple[str, str]] | None],
+    said: list[Label],
     faint: NDArray[np.bool_],
     colours: dict[str | None, str],
-) -> None:
-    """Write each content on its arrow, or on one of the arrows of equal messages that a node sends at once."""
-    from ._arrow_labels import ArrowLabels, Label
+) -> list[ArrowLabel]:
+    """Return a label for each arrow in view, or one for the arrows of equal messages that a node sends at once."""
+    from ._arrow_labels import ArrowLabel
 
     alike: dict[tuple[Any, ...], list[int]] = {}
     left, right = ax.get_xlim()
-    for at, content in enumerate(contents):
-        if content and left <= (lines.x0[at] + lines.x1[at]) / 2 <= right:
-            alike.setdefault(
-                (str(messages.label[at]), tuple(content), messages.source[at], messages.sent[at]), []
-            ).append(at)
-    is_whole = ~messages.lost & np.isfinite(messages.arrived)
-    alike = {key: [it for it in arrows if is_whole[it]] or arrows for key, arrows in alike.items()}
-    labels = [
-        Label(wordings(list(content)), arrows, colours.get(kind, style.GREY), 3 * FAINT if faint[arrows].all() else 1.0)
-        for (kind, content, *_), arrows in alike.items()
-    ]
-    if labels:
-        ArrowLabels(ax, labels, lines)
+    for index, label in enumerate(said):
+        if left <= (lines.x0[index] + lines.x1[index]) / 2 <= right:
+            key = messages.label[index], label.text, messages.source[index], messages.sent[index]
+            alike.setdefault(key, []).append(index)
+    is_whole, labels = ~messages.lost & np.isfinite(messages.arrived), []
+    for (kind, *_), indices in alike.items():
+        label, arrows = said[indices[0]], [index for index in indices if is_whole[index]] or indices
+        stacked = ["\n".join((label.name, ", ".join(label.fields))), "\n".join((label.name, *label.fields))]
+        wordings = [label.text, *stacked] if len(label.text) <= MAX_LINE else [*stacked, label.text]
+        colour, alpha = colours.get(str(kind), style.GREY), 3 * FAINT if faint[arrows].all() else 1.0
+        texts = [*dict.fromkeys(wordings if label.fields else ()), label.name]
+        labels.append(ArrowLabel(texts, arrows, colour, alpha, bool(label.background)))
+    return labels
+
+
+def _write_labels(ax: Axes, labels: list[ArrowLabel], lines: Lines, notes: list[_Note], faults: list[Text]) -> None:
+    from ._arrow_labels import Labels, NoteLabel
+
+    written = [NoteLabel(*note) for note in dict.fromkeys(notes)] if len(notes) <= MAX_LABELLED_NOTES else []
+    if labels or written or faults:
+        Labels(ax, labels, lines, written, faults)
 
 
 def _explain(ax: Axes, trace: Any, rows: Trace, window: tuple[float, float], *, has_events: bool) -> None:
@@ -403,44 +496,28 @@ def _draw_lanes(ax: Axes, rows: Trace, lanes: list[int], begin: float, end: floa
 
 
 def _draw_marks(
-    ax: Axes, rows: Trace, lanes: list[int], begin: float, end: float, kinds: Iterable[str], scale: float
+    ax: Axes,
+    rows: Trace,
+    lanes: list[int],
+    window: tuple[float, float],
+    kinds: Iterable[str],
+    notes: Collection[int],
+    scale: float,
 ) -> bool:
-    """Mark the local events of the given kinds. Returns whether the window has such an event, or a fault."""
-    inside = (rows.time >= begin) & (rows.time <= end) & (rows.node != NO_NODE)
+    """Mark the local events of these kinds, and of the notes only the rows ``notes``.
+
+    Return whether the window has an event of these kinds, or a fault.
+    """
+    inside = (rows.time >= window[0]) & (rows.time <= window[1]) & np.isin(rows.node, lanes)
     for kind in kinds:
         marker, colour, name = MARKS[kind]
-        here = np.flatnonzero(inside & (rows.kind == kind) & np.isin(rows.node, lanes))
-        if not len(here):
-            continue
-        y = [lanes.index(int(rows.node[i])) for i in here]
-        size = scale * (6.0 if kind == "note" else 3.5)
-        if kind == "note" and (
-            unlabelled := _write_notes(ax, rows, here, lanes) if len(here) <= MAX_LABELLED_NOTES else len(here)
-        ):
-            name = f"note ({unlabelled} not labelled)"
-        ax.plot(rows.time[here], y, marker, color=colour, markersize=size, linestyle="none", zorder=3, label=name)
-    for node, first, last, _ in lane_breaks(rows):
-        if node in lanes and rows.time[first] <= end and rows.time[last] >= begin:  # row -1 is the end of the trace
-            return True
-    return bool((inside & np.isin(rows.node, lanes) & np.isin(rows.kind, [*kinds, "fault"])).any())
-
-
-def _write_notes(ax: Axes, rows: Trace, notes: NDArray[np.int64], lanes: list[int]) -> int:
-    """Write the labels of the notes above their lanes. Return the number of labels that did not fit."""
-    bottom, top = ax.get_ylim()
-    gap = style.height(ax) / (bottom - top)
-    levels, unlabelled = max(int((gap - 10) / 8), 1), 0
-    for lane, node in enumerate(lanes):
-        mine = notes[rows.node[notes] == node]
-        times, words = rows.time[mine].tolist(), rows.label[mine].tolist()
-        found = style.places(ax, times, words, levels)
-        unlabelled += found.count(None)
-        for time, text, place in zip(times, words, found, strict=True):
-            if place is not None:
-                offset = (3.0 * place.away, 5.0 + 8.0 * place.level)
-                look: dict[str, Any] = {"color": style.BROWN, "fontsize": style.SMALL - 1, "path_effects": style.halo()}
-                style.write(ax, text, (time, lane), offset, ha=place.side, **look)
-    return unlabelled
+        here = list(notes) if kind == "note" else np.flatnonzero(inside & (rows.kind == kind)).tolist()
+        if here:
+            y, size = [lanes.index(int(rows.node[row])) for row in here], scale * (6.0 if kind == "note" else 3.5)
+            ax.plot(rows.time[here], y, marker, color=colour, markersize=size, linestyle="none", zorder=3, label=name)
+    return not _nodes_out(rows, window).isdisjoint(lanes) or bool(
+        (inside & np.isin(rows.kind, [*kinds, "fault"])).any()
+    )
 
 
 def network_faults(trace: Any, end: float) -> list[FaultInterval]:

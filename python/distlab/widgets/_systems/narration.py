@@ -1,7 +1,6 @@
 """Words the events of a run for the player.
 
-Traces, filters and saved files depend on the labels of built-in protocols. The tables explain those labels that are not
-the standard terms. Messages are explained by each system, in its ``Traits``.
+Traces, filters and saved files depend on the labels of built-in protocols. Each system's words explain them.
 """
 
 from __future__ import annotations
@@ -9,19 +8,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, cast
 
 from ... import units
+from ...cluster.vocabulary import Vocabulary
+from ...plot.diagrams._contents import ROLE_NOTES, note_text
 
 if TYPE_CHECKING:
     from ...cluster import Cluster
 
 # fmt: off
-TIMERS = {
-    "again": "retry", "beat": "heartbeat", "computed": "computation", "first": "first election", "grace": "tombstone",
-    "help": "probe", "inherited": "old leases", "late": "retransmission", "passed": "timestamp wait",
-    "patience": "lock", "places": "lookup", "received": "processing", "released": "lease",
-    "reported": "initial reports", "sure": "startup", "term": "lease", "upkeep": "maintenance", "warm": "slow start",
-}
-"""The standard names of built-in timers."""
-
 NODE_NOTES = {
     **{label: f"{label} {{}}" for label in ("suspects", "trusts", "follows")},
     **{label: f"finds {{}} {label}" for label in ("reachable", "unreachable")},
@@ -32,19 +25,8 @@ NODE_NOTES = {
     "request lost": "finds that {} has lost a request", "learns of a leave": "learns that {} has left",
 }
 """The built-in notes whose number is a node."""
-
-NOTES = {
-    "cloned": "has cloned a chunk", "version": "raises the version of a chunk", "deleted": "deletes a chunk",
-    "damaged": "finds a corrupt chunk", "serves": "starts to serve its group", "chosen": "learns the chosen value",
-    "ring": "learns of a membership change", "enters": "enters the critical section",
-    "leaves": "leaves the critical section", "wants another view": "requests a view change",
-    "is two-faced": "equivocates", "answered from memory": "resends a cached response",
-    "in the log already": "has the request in its log already",
-}
-"""Other built-in notes that are unclear by themselves."""
 # fmt: on
 
-_ROLES = ("follower", "pre_candidate", "candidate", "leader", "head", "middle", "tail", "primary", "backup", "master")
 _COUNTED = ("configuration", "configuration known", "epoch", "hints dropped", "outliers", "siblings", "view")
 _GENERIC = ("call", "done", "ended", "execute", "executed", "finished", "got", "request", "run", "values")
 _FAULTS = {
@@ -71,9 +53,19 @@ def _part_of(cluster: Any, node: str) -> Cluster:
     return cast("Cluster", cluster._locate(node)[0] if cluster._traits.has_parts else cluster)
 
 
+def _vocabulary(part: Cluster) -> Vocabulary:
+    return Vocabulary({"": part._traits.protocol})
+
+
 def meaning(cluster: Cluster, node: str, label: str) -> str:
-    """Return the meaning of a kind of message that a node sends or receives; empty if the label says it."""
-    return _part_of(cluster, node)._traits.message_meanings.get(label, "")
+    """Return the name of a kind of message that a node sends or receives; empty if that is its label."""
+    name = _vocabulary(_part_of(cluster, node)).message(node, label, None).name
+    return "" if name == label else name
+
+
+def is_shown(cluster: Cluster, node: str, label: str) -> bool:
+    """Return whether diagrams show the notes that a node logs with this label."""
+    return label in NODE_NOTES or bool(note_text(_vocabulary(_part_of(cluster, node)), node, label, 0))
 
 
 def sentence(cluster: Cluster, kind: str, node: str, peer: str, label: str, number: int) -> str:
@@ -88,21 +80,28 @@ def sentence(cluster: Cluster, kind: str, node: str, peer: str, label: str, numb
         return _PLAIN.get(kind, "").format(who=who, peer=peer, label=label)
     part = _part_of(cluster, node)
     if kind == "timer":
-        return f"{who}: {TIMERS.get(label, label) if part._traits.protocol else label} timer fires"
+        return f"{who}: {_timer_event(_vocabulary(part), node, label)}"
     if not part._traits.protocol:
         return f"{who}: {label} {number}" if number else f"{who}: {label}"
-    return who + _built_in_note(part, label, number)
+    return who + _built_in_note(part, node, label, number)
 
 
-def _built_in_note(part: Cluster, label: str, number: int) -> str:
+def _timer_event(vocabulary: Vocabulary, node: str, label: str) -> str:
+    words = vocabulary.words_of(node)
+    if words is not None and label in words.waits:
+        return f"{words.waits[label]} ends"
+    return f"{vocabulary.timer(node, label) or label + ' timer'} fires"
+
+
+def _built_in_note(part: Cluster, node: str, label: str, number: int) -> str:
     """Describe a note, after the name of its node. Internal serial numbers are left out."""
     if (label in NODE_NOTES or label.startswith("server ")) and number < len(names := part._world.names):
         return " " + NODE_NOTES.get(label, f"marks {{}} as {label.removeprefix('server ')}").format(names[number])
-    if label in NOTES:
-        return f" {NOTES[label]}"
-    if label in _ROLES:
-        unit = part._traits.term_name or ("term" if label in _ROLES[:4] else "epoch")
+    if label in ROLE_NOTES:
+        unit = part._traits.term_name or ("term" if label in ROLE_NOTES[:4] else "epoch")
         return f" becomes {label.replace('_', '-')} in {unit} {number}"
+    if text := _vocabulary(part).note(node, label, number):
+        return f": {text}"
     if label in ("step", "spike", "too slow"):
         return f": {label} ({units.duration_text(units.seconds(number))})"
     return f": {label} {number}" if label in _COUNTED or (part._traits.shows_note_numbers and number) else f": {label}"

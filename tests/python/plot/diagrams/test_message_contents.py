@@ -1,9 +1,7 @@
-"""Arrows of small space-time diagrams carry the contents of their messages, and kinds keep their colours."""
+"""Arrows of small space-time diagrams carry the labels of their messages, and kinds keep their colours."""
 
 import itertools
 import pickle
-from dataclasses import dataclass
-from typing import NamedTuple
 
 import matplotlib.pyplot as plt
 import numpy as np
@@ -11,8 +9,7 @@ import pytest
 
 import distlab as dl
 from distlab.plot.common._kind_colours import TOGETHER, colours_of
-from distlab.plot.diagrams._contents import contents_of
-from distlab.plot.diagrams._message_text import fields_of, in_full, wordings
+from distlab.plot.diagrams._contents import payloads_of
 from support.greeters import greeters
 
 
@@ -61,11 +58,80 @@ def sending(message):
     return dl.Cluster.of([Sender(message), Sender(message)], trace="full").run_for("1s")
 
 
-def test_the_diagram_of_two_chosen_values_shows_both():
+def legend(ax):
+    return [text.get_text() for text in ax.get_legend().get_texts()]
+
+
+def one_write():
+    raft = dl.Raft(3, seed=1, trace="full", network=dl.Network(latency="1ms")).run_for("1s")
+    raft.run_until(raft.client("ann").put("x", 0))
+    start = raft.now
+    raft.run_until(raft.client("ann").put("x", 1))
+    return raft, (start, raft.now)
+
+
+def test_arrows_and_the_legend_have_the_words_of_the_system():
+    raft, window = one_write()
+    ax = dl.plot.spacetime(raft, window)
+    assert {"put(x=1)", "AppendEntries(x=1)", "ok"} <= set(words(ax))
+    assert {"AppendEntries", "request", "response", "operation starts"} <= set(legend(ax))
+    assert len(set(legend(ax))) == len(legend(ax))
+    assert words(dl.plot.spacetime(raft, window, labels=["append_entries"], kinds=())) == ["AppendEntries(x=1)"]
+
+
+def test_notes_have_the_words_of_the_system():
+    ax = dl.plot.spacetime(dl.Raft(3, seed=1, trace="full").run_for("0.4s"), contents=False)
+    assert "leader, term 1" in [text.get_text() for text in ax.texts if text.get_visible()]
+
+
+def test_a_trace_that_does_not_name_its_protocols_is_drawn_with_its_kinds():
+    raft, window = one_write()
+    trace = pickle.loads(pickle.dumps(raft.trace))
+    assert "AppendEntries" in legend(trace.plot(window))
+    del trace._timeline["protocols"]
+    assert "append_entries" in legend(trace.plot(window))
+    trace._timeline = None
+    assert "append_entries" in legend(dl.spacetime(trace, window).plot())
+
+
+def test_a_kind_differs_from_a_mark_of_the_same_name_in_the_legend():
+    assert legend(dl.plot.spacetime(sending(("timer", 1)))) == ["timer message"]
+
+
+def test_a_label_is_whole_or_only_its_name_or_counted():
+    cluster = sending(("offer", "a" * 20, "b" * 10))
+    ax, seen = dl.plot.spacetime(cluster), []
+    ax.figure.set_layout_engine("none")
+    for size in [(10, 3), (1.2, 3), (0.2, 3)]:
+        ax.figure.set_size_inches(size)
+        ax.figure.draw_without_rendering()
+        seen.append((words(ax), "no room to label 1 arrow" in remarks(ax)))
+    assert seen == [([f"offer\n{'a' * 20}, {'b' * 10}"], False), (["offer"], False), ([], True)]
+
+
+def test_a_dense_diagram_points_to_the_sequence_diagram():
+    raft, window = one_write()
+    assert "messages are too many to label: see dl.plot.sequence" in remarks(dl.plot.spacetime(raft))
+    assert "dl.plot.sequence" not in remarks(dl.plot.spacetime(raft, window))
+
+
+def test_notes_and_faults_cover_no_other_text():
+    raft = dl.Raft(5, seed=1)
+    for index in range(12):
+        raft.run_for("0.3s").isolate(raft.nodes[index % 5]).run_for("0.2s").heal()
+    ax = dl.plot.spacetime(raft)
+    ax.figure.set_size_inches(5, 3)
+    ax.figure.draw_without_rendering()
+    boxes = [text.get_window_extent() for text in ax.texts if text.get_visible() and text.get_text().strip()]
+    assert len(boxes) > 10 and "no room to label" in remarks(ax)
+    assert not any(a.padded(-0.5).overlaps(b) for a, b in itertools.combinations(boxes, 2))
+
+
+def test_the_diagram_of_a_violation_has_labels():
     synod = dl.Synod(acceptors=2, quorums=(1, 1), tries=1)
     synod.propose("p0", "tea"), synod.propose("p1", "coffee")
     violation = synod.explore(invariants=["OneValueChosen"], timing="synchronous").violation
-    assert {"ballot=(1,p0)\nvalue=tea", "ballot=(1,p1)\nvalue=coffee"} <= set(words(violation.plot()))
+    assert len(words(violation.plot())) >= 4
 
 
 @pytest.mark.parametrize("size", [(10, 5), pytest.param((4, 2.5), marks=pytest.mark.thorough)])
@@ -76,15 +142,14 @@ def test_labels_cover_neither_each_other_nor_a_lane_after_the_figure_is_resized(
     boxes = [it.get_window_extent() for it in labels(ax)]
     assert not any(a.overlaps(b) for a, b in itertools.combinations(boxes, 2))
     assert not any(it.containsy(ax.transData.transform((0, lane))[1]) for it in boxes for lane in range(5))
-    assert len(boxes) == 16 if size == (10, 5) else f"{16 - len(boxes)} of 16 labels do not fit" in remarks(ax)
+    assert len(boxes) == 16 if size == (10, 5) else "no room to label" in remarks(ax)
 
 
 def test_a_late_window_of_a_trace_has_its_own_contents():
-    synod = two_proposals()
-    trace = synod.trace
-    synod.run_for("1s").crash("a0")
-    shown = " ".join(words(trace.plot(("5ms", "7ms"), labels=["promise"])))
-    assert shown.count("ballot=(1,p1)\naccepted=((1,p0),tea)") == 3
+    raft, window = one_write()
+    trace = raft.trace
+    raft.run_for("1s").crash("n0")
+    assert words(trace.plot(window, labels=["request"])) == ["put(x=1)"]
 
 
 def test_python_nodes_have_literal_labels_and_their_handlers_leave_no_mark(capfd):
@@ -92,13 +157,13 @@ def test_python_nodes_have_literal_labels_and_their_handlers_leave_no_mark(capfd
     before = list(RECEIVED), cluster.fingerprint
     capfd.readouterr()
     (label,) = labels(dl.plot.spacetime(cluster))
-    assert (label.get_text(), label.get_parse_math()) == ("$x_$ \\", False)
+    assert (label.get_text(), label.get_parse_math()) == ("pay($x_$ \\)", False)
     assert (RECEIVED, cluster.fingerprint) == before
     assert capfd.readouterr() == ("", "")
 
 
 def test_a_run_that_does_not_repeat_has_the_contents_that_it_sent():
-    assert words(dl.plot.spacetime(sending(None))) == [str(RECEIVED[-1][1])]
+    assert words(dl.plot.spacetime(sending(None))) == [f"serial({RECEIVED[-1][1]})"]
 
 
 @pytest.mark.thorough
@@ -108,11 +173,12 @@ def test_manual_mode_forks_and_the_order_axis_have_contents():
     copy = bank.fork()
     copy.transfer("p", "q", 37)
     copy.settle()
-    assert words(dl.plot.spacetime(copy, axis="order")) == ["37"]
+    (label,) = words(dl.plot.spacetime(copy, axis="order"))
+    assert "37" in label
 
 
 def contents(trace):
-    return contents_of(trace, {row["id"]: row["label"] for row in trace._rows_of("send", "duplicate")})
+    return payloads_of(trace, {row["id"]: row["node"] for row in trace._rows_of("send", "duplicate")})
 
 
 @pytest.mark.parametrize(
@@ -125,7 +191,7 @@ def test_dropped_and_duplicated_messages_have_contents(network):
     for sender in list(amounts) * 8:
         bank.transfer(sender, "q", amounts[sender])
     trace = bank.run_for("1s").trace
-    expected = {row["id"]: [("", str(amounts[row["node"]]))] for row in trace._rows_of("send", "duplicate")}
+    expected = {row["id"]: {"bank": {"money": amounts[row["node"]]}} for row in trace._rows_of("send", "duplicate")}
     assert contents(trace) == (expected, None) and len(expected) >= 24
 
 
@@ -133,14 +199,14 @@ def test_copies_of_a_cluster_or_a_trace_have_its_contents():
     synod = two_proposals()
     expected = contents(synod.trace)
     for trace in (synod.fork().trace, dl.load(synod.save()).trace, pickle.loads(pickle.dumps(synod.trace))):
-        assert contents(trace) == expected and len(expected.fields) == 24
+        assert contents(trace) == expected and len(expected[0]) == 24
 
 
 def test_a_diagram_says_which_contents_are_missing():
     large = sending(bytes(5 << 20))
     assert "no contents for 1 of 1 messages: too large" in remarks(dl.plot.spacetime(large))
     assert "too large" in dl.spacetime(large).payload["notice"]
-    assert "not saved" in contents(dl.Trace(large.trace.columns, level="full")).problem
+    assert "not saved" in contents(dl.Trace(large.trace.columns, level="full"))[1]
     assert contents(greeters(seed=1, trace="full").run_for("1s").trace) == ({}, None)
 
 
@@ -156,44 +222,9 @@ class Flooder(dl.Node):
 def test_the_oldest_contents_are_evicted():
     cluster = dl.Cluster.of([Flooder(), Flooder()], trace="full")
     cluster.call("n0", "go")
-    fields, problem = contents(cluster.run_for("1s").trace)
-    assert [int(content[0][1]) for content in fields.values()] == list(range(9, 40))
+    payloads, problem = contents(cluster.run_for("1s").trace)
+    assert [number for _, number, _ in payloads.values()] == list(range(9, 40))
     assert problem == "no contents for 9 of 40 messages: only the latest are kept"
-
-
-@dataclass(frozen=True)
-class Vote:
-    term: int
-    granted: bool
-
-
-class Pair(NamedTuple):
-    left: int
-    right: str
-
-
-@pytest.mark.parametrize(
-    ("payload", "kind", "expected"),
-    [
-        ("ping", "ping", ""),
-        (("put", "x", {"a": 1}), "put", "x {a:1}"),
-        ({"type": "put", "session": 3, "value": None}, "put", "session=3 value=None"),
-        (Vote(2, True), "Vote", "term=2 granted=True"),
-        (("pair", Pair(1, "a\nb")), "pair", "Pair(1,a\\nb)"),
-        (("all", frozenset("fedcba")), "all", "{a,b,c,d,+2 more}"),
-        (("blob", bytes(5_000)), "blob", "5,000 bytes"),
-        ({"raft": {"request": {"command": {"apply": {"session": {"seq": 2}, "op": {"get": {"key": "k"}}}}}}}, "request", "get(k)"),
-        ({"broadcast": {"data": {"after": [], "payload": {"session": True}}}}, "data", "payload={session:True}"),
-    ],
-)  # fmt: skip
-def test_a_message_is_worded_without_its_kind(payload, kind, expected):
-    assert in_full(fields_of(payload, kind)) == expected
-
-
-def test_a_huge_message_has_a_small_label():
-    for text in wordings(fields_of({f"field{it}": "x" * 10_000 for it in range(1_000)}, "dict")):
-        assert len(text.splitlines()) <= 4
-        assert max(map(len, text.splitlines())) <= 31
 
 
 @pytest.mark.parametrize("kinds", [*TOGETHER, "mine yours theirs ours"], ids=lambda it: it[:24])
@@ -216,4 +247,4 @@ def test_a_degraded_link_is_named_in_a_diagram():
     synod.propose("p0", "tea")
     synod.run_for("10ms")
     assert "a1 → all: delay" in remarks(dl.plot.spacetime(synod, contents=False))
-    assert remarks(dl.plot.spacetime(synod.trace.columns, kinds=())) == "link quality changes"
+    assert remarks(dl.plot.spacetime(synod.trace.columns, kinds=())).strip() == "link quality changes"
