@@ -81,8 +81,6 @@ class Traits:
     """The name in plots of each role that ``status()`` names differently."""
     verbs: Mapping[str, Verb] = field(default_factory=lambda: FAULT_VERBS)
     """The actions that the player offers for a node."""
-    message_meanings: Mapping[str, str] = field(default_factory=dict)
-    """The player's explanation of each kind of message whose label is not the standard term."""
     term_name: str = ""
     """The player's word for the number of a new role. By default "term" for the roles of elections, else "epoch"."""
     shows_note_numbers: bool = False
