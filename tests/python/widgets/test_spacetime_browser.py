@@ -209,7 +209,7 @@ def test_filters_hide_kinds_and_nodes(opened, trace):
     driven = opened(dl.spacetime(trace, (0.1, 0.35)))
     rows = trace.rows()
     before, ink = driven.ask("d.inView"), driven.ink()
-    box = driven.page.locator("[data-group=messages] label", has_text="append_entries_reply")
+    box = driven.page.locator("[data-group=messages] label", has_text="AppendEntries reply")
     count = int(box.locator("small").inner_text().replace(",", ""))
     assert count == sum(it["kind"] in ("send", "duplicate") and it["label"] == "append_entries_reply" for it in rows)
     hidden = driven.ask("d.labels.indexOf(undefined), d.data.labels.indexOf('append_entries_reply')")

@@ -15,6 +15,12 @@ if TYPE_CHECKING:
     from ...cluster import Cluster
 
 # fmt: off
+HIDDEN_TIMERS = {
+    "beat": "heartbeat", "computed": "computation", "first": "first election", "received": "processing",
+    "sure": "startup", "warm": "slow start",
+}
+"""The standard names of timers that the systems' words hide from diagrams, and that the player still tells."""
+
 NODE_NOTES = {
     **{label: f"{label} {{}}" for label in ("suspects", "trusts", "follows")},
     **{label: f"finds {{}} {label}" for label in ("reachable", "unreachable")},
@@ -90,7 +96,7 @@ def _timer_event(vocabulary: Vocabulary, node: str, label: str) -> str:
     words = vocabulary.words_of(node)
     if words is not None and label in words.waits:
         return f"{words.waits[label]} ends"
-    return f"{vocabulary.timer(node, label) or label + ' timer'} fires"
+    return f"{vocabulary.timer(node, label) or HIDDEN_TIMERS.get(label, label) + ' timer'} fires"
 
 
 def _built_in_note(part: Cluster, node: str, label: str, number: int) -> str:
