@@ -150,7 +150,7 @@ class Labels(Artist):
 
     def _place_notes(self, taken: list[Floats], renderer: Any) -> int:
         """Put the notes beside their marks, and return the number of those that do not fit."""
-        ax, gap = self._ax, (0, (LANE_CLEARANCE + 0.1) * self._scale)
+        ax, gap = self._ax, np.array([1.0, LANE_CLEARANCE + 0.1]) * self._scale
         for text, note in zip(self._note_texts, self._notes, strict=True):
             half = self._half(text, note.text, 1.2, renderer)
             centres = ax.transData.transform(note.mark) + NOTE_SHIFTS * half + np.sign(NOTE_SHIFTS) * gap
