@@ -188,7 +188,11 @@ def _trace(cluster: Cluster, rows: list[Row]) -> dict[str, Any]:
         name: [getattr(row, name) for row in rows] for name in ("kind", "node", "peer", "id", "label")
     }
     trace |= {"names": names, "_protocols": cluster._timeline()["protocols"], "_notes": {}}
+    trace["_authors"], numbers = list(trace["node"]), {name: number for number, name in enumerate(names)}
     for index, row in enumerate(rows):
+        if row.message and cluster._traits.has_parts:  # a node calls another part through its guest in that part
+            guest = f"{names[row.peer].partition('.')[0]}.{names[row.node]}"
+            trace["_authors"][index] = numbers.get(guest, row.node)
         if row.kind == "note":
             is_shown = narration.is_shown(cluster, names[row.node], row.label)
             trace["_notes"][index] = row.sentence.removeprefix(names[row.node]).lstrip(": ") if is_shown else ""

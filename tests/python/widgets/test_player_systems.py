@@ -95,6 +95,13 @@ def test_the_still_image_has_the_messages_of_each_branch():
     assert entries == [{"prepare", "accept"}, {"prepare", "crash"}]
 
 
+def test_the_still_image_has_a_call_between_parts_in_the_words_of_the_callee():
+    site = dl.System({"web": dl.LoadBalancer(1, backend="db"), "db": dl.Raft(1)}, seed=1).run_for("1s")
+    site.client("ann").put("x", 7)
+    (ax,) = still(dl.player(site, until="1.1s"))
+    assert "put(x=7)" in [text.get_text() for text in ax.texts]
+
+
 def test_the_still_image_has_round_ticks_and_no_idle_nodes():
     raft = dl.Raft(3, seed=7)
     raft.client("idle")

@@ -28,7 +28,8 @@ class TraceWords:
     ----------
     source : Trace or mapping
         The trace as it was recorded: a guest of a system has the words of its own part, and not those of its host. The
-        player's mappings have the private keys ``_protocols``, and ``_notes`` for the text of each note by its row.
+        player's mappings have the private keys ``_protocols``, ``_notes`` for the text of each note by its row, and
+        ``_authors`` for the node that has really made each row, where the column ``node`` has its host.
     rows : Trace
         Its decoded rows.
     """
@@ -38,12 +39,13 @@ class TraceWords:
         private, timeline = source if isinstance(source, Mapping) else {}, getattr(source, "_timeline", None) or {}
         self._vocabulary = Vocabulary(private.get("_protocols") or timeline.get("protocols", {}))
         self._notes: Mapping[int, str] | None = private.get("_notes")
+        self._authors = np.asarray(private.get("_authors", rows.node))
 
     def kind_names(self) -> dict[str, str]:
         """Return a distinct name for each kind of message. Kinds that share a name have themselves in parentheses."""
         rows, names = self._rows, defaultdict[str, set[str]](set)
         is_sent = np.isin(rows.kind, ["send", "duplicate"])
-        for node, kind in set(zip(rows.node[is_sent].tolist(), rows.label[is_sent].tolist(), strict=True)):
+        for node, kind in set(zip(self._authors[is_sent].tolist(), rows.label[is_sent].tolist(), strict=True)):
             names[kind].add(self._vocabulary.message(rows.name(node), kind, None).name)
         joined = {kind: " or ".join(sorted(names[kind])) for kind in names}
         uses = Counter(joined.values())
@@ -52,7 +54,7 @@ class TraceWords:
     def messages(self, sends: Sequence[int]) -> tuple[list[Label], str | None]:
         """Return the label of the message that each of these rows sends, and the reason if contents are missing."""
         rows = self._rows
-        sent = [(int(rows.id[row]), rows.name(int(rows.node[row])), str(rows.label[row])) for row in sends]
+        sent = [(int(rows.id[row]), rows.name(int(self._authors[row])), str(rows.label[row])) for row in sends]
         payloads, problem = self._payloads({id: sender for id, sender, _ in sent})
         return [self._vocabulary.message(sender, kind, payloads.get(id)) for id, sender, kind in sent], problem
 
