@@ -240,13 +240,13 @@ class Player {
     const kinds = ring.kinds.slice(0, 12).map((label) =>
       make(
         "div",
-        { class: "dlst-key", title: ring.meaningOf.get(label) ?? false },
+        { class: "dlst-key", title: data.labels[label] },
         this.sample((g) => {
           token(g, ring.shapeOf.get(label), 11, 8, 5);
           g.fillStyle = ring.colourOf(label);
           g.fill();
         }),
-        data.labels[label],
+        ring.meaningOf.get(label) ?? data.labels[label],
       ),
     );
     this.kinds.replaceChildren(...kinds);

@@ -292,11 +292,11 @@ export class Recording {
     return "";
   }
 
-  /** Returns the kind of a message, after its meaning if the label alone is unclear. */
+  /** Returns the name of a message's kind, in the words of its system. */
   kindOf(message) {
     const label = this.data.labels[this.columns.message_label[message]],
       meaning = this.data.texts[this.columns.message_meaning[message]];
-    return meaning ? `${meaning} (${label})` : label;
+    return meaning || label;
   }
 
   /** Returns the simulated time during which any message is in flight. */

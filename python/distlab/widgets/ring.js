@@ -419,10 +419,10 @@ class Ring {
   }
 
   writeKinds() {
-    const { g, look, recording, data } = this,
+    const { g, look, recording } = this,
       taken = [];
     for (const { message, x, y, r } of this.tokens) {
-      const text = data.labels[recording.columns.message_label[message]];
+      const text = recording.kindOf(message);
       g.font = TINY;
       const w = g.measureText(text).width,
         left = x + r + 5 + w > this.center.x * 2 ? x - r - 5 - w : x + r + 5;

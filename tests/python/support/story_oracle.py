@@ -21,7 +21,7 @@ class Oracle:
         self.cluster = cluster = failure.run.make(failure.seed)
         self.world, self.events, self.rows, self.end_ns = cluster._world, [], [], ns(failure.time)
         self.schedule = failure.plan.schedule
-        self.words = Vocabulary(cluster._timeline()["protocols"])
+        self.words = Vocabulary(cluster._timeline()["protocols"], self.world.names)
         self.world.set_trace("full")
         self.world.take_inputs()
         self.snapshots = {node: self.snapshot(node) for node in self.world.names}

@@ -75,7 +75,7 @@ def test_a_scripted_page_goes_step_by_step(opened):
     rest(driven)
     assert driven.place == [0, 2, 2]
     assert caption(driven) == "it wins"
-    assert driven.told.startswith("n1 receives RequestVote (request_vote) from n0")
+    assert driven.told.startswith("n1 receives RequestVote from n0")
     assert token_at(driven, "n1", "n0") != before
     driven.press("ArrowLeft")
     assert driven.place == [0, 1, 1]

@@ -163,7 +163,7 @@ def test_in_a_laptops_notebook_messages_have_room_and_dynamo_has_a_ring(browser,
     with opening(browser, tmp_path) as opened:
         driven = opened(dl.player(raft, until="1s"), viewport={"width": 950, "height": 536})
         assert math.dist(driven.node_at("n0"), driven.node_at("n1")) - 2 * driven.ask("r.nodes[0].r") > 130
-        assert driven.page.locator(".dlpl-kinds").get_by_text("request_vote_reply").is_visible()
+        assert driven.page.locator(".dlpl-kinds").get_by_text("RequestVote").is_visible()
         driven = opened(dl.player(shop, start=0))
         driven.press("End")
         assert driven.told.startswith("ann receives ")

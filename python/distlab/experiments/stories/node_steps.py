@@ -80,7 +80,7 @@ class NodeObserver(Observer):
             return world.state(node, {"state": True})[0] if node in own else cluster.status(node)
 
         protocols = {name: part._traits.protocol for name, part in (self._parts or {"": cluster}).items()}
-        self._vocabulary = Vocabulary(protocols)
+        self._vocabulary = Vocabulary(protocols, world.names)
         super().__init__(world, state_of, begin_ns, end_ns, set(protocols.values()) - {""})
 
     def _begin(self) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
@@ -196,14 +196,6 @@ class Trace:
             label=_decode(column(source, "label"), column(source, "labels", ())),
             names=names,
         )
-
-    def without_notes(self, but: Collection[str] | None) -> Trace:
-        """Return the trace without notes, except those with a label in ``but``. None keeps all notes."""
-        if but is None:
-            return self
-        keep = (self.kind != "note") | np.isin(self.label, list(but))
-        columns = {name: getattr(self, name)[keep] for name in self.__dataclass_fields__ if name != "names"}
-        return Trace(**columns, names=self.names)
 
     def name(self, node: int) -> str:
         """Return the name of a node."""

@@ -22,15 +22,12 @@ HIDDEN_TIMERS = {
 """The standard names of timers that the systems' words hide from diagrams, and that the player still tells."""
 
 NODE_NOTES = {
-    **{label: f"{label} {{}}" for label in ("suspects", "trusts", "follows")},
     **{label: f"finds {{}} {label}" for label in ("reachable", "unreachable")},
-    **dict.fromkeys(("falseticker", "liar"), "rejects the time of {}"),
-    **dict.fromkeys(("lost", "given up", "declares dead"), "considers {} dead"),
+    **dict.fromkeys(("lost", "given up"), "considers {} dead"),
     "suspected": "suspects {}", "no answer": "gets no response from {}", "transfer": "transfers leadership to {}",
     "told of a crash": "learns that {} has crashed", "told of a return": "learns that {} is back",
-    "request lost": "finds that {} has lost a request", "learns of a leave": "learns that {} has left",
 }
-"""The built-in notes whose number is a node."""
+"""The built-in notes whose number is a node that their system's words do not name."""
 # fmt: on
 
 _COUNTED = ("configuration", "configuration known", "epoch", "hints dropped", "outliers", "siblings", "view")
@@ -60,7 +57,7 @@ def _part_of(cluster: Any, node: str) -> Cluster:
 
 
 def _vocabulary(part: Cluster) -> Vocabulary:
-    return Vocabulary({"": part._traits.protocol})
+    return Vocabulary({"": part._traits.protocol}, part._world.names)
 
 
 def meaning(cluster: Cluster, node: str, label: str) -> str:
@@ -101,8 +98,8 @@ def _timer_event(vocabulary: Vocabulary, node: str, label: str) -> str:
 
 def _built_in_note(part: Cluster, node: str, label: str, number: int) -> str:
     """Describe a note, after the name of its node. Internal serial numbers are left out."""
-    if (label in NODE_NOTES or label.startswith("server ")) and number < len(names := part._world.names):
-        return " " + NODE_NOTES.get(label, f"marks {{}} as {label.removeprefix('server ')}").format(names[number])
+    if label in NODE_NOTES and number < len(names := part._world.names):
+        return " " + NODE_NOTES[label].format(names[number])
     if label in ROLE_NOTES:
         unit = part._traits.term_name or ("term" if label in ROLE_NOTES[:4] else "epoch")
         return f" becomes {label.replace('_', '-')} in {unit} {number}"
