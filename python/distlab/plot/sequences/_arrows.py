@@ -7,7 +7,7 @@ from collections.abc import Hashable, Mapping
 
 import numpy as np
 
-from ._layout import stub_drop
+from ._layout import PAUSE, stub_drop, usual_delay
 from ._scene import Arrow, Scene
 from ._sheet import RED, Font, Place, Point, Sheet
 
@@ -67,7 +67,7 @@ def waves_of(scene: Scene, inks: Mapping[Arrow, str]) -> list[list[Arrow]]:
     order = {step: index for index, step in enumerate(scene.steps)}
     spans = {arrow: (order[arrow.source], order[arrow.target or arrow.source]) for arrow in scene.arrows}
     looks = {arrow: (inks[arrow], _dashes(arrow)) for arrow in spans}
-    texts = {arrow: text_of(arrow) for arrow in spans}
+    texts, pause = {arrow: text_of(arrow) for arrow in spans}, PAUSE * usual_delay(scene)
 
     def is_together(wave: list[Arrow], arrow: Arrow) -> bool:
         first, is_loop = wave[0], arrow.to == arrow.source.lane
@@ -77,7 +77,8 @@ def waves_of(scene: Scene, inks: Mapping[Arrow, str]) -> list[list[Arrow]]:
             return True
         answers_same = first.request and arrow.request and first.request.source is arrow.request.source
         overlaps = spans[arrow][0] <= max(spans[other][1] for other in wave)
-        return bool(answers_same or overlaps) and arrow.source.trigger not in wave  # a relay has its own label
+        is_near = arrow.source.time - first.source.time <= pause
+        return bool(answers_same or overlaps) and is_near and arrow.source.trigger not in wave  # no relay
 
     waves: list[list[Arrow]] = []
     for arrow in spans:

@@ -27,6 +27,7 @@ def described(run: Run, steps: list[Step], positions: list[int], rows: range) ->
     lanes = run.timeline.get("lanes", run.names)
     servers = frozenset(run.timeline.get("nodes", ()))
     scene = Scene(steps, dict.fromkeys(lanes, Lifeline()), servers=servers, is_timed=run.is_timed)
+    scene.now = round(run.timeline.get("now", 0) * 1e9) or run.time_of(rows.stop)
     _name_messages(run, scene)
     for step in steps:
         if step.kind == "timer":

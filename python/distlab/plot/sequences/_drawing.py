@@ -206,12 +206,15 @@ class Diagram:
                 labelled.add(step.kind)
                 font = STATE._replace(tint=TONES["waiting"]) if step.kind == "wait" else TIMER
                 yield SideText(step.lane, step.cause.y + 8, text, font, step.y - step.cause.y)
-        for call in self._calls:
-            if call.end is None and call.result == "no response" and call is self._last_call(call.begin.lane):
-                yield SideText(call.begin.lane, self._height - 8, "no response yet", OPERATION._replace(colour=GREY))
+        waiting = (call for call in self._calls if call.result == "no response" and not self._end_of(call))
+        text = f"no response by {duration_text(self.scene.now)}" if self.scene.is_timed else "no response yet"
+        for lane in dict.fromkeys(call.begin.lane for call in waiting):
+            yield SideText(lane, self._height - 8, text, OPERATION._replace(colour=GREY))
 
-    def _last_call(self, lane: str) -> Call:
-        return [call for call in self._calls if call.begin.lane == lane and call.end is None][-1]
+    def _end_of(self, call: Call) -> Step | None:
+        """Return the step at which an operation's bar ends: its response, or else the crash of its node."""
+        later = self.scene.steps[self.scene.steps.index(call.begin) :] if call.end is None else ()
+        return call.end or next((step for step in later if (step.kind, step.lane) == ("crash", call.begin.lane)), None)
 
     def _wait_text(self, step: Step) -> str:
         """Return the text for the time that a step has waited for the processor, the disk or a timer."""
@@ -367,7 +370,7 @@ class Diagram:
         for step in self.scene.steps:
             x, y = self._x.get(step.lane, 0.0), self._top + step.y
             for call in step.begins:
-                end = self._top + self._y(call.end, self._height - 2) + 2
+                end = self._top + self._y(self._end_of(call), self._height - 2) + 2
                 sheet.line([(x, y - 2), (x, end)], INK, 2.6, layer=4, weight=10)
             if self._wait_text(step) and step.cause is not None:
                 colour, width = (TONES["waiting"], 8.0) if step.kind == "wait" else ("#8A8A8A", 4.0)

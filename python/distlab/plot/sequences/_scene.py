@@ -135,6 +135,8 @@ class Scene:
     left_out: Counter[str] = field(default_factory=Counter)
     """The numbers of messages that are not drawn, by the plural for them."""
     remarks: list[str] = field(default_factory=list)
+    now: int = 0
+    """The time at which the run ends."""
     is_timed: bool = True
     is_cut: bool = False
     """Whether later rows of the subject were not read."""

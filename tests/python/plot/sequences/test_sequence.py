@@ -105,7 +105,7 @@ def test_equal_episodes_are_folded():
     cluster.call("a", "go")
     found = texts(cluster.run_for("100.05s"))
     assert "\N{MULTIPLICATION SIGN} 1,000, every 100 ms" in found and found.count("help") == 2
-    assert "no response yet" in found
+    assert "no response by 100 s" in found
 
 
 @dataclass
