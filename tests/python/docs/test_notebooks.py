@@ -1,4 +1,4 @@
-"""Every notebook runs from top to bottom without warnings, and its stored outputs include all of its plots.
+"""Every notebook runs from top to bottom without warnings, its figures are legible, and its file stores all of them.
 
 The default tier runs the tour. ``UPDATE=1`` runs all, and stores their new outputs.
 """
@@ -15,6 +15,7 @@ import pytest
 import distlab as dl
 from distlab.__main__ import main
 from small_png import EDGE_ERROR, compressed
+from support import legible
 from support.paths import ROOT
 from support.platforms import WINDOWS
 from support.servers import require
@@ -26,11 +27,29 @@ SECONDS = 240
 
 QUICK = NOTEBOOKS if "UPDATE" in os.environ else NOTEBOOKS[:1]
 
+# pyzmq warns on Windows.
+ignore_proactor_warning = pytest.mark.filterwarnings("ignore:Proactor event loop does not implement:RuntimeWarning")
+
 
 def pictures(notebook):
     """Return the number of images in the output of each code cell."""
     outputs = [cell.get("outputs", []) for cell in notebook.cells if cell.cell_type == "code"]
     return [sum("image/png" in it.get("data", {}) for it in each) for each in outputs]
+
+
+def execute(notebook, log):
+    """Run a notebook in place, and return the index of the cell and the faults of each illegible figure."""
+    nbclient = pytest.importorskip("nbclient")
+    log.touch()
+    # The kernel runs this line before the first cell, so the cells and their execution counts stay as they are.
+    setup = f"__import__('runpy').run_path({legible.__file__!r})['log_faults']({str(log)!r})"
+    options = {"timeout": SECONDS, "kernel_name": "python3", "record_timing": False, "coalesce_streams": True}
+    options["extra_arguments"] = [f"--IPKernelApp.exec_lines={setup}"]
+    nbclient.NotebookClient(notebook, resources={"metadata": {"path": str(FOLDER)}}, **options).execute()
+    checked = [json.loads(line) for line in log.read_text(encoding="utf-8").splitlines()]
+    assert len(checked) >= sum(pictures(notebook)), "a figure was shown, but not checked"
+    indices = {cell.get("execution_count"): index for index, cell in enumerate(notebook.cells)}
+    return [(indices[count], faults) for count, faults in checked if faults]
 
 
 def compress_outputs(notebook):
@@ -88,16 +107,15 @@ def test_the_index_lists_every_notebook_with_a_question():
 
 
 @pytest.mark.parametrize("path", [it if it in QUICK else slow(it) for it in NOTEBOOKS], ids=lambda path: path.stem)
-@pytest.mark.filterwarnings("ignore:Proactor event loop does not implement:RuntimeWarning")  # pyzmq on Windows
-def test_notebook_runs(path):
+@ignore_proactor_warning
+def test_notebook_runs(path, tmp_path):
     if path.stem == "25_real_servers":
         require("etcd", "redis-server", modules=["redis"])
-    nbclient, nbformat = pytest.importorskip("nbclient"), pytest.importorskip("nbformat")
+    nbformat = pytest.importorskip("nbformat")
     stored = nbformat.read(path, as_version=4)
     fresh = nbformat.read(path, as_version=4)
     nbformat.validate(stored)
-    options = {"timeout": SECONDS, "kernel_name": "python3", "record_timing": False, "coalesce_streams": True}
-    nbclient.NotebookClient(fresh, resources={"metadata": {"path": str(FOLDER)}}, **options).execute()
+    illegible = execute(fresh, tmp_path / "faults.jsonl")
     warned = [it.text for cell in fresh.cells for it in cell.get("outputs", []) if it.get("name") == "stderr"]
     assert warned == []
     assert sum(pictures(fresh)) > 0
@@ -106,6 +124,17 @@ def test_notebook_runs(path):
         nbformat.write(fresh, path)
     else:
         assert pictures(stored) == pictures(fresh), "run `make notebooks`: readers of the file miss its pictures"
+    assert illegible == []
+
+
+@pytest.mark.thorough
+@ignore_proactor_warning
+def test_an_illegible_figure_of_a_notebook_is_reported_with_its_cell(tmp_path):
+    v4 = pytest.importorskip("nbformat").v4
+    draw = "plt.figure(figsize=(1, 1)).gca().text(0, 0, 'x', size={}).axes.axis('off');"
+    cells = [v4.new_code_cell(code) for code in ("import matplotlib.pyplot as plt", draw.format(9), draw.format(5))]
+    notebook = v4.new_notebook(cells=[v4.new_markdown_cell("# Title"), *cells])
+    assert execute(notebook, tmp_path / "faults.jsonl") == [(3, [["small", "x (5.0 pt)"]])]
 
 
 def test_copying_notebooks_keeps_edited_ones(tmp_path, capsys):
