@@ -137,6 +137,11 @@ class ReaderInterface:
 
     # -- pictures -------------------------------------------------------------------------------------
 
+    @property
+    def _whole(self) -> Cluster:
+        """The system that this cluster is a part of, or else itself."""
+        return cast("Cluster", self)
+
     def _host_of(self, node: str) -> str:
         """Return the node at which pictures show this one: itself, unless it is a guest in a system."""
         return node
@@ -211,11 +216,6 @@ class ClusterInterface(ReaderInterface):
 
     _swarm: SwarmState  # shared by a system and its parts
     _monitored: Mapping[str, Predicate] = {}  # the predicates that are checked after every step; never changed in place
-
-    @property
-    def _whole(self) -> Cluster:
-        """The system that this cluster is a part of, or else itself."""
-        return cast("Cluster", self)
 
     def _named_parts(self) -> dict[str, Cluster]:
         """Return the parts, whose own guarantees a fault run checks too."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import numbers
-from collections.abc import Collection, Mapping, Set
+from collections.abc import Collection, Mapping, Sequence, Set
 from dataclasses import fields, is_dataclass
 from enum import Enum
 from itertools import islice
@@ -12,7 +12,7 @@ from typing import Any
 from .. import units
 from .._core import Content
 
-__all__ = ["counted", "duration_text", "plain_message", "size_text", "value_text"]
+__all__ = ["counted", "differences", "duration_text", "plain_message", "size_text", "value_text"]
 
 MAX_CHARACTERS = 24
 """The length above which a text or a collection is summarized."""
@@ -115,6 +115,24 @@ def plain_message(kind: str, payload: Any) -> tuple[str, tuple[str, ...]]:
     if texts and kind == type(payload).__name__ and type(payload).__module__ == "builtins":  # it has no kind of its own
         return ", ".join((*texts, *more)), ()
     return name, (*texts, *more)
+
+
+def differences(payloads: Sequence[Any]) -> list[str]:
+    """Return a text for each of some unequal messages: the first field that tells all apart, or else a number.
+
+    Examples
+    --------
+    >>> differences([("order", 1, "attack"), ("order", 1, "retreat")]), differences([0.123456, 0.123457])
+    (['with attack', 'with retreat'], ['variant 1', 'variant 2'])
+    """
+    tables = [
+        _named(data) or [("", item) for item in (data if isinstance(data, list | tuple) else ())] for data in payloads
+    ]
+    for column in zip(*tables, strict=False):
+        texts = [f"with {name}{'=' * bool(name)}{value_text(value)}" for name, value in column]
+        if len(set(texts)) == len(texts):
+            return texts
+    return [f"variant {number:,}" for number in range(1, len(payloads) + 1)]
 
 
 def _is_tag(field: Any, value: Any, kind: str) -> bool:

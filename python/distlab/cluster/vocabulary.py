@@ -76,7 +76,9 @@ class Vocabulary:
         """Return the name of a timer, or "" if it is not worth showing."""
         words, name = NETWORK_STACK if self._protocol == SOCKETS else self.words_of(node), value_text(kind)
         usual = name if name.endswith(("timer", "timeout")) else f"{name} timer"
-        return usual if words is None else words.timers.get(kind, usual.replace("_", " "))
+        if words is None:  # a timer that is not named by a text has the name of its type
+            return "timer" if kind in ("int", "float", "tuple", "str") else usual
+        return words.timers.get(kind, usual.replace("_", " "))
 
     def note(self, node: str, label: str, number: int) -> str:
         """Return the text of a note, or "" if it is not worth showing.
@@ -112,8 +114,8 @@ class Vocabulary:
     def operation(self, op: Mapping[str, Any]) -> tuple[str, str]:
         """Return the request and the result of an operation, as ``World.op`` returns it."""
         words = self.words_of(op["node"])
-        if words and words.operation and (texts := words.operation(op)):
-            return texts
+        if words and words.operation and (own := words.operation(op)):
+            return own
         kind, argument, result = op["kind"], op["argument"], op["result"]
         if kind == "txn" and _are_accesses(argument):
             texts = [

@@ -97,7 +97,10 @@ class Words:
     """The words of one system. Its keys are the labels of the trace."""
 
     messages: Mapping[str, Message] = field(default_factory=dict)
-    """The words for every kind of message. Where embedded protocols share a kind, ``"outer.kind"`` tells them apart."""
+    """The words for every kind of message. Where embedded protocols share a kind, ``"outer.kind"`` tells them apart.
+
+    Those under ``"self.kind"`` are for a node's message to itself.
+    """
     timers: Mapping[str, str] = field(default_factory=dict)
     """The name of each timer, if that is not its label followed by "timer". An empty name hides the timer."""
     waits: Mapping[str, str] = field(default_factory=dict)
@@ -124,7 +127,7 @@ class Words:
             ((outer, data),) = data.items()
         message = self.messages.get(f"{outer}.{kind}") or self.messages.get(kind)
         if message is None or payload is None:
-            return message and message.bare
+            return None if message is None else message.bare
         return message.label(data[kind] if isinstance(data, dict) and kind in data else data)
 
 

@@ -6,6 +6,7 @@ import itertools
 import math
 import random
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, ClassVar, Literal, NamedTuple, Unpack
 
@@ -379,6 +380,12 @@ class Generals(Cluster):
         [6, 30, 120]
         """
         return [math.perm(len(self.nodes) - 1, it + 1) for it in range(self._config["rounds"] + 1)]
+
+    def _timeline(self) -> dict[str, Any]:
+        timeline = super()._timeline()
+        with suppress(AttributeError):  # an invariant may be violated while the constructor runs
+            timeline["traitors"] = list(self.traitors)
+        return timeline
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the traitors, and the number of orders that each lieutenant has heard until its decision.

@@ -38,6 +38,8 @@ def fault_text(fault: Any) -> str:
         return f"the clock of {targets} jumps {direction} by {units.number_text(units.seconds(abs(fields['by'])), 4)} s"
     if kind == "clock drift":
         return f"the clock of {targets} runs at {1 + fields['ppb'] / 1e9:.10g} times the true rate"
+    if kind == "lie":
+        return f"{fields['node']} {'stops lying' if fields['how'] == 'truth' else 'begins to lie'}"
     if kind == "disk full":
         return f"the disk of {targets} {'is full' if fields['full'] else 'has room again'}"
     if kind == "disk error":

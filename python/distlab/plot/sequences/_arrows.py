@@ -73,8 +73,8 @@ def waves_of(scene: Scene, inks: Mapping[Arrow, str]) -> list[list[Arrow]]:
         first, is_loop = wave[0], arrow.to == arrow.source.lane
         if (texts[first], looks[first]) != (texts[arrow], looks[arrow]) or is_loop or first.to == first.source.lane:
             return False
-        if first.source is arrow.source:
-            return True
+        if first.content != arrow.content or first.source is arrow.source:
+            return first.content == arrow.content
         answers_same = first.request and arrow.request and first.request.source is arrow.request.source
         overlaps = spans[arrow][0] <= max(spans[other][1] for other in wave)
         is_near = arrow.source.time - first.source.time <= pause

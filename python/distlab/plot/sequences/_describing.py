@@ -5,11 +5,15 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections import defaultdict, deque
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from typing import Any
 
 import numpy as np
 
+from ..._core import encode
+from ...cluster.value_text import differences
 from ...cluster.words import NodeState
+from ...errors import DistlabError
 from ...experiments.stories.fault_texts import fault_text
 from ..diagrams._contents import payloads_of
 from ._run import Run
@@ -47,17 +51,40 @@ def _name_messages(run: Run, scene: Scene) -> None:
     arrows = scene.arrows
     payloads, problem = payloads_of(run.trace, {arrow.id: arrow.sender for arrow in arrows if not arrow.original})
     scene.remarks += [f"{problem[0].upper()}{problem[1:]}."] if problem else []
+    faults = (fault for fault in run.timeline.get("faults", ()) if isinstance(fault, Mapping))
+    byzantine = {fault["lie"].get("node") for fault in faults if "lie" in fault}
     unanswered: dict[tuple[str, str], Arrow] = {}  # the latest request on each route
     for arrow in arrows:
         if arrow.original is not None:
             arrow.label, arrow.request = arrow.original.label, arrow.original.request
+            arrow.content = arrow.original.content
             continue
         arrow.label = run.vocabulary.message(arrow.sender, arrow.kind, payloads.get(arrow.id))
+        words = run.vocabulary.words_of(arrow.sender)
+        if words is None or arrow.sender in byzantine:
+            with suppress(DistlabError):
+                arrow.content = encode(payloads.get(arrow.id))
+        if words is not None and arrow.to == arrow.source.lane and f"self.{arrow.kind}" in words.messages:
+            arrow.label = words.messages[f"self.{arrow.kind}"].bare
         arrow.request = _request_of(arrow, unanswered.get((arrow.to, arrow.source.lane)))
         if arrow.request is None and not arrow.label.is_reply:
             unanswered[arrow.source.lane, arrow.to] = arrow
         elif arrow.request is not None and arrow.request.label.background and not arrow.label.is_refusal:
             arrow.label = arrow.label._replace(background=arrow.request.label.background)
+    _tell_apart(arrows, payloads)
+
+
+def _tell_apart(arrows: list[Arrow], payloads: Mapping[int, Any]) -> None:
+    """Add a field to the labels that are equal although their messages differ: one that differs, or a number."""
+    alike = defaultdict[str, list[Arrow]](list)
+    for arrow in (arrow for arrow in arrows if arrow.content):
+        alike[arrow.label.text].append(arrow)
+    for group in alike.values():
+        variants = {arrow.content: payloads.get((arrow.original or arrow).id) for arrow in group}
+        if len(variants) > 1:
+            texts = dict(zip(variants, differences(list(variants.values())), strict=True))
+            for arrow in group:
+                arrow.label = arrow.label._replace(fields=(*arrow.label.fields, texts[arrow.content]))
 
 
 def _request_of(arrow: Arrow, latest: Arrow | None) -> Arrow | None:
@@ -87,19 +114,21 @@ def _add_bands(run: Run, scene: Scene) -> None:
     for node, steps in by_node.items():
         role, state, current = ("", 0), None, Lifeline()
         changes = zip(_at_steps(roles[node], steps, end, 1), _at_steps(states[node], steps, end, 0), strict=True)
-        for step, (new_role, new_state) in zip([None, *steps], changes, strict=True):
-            if step is not None and not new_role and not new_state:
+        for changed, (new_role, new_state) in zip([None, *steps], changes, strict=True):
+            if changed is not None and not new_role and not new_state:
                 continue
             role, state = new_role or role, new_state or state
             before, current = current, _lifeline(run, node, role, state)
-            if step is None:
+            if changed is None:
                 scene.lifelines[node] = current
             else:
-                step.role = current.role if current.role != before.role else None
-                step.state = current.state if current.state != before.state else None
+                changed.role = current.role if current.role != before.role else None
+                changed.state = current.state if current.state != before.state else None
 
 
 def _lifeline(run: Run, node: str, role: tuple[str, int], state: Any) -> Lifeline:
+    if node in run.timeline.get("traitors", ()):  # its state does not bind it
+        return Lifeline(Band("traitor", "bad"))
     words = run.vocabulary.words_of(node)
     texts = [run.vocabulary.role(node, *role), ""]
     if words is not None and words.state is not None and state is not None:
@@ -165,7 +194,7 @@ def _add_faults(run: Run, scene: Scene, positions: list[int], rows: range) -> No
         time, row = int(timeline["time_ns"][index]), int(timeline["row"][index])
         if row > rows.stop or (scene.steps and time > max(scene.steps[-1].time, run.time_of(rows.stop - 1))):
             break
-        kind, fields = (fault, {}) if isinstance(fault, str) else next(iter(fault.items()))
+        kind, fields = (fault, dict[str, Any]()) if isinstance(fault, str) else next(iter(fault.items()))
         node, before = fields.get("node", ""), cut_off
         cut_off = _cut_off(before, kind, fields)
         if row < rows.start or (row == rows.start and time < run.time_of(rows.start)):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections import Counter
 from collections.abc import Iterator
 from itertools import pairwise
 from typing import NamedTuple
@@ -180,7 +181,10 @@ class Diagram:
             texts.append((step.text, TIMER, -6))
         elif step.kind == "fault" and step.lane:
             texts.append((step.text, FAULT, 0))
-        texts += [(", ".join(dict.fromkeys(step.notes)), NOTE, 0)] if step.notes else []
+        notes = [
+            note + f" \N{MULTIPLICATION SIGN} {count:,}" * (count > 1) for note, count in Counter(step.notes).items()
+        ]
+        texts += [(", ".join(notes), NOTE, 11 * len(lines))] if notes else []
         for text, font, offset in texts if step.lane in self._lifelines else ():
             yield SideText(step.lane, step.y + offset, font.wrapped(text, MAX_SIDE_WIDTH * self._narrowing), font)
 
@@ -198,7 +202,7 @@ class Diagram:
         for step in self.scene.steps:
             yield from self._texts_of(step)
         for lane, (_, stretches) in self._lifelines.items():
-            for before, stretch in pairwise([None, *stretches]):
+            for before, stretch in zip([None, *stretches], stretches, strict=False):
                 yield from self._band_texts(lane, before, stretch)
         labelled = set()
         for step in self.scene.steps:
@@ -220,6 +224,11 @@ class Diagram:
         """Return the text for the time that a step has waited for the processor, the disk or a timer."""
         if step.cause is None or step.cause.lane != step.lane or step.cause.time == step.time:
             return ""
+        stretches = self._lifelines[step.lane][1]
+        if step.kind == "handle" and any(
+            part.outage == PAUSED and part.end and step.cause.time < part.end.time <= step.time for part in stretches
+        ):
+            return ""  # the pause explains it
         waited = duration_text(step.time - step.cause.time)
         if step.kind == "wait":
             return f"{step.text}, {waited}" if self.scene.is_timed else step.text
@@ -284,11 +293,11 @@ class Diagram:
         sentences += [f"Not drawn: {', '.join(hidden)}."] if hidden else []
         return " ".join([*sentences, *scene.remarks])
 
-    def _fold_texts(self) -> list[tuple[tuple[Step, Step], str]]:
-        return [
-            ((fold.first, fold.last), f"\N{MULTIPLICATION SIGN} {fold.count_:,}, every {duration_text(fold.period)}")
-            for fold in self.scene.folds
-        ]
+    def _fold_texts(self) -> Iterator[tuple[tuple[Step, Step], str]]:
+        for fold in self.scene.folds:
+            shortest, longest = duration_text(min(fold.periods)), duration_text(max(fold.periods))
+            pace = f"every {shortest}" if shortest == longest else f"{shortest} to {longest} apart"
+            yield (fold.first, fold.last), f"\N{MULTIPLICATION SIGN} {fold.count_:,}, {pace}"
 
     def _tick_texts(self) -> list[tuple[Step, str]]:
         """Return the times of steps, the most important first, with the digits that tell messages apart."""
@@ -348,7 +357,8 @@ class Diagram:
 
     def _draw_lifeline(self, sheet: Sheet, lane: str, breaks: list[float]) -> None:
         x = self._x[lane]
-        for before, stretch in pairwise([None, *self._lifelines[lane][1]]):
+        stretches = self._lifelines[lane][1]
+        for before, stretch in zip([None, *stretches], stretches, strict=False):
             top, bottom = self._top + self._y(stretch.begin, 0), self._top + self._y(stretch.end, self._height)
             ends = [(x, top), (x, bottom)]
             sheet.line(ends, LINE, 1.0, (0, (1, 2)) if stretch.outage == DOWN else "-", layer=2, weight=3)

@@ -6,7 +6,7 @@ import math
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
-from ...cluster.value_text import counted, duration_text
+from ...cluster.value_text import counted
 from ..common import _style as style
 from ..common._text import literal_text
 from ._drawing import Diagram
@@ -78,7 +78,7 @@ def _first_parts(scene: Scene, *, has_axes: bool) -> Iterator[tuple[Scene, str]]
 
     def advice(part: Scene) -> str:
         share = "" if scene.is_cut else f" of {total:,}"
-        until = f", up to {duration_text(part.steps[-1].time)}" if scene.is_timed else ""
+        until = f", up to {part.steps[-1].time / 1e9:,.6g} s" if scene.is_timed else ""
         choice = f"Choose another with follow=, window= or nodes={', or pass larger axes' * has_axes}."
         return f"This is only the first part: {len(part.arrows):,}{share} messages{until}. {choice}"
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable
 from typing import Any
 
@@ -51,7 +52,11 @@ def followed_calls(operations: list[Followed], scene: Scene, *, must_exist: bool
         by_time.setdefault(call.op["called_ns"], []).append(call)
     found: list[Call] = []
     for op in operations:
-        candidates = [call for call in by_time.get(round(op.invoked * units.SECOND), ()) if call not in found]
+        candidates = [
+            call
+            for call in by_time.get(round(op.invoked * units.SECOND), ())
+            if call not in found and _may_be(op, call)
+        ]
         if candidates:
             found.append(max(candidates, key=lambda call: _likeness(op, call)))
         elif must_exist:
@@ -60,12 +65,24 @@ def followed_calls(operations: list[Followed], scene: Scene, *, must_exist: bool
     return found
 
 
+def _may_be(op: Followed, call: Call) -> bool:
+    """Return whether a call that began at the time of an operation agrees with it. A fork may have run further."""
+    replied = call.op.get("replied_ns")
+    has_other_end = replied is not None and not math.isnan(op.completed) and units.seconds(replied) != op.completed
+    if isinstance(op, Op):
+        row = op._row
+        return (
+            not has_other_end and call.op["node"].endswith(row["node"]) and call.op.get("call") in (row["call"], None)
+        )
+    # A system's history may describe an operation in other terms, but keeps its key.
+    keys, kinds = (call.op.get("key"), op.key), {call.op["kind"], op.kind}
+    return not has_other_end and (None in keys or str(keys[0]) == str(keys[1])) and kinds != {"read", "write"}
+
+
 def _likeness(op: Followed, call: Call) -> tuple[bool, ...]:
     """Rank the calls that began at the time of an operation. A history's operation has no number."""
     if isinstance(op, Op):
-        row = op._row
-        is_at_node = call.op["node"].endswith(row["node"])
-        return is_at_node and op.number == call.number, is_at_node, call.op.get("call") == row["call"]
+        return (op.number == call.number,)
     replied = call.op.get("replied_ns")
     has_same_end = replied is not None and units.seconds(replied) == op.completed
     process = str(op.process).partition("#")[0]

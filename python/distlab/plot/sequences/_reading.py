@@ -138,7 +138,7 @@ class _Reader:
             return self._continued(last, time, node)
         if record.trigger == "call":
             call = self._calls.get(("", origin))
-            return self._continued(call and call.begin, time, node)
+            return self._continued(call.begin if call else None, time, node)
         if record.trigger == "release":
             holder = self._recorded.get(origin)
             if last is not None and (last.kind, last.time, last.cause) == ("release", time, holder):

@@ -30,9 +30,10 @@ class Run:
     def __init__(self, source: Any) -> None:
         if not isinstance(source, Cluster | Trace):
             raise ParameterTypeError("cluster", source, "a cluster, its trace, a failure, or a counterexample")
-        self.part: str = getattr(source, "_part_name", "")
-        self.cluster: Any = source._system if self.part else source if isinstance(source, Cluster) else None
-        self.trace: Trace = source if self.cluster is None else self.cluster.trace
+        self.part = source._part_name if isinstance(source, Cluster) else ""
+        whole: Any = source._whole if isinstance(source, Cluster) else source
+        self.cluster: Any = whole if isinstance(whole, Cluster) else None
+        self.trace: Trace = whole if self.cluster is None else self.cluster.trace
         self.timeline: Mapping[str, Any] = self.trace._timeline or {}
         self.names: list[str] = list(self.trace.columns["names"])
         self.vocabulary = Vocabulary(self.timeline.get("protocols", {}), self.names)

@@ -91,6 +91,8 @@ class Arrow:
     sender: str = ""
     """The node in the trace, which may be a guest of the source."""
     label: Label = Label("")  # noqa: RUF009
+    content: bytes = b""
+    """Its data, if messages with equal labels may differ in a way that matters. They are then not drawn as equal."""
     target: Step | None = None
     loss: str = ""
     """The reason why it was dropped."""
@@ -107,7 +109,8 @@ class Fold(NamedTuple):
     first: Step
     last: Step
     count_: int
-    period: float
+    periods: tuple[int, ...]
+    """The times from each episode to the next."""
     end: int
 
 

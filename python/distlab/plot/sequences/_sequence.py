@@ -186,7 +186,7 @@ def _indices(run: Run, operations: list[Followed] | None, window: tuple[float, f
         since = float(np.nextafter(begin, math.inf))
         trace._checked("the messages of a sequence diagram", "full", accept=Gap.CLEARED, since=since)
     is_chosen = np.zeros(len(times), np.bool_)
-    first, last = np.searchsorted(times, begin), np.searchsorted(times, end, "right")
+    first, last = int(np.searchsorted(times, begin)), int(np.searchsorted(times, end, "right"))
     if operations is None or last - first <= ROWS_READ[1]:
         return np.arange(first, min(last, first + ROWS_READ[-1] + 1))
     for op in operations:

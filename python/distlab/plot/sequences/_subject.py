@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Hashable, Iterable, Iterator
 from dataclasses import replace
-from itertools import chain
+from itertools import chain, pairwise
 
 from ._scene import DOWN, PAUSED, Arrow, Call, Fold, Scene, Step
 
@@ -168,8 +168,9 @@ def fold(scene: Scene) -> None:
         length = max(repeats, key=lambda length: (repeats[length] - 1) * length)
         steps, end = [*chain(*episodes[index : index + length])], index + length * repeats[length]
         if repeats[length] > 1:
-            period = (episodes[end - length][0].time - steps[0].time) / (repeats[length] - 1)
-            scene.folds.append(Fold(steps[0], steps[-1], repeats[length], period, episodes[end - 1][-1].time))
+            starts = [episode[0].time for episode in episodes[index:end:length]]
+            periods = tuple(later - earlier for earlier, later in pairwise(starts))
+            scene.folds.append(Fold(steps[0], steps[-1], repeats[length], periods, episodes[end - 1][-1].time))
         scene.steps += steps
         index = end
 
@@ -182,7 +183,9 @@ def _shape(episode: list[Step]) -> Hashable:
     """Return a value that is equal for episodes that look the same. One that changes anything equals no other."""
     if any(step.begins or step.completes or step.role or step.state or step.kind in _FAULTS for step in episode):
         return id(episode)
-    sent = Counter((step.lane, arrow.to, arrow.label.text, arrow.loss) for step in episode for arrow in step.sent)
+    sent = Counter(
+        (step.lane, arrow.to, arrow.label.text, arrow.content, arrow.loss) for step in episode for arrow in step.sent
+    )
     return frozenset(sent.items()), frozenset((step.lane, step.text, *step.notes) for step in episode)
 
 
@@ -278,4 +281,4 @@ def arranged(scene: Scene, lanes: Iterable[str]) -> list[str]:
     first = {lane: place for place, lane in enumerate(dict.fromkeys(to for _, to in routes))}
     if first.get(best[-1], len(first)) < first.get(best[0], len(first)) and length(best[::-1]) <= 1.2 * length(best):
         best = best[::-1]
-    return [*clients[:left], *(best if length(best) < 0.85 * length(servers) else servers), *clients[left:]]
+    return [*clients[:left], *(best if length(best) < 0.75 * length(servers) else servers), *clients[left:]]

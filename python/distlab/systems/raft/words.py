@@ -69,6 +69,7 @@ WORDS = Words(
         "append_entries_reply": Message(
             "AppendEntries reply", is_reply=True, refine=lambda reply: _APPENDED if reply["success"] else _REJECTED
         ),
+        "self.append_entries_reply": Message("own log synced"),
         "install_snapshot": Message("InstallSnapshot", "index {last_included_index}", is_reply=False),
         "install_snapshot_reply": Message("chunk received", is_reply=True),
         "read_index": Message("ReadIndex"),

@@ -270,3 +270,51 @@ def test_operations_of_another_run_and_passed_verdicts_are_refused():
     other.run_until(other.client("ann").get("x"))
     with pytest.raises(dl.ParameterError, match="no counterexample"):
         dl.plot.sequence(other, follow=other.history.check("linearizable"))
+
+
+def test_a_backoff_is_not_drawn_as_a_period():
+    rpc = dl.Rpc("arith", nodes=["ann"], seed=1, trace="full", retry=dl.Retry("100ms", factor=2))
+    rpc.crash("server").client("ann").call("ArithService.Multiply", {"A": 7, "B": 8})
+    assert any(text.endswith("200 ms to 3.2 s apart") for text in texts(rpc.run(until="7s")))
+
+
+class Equivocator(Sender):
+    def on_start(self, cx):
+        for to, msg in zip("bc", self.msg, strict=True):
+            cx.send(to, msg)
+
+
+@pytest.mark.parametrize(
+    "messages",
+    [
+        [("propose", 1, 1, 0, "attack"), ("propose", 1, 1, 0, "retreat")],
+        [("data", bytes([0]) * 99), ("data", bytes([1]) * 99)],
+        [("at", 0.1234567), ("at", 0.1234568)],
+    ],
+)
+def test_unequal_messages_never_share_a_label(messages):
+    nodes = {"a": Equivocator(msg=messages), "b": Sender(), "c": Sender()}
+    found = texts(dl.Cluster.of(nodes, trace="full").run())
+    assert len({text for text in found if text.startswith(messages[0][0])}) == 2
+
+
+def test_another_operation_at_the_same_time_is_not_followed():
+    raft = elected()
+    fork = raft.fork()
+    raft.client("ann").put("x", 1)
+    other = fork.client("ann").get("y")
+    for follow in (other, fork.run_for("1s").history):
+        with pytest.raises(dl.ParameterError, match="another run"):
+            dl.plot.sequence(raft.run_for("1s"), follow=follow)
+
+
+def test_deliveries_in_one_step_are_counted():
+    group = dl.Broadcast(3, reliability="best-effort", order="causal", seed=1, trace="full")
+    group.script_messages("n0", "n2", ["9ms"]).broadcast("n0", "question")
+    group.run_for("3ms").broadcast("n1", "answer")
+    assert "delivers \N{MULTIPLICATION SIGN} 2" in texts(group.run_for("20ms"))
+
+
+def test_traitors_and_lies_are_named():
+    assert "traitor" in texts(dl.Generals(4, traitors=["g0"], seed=1, trace="full").run_for("1s"))
+    assert "n0 begins to lie" in texts(elected().lie("n0", slight=True).run_for("0.1s"), window=(0.99, 1.1))
