@@ -58,6 +58,9 @@ _OTHER_ENTRIES = frozenset({"crash", "duplicate", "in flight", "lost", *(name fo
 MAX_LABELLED_NOTES = 60
 MAX_LANE_LABELS = 100
 
+_FAULT = 2
+"""The kind of change in the simulator's timeline that is a fault."""
+
 MAX_CONTENTS = 60
 """Above this number of messages in the window, arrows are not labelled."""
 
@@ -222,7 +225,7 @@ def spacetime(
     noted = _notes(rows, words, lanes, (begin, end), notes) if "note" in kinds else {}
     is_own_figure, ax = ax is None, style.axes(ax, _figure_size(len(lanes), has_contents=bool(said)))
     ax.set(xlim=(begin, end), ylim=(max(len(lanes), 1) - 0.5, -1.0 if noted else -0.5))
-    _draw_lanes(ax, rows, lanes, begin, end)
+    _draw_lanes(ax, trace, rows, lanes, begin, end)
     colours = _colours(rows, messages.label)
     lines = lines_of(messages, lanes, (end - begin) / 20)
     faint = np.zeros(len(messages.sent), np.bool_) if around is None else ~around.touches(messages.row, messages.fate)
@@ -451,10 +454,13 @@ def _lanes(rows: Trace, nodes: Collection[str] | None) -> list[int]:
     return [index[name] for name in dict.fromkeys(nodes)]
 
 
-def lane_breaks(rows: Trace) -> list[tuple[int, int, int, str]]:
-    """Return the outages as (node, first row, last row or -1 if it has not ended, "down" or "paused")."""
+def lane_breaks(rows: Trace, trace: Any = None) -> list[tuple[int, int, int, str]]:
+    """Return the outages as (node, first row, last row or -1 if it has not ended, "down" or "paused").
+
+    The timeline of ``trace`` adds those that began before the first row.
+    """
     found: list[tuple[int, int, int, str]] = []
-    begun: dict[int, tuple[int, str]] = {}
+    begun = {rows.names.index(node): (0, state) for node, state in _earlier_outages(trace).items() if len(rows.time)}
     for i in np.flatnonzero(np.isin(rows.kind, ["crash", "pause", "resume", *UP]) & (rows.node != NO_NODE)).tolist():
         node, kind = int(rows.node[i]), str(rows.kind[i])
         if node in begun:
@@ -465,16 +471,33 @@ def lane_breaks(rows: Trace) -> list[tuple[int, int, int, str]]:
     return sorted(found + [(node, since, -1, state) for node, (since, state) in begun.items()], key=lambda it: it[1])
 
 
-def _draw_lanes(ax: Axes, rows: Trace, lanes: list[int], begin: float, end: float) -> None:
+def _earlier_outages(trace: Any) -> dict[str, str]:
+    """Return the nodes that are down or paused where a trace begins, after it has dropped rows or was cleared."""
+    timeline, states = getattr(trace, "_timeline", None) or {}, {"crash": "down", "wipe": "down", "pause": "paused"}
+    if "faults" not in timeline or not (trace.dropped or trace._lapses):
+        return {}
+    outages: dict[str, str] = {}
+    rows = np.asarray(timeline["row"])[np.asarray(timeline["kind"]) == _FAULT]
+    for row, fault in zip(rows.tolist(), timeline["faults"], strict=True):
+        for kind, fields in fault.items() if row <= trace.dropped and isinstance(fault, dict) else ():
+            if kind in states:
+                outages[fields["node"]] = states[kind]
+            elif kind in ("recover", "resume"):
+                outages.pop(fields["node"], None)
+    return outages
+
+
+def _draw_lanes(ax: Axes, trace: Any, rows: Trace, lanes: list[int], begin: float, end: float) -> None:
     """Draw each node's line: solid while it is up, dotted while it is paused, and absent while it is down."""
     breaks: dict[int, list[tuple[int, int, str]]] = {}
-    for node, first, last, state in lane_breaks(rows):
+    for node, first, last, state in lane_breaks(rows, trace):
         breaks.setdefault(node, []).append((first, last, state))
     stretches: dict[str, list[tuple[int, float, float]]] = {"up": [], "paused": [], "down": []}
     for lane, node in enumerate(lanes):
         since = begin
         for first, last, state in breaks.get(node, ()):
             start, stop = (min(float(rows.time[it]), end) if it >= 0 else end for it in (first, last))
+            start = start if rows.kind[first] in ("crash", "pause") and rows.node[first] == node else begin
             stretches["up"].append((lane, since, start))
             stretches[state].append((lane, max(start, since), stop))
             since = max(since, stop)

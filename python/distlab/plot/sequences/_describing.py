@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections import defaultdict, deque
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
+from itertools import chain
 from typing import Any
 
 import numpy as np
@@ -19,7 +20,7 @@ from ..diagrams._contents import payloads_of
 from ._run import Run
 from ._scene import DOWN, PAUSED, Arrow, Band, Lifeline, Scene, Step
 
-_ROLE, _FAULT = 1, 2
+_ROLE, _FAULT, _RESTATE = 1, 2, 4
 """The kinds of changes in the simulator's timeline."""
 
 _OUTAGES = {"crash": DOWN, "wipe": DOWN, "pause": PAUSED, "resume": "", "recover": ""}
@@ -189,6 +190,9 @@ def _add_faults(run: Run, scene: Scene, positions: list[int], rows: range) -> No
     """Insert the faults that have no row of their own, and apply the earlier faults to the lifelines."""
     timeline, added, cut_off = run.timeline, [], list[list[str]]()
     starts = {(step.node, step.time) for step in scene.steps if step.kind == "start"}
+    is_restated = np.asarray(timeline["kind"]) == _RESTATE
+    restated = {(int(timeline["time_ns"][index]), int(timeline["row"][index])) for index in np.flatnonzero(is_restated)}
+    cuts: set[tuple[str, str]] = set()
     indices = np.flatnonzero(np.asarray(timeline["kind"]) == _FAULT).tolist()
     for index, fault in zip(indices, timeline["faults"], strict=True):
         time, row = int(timeline["time_ns"][index]), int(timeline["row"][index])
@@ -197,7 +201,10 @@ def _add_faults(run: Run, scene: Scene, positions: list[int], rows: range) -> No
         kind, fields = (fault, dict[str, Any]()) if isinstance(fault, str) else next(iter(fault.items()))
         node, before = fields.get("node", ""), cut_off
         cut_off = _cut_off(before, kind, fields)
-        if row < rows.start or (row == rows.start and time < run.time_of(rows.start)):
+        if (time, row) in restated and kind == "cut":  # a trace that begins late lists every cut link
+            cuts.add((fields["from"], fields["to"]))
+            cut_off = _unreachable(list(scene.lifelines), scene.servers, cuts)
+        if (time, row) in restated or row < rows.start or (row == rows.start and time < run.time_of(rows.start)):
             scene.cut_off = cut_off
             if kind in _OUTAGES and node in scene.lifelines:
                 scene.lifelines[node] = scene.lifelines[node]._replace(outage=_OUTAGES[kind])
@@ -208,6 +215,17 @@ def _add_faults(run: Run, scene: Scene, positions: list[int], rows: range) -> No
     for index, step in reversed(added):
         scene.steps.insert(index, step)
     scene.steps.sort(key=lambda step: step.time)
+    if cuts and not scene.cut_off:
+        scene.remarks.append("Some links were cut before the trace began.")
+
+
+def _unreachable(nodes: list[str], servers: Collection[str], cuts: set[tuple[str, str]]) -> list[list[str]]:
+    """Return the groups of servers that cut links separate from the largest group."""
+    groups: list[list[str]] = []
+    for node in (node for node in nodes if node in servers):
+        linked = [group for group in groups if any((node, other) not in cuts for other in group)]
+        groups = [*(group for group in groups if group not in linked), [*chain(*linked), node]]
+    return _cut_off([], "partition", {"groups": groups})
 
 
 def _cut_off(before: list[list[str]], kind: str, fields: Mapping[str, Any]) -> list[list[str]]:

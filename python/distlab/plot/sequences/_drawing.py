@@ -283,8 +283,9 @@ class Diagram:
     def _caption(self) -> str:
         scene = self.scene
         hidden = [f"{what} ({counted(count, 'message')})" for what, count in scene.left_out.items() if count]
-        idle = len(scene.servers.intersection(scene.lifelines).difference(scene.lanes))
-        hidden += [counted(idle, "node" if scene.left_out["other nodes"] else "idle node")] if idle else []
+        missing = scene.servers.intersection(scene.lifelines).difference(scene.lanes)
+        noun = "idle node" if missing.isdisjoint(scene.active) else "node"
+        hidden += [counted(len(missing), noun)] if missing else []
         sentences = [
             "Time is in order, not to scale." if scene.is_timed else "The steps are in order, and have no times."
         ]

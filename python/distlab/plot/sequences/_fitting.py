@@ -109,6 +109,7 @@ def _last_parts(scene: Scene) -> Iterator[tuple[Scene, str]]:
 def _set_lanes(scene: Scene, chosen: list[str] | None, width: float) -> None:
     """Set the lifelines of a scene. Of too many, the first that take part are kept."""
     active = [*dict.fromkeys(lane for step in scene.steps for lane in (step.lane, *(arrow.to for arrow in step.sent)))]
+    active += [lane for lane in scene.faulty if lane not in active]
     busy = {
         lane for step in scene.steps if step.sent or step.begins for lane in (step.lane, *(a.to for a in step.sent))
     }

@@ -17,6 +17,9 @@ from ... import units
 from ._run import Run
 from ._scene import Arrow, Call, Step
 
+MAX_EARLIER = 10
+"""The maximum number of operations that are drawn although they began before the rows."""
+
 _INPUTS = ("deliver", "timer", "call", "start", "notice")
 _OUTAGES = ("crash", "pause", "resume")
 
@@ -63,7 +66,8 @@ def read_steps(run: Run, indices: NDArray[np.int64]) -> tuple[list[Step], list[i
         for record in records:  # the handler of the last input may have no row
             if not record.rows[1]:
                 reader.add_record(record)
-    return reader.steps, reader.positions
+    earlier = sorted(reader.earlier, key=lambda step: step.time)
+    return earlier + reader.steps, [-1] * len(earlier) + reader.positions
 
 
 def _rows(run: Run, indices: NDArray[np.int64]) -> list[Row]:
@@ -87,6 +91,7 @@ class _Reader:
         self.run = run
         self.steps: list[Step] = []
         self.positions: list[int] = []
+        self.earlier: list[Step] = []
         self._position, self._last_send = 0, (0, 0)
         self._last: dict[str, Step] = {}  # by lifeline
         self._arrows: dict[int, Arrow] = {}
@@ -202,6 +207,13 @@ class _Reader:
         op = self.run.operation(part, number) or {"node": step.node, "kind": step.label, "called_ns": step.time}
         step.begins.append(self._calls.setdefault((part, number), Call(part, number, op, step)))
 
+    def _begin_earlier(self, reply: Row) -> None:
+        """Add the request of an operation that began before the rows, so that its bar and its result appear."""
+        op = self.run.operation("", reply.id)
+        if op is not None and op["replied_ns"] == reply.time and len(self.earlier) < MAX_EARLIER:
+            self.earlier.append(Step(op["called_ns"], reply.node, self.run.lane_of(reply.node), "call"))
+            self._begin(self.earlier[-1], "", reply.id)
+
     def _output(self, row: Row, step: Step) -> None:
         part = row.node.partition(".")[0] if row.kind == "remark" and row.peer else ""
         if row.kind == "send":
@@ -212,6 +224,8 @@ class _Reader:
             if part == self.run.part:
                 self._begin(step, part, row.id)
         elif row.kind == "reply" or part:
+            if not part and (part, row.id) not in self._calls:
+                self._begin_earlier(row)
             if (call := self._calls.get((part, row.id))) is not None and call.end is None:
                 call.end = step
                 step.completes.append(call)

@@ -137,6 +137,10 @@ class Scene:
     folds: list[Fold] = field(default_factory=list)
     left_out: Counter[str] = field(default_factory=Counter)
     """The numbers of messages that are not drawn, by the plural for them."""
+    active: set[str] = field(default_factory=set)
+    """The nodes that have such messages, other than background."""
+    faulty: list[str] = field(default_factory=list)
+    """The nodes that are down or paused from the start, and get a lifeline although they may have no step."""
     remarks: list[str] = field(default_factory=list)
     now: int = 0
     """The time at which the run ends."""

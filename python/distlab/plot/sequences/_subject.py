@@ -37,21 +37,25 @@ def choose(scene: Scene, followed: Collection[Call] | None, nodes: Collection[st
             scene.steps = [step for step in scene.steps if step.time <= last]
     kept = {step for step in chain(own, *map(_ends, shown)) if is_allowed(step.lane)}
     lanes = {step.lane for step in kept} | {arrow.to for arrow in shown}
+    subject = set(shown)
     for step in _causes(scene, kept, lanes, followed):
         if is_allowed(step.lane) and (step.received is None or is_allowed(step.received.source.lane)):
             kept.add(step)
             shown.update(filter(None, [step.received]))
+    shown.update(_rounds(shown - subject, possible))
     kept.update(*map(_ends, shown))
     lanes |= {step.lane for step in kept}
     if followed is None:
         lanes.update(step.lane for step in scene.steps if step.kind in _FAULTS and is_allowed(step.lane))
+        scene.faulty = [lane for lane, lifeline in scene.lifelines.items() if lifeline.outage and is_allowed(lane)]
     kept.update(_conditions(scene.steps, lanes | set(nodes or ())))
     present = set(scene.steps)
     for arrow in arrows:
         if arrow not in shown and arrow.source in present:
             is_hidden = not (is_allowed(arrow.source.lane) and is_allowed(arrow.to))
-            reason = arrow.label.background or ("other nodes" if is_hidden else "other operations")
-            scene.left_out[reason] += 1
+            other = "other nodes" if is_hidden else "other operations" if arrow.owners else "other activity"
+            scene.left_out[arrow.label.background or other] += 1
+            scene.active.update(() if arrow.label.background else (arrow.source.lane, arrow.to))
     if followed is None:
         scene.left_out["sent earlier"] = sum(step.kind == "deliver" and not step.received for step in scene.steps)
     scene.steps = [step for step in scene.steps if step in kept]
@@ -106,6 +110,15 @@ def _causes(scene: Scene, kept: set[Step], lanes: set[str], followed: Collection
             if owners and owners.isdisjoint(followed or ()) and not is_response:
                 break
             step = step.cause
+
+
+def _rounds(causes: set[Arrow], arrows: list[Arrow]) -> Iterator[Arrow]:
+    """Yield the whole round of each answered request among ``causes``. Its last reply alone would not be a quorum."""
+    rounds = {(arrow.request.source, arrow.request.kind) for arrow in causes if arrow.request is not None}
+    for arrow in arrows:
+        request = arrow.request or arrow
+        if (request.source, request.kind) in rounds:
+            yield arrow
 
 
 def _is_response(arrow: Arrow) -> bool:
@@ -242,6 +255,7 @@ def without_lanes(scene: Scene, hidden: Collection[str]) -> None:
     arrows = scene.arrows
     shown = {arrow for arrow in arrows if arrow.source.lane not in hidden and arrow.to not in hidden}
     scene.left_out["other nodes"] += len(arrows) - len(shown)
+    scene.active.update(hidden)
     scene.steps = [step for step in scene.steps if step.lane not in hidden or step.cut_off is not None]
     _keep_only(scene.steps, shown, None)
     scene.folds = [fold for fold in scene.folds if {fold.first, fold.last} <= set(scene.steps)]

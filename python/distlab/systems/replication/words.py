@@ -48,7 +48,7 @@ WORDS = Words(
         "query": Message("query", refine=_request, requests=_session),
         "answer": Message("response", is_reply=True, refine=lambda reply: answer_label(reply["answer"])),
         "forward": Message("update", refine=_update, requests=_session),
-        "ack": Message("ack", "#{length}", is_reply=True),
+        "ack": Message("ack", "#{settled}", is_reply=True),
         "blank": Message("state?", is_reply=False),
         "state": Message("state transfer", "up to #{snapshot.index}"),
         "version": Message("version query", is_reply=False),

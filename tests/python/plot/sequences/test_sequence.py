@@ -318,3 +318,44 @@ def test_deliveries_in_one_step_are_counted():
 def test_traitors_and_lies_are_named():
     assert "traitor" in texts(dl.Generals(4, traitors=["g0"], seed=1, trace="full").run_for("1s"))
     assert "n0 begins to lie" in texts(elected().lie("n0", slight=True).run_for("0.1s"), window=(0.99, 1.1))
+
+
+def test_a_round_that_explains_a_response_is_drawn_whole():
+    raft = elected(5, read_mode="read_index")
+    raft.run_until(raft.client("ann").put("x", 1))
+    read = raft.run_for("110ms").client("ann").get("x")
+    assert set(raft.nodes) <= set(texts(raft.run_for("20ms"), follow=read))
+
+
+def test_a_chain_passes_on_the_acknowledgment_of_its_tail():
+    chain = dl.Chain(3, network=dl.Network(latency="1ms"), trace="full")
+    chain.client("ann").put("x", 1)
+    chain.run_for("1.5ms").client("bob").put("x", 2)
+    acks = [text for text in texts(chain.run_for("20ms")) if text.startswith("ack")]
+    assert sorted(acks) == ["ack, #1"] * 2 + ["ack, #2"] * 2
+
+
+@pytest.mark.parametrize("is_cleared", [True, False])
+def test_faults_from_before_the_rows_are_shown(is_cleared):
+    raft = dl.Raft(7, seed=1, trace="full", limits={"trace_rows": 10**6 if is_cleared else 200})
+    raft.campaign("n0").run_for("100ms").isolate("n3").pause("n4").crash("n2").run_for("3s")
+    if is_cleared:
+        raft.set_trace("full", clear=True)
+    raft.client("ann").put("x", 1)
+    window = (raft.now, raft.run_for("10ms").now)
+    found = texts(raft, window=window)
+    assert "down" in found and "paused" in found and not any("is cut" in text for text in found)
+    assert scene_of(Run(raft), None, window, None, background=False).cut_off == [["n3"]]
+    lanes = {
+        line.get_ydata()[0]: line.get_linestyle()
+        for line in dl.plot.spacetime(raft, window).lines
+        if line.get_zorder() == 1
+    }
+    assert 2 not in lanes and lanes[4] != "-" == lanes[0]
+
+
+def test_an_operation_that_began_before_the_window_has_its_result():
+    raft = elected()
+    raft.run_until(op := raft.client("ann").put("x", 1))
+    found = texts(raft, window=(op.completed - 0.002, op.completed))
+    assert "write(x, 1)" in found and any(text.startswith("→ ok after") for text in found)
