@@ -41,10 +41,11 @@ def described(run: Run, steps: list[Step], positions: list[int], rows: range) ->
             is_known = "outcome" in call.op
             call.request, call.result = run.vocabulary.operation(call.op) if is_known else (step.label, "response")
     if steps:
-        _add_bands(run, scene)
         _add_waits(run, scene)
     if run.has_faults:
         _add_faults(run, scene, positions, rows)
+    if steps:
+        _add_bands(run, scene, run.time_of(rows.start))
     return scene
 
 
@@ -101,18 +102,21 @@ def _request_of(arrow: Arrow, latest: Arrow | None) -> Arrow | None:
     return latest if arrow.label.is_reply or (is_last and latest and latest.source.begins) else None
 
 
-def _add_bands(run: Run, scene: Scene) -> None:
+def _add_bands(run: Run, scene: Scene, begin: int) -> None:
     """Give each step the role and the state that it has changed, and each lifeline those before its first step."""
-    begin, end = scene.steps[0].time, scene.steps[-1].time
+    end = scene.steps[-1].time
     roles, states = _role_changes(run, begin, end), defaultdict[str, deque[Any]](deque)
     if any((words := run.vocabulary.words_of(node)) and words.state for node in scene.lifelines):
         for time, node, _, integers, values in run.states(begin, end):
             states[node].append((time, (integers, values)))
     by_node: dict[str, list[Step]] = {node: [] for node in scene.lifelines}
     for step in scene.steps:
-        if step.node in by_node and step.kind not in ("drop", "inject", "fault"):
+        if step.node in by_node and step.kind not in ("drop", "inject", "fault", "earlier call"):
             by_node[step.node].append(step)
     for node, steps in by_node.items():
+        unread = _unread_changes(node, steps, [time for time, _ in (*roles[node], *states[node]) if time > begin])
+        scene.steps += unread
+        steps[:] = sorted(steps + unread, key=lambda step: step.time)
         role, state, current = ("", 0), None, Lifeline()
         changes = zip(_at_steps(roles[node], steps, end, 1), _at_steps(states[node], steps, end, 0), strict=True)
         for changed, (new_role, new_state) in zip([None, *steps], changes, strict=True):
@@ -121,10 +125,18 @@ def _add_bands(run: Run, scene: Scene) -> None:
             role, state = new_role or role, new_state or state
             before, current = current, _lifeline(run, node, role, state)
             if changed is None:
-                scene.lifelines[node] = current
+                scene.lifelines[node] = current._replace(outage=scene.lifelines[node].outage)
             else:
                 changed.role = current.role if current.role != before.role else None
                 changed.state = current.state if current.state != before.state else None
+    scene.steps.sort(key=lambda step: step.time)
+
+
+def _unread_changes(node: str, steps: list[Step], times: list[int]) -> list[Step]:
+    """Return a step for the last change between each two steps of a node, whose own rows were not read."""
+    known = [step.time for step in steps]
+    last = {bisect_right(known, time): time for time in sorted(set(times).difference(known))}
+    return [Step(time, node, node, "change") for time in last.values()]
 
 
 def _lifeline(run: Run, node: str, role: tuple[str, int], state: Any) -> Lifeline:

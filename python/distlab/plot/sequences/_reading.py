@@ -211,7 +211,7 @@ class _Reader:
         """Add the request of an operation that began before the rows, so that its bar and its result appear."""
         op = self.run.operation("", reply.id)
         if op is not None and op["replied_ns"] == reply.time and len(self.earlier) < MAX_EARLIER:
-            self.earlier.append(Step(op["called_ns"], reply.node, self.run.lane_of(reply.node), "call"))
+            self.earlier.append(Step(op["called_ns"], reply.node, self.run.lane_of(reply.node), "earlier call"))
             self._begin(self.earlier[-1], "", reply.id)
 
     def _output(self, row: Row, step: Step) -> None:

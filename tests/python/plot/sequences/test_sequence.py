@@ -359,3 +359,34 @@ def test_an_operation_that_began_before_the_window_has_its_result():
     raft.run_until(op := raft.client("ann").put("x", 1))
     found = texts(raft, window=(op.completed - 0.002, op.completed))
     assert "write(x, 1)" in found and any(text.startswith("→ ok after") for text in found)
+
+
+class Holder(dl.Node):
+    role = "idle"
+
+    def on_call(self, cx, op, call):
+        self.op, self.role = op, "waiting"
+        if call == "ask":
+            cx.send("b", "may I?")
+        else:
+            cx.arm("enter", "1ms")
+
+    def on_timer(self, cx, timer):
+        self.role = "inside"
+
+    def on_message(self, cx, sender, msg):
+        cx.reply(self.op)
+        if msg == "may I?":
+            cx.send(sender, "yes")
+
+    def status(self):
+        return {"role": self.role}
+
+
+def test_a_role_from_before_the_followed_operation_is_not_drawn_as_its_effect():
+    cluster = dl.Cluster.of({"a": Holder(), "b": Holder()}, seed=1, trace="full")
+    cluster.call("b", "hold")
+    op = cluster.run_for("3ms").call("a", "ask")
+    scene = scene_of(Run(cluster.run()), [op], None, None, background=False)
+    assert scene.lifelines["b"].role.text == "inside"
+    assert not any(step.role for step in scene.steps if step.lane == "b")
