@@ -370,13 +370,13 @@ def _write_labels(lanes: Lanes, bars: Sequence[_Bar], hidden_by: Collection[str]
 
 
 def _fitted(text: str, room: int, has_two_lines: bool) -> str:
-    """Fit a text into ``room`` characters for each line. A newline in it marks where it may be broken."""
+    """Fit a text into ``room`` characters for each line. A newline in it marks where it may be broken or end."""
     lines = text.split("\n")
-    if len(text) <= room or not has_two_lines:
-        lines = [" ".join(lines)]
-    if max(map(len, lines)) <= room:
-        return "\n".join(lines)
-    return "\n".join(it if len(it) <= room else it[: room - 1] + "…" for it in lines) if room >= 9 else ""
+    if len(text) <= room:
+        return " ".join(lines)
+    if has_two_lines and max(map(len, lines)) <= room:
+        return text
+    return lines[0] if len(lines[0]) <= room else ""  # a text is never cut within a line
 
 
 def _mark(ax: Axes, place: float, text: str) -> None:
