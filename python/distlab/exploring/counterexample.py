@@ -276,7 +276,7 @@ class Counterexample:
         assert self._recording is not None
         ends = [end - recorded.dropped for end in self._recording[1]]
         trace = Trace(_by_steps(recorded.columns, ends), recorded.dropped, "full")
-        trace._payloads = recorded._payloads
+        trace._payloads, trace._timeline = recorded._payloads, {"protocols": self.system._timeline()["protocols"]}
         return trace._checked("the drawn steps")
 
     def plot(self, ax: Any = None, **options: Any) -> Any:

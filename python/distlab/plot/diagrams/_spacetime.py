@@ -545,5 +545,6 @@ def _draw_marks(
 
 def network_faults(trace: Any, end: float) -> list[FaultInterval]:
     """Return the faults other than crashes and pauses, which the nodes' lines already show."""
-    faults = style.readable_faults(traced_faults(trace, end, detailed=bool(getattr(trace, "_timeline", None))))
+    is_detailed = "faults" in (getattr(trace, "_timeline", None) or ())
+    faults = style.readable_faults(traced_faults(trace, end, detailed=is_detailed))
     return [FaultInterval(*it) for it in faults if not it[2].endswith((" crashed", " paused"))]

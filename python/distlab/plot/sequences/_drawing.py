@@ -284,13 +284,13 @@ class Diagram:
         scene = self.scene
         hidden = [f"{what} ({counted(count, 'message')})" for what, count in scene.left_out.items() if count]
         missing = scene.servers.intersection(scene.lifelines).difference(scene.lanes)
-        noun = "idle node" if missing.isdisjoint(scene.active) else "node"
+        noun = "idle node" if missing.isdisjoint(scene.active) else "more node"
         hidden += [counted(len(missing), noun)] if missing else []
         sentences = [
             "Time is in order, not to scale." if scene.is_timed else "The steps are in order, and have no times."
         ]
         if any(arrow.target is None and not arrow.loss for arrow in scene.arrows):
-            sentences.append("A message that ends in a circle has not arrived yet.")
+            sentences.append("A message that ends in a circle is not delivered in the steps shown.")
         sentences += [f"Not drawn: {', '.join(hidden)}."] if hidden else []
         return " ".join([*sentences, *scene.remarks])
 

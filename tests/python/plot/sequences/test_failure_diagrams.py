@@ -216,3 +216,11 @@ def test_a_failed_test_of_hosts_stores_the_diagram(tmp_path):
             assert not hosts.run(until="1s").now
 
     assert ", sequence.png, " in artifacts_of(test, tmp_path)
+
+
+def test_the_space_time_diagram_of_a_counterexample_has_the_words_of_its_system():
+    cluster = dl.TwoPhaseCommit(2, timeout=None, seed=1, mutant="abort_after_yes")
+    cluster.client("alice").transaction({name: [("put", "x", 1)] for name in cluster.participants})
+    ax = cluster.explore(timing="synchronous", faults=dl.Budget(crashes=1)).violation.plot()
+    ax.figure.canvas.draw()
+    assert any("Prepare" in text.get_text() for text in (*ax.texts, *ax.get_legend().get_texts()))
