@@ -62,7 +62,6 @@ MOVED = {
     "snapshot": "cluster.snapshot",
     "spec": "exploring.specification",
     "specs": "exploring.specs",
-    "systems.joined.originals": "cluster.originals",
     "three_phase_commit": "systems.commitment.three_phase_commit",
     "timekeeping": "systems.timekeeping",
     "transactions": "systems.transactions",

@@ -248,6 +248,7 @@ DIRECT_READERS = {
     "widgets/_spacetime.py": "the view shows Trace.gap and Trace.dropped",
     "cluster/snapshot.py": "refuses unless it finds the row of each node",
     "cluster/faults/fault_effects.py": "looks for a reason to warn, and is documented to need the trace",
+    "widgets/_still.py": "its excerpt holds rows that the player has recorded",
     "widgets/_recording.py": "takes the rows of each event from a fork, and checks that none was dropped",
     "experiments/stories/recording.py": "reads a repetition with a full trace; the story reports dropped rows",
     "exploring/counterexample.py": "keeps the rows of a replay, and checks them when it draws",
