@@ -573,4 +573,4 @@ def test_a_story_omits_idle_nodes_and_the_name_of_the_protocol():
     story = dl.swarm(make, runs=1, seed=6, until="5s").failures[0].shrink().story()
     starts = {it.node for it in story.steps if it.kind == "start"}
     assert starts <= {it.node for it in story.steps if it.kind != "start"}
-    assert "request_vote" in str(story) and "'raft'" not in str(story)
+    assert "RequestVote" in str(story) and "'raft'" not in str(story)
