@@ -40,7 +40,7 @@ def counted(count: int, noun: str, plural: str = "") -> str:
 
 def duration_text(nanoseconds: float) -> str:
     """Return a duration with three digits, in the unit that suits it."""
-    for unit, size in (("s", 1e9), ("ms", 1e6), ("µs", 1e3)):
+    for unit, size in (("s", 1e9), ("ms", 1e6), ("us", 1e3)):
         if abs(nanoseconds) >= size * 0.9995:
             amount = nanoseconds / size
             return f"{amount:,.0f} {unit}" if abs(amount) >= 999.5 else f"{amount:.3g} {unit}"

@@ -12,7 +12,7 @@ from distlab.live.refusals import require_startable
 from distlab.plot import systems as pictures
 from distlab.systems._readable import ReadableCluster
 from distlab.widgets._systems import narration
-from support.platforms import WINDOWS
+from support.platforms import needs
 
 
 def variant(system, **changes):
@@ -38,7 +38,7 @@ def test_the_record_says_whether_a_system_can_be_a_part():
         dl.System({"db": variant(dl.Raft, can_be_part=False)(3)})
 
 
-@pytest.mark.skipif(WINDOWS, reason="live clusters need Linux or macOS")
+@needs("live clusters")
 def test_only_the_classes_of_users_inherit_that_a_system_runs_live():
     class Mine(dl.Raft):
         pass

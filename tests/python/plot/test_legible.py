@@ -69,11 +69,11 @@ def one_job():
 
 SERVING = [
     *("ActiveReplication", "Broadcast", "Chain", "Crdt", "Dynamo", "Gfs", "LoadBalancer", "MutualExclusion", "Pbft"),
-    *("PrimaryBackup", "Synod", "ThreePhaseCommit", "Transactions", "TrueTime", "TwoPhaseCommit"),
+    *("PrimaryBackup", "Synod", "ThreePhaseCommit", "Transactions", "TwoPhaseCommit"),
 ]
 ELECTING = ["Paxos", "Raft", "Spanner"]
 WITH_READS = ["ActiveReplication", "Chain", "Dynamo", "Pbft", "PrimaryBackup", "Transactions", *ELECTING]
-ALONE = ["Berkeley", "Cristian", "Generals", "Heartbeats", "Ntp", "Swim", "Tcp"]
+ALONE = ["Berkeley", "Cristian", "Generals", "Heartbeats", "Ntp", "Swim", "Tcp", "TrueTime"]
 
 #: A small run of each system: a function that returns the cluster and the window of its diagram.
 SCENES = {

@@ -179,7 +179,7 @@ def test_a_counterexample_is_drawn_without_its_handlers():
     CALLS.clear()
     for copy in (found, pickle.loads(pickle.dumps(found))):
         show(copy)
-        assert "41" in [text.get_text() for text in copy.plot().texts]
+        assert "ping(41)" in [text.get_text() for text in copy.plot().texts]
         assert "ping(41)" in [text.get_text() for text in dl.plot.sequence(copy).texts]
         assert "<img" in copy._repr_html_()
     found._recording = None  # as in a file of version 0.1.0

@@ -30,7 +30,7 @@ LINE_HEIGHT = 1.2
 HINTING = 1.03
 """The factor by which a text may be wider on a screen than in its outlines."""
 
-_UNITS = ("s", "ms", "µs", "ns", "KiB", "MiB", "GiB")
+_UNITS = ("s", "ms", "us", "ns", "KiB", "MiB", "GiB")
 """The words that stay on the line of their number."""
 
 

@@ -105,7 +105,7 @@ WORDS = Words(
     messages={
         "raft": Message("replication", refine=_replication),
         "ask": Message("time?", background="time polls", is_reply=False),
-        "tell": Message("time", "{time:time}", "± {epsilon:duration}", background="time polls", is_reply=True),
+        "tell": Message("time", "{time:time}", "+/- {epsilon:duration}", background="time polls", is_reply=True),
         "who": Message("leader?", background="leader lookups", is_reply=False),
         "leads": Message("groups led", background="leader lookups", is_reply=True, refine=_leads),
         "lock": Message("read lock", "{key}", is_reply=False),

@@ -75,7 +75,7 @@ def _operation(op: Mapping[str, Any]) -> tuple[str, str]:
 
 
 TRUETIME_WORDS = Words(
-    messages={"ask": _REQUEST, "tell": Message("time", "{time:time} ± {epsilon:duration}", is_reply=True)},
+    messages={"ask": _REQUEST, "tell": Message("time", "{time:time} +/- {epsilon:duration}", is_reply=True)},
     timers={"poll": "poll", "collect": "timeout"},
     waits={"wait": "commit wait"},
     notes={"liar": "rejects {node}", "no majority": "no majority agrees", "wrong clock": "evicted: faulty clock"},

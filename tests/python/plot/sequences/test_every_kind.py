@@ -75,7 +75,7 @@ def test_the_words_suit_the_data_of_runs_with_faults(name):
             assert not set("{}") & set(vocabulary.role(cluster.nodes[0], role, 1))
         if words.state is not None:
             check_states(cluster, words)
-        for number in sample(range(len(cluster.history))):
+        for number in sample(range(cluster._world.op_count(None))):
             request, result = vocabulary.operation(cluster._world.op(number))
             assert isinstance(request, str) and isinstance(result, str)
     assert labelled
@@ -88,7 +88,7 @@ def check_messages(cluster, vocabulary):
         by_kind.setdefault(row["label"], []).append(row)
     rows = [row for rows in by_kind.values() for row in sample(rows)]
     payloads, _ = payloads_of(cluster.trace, {row["id"]: row["node"] for row in rows})
-    callers = {cluster._world.op(number)["node"] for number in range(len(cluster.history))}
+    callers = {cluster._world.op(number)["node"] for number in range(cluster._world.op_count(None))}
     for row in rows:
         kind, payload = row["label"], payloads.get(row["id"])
         # Unlike the list of kinds, this finds a kind that has words only inside another embedded protocol.
