@@ -11,17 +11,17 @@
 //! | folder | contents | main types |
 //! |---|---|---|
 //! | `interface` | the traits that a protocol implements, and its context | [`Protocol`], [`Cx`], [`Storage`], [`Monitor`] |
-//! | `world` | the event loop, and a file for each thing that a world can do | [`World`], [`Config`] |
-//! | `machine` | one node's state, clock, timers and disk | [`Node`], [`Clock`], [`DiskModel`] |
+//! | `world` | the event loop; a file each for faults, manual mode, joined parts and so on | [`World`], [`Config`] |
+//! | `machine` | the machine around one protocol's state: clock, timers and disk | [`Node`], [`Clock`], [`DiskModel`] |
 //! | `network` | the latency, loss and bandwidth of links | [`Network`] |
 //! | `faults` | faults as data, and random plans of them | [`Fault`], [`Nemesis`] |
 //! | [`workload`] | generators of requests | [`workload::Workload`] |
 //! | `recorders` | the records of a run, which never affect it | [`History`], [`Trace`], [`Metrics`], [`Fingerprint`] |
 //! | `random` | seeded streams, and distributions | [`Rng`], [`Distribution`] |
 //! | `values` | data whose type is not known in advance | [`Value`], [`Bytes`], [`Json`] |
-//! | `collections` | maps and lists that are cheap to clone | [`SortedMap`], [`Chunked`] |
+//! | `collections` | maps that compile fast; copy-on-write maps and lists | [`SortedMap`], [`SharedMap`], [`Chunked`] |
 //!
-//! The folders are private: the public items have their paths directly in this crate.
+//! Except for `workload`, the folders are private, and their public items are directly in this crate.
 mod collections;
 mod error;
 mod faults;

@@ -128,7 +128,7 @@ impl Entries {
 
 /// Writes a varint at `position`, and returns the position after it.
 #[inline(always)] // a build for size would call it for each integer
-fn put(buffer: &mut [u8], mut position: usize, mut number: u64) -> usize {
+pub(super) fn put(buffer: &mut [u8], mut position: usize, mut number: u64) -> usize {
     if (0x80..1 << 56).contains(&number) {
         // Spreads groups of 7 bits over bytes. The end of the loop below is mispredicted for times.
         let last = number.ilog2() as usize / 7;
@@ -147,7 +147,7 @@ fn put(buffer: &mut [u8], mut position: usize, mut number: u64) -> usize {
     position + 1
 }
 
-fn take(bytes: &mut &[u8]) -> Option<u64> {
+pub(super) fn take(bytes: &mut &[u8]) -> Option<u64> {
     let (number, rest) = postcard::take_from_bytes(bytes).ok()?;
     *bytes = rest;
     Some(number)
@@ -278,6 +278,7 @@ impl States {
     }
 
     /// Returns the end of the log, which changes with every entry.
+    #[inline(always)]
     pub(crate) fn position(&self) -> (u64, usize) {
         (self.open.number, self.changes.len)
     }

@@ -106,6 +106,7 @@ impl Timeline {
     }
 
     /// Returns the number of changes that were recorded, including evicted ones.
+    #[inline(always)]
     pub(crate) fn recorded(&self) -> u64 {
         self.dropped + self.changes.len() as u64
     }

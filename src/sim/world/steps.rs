@@ -45,6 +45,7 @@ impl<P: Protocol> Core<P> {
         self.push_step(node, Trigger::Release, origin, None);
     }
 
+    #[inline(always)]
     fn push_step(&mut self, node: NodeId, trigger: Trigger, input: u64, own_message: Option<u32>) {
         let step = TracedStep {
             time: self.now,
@@ -59,7 +60,7 @@ impl<P: Protocol> Core<P> {
             changes_state: false,
             changes_role: false,
         };
-        self.trace.steps.push(step, self.limits.trace_rows as usize);
+        self.trace.steps.push(step, self.limits.trace_rows);
     }
 
     /// Gives the latest step the rows and events since its beginning.

@@ -66,8 +66,8 @@ pub fn steps<'py>(
     first_row: u64,
     last_row: u64,
 ) -> PyResult<Bound<'py, PyList>> {
-    let (list, (first, steps)) = (PyList::empty(py), trace.steps().between(first_row, last_row));
-    for (number, step) in (first..).zip(steps) {
+    let list = PyList::empty(py);
+    for (number, step) in trace.steps().between(first_row, last_row) {
         let trigger = match step.trigger {
             Trigger::Start => "start",
             Trigger::Message => "deliver",

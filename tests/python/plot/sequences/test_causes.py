@@ -99,8 +99,8 @@ def test_recording_the_steps_keeps_the_fingerprint():
 
 
 def test_steps_are_bounded_like_rows_and_cleared_with_them():
-    raft = dl.Raft(3, seed=1, trace="full", limits={"trace_rows": 100}).run_for("5s")
-    assert len(raft._world.steps(0, 10**9)) == 100
+    raft = dl.Raft(3, seed=1, trace="full", limits={"trace_rows": 100}).run_for("50s")
+    assert 100 <= len(raft._world.steps(0, 10**9)) < 400
     assert not raft.set_trace("full", clear=True)._world.steps(0, 10**9)
 
 
