@@ -130,7 +130,7 @@ class Labels(Artist):
     def _half(self, text: Text, words: str, padding: float, renderer: Any) -> Floats:
         """Return half the width and height of ``words`` with a padding in points, in pixels."""
         text.set(text=words, visible=True)
-        return np.asarray(text.get_window_extent(renderer).size) / 2 + padding * self._scale
+        return np.asarray(np.divide(text.get_window_extent(renderer).size, 2) + padding * self._scale)
 
     def _put(self, text: Text, words: str, centre: Floats | None) -> None:
         text.set(text=words, visible=centre is not None)
