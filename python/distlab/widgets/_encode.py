@@ -117,7 +117,7 @@ def encode(trace: records.Trace, order: Causality) -> dict[str, Any]:
         },
         "colours": colours,
         "colour_of": index,
-        "spans": lane_breaks(rows),
+        "spans": lane_breaks(rows, trace),
         "faults": [
             [it.start, it.end if np.isfinite(it.end) else None, it.label] for it in network_faults(trace, math.inf)
         ],

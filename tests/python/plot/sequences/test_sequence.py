@@ -10,6 +10,7 @@ import pytest
 import distlab as dl
 from distlab.plot.sequences._run import Run
 from distlab.plot.sequences._sequence import scene_of
+from distlab.widgets._encode import encode
 from support.catalogue import IGNORE_WARNINGS, SYSTEMS, WITH_WORKLOAD, start
 from support.legible import faults
 
@@ -390,3 +391,8 @@ def test_a_role_from_before_the_followed_operation_is_not_drawn_as_its_effect():
     scene = scene_of(Run(cluster.run()), [op], None, None, background=False)
     assert scene.lifelines["b"].role.text == "inside"
     assert not any(step.role for step in scene.steps if step.lane == "b")
+
+
+def test_the_interactive_diagram_has_the_outages_from_before_its_rows():
+    trace = elected().crash("n2").run_for("1s").set_trace("full", clear=True).run_for("0.1s").trace
+    assert encode(trace, dl.causality(trace))["spans"] == [(2, 0, -1, "down")]
