@@ -113,10 +113,14 @@ pub(crate) fn trace_state(participant: Option<&Ledger>, recorder: &mut StateReco
         return;
     }
     let is_in_doubt = participant.is_some_and(|ledger| !ledger.open.is_empty());
-    let note = recorder.last_note(if participant.is_some() {
-        &["committed", "aborted"]
-    } else {
-        &["commit", "abort"]
-    });
-    recorder.record(&[is_in_doubt.into(), note.map_or(recorder.previous(1), |index| index as i64 + 1)], None);
+    let decision = match participant {
+        None => recorder.last_note(&["commit", "abort"]).map(|index| index as i64 + 1),
+        Some(_) => match recorder.last_note(&["committed", "in doubt", "precommitted"]) {
+            Some(0) => Some(1),
+            // Every other write of a participant's handler is an abort, also before it has voted.
+            None if recorder.is_after_handler() && recorder.has_written() => Some(2),
+            _ => None,
+        },
+    };
+    recorder.record(&[is_in_doubt.into(), decision.unwrap_or(recorder.previous(1))], None);
 }

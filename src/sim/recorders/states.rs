@@ -393,6 +393,12 @@ impl StateRecorder<'_> {
         true
     }
 
+    /// Returns `true` if a handler has just run, and `false` after a start, a fault or an edit.
+    #[inline]
+    pub fn is_after_handler(&self) -> bool {
+        self.handled.is_some()
+    }
+
     /// Returns `true` if the disk may have changed since the node was last read.
     #[inline(always)]
     pub fn has_written(&self) -> bool {
