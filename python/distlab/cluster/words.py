@@ -104,7 +104,10 @@ class Words:
     timers: Mapping[str, str] = field(default_factory=dict)
     """The name of each timer, if that is not its label followed by "timer". An empty name hides the timer."""
     waits: Mapping[str, str] = field(default_factory=dict)
-    """The timers that end a wait of an operation, each with the name of that wait, such as "commit wait"."""
+    """The timers that end a wait of an operation, each with the name of that wait, such as "commit wait".
+
+    The name under ``"timer.kind"`` applies if the timer's handler sends a message of that kind.
+    """
     notes: Mapping[str, str] = field(default_factory=dict)
     """The notes and remarks that diagrams show, as templates with ``{number}``."""
     first_notes: Collection[str] = ()

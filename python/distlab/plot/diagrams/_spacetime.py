@@ -123,7 +123,8 @@ def spacetime(
     Arrows lead from sender to receiver and are coloured by the kind of message. A lost message ends in a cross, one
     still in flight at the end of the trace is dashed, and a duplicate made by the network is dotted. More than 400
     messages are drawn as thin lines. A node's line is interrupted while the node is down, and dotted while it is
-    paused. Network faults are shaded. With more than 100 nodes, only some lanes are labelled.
+    paused. Network faults are labelled, and shaded unless they fill the window. With more than 100 nodes, only some
+    lanes are labelled.
 
     Messages and notes have the words of their system's paper, such as ``RequestVote(term 2)``. If the window has at
     most 60 messages, each arrow has its label, or only its name where room is scarce. Equal messages that a node sends

@@ -195,7 +195,8 @@ def _add_waits(run: Run, scene: Scene) -> None:
     for step in scene.steps:
         words = run.vocabulary.words_of(step.node) if step.kind == "timer" else None
         if words is not None and step.label in words.waits and step.cause is not None:
-            step.kind, step.text = "wait", words.waits[step.label]
+            keys = (*(f"{step.label}.{arrow.kind}" for arrow in step.sent), step.label)
+            step.kind, step.text = "wait", next(words.waits[key] for key in keys if key in words.waits)
 
 
 def _add_faults(run: Run, scene: Scene, positions: list[int], rows: range) -> None:

@@ -130,10 +130,10 @@ WORDS = Words(
         **dict.fromkeys(("time", "promise", "first"), ""),
         **dict.fromkeys(("retry", "sweep"), "timeout"),
         "raft": "Raft timer",
-        "passed": "commit wait ends",
+        "passed": "wait for TrueTime ends",
         "backoff": "backoff ends",
     },
-    waits={"passed": "commit wait"},
+    waits={"passed": "wait for TrueTime", "passed.answer": "commit wait"},  # reads and handovers use the same timer
     notes=ABORT_NOTES,
     operation=_operation,
 )

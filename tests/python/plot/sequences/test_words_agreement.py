@@ -82,3 +82,28 @@ def test_spanner_names_its_log_records_and_marks_commit_wait():
     stamp = f"s={1e3 * write.stamp:,.1f} ms"
     assert labels(spanner, write) == ["commit(A=2)", f"log commit, {stamp}", "ok", f"committed, {stamp}"]
     assert [step.text for step in scene(spanner, write).steps if step.kind == "wait"] == ["commit wait"]
+
+
+@pytest.mark.parametrize("system", [dl.TwoPhaseCommit, dl.ThreePhaseCommit])
+def test_a_participant_that_aborts_before_a_yes_vote_does_not_stay_committed(system):
+    def last_band(act):
+        cluster = system(2, **OPTIONS)
+        cluster.client("ann").transaction({"db0": [("put", "x", 1)]})
+        act(cluster.run_for("20ms"), cluster.client("ann"))
+        return bands(cluster.run_for("10s"), "db0")[-1]
+
+    def without_prepare(cluster, client):
+        cluster.cut(next(node for node in cluster.nodes if not node.startswith("db")), "db0", duration="5ms")
+        client.transaction({"db0": [("put", "x", 2)], "db1": [("refuse",)]})
+
+    assert last_band(lambda _, client: client.transaction({"db0": [("refuse",)]})) == "aborted"
+    assert last_band(without_prepare) == "aborted"
+
+
+def test_spanner_calls_no_other_wait_for_truetime_a_commit_wait():
+    spanner = dl.Spanner(groups=1, epsilon="10ms", skewed="none", **OPTIONS).run(until="1s")
+    spanner.client("ann").read(["A"])
+    successor = next(node for node in spanner.replicas("g0") if node != spanner.leader("g0"))
+    spanner.run_for("3ms").transfer_leadership("g0", successor)
+    waits = [step.text for step in scene(spanner.run_for("50ms")).steps if step.kind == "wait"]
+    assert set(waits) == {"wait for TrueTime"}
