@@ -6,7 +6,9 @@ use std::sync::{Arc, LazyLock};
 
 use distlab_data::{Deserialize, Serialize};
 
-use crate::{Access, KvRequest, NodeId, OpId, Operation, Outcome, Protocol, Request, Value, Verb, label};
+use crate::{
+    Access, KvRequest, NodeId, OpId, Operation, Outcome, Protocol, Request, Time, Value, Verb, label,
+};
 
 /// The index of a part.
 pub type PartId = u32;
@@ -31,6 +33,18 @@ pub struct CallResult {
     pub outcome: Outcome,
     /// The value of a read, for example.
     pub value: Value,
+}
+
+/// The values that travel with a call, beside its request.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct CallContext {
+    /// The service time of the request, in nanoseconds.
+    pub cost: Option<Time>,
+    /// The priority of the request in queues.
+    pub priority: Option<i32>,
+    /// The time after which the caller takes the outcome as unknown, in nanoseconds.
+    pub timeout: Option<Time>,
 }
 
 /// The source of an operation of a part.
@@ -70,6 +84,12 @@ pub trait Calls {
     /// this node crashes first. `parent` is the operation that the call serves; by default that of the input being
     /// handled. Returns `false` if the node has no route to the part.
     fn call(&mut self, part: PartId, request: Value, tag: Value, parent: Option<OpId>) -> bool;
+    /// Sets the context of the handler's next call.
+    fn set_context(&mut self, _context: CallContext) {}
+    /// Returns the context of the call that is being handled.
+    fn context(&mut self) -> CallContext {
+        CallContext::default()
+    }
     /// Sets the body of the handler's next message or reply.
     fn attach(&mut self, body: &Value);
 }

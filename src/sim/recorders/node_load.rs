@@ -4,6 +4,11 @@
 //! into wider ones, so memory is bounded. Each node counts into an open bin, which is appended to a
 //! copy-on-write list when time has left it. A bin without activity is not stored. Nothing here affects the
 //! run.
+//!
+//! A controller such as an autoscaler reads the last seconds of a long run, which wide bins cannot give. So the
+//! recent busy time of each node is also kept at a fixed resolution.
+use std::collections::VecDeque;
+
 use distlab_data::{Deserialize, Serialize};
 
 use crate::collections::chunked::Chunked;
@@ -15,6 +20,8 @@ const MAX_TOTAL_BINS: u64 = 250_000;
 const MIN_BINS: u64 = 40;
 /// The highest limit on the number of bins of one node.
 const MAX_BINS: u64 = 1_000;
+/// The resolution of the recent busy time, in nanoseconds.
+const TICK: Time = 100_000_000;
 
 /// A fact about a node's load that only its protocol knows. It has no effect on the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -85,6 +92,9 @@ pub struct NodeLoad {
     pub has_service: bool,
     /// Whether the network measures the sizes of messages.
     pub has_sizes: bool,
+    /// For each node, recent times in ascending order, each with its busy time from then until now, in nanoseconds.
+    /// Linear interpolation between them is exact at multiples of 100 ms. There are none until bins are wider.
+    pub recent_busy: Vec<Vec<(Time, f64)>>,
 }
 
 /// The levels that are integrated over time. A crash resets them.
@@ -100,6 +110,9 @@ pub(crate) struct Levels {
     busy: u32,
     /// The protocol's workers. If there are any, they determine the utilization instead of the processor.
     workers: u32,
+    /// Whether the protocol has reported a queue of requests. Then background messages do not count as held.
+    #[serde(default)]
+    pub(crate) has_queue: bool,
 }
 
 impl Levels {
@@ -136,6 +149,12 @@ struct Meter {
     bin: u32,
     /// Whether the node has handled a call.
     is_client: bool,
+    /// The first multiple of [`TICK`] after the last change of the levels, or 0 before the first change.
+    #[serde(default)]
+    next_tick: Time,
+    /// The busy time in the closed bins, in nanoseconds.
+    #[serde(default)]
+    closed_busy_ns: f64,
 }
 
 impl Meter {
@@ -160,6 +179,9 @@ pub(crate) struct Recorder {
     widened: u8,
     since: Option<Time>,
     has_reported_queue: bool,
+    /// For each node, recent times with its busy time up to them.
+    #[serde(default)]
+    recent_busy: Vec<VecDeque<(Time, f64)>>,
 }
 
 impl Recorder {
@@ -181,7 +203,28 @@ impl Recorder {
     pub(crate) fn levels(&mut self, node: NodeId, now: Time) -> &mut Levels {
         let meter = self.meter(node, now);
         meter.integrate(now);
-        &mut meter.levels
+        if now >= meter.next_tick {
+            self.pass_ticks(node, now);
+        }
+        &mut self.meters[node.index()].levels
+    }
+
+    /// Records the busy time at the first tick since the last change of a node's levels, and at `now`.
+    #[cold]
+    fn pass_ticks(&mut self, node: NodeId, now: Time) {
+        let (is_needed, most) = (self.width() > TICK, 2 * self.most_bins() as usize);
+        let meter = &mut self.meters[node.index()];
+        let tick = std::mem::replace(&mut meter.next_tick, (now / TICK + 1).saturating_mul(TICK));
+        if !is_needed {
+            return;
+        }
+        let total = meter.closed_busy_ns + meter.usage.busy_ns;
+        let at_tick = total - now.saturating_sub(tick) as f64 * meter.levels.busy_fraction();
+        self.recent_busy.resize_with(self.meters.len(), VecDeque::new);
+        let recent = &mut self.recent_busy[node.index()];
+        recent.extend((0 < tick && tick < now).then_some((tick, at_tick)));
+        recent.push_back((now, total));
+        recent.drain(..recent.len().saturating_sub(most));
     }
 
     /// Removes one input from the node's processor.
@@ -211,7 +254,7 @@ impl Recorder {
             LoadReport::Queue { length, busy, workers } => {
                 self.has_reported_queue = true;
                 let levels = self.levels(node, now);
-                *levels = Levels { length, busy: busy.min(workers), workers, ..*levels };
+                *levels = Levels { length, busy: busy.min(workers), workers, has_queue: true, ..*levels };
             }
         }
     }
@@ -233,10 +276,17 @@ impl Recorder {
             let meter = copy.meter(NodeId(node), now);
             meter.integrate(now);
             add(node, meter.bin, &meter.usage);
+            copy.pass_ticks(NodeId(node), now);
         }
+        let until_now = |node: usize| {
+            let recent = copy.recent_busy.get(node).into_iter().flatten();
+            let total = recent.clone().next_back().map_or(0.0, |(_, total)| *total);
+            recent.map(|(time, busy)| (*time, total - busy)).collect()
+        };
+        let recent_busy = (0..nodes).map(until_now).collect();
         copy.closed.iter().for_each(|it| add(it.node, it.bin, &it.usage));
         let has_service = has_service || self.has_reported_queue || usage.iter().any(|it| it.busy_ns > 0.0);
-        NodeLoad { width, bins, usage, since: copy.since.unwrap_or(now), has_service, has_sizes }
+        NodeLoad { width, bins, usage, since: copy.since.unwrap_or(now), has_service, has_sizes, recent_busy }
     }
 
     #[inline]
@@ -258,6 +308,7 @@ impl Recorder {
         while meter.bin < current {
             meter.integrate(end_of(meter.bin, width));
             let usage = std::mem::take(&mut meter.usage);
+            meter.closed_busy_ns += usage.busy_ns;
             if usage != Usage::default() {
                 self.closed.push(ClosedBin { node: node.0, bin: meter.bin, usage });
             }
@@ -281,14 +332,17 @@ impl Recorder {
         WIDTHS[usize::from(self.widened).min(WIDTHS.len() - 1)]
     }
 
+    /// Returns the allowed number of bins of one node.
+    fn most_bins(&self) -> u64 {
+        (MAX_TOTAL_BINS / self.meters.len().max(1) as u64).clamp(MIN_BINS, MAX_BINS)
+    }
+
     /// Merges bins until the allowed number of them reaches `now`.
     #[inline]
     fn widen(&mut self, now: Time) {
-        let nodes = self.meters.len() as u64;
         if now > self.width().saturating_mul(MIN_BINS) {
-            let most = if nodes * MAX_BINS <= MAX_TOTAL_BINS { MAX_BINS } else { MAX_TOTAL_BINS / nodes };
-            let before = self.width();
-            while now > self.width().saturating_mul(most.max(MIN_BINS)) {
+            let (most, before) = (self.most_bins(), self.width());
+            while now > self.width().saturating_mul(most) {
                 self.widened += 1;
             }
             if self.width() > before {

@@ -299,7 +299,7 @@ impl Generator {
     /// Generates the next ordinary request in place, with the given kind if there is one.
     fn draw_request(&mut self, kind: Option<Access>) -> &mut Request {
         let Some(timetable) = &self.timetable else { return self.complete(kind, None) };
-        let (recorded, key) = timetable.request(self.row);
+        let (recorded, key) = timetable.request(self.row, &mut self.requests);
         self.row += 1;
         self.complete(kind.or(recorded), key)
     }
@@ -384,7 +384,7 @@ impl Generator {
     }
 
     fn open_arrival(&mut self, now: Time) -> Option<Arrival> {
-        if self.timetable.is_some() {
+        if self.timetable.as_ref().is_some_and(Timetable::has_arrivals) {
             return self.scheduled_arrival(now);
         }
         let clients = self.workload.clients.len() as u64;
@@ -405,7 +405,7 @@ impl Generator {
     fn scheduled_arrival(&mut self, now: Time) -> Option<Arrival> {
         let (timetable, clients) = (self.timetable.as_ref()?, &self.workload.clients);
         let is_poisson = matches!(self.workload.arrivals, Arrivals::Poisson { .. });
-        let (expected, turn) = if is_poisson && timetable.trace().is_none() {
+        let (expected, turn) = if is_poisson && timetable.schedule.curve().is_some() {
             self.expected += self.times.exponential();
             (self.expected, self.times.below(clients.len() as u64))
         } else {

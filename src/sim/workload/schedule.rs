@@ -23,6 +23,13 @@ pub enum Schedule {
     Rate(RateCurve),
     /// Recorded requests.
     Trace(RequestTrace),
+    /// Requests that are drawn at random from recorded ones, whose times and clients are not used.
+    Sample {
+        /// The recorded requests.
+        trace: RequestTrace,
+        /// The rate, if it changes over time.
+        rate: Option<RateCurve>,
+    },
 }
 
 /// A piecewise linear rate. Two points with the same time make a step.
@@ -53,6 +60,25 @@ pub struct RequestTrace {
     pub kinds: Vec<u32>,
     /// The kinds of request that occur.
     pub distinct_kinds: Vec<Access>,
+}
+
+impl Schedule {
+    /// Returns the changing rate, if there is one.
+    pub fn curve(&self) -> Option<&RateCurve> {
+        match self {
+            Self::Rate(curve) => Some(curve),
+            Self::Trace(_) => None,
+            Self::Sample { rate, .. } => rate.as_ref(),
+        }
+    }
+
+    /// Returns the recorded requests, if there are any.
+    pub fn trace(&self) -> Option<&RequestTrace> {
+        match self {
+            Self::Rate(_) => None,
+            Self::Trace(trace) | Self::Sample { trace, .. } => Some(trace),
+        }
+    }
 }
 
 impl RateCurve {
@@ -150,41 +176,39 @@ pub(super) struct Timetable {
 
 impl Timetable {
     pub(super) fn new(schedule: Arc<Schedule>, workload: &Workload) -> Result<Self, Invalid> {
-        let (integrals, keys) = match &*schedule {
-            Schedule::Rate(curve) => {
-                curve.check()?;
-                (curve.integrals(), &[][..])
-            }
-            Schedule::Trace(trace) => {
-                trace.check(workload)?;
-                (Vec::new(), &trace.distinct_keys[..])
-            }
-        };
+        schedule.curve().map(RateCurve::check).transpose()?;
+        schedule.trace().map(|trace| trace.check(workload)).transpose()?;
+        let integrals = schedule.curve().map(RateCurve::integrals).unwrap_or_default();
+        let keys = schedule.trace().map_or(&[][..], |trace| &trace.distinct_keys);
         let keys = keys.iter().map(|key| key.as_str().into()).collect();
         Ok(Self { schedule, integrals: Arc::new(integrals), keys })
     }
 
     pub(super) fn trace(&self) -> Option<&RequestTrace> {
-        match &*self.schedule {
-            Schedule::Rate(_) => None,
-            Schedule::Trace(trace) => Some(trace),
-        }
+        self.schedule.trace()
+    }
+
+    /// Returns `true` if the arrivals are not those of the workload's constant rate.
+    pub(super) fn has_arrivals(&self) -> bool {
+        !matches!(*self.schedule, Schedule::Sample { rate: None, .. })
     }
 
     /// Returns the time of arrival number `row` and its recorded client, or `None` after the last arrival.
     /// `expected` is the integral of a changing rate at that arrival.
     pub(super) fn arrival(&self, row: u64, expected: f64) -> Option<(Time, Option<u32>)> {
         match &*self.schedule {
-            Schedule::Rate(curve) => Some((curve.invert(&self.integrals, expected)?, None)),
             Schedule::Trace(trace) => {
                 Some((*trace.times.get(row as usize)?, trace.clients.get(row as usize).copied()))
             }
+            schedule => Some((schedule.curve()?.invert(&self.integrals, expected)?, None)),
         }
     }
 
-    /// Returns the recorded kind and key of request number `row`.
-    pub(super) fn request(&self, row: u64) -> (Option<Access>, Option<Arc<str>>) {
+    /// Returns the recorded kind and key of request number `row`, or in a sample those of a random request.
+    pub(super) fn request(&self, row: u64, rng: &mut Rng) -> (Option<Access>, Option<Arc<str>>) {
         let Some(trace) = self.trace() else { return (None, None) };
+        let is_sample = matches!(*self.schedule, Schedule::Sample { .. });
+        let row = if is_sample { rng.below(trace.times.len() as u64) } else { row };
         let kind = trace.kinds.get(row as usize).map(|&index| trace.distinct_kinds[index as usize]);
         (kind, trace.keys.get(row as usize).map(|&index| self.keys[index as usize].clone()))
     }

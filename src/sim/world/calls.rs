@@ -13,7 +13,7 @@ use distlab_data::{Deserialize, Serialize};
 use super::parts::{Joined, Member};
 use super::port::Port;
 use super::{Core, Event, World};
-use crate::interface::joining::{CallResult, Calls, Carriers, Envelope, Origin, PartId};
+use crate::interface::joining::{CallContext, CallResult, Calls, Carriers, Envelope, Origin, PartId};
 use crate::machine::node::Machine;
 use crate::network::transfer::Transfer;
 use crate::{Cx, Error, Input, NO_LOAD, NodeId, Op, OpId, Order, Outcome, Protocol, RowKind, Value};
@@ -29,6 +29,8 @@ pub(super) struct OpenCall {
     is_delivered: bool,
     /// Whether the caller has crashed, or the call has timed out. Its request may still arrive.
     is_abandoned: bool,
+    #[serde(default)]
+    context: Option<Box<CallContext>>,
 }
 
 #[inline(always)]
@@ -67,6 +69,7 @@ impl<P: Protocol> Joined<P> {
     fn accept(&mut self, id: u64, callee: NodeId) -> Option<Origin> {
         let call = self.open.get_mut(&id).filter(|call| call.callee == callee && !call.is_delivered)?;
         call.is_delivered = true;
+        self.handling.received = call.context.take();
         let origin = Origin::Call { id, caller: call.caller, parent: call.parent };
         if call.is_abandoned {
             self.open.remove(&id);
@@ -82,8 +85,12 @@ impl<P: Protocol> Calls for Port<'_, P> {
 
     fn call(&mut self, part: PartId, request: Value, tag: Value, parent: Option<OpId>) -> bool {
         let (caller, joined) = (self.id, self.joined());
+        let context = joined.handling.sent.take();
         let Some(called) = joined.parts.get_mut(part as usize) else { return false };
-        let timeout = called.timeout;
+        let timeout = match context.as_ref().and_then(|context| context.timeout) {
+            Some(own) => Some(called.timeout.map_or(own, |timeout| timeout.min(own))),
+            None => called.timeout,
+        };
         let callee = match joined.members[caller.index()].guests.get(&part) {
             Some(guest) => *guest,
             None if called.entries.is_empty() => return false,
@@ -94,9 +101,9 @@ impl<P: Protocol> Calls for Port<'_, P> {
         };
         let (id, parent) = (joined.calls, parent.or(joined.handling.op));
         joined.calls += 1;
-        joined
-            .open
-            .insert(id, OpenCall { caller, callee, tag, parent, is_delivered: false, is_abandoned: false });
+        let call =
+            OpenCall { caller, callee, tag, parent, is_delivered: false, is_abandoned: false, context };
+        joined.open.insert(id, call);
         if self.admit_effect() {
             self.send_ordered(
                 Order::AfterWrites,
@@ -108,6 +115,14 @@ impl<P: Protocol> Calls for Port<'_, P> {
             }
         }
         true
+    }
+
+    fn set_context(&mut self, context: CallContext) {
+        self.joined().handling.sent = Some(Box::new(context));
+    }
+
+    fn context(&mut self) -> CallContext {
+        self.joined().handling.received.as_deref().copied().unwrap_or_default()
     }
 
     fn attach(&mut self, body: &Value) {
@@ -189,6 +204,7 @@ impl<P: Protocol> Port<'_, P> {
                 }
             },
             Input::Call(op, call) => {
+                joined.handling.received = None;
                 let op = *joined.handling.op.insert(joined.local_op(op));
                 state.on_call(cx!(), op, call);
             }

@@ -10,7 +10,7 @@ use distlab_data::{Deserialize, Serialize};
 
 use super::calls::OpenCall;
 use super::{Core, Service, World};
-use crate::interface::joining::{Origin, PartId};
+use crate::interface::joining::{CallContext, Origin, PartId};
 use crate::{
     Chunked, DiskModel, Distribution, Error, Fault, History, Metrics, NodeId, Op, OpId, Protocol, SortedMap,
     Time, Value,
@@ -81,6 +81,10 @@ pub(super) struct Handling {
     pub attached: Value,
     /// The operation that its input belongs to.
     pub op: Option<OpId>,
+    /// The context of its input, if that is a call.
+    pub received: Option<Box<CallContext>>,
+    /// The context of its next call.
+    pub sent: Option<Box<CallContext>>,
 }
 
 impl<P: Protocol> Joined<P> {

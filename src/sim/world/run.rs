@@ -383,7 +383,9 @@ impl<P: Protocol> World<P> {
     #[cold]
     fn hold_until_resume(&mut self, id: NodeId, input: Input<P>) {
         if matches!(input, Input::Call(..)) || matches!(input, Input::Message(from, _) if from != id) {
-            self.core.node_load.levels(id, self.core.now).held += 1;
+            let is_background = matches!(&input, Input::Message(_, msg) if P::is_background_message(msg));
+            let levels = self.core.node_load.levels(id, self.core.now);
+            levels.held += u32::from(!(is_background && levels.has_queue));
         }
         let waiting = &mut self.nodes[id.index()].machine.waiting;
         if self.core.records_steps() {

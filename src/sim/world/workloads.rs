@@ -144,7 +144,7 @@ fn next_call<P: Protocol>(client: &Node<P>, generator: &mut Generator) -> Option
 
 /// Returns the error for a client that does not accept a request of the given kind.
 fn unsupported(generator: &Generator, client: &str, kind: Access) -> Error {
-    if !matches!(generator.schedule(), Some(Schedule::Trace(trace)) if !trace.kinds.is_empty()) {
+    if generator.schedule().and_then(Schedule::trace).is_none_or(|trace| trace.kinds.is_empty()) {
         return Error::parameter("clients", client, "nodes that accept a workload's requests");
     }
     let kind = if let Access::Only(verb) = kind { crate::label(&verb) } else { crate::label(&kind) };

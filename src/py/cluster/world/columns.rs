@@ -121,6 +121,12 @@ pub fn node_load<'py>(py: Python<'py>, load: &NodeLoad) -> PyResult<Bound<'py, P
     columns.set_item("since_ns", load.since)?;
     columns.set_item("has_service", load.has_service)?;
     columns.set_item("has_sizes", load.has_sizes)?;
+    let recent = PyDict::new(py);
+    for (node, points) in load.recent_busy.iter().enumerate().filter(|(_, points)| !points.is_empty()) {
+        let flat = points.iter().flat_map(|(time, busy)| [*time as f64, *busy]);
+        recent.set_item(node, PyArray1::from_vec(py, flat.collect()))?;
+    }
+    columns.set_item("recent_busy", recent)?;
     Ok(columns)
 }
 

@@ -320,7 +320,13 @@ impl PyWorld {
     }
 
     fn workload_schedule<'py>(&self, py: Python<'py>, load: u32) -> PyResult<Option<Object<'py>>> {
-        self.0.open()?.world.workload_schedule(load).map(|it| to_python(py, None, it)).transpose()
+        match self.0.open()?.world.workload_schedule(load) {
+            // Readers need only the arrivals, and a sample may have millions of rows.
+            Some(Schedule::Sample { rate, .. }) => {
+                rate.clone().map(|curve| to_python(py, None, &Schedule::Rate(curve))).transpose()
+            }
+            schedule => schedule.map(|schedule| to_python(py, None, schedule)).transpose(),
+        }
     }
 
     fn workloads<'py>(&self, py: Python<'py>) -> PyResult<Vec<Object<'py>>> {
