@@ -205,6 +205,7 @@ from .systems.replication.active_replication import ActiveReplication as ActiveR
 from .systems.replication.chain import Chain as Chain  # common
 from .systems.replication.primary_backup import PrimaryBackup as PrimaryBackup  # common
 from .systems.joined import System as System  # common
+from .systems.load_balancer import Backlog as Backlog
 from .systems.load_balancer import CircuitBreaker as CircuitBreaker
 from .systems.load_balancer import HealthCheck as HealthCheck
 from .systems.load_balancer import LoadBalancer as LoadBalancer  # common
@@ -214,6 +215,7 @@ from .systems.load_balancer import PolicyComparison as PolicyComparison
 from .systems.load_balancer import PoolRequest as PoolRequest
 from .systems.load_balancer import PoolSchedule as PoolSchedule
 from .systems.load_balancer import PoolSettings as PoolSettings
+from .systems.load_balancer import Redispatch as Redispatch
 from .systems.load_balancer import RequestView as RequestView
 from .systems.load_balancer import ServerView as ServerView
 from .systems.load_balancer import TraceComparison as TraceComparison

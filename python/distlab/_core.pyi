@@ -95,6 +95,7 @@ class NodeLoadColumns(TypedDict):
     since_ns: int
     has_service: bool
     has_sizes: bool
+    recent_busy: dict[int, NDArray[np.float64]]  # by node: recent times, each followed by the busy time since
 
 @type_check_only
 class OutcomeColumns(TypedDict):

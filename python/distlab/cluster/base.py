@@ -42,7 +42,7 @@ from .options import (
     rejects_unknown_options,
 )
 from .pickling import reduced
-from .placement import NodeRegions, sites_by_name
+from .placement import OTHERS, NodeRegions, region_names, sites_by_name
 from .replay.journal import journaled
 from .replay.repeating import TRACE_LEVEL
 from .running import LATER, PROGRAMS, opened
@@ -145,6 +145,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, GoingLive)
             settings["network"]["count_kinds"] = True
         if network is not None and isinstance(network.places, Mapping):
             settings["network"]["places"]["of"] = self._assign_regions(sites_by_name(network.places), nodes)
+            self._regions.region_names = tuple(region_names(network.places))
         self._note_settings(settings)
         self._create_world(settings, nodes)
         if isinstance(service, Mapping):
@@ -162,6 +163,20 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, GoingLive)
 
     def _assign_regions(self, sites: Mapping[str, int], initial: Iterable[str]) -> list[int]:
         return self._regions.assign(sites, initial)
+
+    def _region_members(self, name: Any, *, clients: bool) -> list[str] | None:
+        regions = self._regions.region_names
+        if not isinstance(name, str) or name not in regions or self._world.has_node(name) or name in self._roles:
+            return None
+        nodes = dict.fromkeys([*self.nodes, *(getattr(self, "clients", ()) if clients else ())])
+        if not (members := [node for node in nodes if self._site_of(node) == regions.index(name)]):
+            raise ParameterError("node", name, f"a region with {'a node or a client' if clients else 'a server'}")
+        return members
+
+    def _site_of(self, node: str) -> int | None:
+        """Return the index of a node's region."""
+        sites = self._regions.node_regions or {}
+        return sites.get(node, sites.get(OTHERS))
 
     def _create_world(self, settings: dict[str, Any], nodes: Mapping[str, Any]) -> None:
         """Create the simulated world from its settings, and start the nodes."""
@@ -841,7 +856,7 @@ _PREDICATES = "predicates"
 _MEMORIES = "memories"
 """Key of the saved memories of those invariants, by name."""
 
-_KEPT_BY_MEMBERS = {"_node_regions": "_regions", "_reconfigurations": "_journal"}
+_KEPT_BY_MEMBERS = {"_node_regions": "_regions", "_region_names": "_regions", "_reconfigurations": "_journal"}
 """The member that holds the value of each of these saved keys, in the field of that name without the underscore."""
 
 _classes: dict[str, type[Cluster]] = {}

@@ -101,6 +101,10 @@ class ReaderInterface:
         possible = self._declared_roles or (COMMON_ROLES if reported else ())
         return tuple(dict.fromkeys([*possible, *(role for role in reported if isinstance(role, str))]))
 
+    @abstractmethod
+    def _region_members(self, name: Any, *, clients: bool) -> list[str] | None:
+        """Return the nodes in the region of this name; None if there is none, or a node or a role has the name."""
+
     @property
     def _spec(self) -> str | type | None:
         """The default sequential specification for checking the history; None to infer it from the operations."""

@@ -18,7 +18,7 @@ from ..errors.no_effect import warn_no_effect
 if TYPE_CHECKING:
     from .base import Cluster
 
-__all__ = ["NodeRegions", "places_data", "sites_by_name"]
+__all__ = ["NodeRegions", "places_data", "region_names", "sites_by_name"]
 
 OTHERS = "*"
 """The key in ``places`` for all nodes that it does not name."""
@@ -33,7 +33,7 @@ _BETWEEN = "one delay such as '40ms', or a delay for each pair of regions, such 
 def places_data(places: Any, between: Any) -> dict[str, Any]:
     """Validate ``places`` and ``between`` of a network, and return them as data for the simulator."""
     if isinstance(places, Mapping):
-        sites, regions = list(sites_by_name(places).values()), _regions(places)
+        sites, regions = list(sites_by_name(places).values()), region_names(places)
     else:
         sites, regions = units.listed(places, "network.places", _PLACES), []
         if any(isinstance(it, str) for it in sites):
@@ -51,11 +51,11 @@ def sites_by_name(places: Mapping[Any, Any]) -> dict[str, int]:
     kinds = [str if isinstance(it, str) else int if isinstance(it, Integral) else None for it in places.values()]
     if not places or {*kinds} not in ({str}, {int}) or not all(isinstance(it, str) for it in places):
         raise ParameterTypeError("network.places", places, _PLACES)
-    index = {region: number for number, region in enumerate(_regions(places))}
+    index = {region: number for number, region in enumerate(region_names(places))}
     return {name: index[it] if index else int(it) for name, it in places.items()}
 
 
-def _regions(places: Mapping[str, Any]) -> list[str]:
+def region_names(places: Mapping[str, Any]) -> list[str]:
     """Return the names of the regions, in the order of their first use; none if they are numbers."""
     return list(dict.fromkeys(it for it in places.values() if isinstance(it, str)))
 
@@ -89,6 +89,7 @@ class NodeRegions:
     """
 
     node_regions: Mapping[str, int] | None = None  # of each initial or named node in index order, then of OTHERS; saved
+    region_names: tuple[str, ...] = ()  # by their indexes; saved
     placed_count: int = 0  # the number of nodes whose indexes have been verified
     unasked_clients: tuple[str, ...] = ()  # the clients that exist only because places names them
 

@@ -15,7 +15,7 @@ from ..errors import ParameterError
 from ..errors.guesses import reject_unknown
 from ..errors.no_effect import warn_no_effect
 from ..traffic.rates import ChangingRate
-from ..traffic.trace import KINDS, TraceSource
+from ..traffic.trace import KINDS, RequestTrace, TraceSource
 from ..units import Duration, Rate
 from .options import documented, entries
 from .replay.journal import journaled
@@ -59,7 +59,7 @@ class WorkloadOptions(TypedDict, total=False):
     rate: Rate | ChangingRate | None
     arrivals: str
     think: Any
-    keys: Keys | int | None
+    keys: Keys | int | RequestTrace | None
     reads: float
     mix: str | Mapping[str, float] | None
     width: int | tuple[int, int]

@@ -7,6 +7,7 @@ use distlab_sim::joining::PartId;
 use distlab_sim::{NodeId, RandomDuration, Time};
 
 use super::demand::Classes;
+use super::message::Failure;
 use super::placed::Placed;
 use super::queue::Shedding;
 use crate::rpc::Retry;
@@ -20,12 +21,18 @@ pub struct ClientConfig {
     /// The number of distinct servers that must answer a request.
     #[serde(default = "one")]
     pub fanout: u32,
+    /// The number of further servers to which a try goes, whose answers are not needed.
+    #[serde(default)]
+    pub spares: u32,
     /// The time that the client waits for one try; `None` for no limit.
     #[serde(default)]
     pub timeout: Option<Time>,
     /// The retry policy; `None` for a single try.
     #[serde(default)]
     pub retry: Option<Retry>,
+    /// The failures that are retried; all if this is empty.
+    #[serde(default)]
+    pub retry_on: Vec<Failure>,
     /// The number of hedged tries that may follow the first hedged try.
     #[serde(default)]
     pub more_hedges: u32,
@@ -74,9 +81,18 @@ pub struct BalancerConfig {
     /// The fanout of the clients.
     #[serde(default = "one")]
     pub fanout: u32,
+    /// The spares of the clients.
+    #[serde(default)]
+    pub spares: u32,
     /// The timeout of the clients. A forward that takes longer counts as a failure of its server.
     #[serde(default)]
     pub timeout: Option<Time>,
+    /// The queue in which tries wait for a server with room. The policy `Queue` has one even without this.
+    #[serde(default)]
+    pub backlog: Option<Backlog>,
+    /// The balancer's own retries and timeout.
+    #[serde(default)]
+    pub redispatch: Option<Redispatch>,
     /// Whether a server's load is its last reported queue length, instead of its outstanding forwards.
     #[serde(default)]
     pub reports: bool,
@@ -92,7 +108,7 @@ pub struct BalancerConfig {
     /// The interval between audits, which find lost forwards.
     #[serde(default = "one_second")]
     pub audit_every: Time,
-    /// The management of the queue of the policy `Queue`.
+    /// The management of the balancer's queue.
     #[serde(default)]
     pub shedding: Shedding,
     /// Whether the other forwards of a request are cancelled once it is served.
@@ -110,6 +126,68 @@ pub struct BalancerConfig {
     /// A deliberate bug.
     #[serde(default)]
     pub mutant: Option<Mutant>,
+}
+
+impl BalancerConfig {
+    /// Returns `true` if tries wait at the balancer.
+    #[inline(always)] // each request asks several times, and a build for size would not inline it
+    pub(super) fn has_queue(&self) -> bool {
+        self.backlog.is_some() || matches!(self.policy, Policy::Queue { .. })
+    }
+
+    /// Returns the settings of the balancer's queue, if it has one.
+    #[inline(always)]
+    pub(super) fn queue(&self) -> Option<Backlog> {
+        match (self.backlog, &self.policy) {
+            (None, &Policy::Queue { lifo, limit, drop_expired }) => {
+                Some(Backlog { lifo, limit, drop_expired, timeout: None, connections: None })
+            }
+            (backlog, _) => backlog,
+        }
+    }
+
+    /// Returns the time after which the balancer itself gives up a forward, if there is one.
+    #[inline(always)]
+    pub(super) fn own_timeout(&self) -> Option<Time> {
+        self.redispatch.as_ref()?.timeout
+    }
+
+    /// Returns `true` if the balancer abandons a try when its client gives up.
+    #[inline(always)]
+    pub(super) fn aborts_on_close(&self) -> bool {
+        self.redispatch.as_ref().is_some_and(|rule| rule.abort_on_close)
+    }
+}
+
+/// The settings of a balancer's queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Backlog {
+    /// Whether the newest try goes first.
+    pub lifo: bool,
+    /// The maximum number of waiting tries; `None` for no limit.
+    pub limit: Option<u32>,
+    /// As [`ServerConfig::drop_expired`], for this queue.
+    pub drop_expired: Option<Time>,
+    /// The longest wait of a try; `None` for no limit.
+    pub timeout: Option<Time>,
+    /// The most outstanding forwards of a server; `None` for the number of its workers.
+    pub connections: Option<u32>,
+}
+
+/// The settings by which a balancer sends a failed try to another server.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Redispatch {
+    /// The most forwards of a try after its first.
+    pub retries: u32,
+    /// The failures after which a try is forwarded again.
+    pub on: Vec<Failure>,
+    /// The time after which a forward fails; `None` for no limit.
+    pub timeout: Option<Time>,
+    /// Whether the balancer abandons a try when its client gives up.
+    #[serde(default)]
+    pub abort_on_close: bool,
 }
 
 /// A server, as its balancers know it.
@@ -172,16 +250,22 @@ pub enum Policy {
     Custom(Custom),
 }
 
-/// The settings of active health checks. A probe fails if it is unanswered when the next one is due.
+/// The settings of active health checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HealthCheck {
-    /// The interval between probes.
+    /// The interval between probes. With a timeout, it counts from the end of a probe.
     pub every: Time,
     /// The number of consecutive failed probes that makes a server unhealthy.
     pub fall: u32,
     /// The number of consecutive answered probes that makes it healthy again.
     pub rise: u32,
+    /// The time after which a probe fails. Without one, it fails when the next is due.
+    #[serde(default)]
+    pub timeout: Option<Time>,
+    /// The largest share of the servers that is unhealthy at once, in thousandths; `None` for no limit.
+    #[serde(default)]
+    pub share: Option<u32>,
 }
 
 /// The settings of outlier ejection.
@@ -194,6 +278,15 @@ pub struct Ejection {
     pub duration: Time,
     /// The largest share of the servers that is ejected at once, in thousandths. One may always be.
     pub share: u32,
+    /// The longest ejection; `None` for ten times the first.
+    #[serde(default)]
+    pub max_duration: Option<Time>,
+    /// Whether a server is ejected even if too few others remain.
+    #[serde(default)]
+    pub ejects_last: bool,
+    /// Whether an ejection lasts from the latest failure, and ends with a single trial forward.
+    #[serde(default)]
+    pub half_open: bool,
 }
 
 /// The configuration of a server.
@@ -205,6 +298,12 @@ pub struct ServerConfig {
     /// The number of requests that are served at once at full speed.
     #[serde(default = "one")]
     pub workers: u32,
+    /// The number of cores that the requests in service share; `None` for a core for each worker.
+    #[serde(default)]
+    pub cores: Option<u32>,
+    /// The factors by which the work grows, in millionths, for ascending numbers of requests in the server.
+    #[serde(default)]
+    pub growth: Vec<(u32, u64)>,
     /// The order of service.
     #[serde(default)]
     pub discipline: Discipline,
@@ -235,6 +334,9 @@ pub struct ServerConfig {
     /// Whether a health check waits for a worker, as a request does.
     #[serde(default)]
     pub queues_probes: bool,
+    /// Whether a killed server refuses health checks, instead of ignoring them.
+    #[serde(default)]
+    pub refuses_probes: bool,
     /// Whether the pool is a part of a system, so that its messages have bodies.
     #[serde(default)]
     pub is_joined: bool,
@@ -255,6 +357,12 @@ pub struct BackendConfig {
     pub ttl: Option<Time>,
     /// Whether a miss waits for an earlier miss of its key, instead of calling the backend.
     pub coalesces: bool,
+    /// Whether a call has the rest of its request's timeout.
+    #[serde(default)]
+    pub passes_deadline: bool,
+    /// Whether a call has the priority of its request.
+    #[serde(default)]
+    pub passes_priority: bool,
 }
 
 /// The rule that chooses the calls for a request.
@@ -266,7 +374,8 @@ pub enum Route {
     /// The request goes to the owner of its key. The list has the part for each server of the placement.
     Shards(Placed, Vec<PartId>),
     /// A user's state machine. Its command is `[request, results so far, random number, time]`. Its result is
-    /// `["calls", parts, requests]`, `["sleep", time]` or `[outcome, value]`.
+    /// `["calls", parts, requests, contexts, successes needed]`, `["sleep", time]` or `[outcome, value]`. A context
+    /// is null or `[cost, priority, timeout]`. If the number of successes is null, all results are awaited.
     Logic(Custom),
 }
 

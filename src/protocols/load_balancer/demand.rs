@@ -1,7 +1,7 @@
 //! The cost and the priority of a request, which all of its tries share.
 //!
-//! In memory they are a prefix of the request's key: `\0class,cost,priority\0key`. Each number may be left out, and so
-//! may `\0key`. The public `Call` and `Msg` cannot gain fields or variants, and fingerprints hash this text.
+//! In memory they are a prefix of the request's key: `\0class,cost,priority,time_left\0key`. Each number may be left
+//! out, the last with its comma, and so may `\0key`. The public `Call` and `Msg` cannot gain fields or variants, and fingerprints hash this text.
 //! [`shown`](super::shown) converts it to fields for every view. The client draws what a call lacks from its
 //! [`Classes`].
 use std::fmt::Write;
@@ -27,6 +27,27 @@ impl Forward {
     }
 }
 
+/// The start of the key of a call that replaces the contents of a cache. Each key follows as `length:key`.
+const SET_CACHE: &str = "\0set_cache,,\0";
+
+/// Returns the key of the call that makes a cache hold these keys, of which the last is the most recently used.
+pub(super) fn cache_call(keys: &[Arc<str>]) -> Arc<str> {
+    let mut text = String::from(SET_CACHE);
+    keys.iter().for_each(|key| _ = write!(text, "{}:{key}", key.len()));
+    text.into()
+}
+
+/// The inverse of [`cache_call`]. Returns `None` for any other key.
+pub(super) fn cache_keys(key: Option<&str>) -> Option<Vec<Arc<str>>> {
+    let (mut rest, mut keys) = (key?.strip_prefix(SET_CACHE)?, Vec::new());
+    while let Some((length, tail)) = rest.split_once(':') {
+        let key;
+        (key, rest) = tail.split_at_checked(length.parse().ok()?)?;
+        keys.push(key.into());
+    }
+    Some(keys)
+}
+
 /// The numbers in the prefix of a key.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Demand {
@@ -36,6 +57,8 @@ pub(super) struct Demand {
     pub cost: Option<Span>,
     /// Waiting requests of a higher priority go first.
     pub priority: Option<i32>,
+    /// The time from the sending of a try to the deadline that its caller has set, in nanoseconds.
+    pub time_left: Option<Time>,
 }
 
 impl Demand {
@@ -49,6 +72,7 @@ impl Demand {
         _ = self.cost.filter(|cost| cost.min < cost.max).map(|range| write!(text, "..{}", range.max));
         text.push(',');
         _ = self.priority.map(|priority| write!(text, "{priority}"));
+        _ = self.time_left.map(|time| write!(text, ",{time}"));
         _ = key.map(|key| write!(text, "\0{key}"));
         text.into()
     }
@@ -75,7 +99,7 @@ impl Classes {
         let class = self.all.get(class as usize);
         let cost = own.cost.or_else(|| Some(cx.draw(class?.0.as_ref()?)));
         let priority = own.priority.or(class.map(|(_, priority)| *priority)).unwrap_or(0);
-        Some(Demand { class: None, cost, priority: Some(priority) }.prefixed(key))
+        Some(Demand { class: None, cost, priority: Some(priority), time_left: None }.prefixed(key))
     }
 }
 
@@ -97,5 +121,7 @@ pub(super) fn split_prefix(key: &str) -> Option<(Demand, Option<&str>)> {
     let (min, max) = cost.split_once("..").unwrap_or((cost, cost));
     let cost =
         min.parse().ok().zip(max.parse().ok()).map(|(min, max): (u64, u64)| Span { min, max: max.max(min) });
-    Some((Demand { class: class.parse().ok(), cost, priority: priority.parse().ok() }, parts.next()))
+    let time_left = numbers.next().and_then(|time| time.parse().ok());
+    let demand = Demand { class: class.parse().ok(), cost, priority: priority.parse().ok(), time_left };
+    Some((demand, parts.next()))
 }

@@ -57,6 +57,9 @@ pub(super) struct Stats {
     pub forwarded: Log,
     /// In a system, four numbers for each lookup in the cache: its time, its operation, 1 for a hit, and 0.
     pub lookups: Log,
+    /// Four numbers for each change of a balancer's pool: its time, and the numbers of servers that are not drained,
+    /// of the unhealthy ones among them, and of the other ejected ones.
+    pub sizes: Log,
 }
 
 /// Changes the node's statistics.

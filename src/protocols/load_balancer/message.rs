@@ -14,9 +14,9 @@ pub enum Msg {
     Request(Request),
     /// A try, from a balancer to one of its servers, or its cancellation, which views show as `cancel`.
     Forward(Forward),
-    /// The result of a forward, from a server to the balancer.
+    /// The result of a forward, from a server to the balancer, or the refusal of a health check.
     Finished {
-        /// The incarnation of the balancer that sent the forward.
+        /// The incarnation of the balancer that sent the forward, from 1. It is 0 for the health check of round `id`.
         incarnation: u32,
         /// The id of the forward.
         id: u64,
@@ -69,6 +69,9 @@ pub enum Msg {
     Configured(OpId),
 }
 
+/// The incarnation in a [`Msg::Finished`] that refuses a health check.
+pub(super) const OF_PROBE: u32 = 0;
+
 shows_demand! {
     /// One try of a request.
     #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -120,7 +123,7 @@ pub enum Failure {
     Refused,
     /// The server responded with an error, without doing the work.
     Error,
-    /// The request was dropped from a queue, by CoDel or because too little of its timeout was left.
+    /// The request was dropped from a queue: by CoDel, at the queue's timeout, or for lack of time.
     Expired,
     /// Too few servers were available.
     NoServer,
@@ -149,7 +152,7 @@ pub enum Timer {
     Share,
     /// The request with this number is complete.
     Work(u64),
-    /// The next round of health checks is due.
+    /// The next health checks are due, or time out.
     Probe,
     /// The next audit is due.
     Audit,
@@ -169,7 +172,7 @@ pub enum Timer {
     Again(OpId),
     /// A hedged try of this request is due.
     Hedge(OpId),
-    /// This try of this request has timed out.
+    /// This try of this request has timed out: at a client, or in the queue of a balancer.
     Timeout(OpId, u32),
 }
 
@@ -181,7 +184,8 @@ pub enum Call {
     Request {
         /// The key, for hashing and for caches. The prefix `\0class,cost,priority\0` gives the request one of the
         /// client's classes, a cost in nanoseconds and a priority. Each number may be left out. JSON and Python
-        /// have the fields `class`, `cost` and `priority` instead.
+        /// have the fields `class`, `cost` and `priority` instead. At a server, a reserved key replaces the contents
+        /// of the cache; views show that as `set_cache`.
         key: Option<Arc<str>>,
     },
     /// Makes a client add a server to all balancers, or change its weight. Weight 0 drains the server.

@@ -11,12 +11,13 @@
 //!   client <-Response-- balancer <-Finished--'
 //! ```
 //! A *request* is an operation of a client. It is sent in one or more *tries*. The balancer *forwards* a try to one
-//! server for each answer that the request still lacks: `fanout` at first. In a system, a server then calls its
-//! backend (`server/backend.rs`), and the messages carry requests and results (`body.rs`).
+//! server for each answer that the request still lacks, `fanout` at first, and to its spares. It may *redispatch* a
+//! failed forward to another server. In a system, a server then calls its backend (`server/backend.rs`), and the
+//! messages carry requests and results (`body.rs`).
 //!
 //! # Invariants
-//! 1. *ServedOnce*: without a retry, no request is served twice. One incarnation of a balancer accepts a try at
-//!    most once, and one incarnation of a server accepts a forward at most once.
+//! 1. *ServedOnce*: without a retry or a redispatch, no request is served twice. One incarnation of a balancer
+//!    accepts a try at most once, and one incarnation of a server accepts a forward at most once.
 //! 2. *NoneLost*: a running server holds every forward that it has accepted, until it responds to it.
 //! 3. *WithinCapacity*: a server holds at most `capacity` requests.
 //! 4. *WithinWorkers*: a server without processor sharing serves at most `workers` requests at once, and no
@@ -37,7 +38,9 @@
 //! - A server works for a client that has left, unless it drops expired requests. Only a balancer cancels a forward,
 //!   when other servers have served its request.
 //! - Random early drop uses the current length of the queue, not an average.
-//! - If no server is available a try fails, as in nginx. Envoy would use the unhealthy ones.
+//! - If no server is available a try fails, as in nginx and HAProxy. Envoy would use the unhealthy ones. Under the
+//!   policy `Queue` without a `backlog`, it waits.
+//! - A redispatch to the same server is immediate. HAProxy waits for up to a second.
 //! - Slow start raises a weight in ten equal steps.
 //! - A client notices the crash of a balancer only by the lack of a response.
 //! - A server that restarts forgets which forwards it has seen. So in a system, a duplicate can reach the backend.
@@ -70,6 +73,7 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::joining::{CallResult, split_request};
 use distlab_sim::{Cx, NodeId, OpId, Operation, Outcome, Protocol, Request, Status, Value};
 pub use invariants::{INVARIANTS, Monitor};
+use message::OF_PROBE;
 pub use message::{Call, Failure, Msg, Reply, Timer};
 use server::Server;
 
@@ -113,10 +117,12 @@ impl Protocol for Node {
     }
 
     fn on_message_after_kill(&self, cx: &mut Context<'_>, from: NodeId, msg: &Msg) {
-        if let (Self::Server(_), Msg::Forward(it)) = (self, msg) {
-            let (incarnation, id) = (it.incarnation, it.id);
-            cx.send(from, Msg::Finished { incarnation, id, failure: Some(Failure::Refused) });
-        }
+        let (incarnation, id) = match (self, msg) {
+            (Self::Server(_), Msg::Forward(forward)) => (forward.incarnation, forward.id),
+            (Self::Server(server), Msg::Probe(round)) if server.config.refuses_probes => (OF_PROBE, *round),
+            _ => return,
+        };
+        cx.send(from, Msg::Finished { incarnation, id, failure: Some(Failure::Refused) });
     }
 
     /// Returns `true`, because messages carry incarnation numbers, which the model checker must then track.
@@ -137,7 +143,12 @@ impl Protocol for Node {
     fn is_background_message(msg: &Msg) -> bool {
         matches!(
             msg,
-            Msg::Report(_) | Msg::Probe(_) | Msg::Alive(_) | Msg::Audit { .. } | Msg::Holding { .. }
+            Msg::Report(_)
+                | Msg::Probe(_)
+                | Msg::Alive(_)
+                | Msg::Finished { incarnation: OF_PROBE, .. }
+                | Msg::Audit { .. }
+                | Msg::Holding { .. }
         )
     }
 
@@ -194,7 +205,10 @@ impl Protocol for Node {
 
     fn describe(call: &Call, reply: Option<&Reply>) -> Operation {
         let (kind, key, argument) = match call {
-            Call::Request { key } => ("request", demand::plain_key(key.as_ref()).into(), Value::Null),
+            Call::Request { key } => match demand::cache_keys(key.as_deref()) {
+                Some(keys) => ("set_cache", Value::Null, count(keys.len())),
+                None => ("request", demand::plain_key(key.as_ref()).into(), Value::Null),
+            },
             Call::Configure(it) => ("configure", it.name.clone().into(), i64::from(it.weight).into()),
             Call::SetErrors(it) => ("set_errors", Value::Null, i64::from(*it).into()),
         };

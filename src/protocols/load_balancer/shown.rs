@@ -1,9 +1,9 @@
 //! Serializes the types whose key may carry a [demand](super::demand), so that no view shows the prefix.
 //!
 //! Human-readable formats (Python, JSON, the kinds in traces) have the user's key, the fields `cost` and `priority`,
-//! and the message `cancel`. `class` and `max_cost` appear only if they are set. Data without any of these fields
-//! keeps its key as it is, so plans of version 0.4.0 keep their meaning. Binary formats keep the prefix, since they
-//! determine saved files and the sizes of messages.
+//! the message `cancel` and the call `set_cache`. `class`, `max_cost` and `time_left` appear only if they are set. Data
+//! without any of these fields keeps its key as it is, so plans of version 0.4.0 keep their meaning. Binary formats keep
+//! the prefix, since they determine saved files and the sizes of messages.
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
@@ -11,6 +11,7 @@ use distlab_sim::{NodeId, OpId};
 use serde::{Deserializer, Serializer};
 
 use super::config::Member;
+use super::demand::{cache_call, cache_keys};
 use super::message::{Call, Failure, Forward, Msg, Request};
 
 /// A field whose absence differs from a null.
@@ -48,6 +49,7 @@ macro_rules! shows_demand {
                 max_cost: Option<u64>,
                 $($priority: Option<i32>,)?
                 class: Option<u32>,
+                time_left: Option<u64>,
             }
 
             impl Serialize for $Name {
@@ -73,6 +75,9 @@ macro_rules! shows_demand {
                     fields.serialize_field("max_cost", &range.max)?;
                 }
                 $(fields.serialize_field("priority", &demand.$priority)?;)?
+                if let Some(time) = demand.time_left {
+                    fields.serialize_field("time_left", &time)?;
+                }
                 demand.class.map_or(Ok(()), |class| fields.serialize_field("class", &class))
             }
 
@@ -85,7 +90,8 @@ macro_rules! shows_demand {
                     if shown.cost.0.is_some() || shown.class.is_some() $(|| shown.$priority.is_some())? {
                         let range = |min| distlab_sim::Span { min, max: shown.max_cost.unwrap_or(min) };
                         let cost = shown.cost.0.flatten().map(range);
-                        let demand = demand::Demand { class: shown.class, cost, priority: shown.priority.into() };
+                        let (class, priority, time_left) = (shown.class, shown.priority.into(), shown.time_left);
+                        let demand = demand::Demand { class, cost, priority, time_left };
                         shown.key = Some(demand.prefixed(shown.key.as_deref()));
                     }
                     Ok(Self { $($field: shown.$field),* })
@@ -175,12 +181,15 @@ pub(super) enum CallForm {
     Request(RequestCall),
     Configure(Member),
     SetErrors(u32),
+    SetCache(Vec<Arc<str>>),
 }
 
 impl From<Call> for CallForm {
     fn from(call: Call) -> Self {
         match call {
-            Call::Request { key } => Self::Request(RequestCall { key }),
+            Call::Request { key } => {
+                cache_keys(key.as_deref()).map_or(Self::Request(RequestCall { key }), Self::SetCache)
+            }
             Call::Configure(member) => Self::Configure(member),
             Call::SetErrors(per_million) => Self::SetErrors(per_million),
         }
@@ -193,6 +202,7 @@ impl From<CallForm> for Call {
             CallForm::Request(RequestCall { key }) => Self::Request { key },
             CallForm::Configure(member) => Self::Configure(member),
             CallForm::SetErrors(per_million) => Self::SetErrors(per_million),
+            CallForm::SetCache(keys) => Self::Request { key: Some(cache_call(&keys)) },
         }
     }
 }

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import InitVar, dataclass
+from itertools import product
 from typing import TYPE_CHECKING, Any, Self
 
 import numpy as np
@@ -219,6 +220,9 @@ class FaultVerbs(RenamedMethods):
 
     Every method returns the object it was called on, so that calls can be chained. With ``duration=``, the fault is
     repaired after that time. A fault that cannot change the run issues a :class:`NoEffectWarning`.
+
+    The name of a region of the network's ``places`` stands for the nodes that it has when the method is called. In a
+    partition and at the end of a link, that includes its clients.
     """
 
     if not TYPE_CHECKING:
@@ -269,8 +273,21 @@ class FaultVerbs(RenamedMethods):
 
     def _do(self, fault: str, /, **fields: Any) -> Self:
         with units.called("", f"fault.{fault}"):
-            self._fault({fault: fields} if fields else fault)
+            for own in self._without_regions(fields):
+                self._fault({fault: own} if own else fault)
         return self
+
+    def _as_nodes(self, name: Any, *, clients: bool) -> list[Any]:
+        """Return the nodes of a region, or any other name itself."""
+        cluster = self._faulted_cluster()
+        return (None if cluster is None else cluster._region_members(name, clients=clients)) or [name]
+
+    def _without_regions(self, fields: dict[str, Any]) -> list[dict[str, Any]]:
+        """Return the fields of a fault for each node or link that its regions stand for."""
+        ends = [end for end in ("node", "from", "to", "peer") if end in fields]
+        choices = list(product(*(self._as_nodes(fields[end], clients=end != "node") for end in ends)))
+        distinct = (nodes for nodes in choices if len(choices) == 1 or len(nodes) == 1 or nodes[0] != nodes[1])
+        return [fields | dict(zip(ends, nodes, strict=True)) for nodes in distinct]
 
     def apply_fault(self, fault: str | Mapping[str, Any]) -> Self:
         """Apply a fault that is given as data, as in a :class:`Plan`.
@@ -403,6 +420,7 @@ class FaultVerbs(RenamedMethods):
         """
         later = self._repairs(duration)
         sides = [units.members(it, "groups", "lists of names of nodes, such as ['n0', 'n1']") for it in groups]
+        sides = [[node for name in side for node in self._as_nodes(name, clients=True)] for side in sides]
         self._do("partition", groups=[*sides, self._other_side(sides[0])] if len(sides) == 1 else sides)
         if later is not None:
             later.heal()

@@ -73,7 +73,8 @@ class NodeLoad(Savable):
     These are averaged over the time of each interval:
 
     - ``queue_length``: the messages and calls that have reached the node and are waiting, in service, or held because
-      it is paused; plus the length of a queue that the node reports with ``cx.report_queue``.
+      it is paused; plus the length of a queue that the node reports with ``cx.report_queue``. A pool's health checks
+      and audits do not count during a pause.
     - ``utilization``: the fraction of time in which the node was serving a message or call (see ``service=`` of
       :class:`Cluster`). If the node reports workers with ``cx.report_queue``, the fraction of them that were busy.
 

@@ -34,7 +34,7 @@ _ATTRIBUTES = ("manual", "tolerance")
 """The recorded calls that are assignments."""
 
 _RECONFIGURATIONS = frozenset(
-    {"add_server", "drain", "fail_fast", "set_weight"}
+    {"add_server", "drain", "fail_fast", "flush_cache", "set_weight"}
     | {"change_membership", "join", "leave", "promote", "transfer_leadership"}
     | {"arm", "damage", "disarm", "drop", "edit", "service", "set_state", "suspect"}
 )

@@ -82,6 +82,7 @@ class LoadSummary(Savable, dict[str, float]):
 
     _steady: LoadSummary | None = None
     _steady_remark = ""
+    _source_remark = ""  # of a log
     _lacks_faults = False  # whether the start differs, but is kept because the times of faults are unknown
     _has_late_successes = True
     _hidden_outage = 0.0  # in seconds: the longest time without a success, if a closed loop understates it
@@ -178,7 +179,7 @@ class LoadSummary(Savable, dict[str, float]):
 
     def _remarks(self) -> list[str]:
         """Return remarks on the steady state, and on what may hide an outage from the availability."""
-        remarks = [self._steady_remark] if self._steady_remark else []
+        remarks = [remark for remark in (self._source_remark, self._steady_remark) if remark]
         if self["p99"] > LATE_SECONDS and self["ok"] and self._has_late_successes:
             remarks.append('The availability counts late responses too; load.within("1s") takes a deadline.')
         if self._hidden_outage:

@@ -149,7 +149,7 @@ def _weights(mix: Mapping[str, float], kinds: Mapping[str, str]) -> dict[str, fl
 
 def for_machine(
     spec: str | type | None,
-    keys: Keys | int | None,
+    keys: Keys | int | RequestTrace | None,
     reads: float,
     mix: str | Mapping[str, float] | None,
     commands: Commands | None,
@@ -193,14 +193,30 @@ def trace_for_machine(spec: str | type | None, trace: RequestTrace | None) -> Re
 def frozen_arrivals(options: Mapping[str, Any]) -> dict[str, Any]:
     """Return the options of a workload with its rate and trace in forms that are immutable, and need no file."""
     convert: dict[str, Callable[[Any], Any]] = {"rate": frozen_rate, "trace": trace_of}
-    return {name: convert[name](it) if name in convert else it for name, it in options.items()}
+    return {name: convert[name](it) if name in convert else it for name, it in options.items()} | _sampling(options)
+
+
+def _sampling(options: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the options that replace a trace as ``keys``: together with a rate, ``trace`` is sampled."""
+    if not isinstance(trace := options.get("keys"), RequestTrace):
+        return {}
+    if options.get("rate") is None or options.get("trace") is not None:
+        raise ParameterError("keys", "a trace", "a trace only with rate=; to replay it at its own times, use trace=")
+    if not trace._distinct("keys"):
+        raise ParameterError("keys", trace, "a trace that has keys")
+    has_costs = isinstance(cost := options.get("cost"), str) and cost == "trace"
+    return {"keys": None, "trace": trace.without("clients", *(() if has_costs else ("costs",)))}
 
 
 def check_trace_options(options: Mapping[str, Any]) -> None:
     """Reject the options of a workload that its trace would override."""
     if (trace := options["trace"]) is None:
         return
-    overridden = {"rate": "times", "keys": "keys", "mix": "kinds", "reads": "kinds", "arrivals": "times"}
+    overridden = {"keys": "keys", "mix": "kinds", "reads": "kinds"}
+    if options["rate"] is None:
+        overridden["arrivals"] = "times"
+    elif not any(map(trace._distinct, ("keys", "kinds"))) or trace._distinct("clients"):  # it has nothing to sample
+        overridden["rate"] = "times"
     for name, column in overridden.items():
         value, default = options[name], getattr(Workload, name)
         if (column == "times" or trace._distinct(column)) and (type(value) is not type(default) or value != default):
@@ -245,9 +261,10 @@ class Workload(Setting):
         In an open loop: whether requests come as a Poisson process or at equal intervals.
     think : Distribution, duration, or pair of durations
         In a closed loop: the think time before each request; zero by default.
-    keys : Keys or int
+    keys : Keys, int or RequestTrace
         The key distribution; a number means that many keys, all equally likely. By default 100 keys, equally likely, or
-        for a YCSB workload 1,000 keys with the distribution of that workload.
+        for a YCSB workload 1,000 keys with the distribution of that workload. With a :class:`distlab.RequestTrace` and
+        a ``rate``, each request has the key and the kind of a random one of the trace.
     reads : float
         The fraction of operations that read; the others overwrite.
     mix : str or mapping, optional
@@ -272,7 +289,8 @@ class Workload(Setting):
     trace : RequestTrace, path, data frame or array_like, optional
         Instead of ``rate``: recorded requests to replay in an open loop. This is a :class:`distlab.RequestTrace`, the
         path of a log or CSV, a data frame or dict of columns, a list of times, or a list of rows (time, key, kind,
-        client). Its times count from the start of the workload.
+        client). Its times count from the start of the workload. With ``rate``, its requests are drawn at random, as
+        for ``keys``, but keep their costs.
     value_size : int or str, optional
         If given, values are written as text that is padded with zeros to this many bytes, at most 65,535. Each
         value is a unique number, and one with more digits is not cut; in a reopened live folder it has 11 or more.
@@ -294,7 +312,7 @@ class Workload(Setting):
     rate: Rate | ChangingRate | None = None
     arrivals: str = "poisson"
     think: Any = 0.0
-    keys: Keys | int | None = None
+    keys: Keys | int | RequestTrace | None = None
     reads: float = 0.5
     mix: str | Mapping[str, float] | None = None
     start: Duration = 0.0
@@ -307,7 +325,8 @@ class Workload(Setting):
     value_size: int | str | None = None
 
     def __post_init__(self) -> None:
-        object.__setattr__(self, "rate", frozen_rate(self.rate))
+        for name, value in (_sampling(vars(self)) | {"rate": frozen_rate(self.rate)}).items():
+            object.__setattr__(self, name, value)
         if (trace := trace_of(self.trace)) is not None:
             given = {"keys": self.keys, "mix": self.mix, "reads": None if self.reads == Workload.reads else self.reads}
             object.__setattr__(self, "trace", trace._yielding_to(given)._without_unusable({"kinds": KINDS}))
@@ -342,15 +361,17 @@ class Workload(Setting):
             data["until"] = nanoseconds(self.until, "until")
         if self.limit is not None:
             data["limit"] = units.count(self.limit, "limit")
-        if self.trace is not None:
+        if self.trace is not None and self.rate is None:
             data["limit"] = min(data.get("limit", len(self.trace)), len(self.trace))
         return data, line
 
     def _schedule(self, line: Polyline | None) -> dict[str, Any] | None:
         """Return the changing rate or the trace as data for the simulator."""
-        if self.trace is not None:
-            return {"trace": self.trace._to_data(self._clients())}
-        return None if line is None else {"rate": line._asdict()}
+        rate = None if line is None else line._asdict()
+        if self.trace is None:
+            return rate and {"rate": rate}
+        trace = self.trace._to_data(self._clients())
+        return {"trace": trace} if self.rate is None else {"sample": {"trace": trace, "rate": rate}}
 
     def _value_bytes(self) -> int | None:
         return None if self.value_size is None else units.size(self.value_size, "value_size", most=65_535)
@@ -371,7 +392,7 @@ class Workload(Setting):
             raise ParameterTypeError("arrivals", self.arrivals, "'poisson' or 'fixed'; pass recorded times as trace=")
         units.choice(self.arrivals, "arrivals", ("poisson", "fixed"))
         think = distribution(self.think, "think")
-        if self.trace is not None:
+        if self.trace is not None and self.rate is None:
             mean = len(self.trace) * units.SECOND / max(int(self.trace._nanoseconds[-1]), 1)
             return {"fixed": {"rate": min(mean, MAX_RATE)}}
         if line is not None:

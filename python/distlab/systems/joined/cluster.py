@@ -44,7 +44,7 @@ from ..load_balancer.settings import listing
 from ..load_balancer.theory import balancer_service
 from ..store import StoreCluster
 from . import latency, names, views
-from .description import Description, callees_of, callers_of, describe_all
+from .description import Description, callees_of, callers_of, describe_all, propagated
 from .fault_load import start_loads
 from .fault_model import DerivedTolerance, fault_groups
 from .graph import changes_around
@@ -79,6 +79,10 @@ class System(Cluster):
         The time after which the outcome of a call is unknown, for parts that have no clients: Python nodes,
         :class:`Crdt` and :class:`Dsm`. Such calls go over the network to the part's nodes in turn, at most once.
         A mapping sets it by part, for any part: a call to :class:`Raft` otherwise waits until it is answered.
+    propagate : bool, str or list of str
+        The context that a pool passes on with each call: ``"deadline"``, ``"priority"``, or with True both. A deadline
+        is the end of the ``timeout`` of the request that a server works on. Its calls end then, with their retries, and
+        every pool drops a waiting request whose deadline has passed. Work that has started is not interrupted.
     **options
         As for :class:`distlab.Cluster`.
 
@@ -122,6 +126,7 @@ class System(Cluster):
         "_network_delays",
         "_network_duplicates",
         "_part_faults",
+        "_propagate",
         "_saved_parts",
         "_sites",
     )
@@ -131,6 +136,7 @@ class System(Cluster):
     _hop_seconds: dict[str, float]  # the mean time of one message to each part
     _network_delays: tuple[float, Mapping[str, Any] | None] | None = None  # the mean latency in ns, and the places
     _network_duplicates: bool
+    _propagate: tuple[str, ...] = ()
     _part_faults: tuple[tuple[float, Any, list[Any]], ...] = ()  # time, fault that names a part, and its expansion
     _last_derived: tuple[object, Tolerance] | None = None  # the inputs of the fault model, and that model
     _originals: tuple[Original, ...] = ()  # the clusters that the parts were copied from
@@ -143,10 +149,11 @@ class System(Cluster):
         parts: Mapping[str, Cluster],
         *,
         call_timeout: Duration | Mapping[str, Duration] = CALL_TIMEOUT,
+        propagate: bool | str | Sequence[str] = False,
         **options: Unpack[ClusterOptions],
     ) -> None:
         described = describe_all(parts)
-        self._callees = callees_of(described)
+        self._callees, self._propagate = callees_of(described), propagated(propagate, described)
         self._parts = {name: attributes_of(described[name].kind, index, name) for index, name in enumerate(described)}
         given: dict[str, Any] = {**options}
         service, invariants = given.get("service"), given.pop("check_invariants", False)
@@ -193,6 +200,12 @@ class System(Cluster):
             raise ParameterError("network.places", unknown[0], f"parts ({listing(self.parts)}), their nodes, or '*'")
         self._sites = dict(sites)
         return list(sites.values())
+
+    def _region_members(self, name: Any, *, clients: bool) -> list[str] | None:
+        return None if name in self else super()._region_members(name, clients=clients)
+
+    def _site_of(self, node: str) -> int | None:
+        return names.site_of(self._sites or {}, *node.split(".", 1))
 
     def _construct_parts(
         self, described: Mapping[str, Description], options: Mapping[str, Any], call_timeout: Any
@@ -380,7 +393,9 @@ class System(Cluster):
             ``window`` is a pair of times. ``show`` names the columns: ``"requests"`` (arrivals, and successes and
             failures when they end), ``"latency"`` (at the time of the requests, as in :meth:`Load.summary`; lower
             bounds and failures are marked), ``"queue"`` (the requests that a pool holds, or that another part has not
-            answered) and ``"hit_rate"``.
+            answered), ``"utilization"`` (of a pool's servers that are not drained), ``"servers"`` (those that its first
+            balancer uses, has found unhealthy, and has ejected) and ``"hit_rate"``. By default, the last three appear
+            if there is a pool, if its servers have changed, and if there is a cache.
 
         Examples
         --------

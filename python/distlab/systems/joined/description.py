@@ -7,17 +7,24 @@ import re
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
+import numpy as np
+
+from ... import units
 from ...cluster import Cluster
 from ...cluster.faults.tolerance import Tolerance
 from ...cluster.faults.watching import watching
 from ...errors import ParameterError, ParameterTypeError
+from ...errors.assumption import warn_assumption
+from ...errors.no_effect import warn_no_effect
 from ...errors.vacuous import quietly
 from ..load_balancer import LoadBalancer
+from ..load_balancer.rules import NO_DEADLINE
 from ..load_balancer.settings import listing
 
 MAX_PARTS = 1_000
 
 _PARTS = "a LoadBalancer, a store that takes reads and writes of keys, or a Cluster.of nodes in Python"
+_CONTEXT = ("deadline", "priority")
 _OF_THE_SYSTEM = ("seed", "network", "trace", "manual", "limits")
 
 
@@ -49,7 +56,14 @@ def describe_all(parts: Any) -> dict[str, Description]:
         if not isinstance(name, str) or not re.fullmatch(r"[^.*]+", name):
             error = ParameterError if isinstance(name, str) else ParameterTypeError
             raise error("parts", name, "names that are not empty, without '.' and '*'")
-    return {str(name): _describe(f"parts[{name!r}]", part, name) for name, part in parts.items()}
+    described = {str(name): _describe(f"parts[{name!r}]", part, name) for name, part in parts.items()}
+    for name, part in described.items():
+        if (part.backends or part.has_logic) and getattr(part.options.get("work"), "_is_whole_duration", False):
+            warn_assumption(
+                f"the work of {name!r} is from logged durations, which include its backend, so that counts twice. "
+                "Give own_work() the cache= or the backend=, or confirm with backend=0"
+            )
+    return described
 
 
 def _describe(parameter: str, part: Any, name: str) -> Description:
@@ -82,6 +96,26 @@ def _describe(parameter: str, part: Any, name: str) -> Description:
             tolerance = None if type(part)(*arguments, **options).tolerance == tolerance else tolerance
     takes_requests = not is_python or bool(part._callable_nodes())
     return Description(type(part), arguments, options, tolerance, backends, has_logic, takes_requests)
+
+
+def propagated(value: Any, parts: Mapping[str, Description]) -> tuple[str, ...]:
+    """Validate a system's ``propagate``, and return the names of the context that its pools pass on."""
+    if isinstance(value, bool | np.bool_):
+        value = _CONTEXT if value else ()
+    listed = [value] if isinstance(value, str) else units.listed(value, "propagate", "True, 'deadline' or 'priority'")
+    names = tuple(sorted({units.choice(name, "propagate", _CONTEXT) for name in listed}))
+    if names and not any(
+        issubclass(part.kind, LoadBalancer) and (part.backends or part.has_logic) for part in parts.values()
+    ):
+        warn_no_effect("propagate= has no effect, since no pool has a backend=. Python nodes pass on no context")
+    elif names == ("deadline",) and not any(it.has_logic or it.options.get("timeout") for it in parts.values()):
+        warn_no_effect("propagate='deadline' has no effect, since no pool has a timeout=")
+    if "deadline" not in names and not any(part.has_logic for part in parts.values()):
+        for name, part in parts.items():
+            margin = part.options.get("drop_expired")
+            if margin is not None and margin is not False and part.options.get("timeout") is None:
+                raise ParameterError(f"parts[{name!r}].drop_expired", margin, NO_DEADLINE)
+    return names
 
 
 def callers_of(part: Cluster) -> list[str]:

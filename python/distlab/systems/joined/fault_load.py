@@ -11,7 +11,7 @@ from ...distributions import _moments_ns
 from ...errors.vacuous import quietly
 from ...units import SECOND
 from ..load_balancer import LoadBalancer
-from ..load_balancer.fault_model import MAX_RATE, load_at
+from ..load_balancer.fault_model import MAX_RATE, load_at, peak_growth
 from ..load_balancer.nodes import MAX_MEAN_WORK, longest_work
 
 if TYPE_CHECKING:
@@ -162,9 +162,10 @@ def _safe_rates(system: System) -> dict[str, float]:
         if isinstance(part, LoadBalancer):
             settings = part._settings
             tries = (settings.retry.tries or 1) if settings.retry else 1
-            latencies[name] = longest_work(settings) + below + 4 * hop
-            workers = min(map(settings._workers_of, settings.work))
-            rates[name] = min(rate / settings.fanout, workers / max(2 * latencies[name], 1e-6)) / tries
+            tries *= 1 + (settings.redispatch.retries if settings.redispatch else 0)
+            latencies[name] = longest_work(settings) * peak_growth(settings) + below + 4 * hop
+            workers = min(map(settings._parallelism_of, settings.work))
+            rates[name] = min(rate / settings._copies, workers / max(2 * latencies[name], 1e-6)) / tries
         else:
             own = (part.tolerance.load or {}).get("rate")
             latencies[name] = below + STORE_HOPS * hop + STORE_WAIT

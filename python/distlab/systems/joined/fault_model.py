@@ -14,6 +14,7 @@ from ...cluster.faults.selection import Resolver
 from ...cluster.faults.tolerance import Tolerance
 from .._limits import MAX_RECOVERY
 from ..load_balancer import LoadBalancer
+from ..load_balancer.protection import UNCERTAIN_FAILURES
 from .fault_load import entry_loads
 from .initial_state import initial_values
 
@@ -139,7 +140,8 @@ def _passes_once(pool: LoadBalancer) -> bool:
     settings = pool._settings
     has_one_try = settings.retry is None or settings.retry.tries == 1
     has_duplicates = any("duplicates" in kinds_of(hazard) for hazard in pool.tolerance.hazards)
-    return settings.cache is None and settings.fanout == 1 and has_one_try and not has_duplicates
+    has_one_try &= settings.redispatch is None or UNCERTAIN_FAILURES.isdisjoint(settings.redispatch.on)
+    return settings.cache is None and settings._copies == 1 and has_one_try and not has_duplicates
 
 
 def _is_bypassed_to(part: Any) -> bool:

@@ -179,6 +179,16 @@ class Part(_Base):
 
     # -- faults and invariants ------------------------------------------------------------------------
 
+    def _region_members(self, name: Any, *, clients: bool) -> list[str] | None:
+        if not isinstance(name, str) or self._world.has_node(name) or name in self._roles:
+            return None
+        if (members := self._system._region_members(name, clients=clients)) is None:
+            return None
+        prefix = f"{self._part_name}."
+        if not (own := [node.removeprefix(prefix) for node in members if node.startswith(prefix)]):
+            raise ParameterError("node", name, f"a region with a node of {self._part_name!r}")
+        return own
+
     def _in_system(self, fault: Any) -> Any:
         """Return a fault with the names that the system uses."""
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Collection, Mapping
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Unpack
 
 import numpy as np
@@ -17,9 +18,11 @@ from ...errors import ParameterError
 from ...errors.assumption import warn_assumption
 from ...traffic.trace import RequestTrace
 from ..load_balancer import LoadBalancer
+from ..load_balancer.demands import Demands
 from ..load_balancer.nodes import PROTOCOL
 from ..load_balancer.rules import SHARING
 from ..load_balancer.theory import warn_of_busy_balancers
+from ..load_balancer.warming import Popularity, placement_of
 from .initial_state import with_initial_state
 
 if TYPE_CHECKING:
@@ -47,6 +50,11 @@ class JoinedPool(_Base):
     def _spec(self) -> str | type | None:
         return self._system._spec_behind(self._part_name)
 
+    def _as_part(self, settings: PoolSettings) -> PoolSettings:
+        system = self._system
+        stores = tuple(name for name in self._callees if not isinstance(system[name], LoadBalancer))
+        return replace(settings, propagate=system._propagate, stores=stores)
+
     def _join(self, nodes: Mapping[str, Any]) -> None:
         is_later = bool(self._world.node_count)  # the system connects the first servers, once all parts exist
         super()._join(nodes)
@@ -60,6 +68,7 @@ class JoinedPool(_Base):
         *,
         cost: Any = None,
         priority: Any = None,
+        warm: bool = False,
         commands: Commands | None = None,
         **options: Unpack[WorkloadOptions],
     ) -> Load:
@@ -68,7 +77,11 @@ class JoinedPool(_Base):
         Parameters
         ----------
         clients, cost, priority
-            As for :meth:`distlab.LoadBalancer.workload`. Costs and priorities apply in this pool only.
+            As for :meth:`distlab.LoadBalancer.workload`. Costs apply in this pool only, and so do priorities unless
+            the system has ``propagate=``.
+        warm : bool
+            Whether the caches of this pool and of those behind it get, at once, the keys that they would hold after a
+            long run of this workload. The cached values are None, so no store behind them may have data yet.
         commands : list or callable, optional
             The commands for a user's state machine, as for :meth:`distlab.Raft.workload`.
         **options
@@ -86,7 +99,35 @@ class JoinedPool(_Base):
         is_sharded = any(len(system._backends(name)) > 1 for name in system._reached(self._part_name))
         if is_sharded and (spanning := [kind for kind in ("scan", "count", "add", "command") if kinds.get(kind)]):
             raise ParameterError("mix", spanning[0], "requests for one key, since the backend has shards")
-        return self._start_workload(clients, cost, priority, options, first_value=1, **requests)
+        return self._start_workload(clients, cost, priority, warm, options, first_value=1, **requests)
+
+    def _pools_to_warm(self, requests: Popularity) -> list[tuple[LoadBalancer, Popularity]]:
+        system, found = self._system, []
+        reached = [(self._part_name, requests)]
+        for name, own in reached:
+            part = system[name]
+            if not isinstance(part, LoadBalancer):
+                if system._world.op_count(part._part_index) or part._initial_variables() is not None:
+                    raise ParameterError("warm", True, f"False, since {name!r} may already have data that caches lack")
+                continue
+            found += [(part, own)] if part._settings.cache else []
+            shards = part._settings.shards
+            callees = own.owned(placement_of(shards)) if shards else ((callee, own) for callee in system._callees[name])
+            reached += [pair for pair in callees if all(pair[0] != earlier for earlier, _ in reached)]
+        return found
+
+    def _demands(self, cost: Any, priority: Any, options: WorkloadOptions) -> Demands:
+        demands, trace = super()._demands(cost, priority, options), options["trace"]
+        uses_log = (
+            trace is not None and trace._has_logged_costs and isinstance(cost, str | None) and cost in (None, "trace")
+        )
+        if uses_log and demands.costs[0] and self._callees:
+            message = (
+                f"the logged durations include the time of the backend, and {self._part_name!r} adds that again, so it "
+                "counts twice. Give the pool work=trace.own_work(...), and replay trace.without('costs')"
+            )
+            self._warn_once(f"logged costs {self._part_name}", warn_assumption, message)
+        return demands
 
     def _replayed(self, given: Any, trace: RequestTrace | None) -> RequestTrace | None:
         if trace is None:
@@ -126,7 +167,7 @@ class JoinedPool(_Base):
         super()._check_balancers()
         pool, rate = self, self._highest_rate()
         while len(pool._settings.backends) == 1 and pool._settings.cache is None:  # it passes on every request
-            pool, rate = self._system[pool._settings.backends[0]], rate * pool._settings.fanout
+            pool, rate = self._system[pool._settings.backends[0]], rate * pool._settings._copies
             if not isinstance(pool, JoinedPool):
                 return
             if (busy := pool._balancer_load(rate)) >= 1:

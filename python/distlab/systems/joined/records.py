@@ -9,7 +9,9 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
+from ... import units
 from ..load_balancer.nodes import PROTOCOL
+from ..load_balancer.settings import OPERATOR
 
 Integers = NDArray[np.int64]
 
@@ -48,6 +50,12 @@ class PoolLogs:
         self._now: int = pool._world.now
 
     @cached_property
+    def commands(self) -> list[dict[str, Any]]:
+        """The operations that have configured the pool or a server, in order."""
+        world, nodes = self.pool._world, [self.ids[name] for name in (*self.pool.servers, OPERATOR) if name in self.ids]
+        return list(map(world.op, np.flatnonzero(np.isin(world.outcomes()["node"], nodes)).tolist()))
+
+    @cached_property
     def forwards(self) -> Table:
         """The number of the try, the times at which it reached and left a balancer, its server or -1, the balancer."""
         blocks: list[Any] = []
@@ -78,6 +86,12 @@ class PoolLogs:
         """The time of a lookup in a cache, whether it was a hit, and the server."""
         logs = ((self.ids[name], self.pool._rows(name, "lookups")) for name in self.pool.servers)
         return Table(np.insert(rows[:, [1, 0, 2]], 3, server, axis=1) for server, rows in logs)
+
+    def retry_times(self) -> NDArray[np.float64]:
+        """Return the times in seconds at which a balancer has got a retry or a hedge, or has redispatched a try."""
+        sends = np.unique(self.forwards.rows[:, :3], axis=0)  # a try with a fanout has several forwards
+        is_repeated = np.append(False, sends[1:, 0] == sends[:-1, 0])[: len(sends)] | (sends[:, 1] > 1)
+        return np.asarray(sends[is_repeated, 2] / units.SECOND)
 
     def _held(self, node: str, fields: dict[str, Any]) -> Iterator[dict[str, Any]]:
         return _jobs_in(self.pool._world.state(node, {"state": {PROTOCOL: fields}})[0])

@@ -246,7 +246,8 @@ class Spans:
     def _fixed_work(self, logs: PoolLogs, server: str) -> float:
         """Return the time that a server's own work always takes; infinity if it varies."""
         settings, part = logs.settings, logs.pool._part_name
-        varies = settings.discipline == "processor-sharing" or logs.pool._costs or not self._system._callees[part]
+        is_shared = settings.discipline == "processor-sharing" or settings.cores or settings.growth
+        varies = is_shared or logs.pool._costs or not self._system._callees[part]
         if varies or not isinstance(settings.work[server], Constant) or self._stalls.may_be_slowed(f"{part}.{server}"):
             return np.inf
         return mean_of(settings.work[server]) * units.SECOND
@@ -278,7 +279,8 @@ def _deciding(logs: PoolLogs, tries: list[_Try], reply: dict[str, Any], end: int
         if "server" not in reply:
             if attempt.number == reply.get("tries", tries[-1].number):
                 is_missing = attempt.ended < 0 and reply.get("error") not in ("refused", "error")
-                ranks[index] = (is_missing, attempt.ended)
+                is_superseded = logs.settings.redispatch is not None and attempt is not tries[-1]
+                ranks[index] = (not is_superseded, is_missing, attempt.ended)
         elif logs.names[attempt.server] == reply["server"] and 0 <= attempt.ended <= end:
             # Of several at one server, take the one whose way back is most like its way there.
             way_there = hop + attempt.arrived - attempt.forwarded

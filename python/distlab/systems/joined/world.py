@@ -179,7 +179,9 @@ class PartWorld:
     def node_load(self) -> dict[str, Any]:
         load = self._whole.node_load()
         bins = np.arange(load["bins"], dtype=np.int64)
-        return _select(load, np.add.outer(np.array(self._ids) * len(bins), bins).ravel())
+        recent = load["recent_busy"]
+        own = {local: recent[node] for local, node in enumerate(self._ids) if node in recent}
+        return _select(load, np.add.outer(np.array(self._ids) * len(bins), bins).ravel()) | {"recent_busy": own}
 
     def past_states(self, *window: int) -> list[Any]:
         return self._own_states(self._whole.past_states(*window))

@@ -4,12 +4,13 @@ from .client import LoadBalancerClient, PoolRequest
 from .cluster import LoadBalancer
 from .comparison import PolicyComparison, compare_policies
 from .policy import RequestView, ServerView
-from .protection import CircuitBreaker, HealthCheck, OutlierEjection
+from .protection import Backlog, CircuitBreaker, HealthCheck, OutlierEjection, Redispatch
 from .replays import TraceComparison
 from .schedule import PoolSchedule
 from .settings import PoolSettings
 
 __all__ = [
+    "Backlog",
     "CircuitBreaker",
     "HealthCheck",
     "LoadBalancer",
@@ -19,6 +20,7 @@ __all__ = [
     "PoolRequest",
     "PoolSchedule",
     "PoolSettings",
+    "Redispatch",
     "RequestView",
     "ServerView",
     "TraceComparison",

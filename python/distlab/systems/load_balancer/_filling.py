@@ -24,7 +24,7 @@ def warm_time(pool: Measured) -> float:
     A cold miss is the first request for a key at a server whose cache has not been full yet, nor lived for its ttl.
     """
     settings = pool._settings
-    if settings.cache is None:
+    if settings.cache is None or pool._is_warmed:
         return -math.inf
     history = pool._world.history()
     if len(history["key"]) < MIN_SAMPLES:  # the predicates of model checking read many short histories

@@ -107,7 +107,9 @@ def _cost(pool: LoadBalancer, workload: Mapping[str, Any]) -> Any:
 def _work_as_cost(pool: LoadBalancer) -> Distribution | None:
     """Return the work for the client to draw, so that no policy affects it; None if that would change the model."""
     settings = pool.settings
-    if settings.fanout > 1 or settings.retry is not None:  # the copies of a request have independent service times
+    if (
+        settings._copies > 1 or settings.retry or settings.redispatch
+    ):  # the copies of a request have independent service times
         return None
     works = list(settings.work.values())
     normal = min(works, key=mean_of) if settings.default_work is None else settings.default_work

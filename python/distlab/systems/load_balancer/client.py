@@ -11,8 +11,8 @@ from ...cluster import Op
 from ...errors import ParameterError, ParameterTypeError
 from ...units import Duration
 from .._clients import NodeHandle
-from .demands import read_priority
 from .nodes import PROTOCOL
+from .rules import read_priority
 
 if TYPE_CHECKING:
     from ...cluster import Cluster
@@ -32,8 +32,9 @@ class PoolRequest(Op):
     tries : int or None
         The number of tries, including hedged ones; None while the request is pending.
     error : str or None
-        The reason why the last try failed: ``"refused"`` (a queue was full), ``"error"``, ``"expired"`` (dropped),
-        ``"no server"``, ``"circuit open"``, ``"timeout"``, or ``"reset"`` (a crash or the network lost it).
+        The reason why the last try failed: ``"refused"`` (a queue was full, or the process dead), ``"error"``,
+        ``"expired"`` (dropped), ``"no server"``, ``"circuit open"``, ``"timeout"``, or ``"reset"`` (a crash or the
+        network lost it).
 
     Examples
     --------

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import inspect
 import itertools
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from copy import copy
 from dataclasses import replace
 from numbers import Integral
 from typing import Any, ClassVar, Literal, Self, Unpack
 
+import numpy as np
 from numpy.typing import ArrayLike
 
 from ... import units
@@ -52,8 +53,8 @@ from .nodes import (
     server_nodes,
 )
 from .policy import PolicyFunction, function_named, keep_policy, machine_data, machine_of, register, title_of
-from .protection import CircuitBreaker, HealthCheck, OutlierEjection
-from .rules import CUSTOM, check_priority
+from .protection import Backlog, CircuitBreaker, HealthCheck, OutlierEjection, Redispatch
+from .rules import CUSTOM, NO_DEADLINE, check_priority
 from .schedule import PoolSchedule
 from .settings import (
     MAX_PAIRS,
@@ -77,6 +78,7 @@ from .theory import (
     warn_of_busy_balancers,
     warn_of_early_retries,
 )
+from .warming import Popularity, popularity_of, warm_contents
 from .words import WORDS
 
 __all__ = ["LoadBalancer"]
@@ -86,6 +88,9 @@ PolicyName = Literal["random", "round-robin", "least-connections", "two-choices"
 DEFAULT_SERVERS = 10
 DEFAULT_WORK = Exponential("10ms")
 FIRST_CLIENT = "c0"
+
+MAX_UNSEEN = 0.1
+"""The share of requests for keys beyond those of a trace, above which its hit rates are doubted."""
 
 
 class LoadBalancer(Measured, Cluster):
@@ -97,11 +102,15 @@ class LoadBalancer(Measured, Cluster):
         The number of servers (``s0, s1, ...``; 10 by default, at most 10,000), or their names.
     nodes : int or list of str, optional
         The same as ``servers``, under the name that every system accepts.
-    work : Distribution, duration, pair of durations, or mapping
-        The service time of a request. A mapping sets it by server, with ``"*"`` for all others.
+    work : Distribution, duration, pair of durations, mapping, or callable
+        The service time of a request. A mapping sets it by server, with ``"*"`` for all others. A function
+        ``work(held)`` gives it for the number of requests that a server holds when one starts, from 1; see Notes.
         ``slow(server, factor=...)`` stretches it. ``extra=`` does not: it delays the server's messages one by one.
     workers : int, or mapping of str to int
         The number of requests that a server serves at once. A mapping sets it by server, as for ``work``.
+    cores : int, optional
+        The number of cores of a server, whose ``workers`` are then its threads. Those that are working share the cores
+        equally, and one that waits for the ``backend`` uses none. By default each worker has its own.
     discipline : {"fifo", "lifo", "processor-sharing"}
         The order in which waiting requests are served. Under processor sharing none waits: all share the workers,
         and a request uses none during a call to the ``backend``. So ``workers`` are then the cores of a server, and
@@ -114,8 +123,9 @@ class LoadBalancer(Measured, Cluster):
         (by weight), ``"least-connections"`` (fewest outstanding requests for its weight; ties at random),
         ``"two-choices"`` (the same among ``choices`` random servers), ``"peak-ewma"`` (of two servers, the lower
         product of latency and outstanding requests plus one, as in Finagle), ``"hash"`` (by key, on a
-        :class:`distlab.hashing.HashRing`), or ``"queue"`` (requests wait at the balancer until a worker is free). Or a
-        function ``policy(request, servers)`` that returns a name; see Notes.
+        :class:`distlab.hashing.HashRing`), or ``"queue"`` (requests wait at the balancer until a worker is free, even
+        while all servers are down, and go to the server with the fewest). Or a function ``policy(request, servers)``
+        that returns a name; see Notes.
     weights : mapping of str to float, or list of float, optional
         The weight of each server; 1 for those that are left out. A server with weight 0 gets no requests.
     choices : int, optional
@@ -130,8 +140,12 @@ class LoadBalancer(Measured, Cluster):
     placement : distlab.hashing.Placement or its class, optional
         For ``"hash"``: replaces the ring, as in ``placement=dl.hashing.Modulo``. Servers that are drained, unhealthy or
         ejected are removed from it.
-    backlog : int, optional
-        For ``"queue"``: the maximum number of requests that wait at a balancer; unlimited by default.
+    backlog : int, duration with a unit, or Backlog, optional
+        A queue at each balancer, by its maximum length or the longest wait in it, as in ``100`` or ``"1s"``. The policy
+        then picks among the servers with a free worker. ``"queue"`` has an unlimited one by default.
+    redispatch : bool, int or Redispatch, optional
+        Whether a balancer sends a refused request to another server, or how often; True means 3 times. A process that
+        was killed with ``crash(lose_unsynced=False)`` refuses at once. A paused server or a crashed machine is silent.
     balancers : int or list of str
         The number of balancers (``lb0, lb1, ...``), or their names. Each request goes to a random one, and each
         balancer knows only the requests that it has sent itself.
@@ -141,15 +155,18 @@ class LoadBalancer(Measured, Cluster):
     timeout : duration, optional
         The time for which a client waits for one try; unlimited by default. The server still does the work.
     retry : Retry, optional
-        Retries after every kind of failure, with backoff, jitter, hedging and a budget; at most 5 tries by default.
+        The clients' retries, with backoff, jitter, hedging and a budget; at most 5 tries by default. They follow every
+        failure, or those that ``retry.on`` names as :attr:`PoolRequest.error` does, such as ``"refused"``.
         With ``timeout``, ``retry.first`` is the pause after a failed try. Without it, the next try is also sent when
         that time has passed without a response. The last try is then awaited for its backoff, but for at least 10 s and
         200 times the mean work. Without ``retry``, a request has one try.
-    fanout : int
-        The number of distinct servers to which a request goes. It succeeds when all have responded. A retry or hedge
-        sends one more copy for each missing response, and responses from any ``fanout`` distinct servers suffice.
+    fanout : int, or pair of int
+        The number of distinct servers to which a request goes. It succeeds when all have responded, or with ``(k, n)``
+        when the first k of n have. A retry or hedge sends one more copy for each missing response, and responses from
+        any distinct servers suffice.
     cache : int, optional
-        The number of keys in each server's LRU cache; no cache by default.
+        The number of keys in each server's LRU cache; no cache by default. It starts empty, unless a workload has
+        ``warm=True``. See also :meth:`flush_cache`.
     hit_work : Distribution, duration, or pair of durations, optional
         The service time of a request whose key is in the cache, in place of ``work``. It is 0 by default, so that
         hits cannot overload a server.
@@ -182,7 +199,7 @@ class LoadBalancer(Measured, Cluster):
         ``("5ms", "100ms")``. Each priority is measured on its own.
     red : pair of int, optional
         Random early drop. An arrival is refused with a probability that grows from 0 to 1 between these two numbers of
-        waiting requests. Like ``codel``, it acts on the servers' queues, or under ``"queue"`` on the balancers'.
+        waiting requests. Like ``codel``, it acts on the balancers' queues if there are any, or else on the servers'.
     cancel_hedges : bool
         Whether a balancer cancels the other tries of a request once it is served, waiting or in service. Faults and
         service times for the message ``forward`` apply to its ``cancel`` too.
@@ -209,9 +226,12 @@ class LoadBalancer(Measured, Cluster):
     Notes
     -----
     A request that a crash or the network loses counts as outstanding until its timeout, or until the balancer's audit
-    finds it, after about 3 s or 60 times the mean work. Under ``"queue"`` it blocks a worker until that audit. Under
-    that policy, a worker is also idle for one round trip between two requests, which :meth:`offered_load` includes.
+    finds it, after about 3 s or 60 times the mean work. With a queue at the balancer, it blocks a worker until that
+    audit. A worker is then also idle for one round trip between two requests, which :meth:`offered_load` includes.
     Several balancers each send a worker one request, and so fill these gaps; the offered load is then a lower bound.
+
+    A ``work`` function is called in advance: for each number up to 128, and then in steps of 5 % up to 100,000, between
+    which it is interpolated. Service times and costs keep the shape of ``work(1)``, and grow as its mean does.
 
     A policy function gets a :class:`RequestView`, and a dict with a :class:`ServerView` of each server that may be
     picked. It must be deterministic: take random numbers from ``request.rng``. To keep state, pass a callable object:
@@ -220,9 +240,11 @@ class LoadBalancer(Measured, Cluster):
 
     A backend function gets a request with ``kind``, ``key``, ``value``, ``time`` and ``rng``, and returns a result. It
     yields ``request.call("db")`` to pass the request on, ``request.call("db", ("write", key, value))`` for another, a
-    list of calls to make them at once, or ``request.sleep("5ms")``; at most 1,000 for one request. A call that fails
-    raises :class:`distlab.CallFailed` at the ``yield``; a rejected compare-and-set returns False. The function is run
-    again from its start with each result, so it must be deterministic and have no side effects.
+    list of calls to make them at once, ``request.first(k, calls)`` to wait for only k successes, or
+    ``request.sleep("5ms")``; at most 1,000 for one request. A call takes ``timeout=``, and to a pool ``cost=`` and
+    ``priority=``. One that fails raises :class:`distlab.CallFailed` at the ``yield``; a rejected compare-and-set
+    returns False. The function is run again from its start with each result, so it must be deterministic and have no
+    side effects.
 
     Examples
     --------
@@ -238,7 +260,7 @@ class LoadBalancer(Measured, Cluster):
 
     _traits = Traits(
         protocol=PROTOCOL,
-        administration=("configure", "set_errors"),
+        administration=("configure", "set_errors", "set_cache"),
         request_kinds=("request", "forward", "cancel", "finished", "response"),
         machine_parts=("disk", "clock"),
         breaking_point=Limit(("lie",)),
@@ -249,7 +271,7 @@ class LoadBalancer(Measured, Cluster):
     )
     _kept = (
         *("_settings", "_scale", "_added_ns", "_policy_title", "_function", "_hop", "_costs", "_balancer_service"),
-        "_has_default_hit_work",
+        *("_has_default_hit_work", "_is_warmed"),
     )
     _scale: float  # converts weights to the simulator's integers
     _policy_title: str
@@ -267,6 +289,7 @@ class LoadBalancer(Measured, Cluster):
         nodes: int | Sequence[str] | None = None,
         work: Any = DEFAULT_WORK,
         workers: int | Mapping[str, int] = 1,
+        cores: int | None = None,
         discipline: Literal["fifo", "lifo", "processor-sharing"] = "fifo",
         capacity: int | Mapping[str, int | None] | None = None,
         policy: PolicyName | PolicyFunction = "round-robin",
@@ -276,12 +299,13 @@ class LoadBalancer(Measured, Cluster):
         bound: float | None = None,
         vnodes: int | None = None,
         placement: Any = None,
-        backlog: int | None = None,
+        backlog: int | str | Backlog | None = None,
+        redispatch: bool | int | Redispatch | None = None,
         balancers: int | Sequence[str] = 1,
         report_every: Duration | None = None,
         timeout: Duration | None = None,
         retry: Retry | None = None,
-        fanout: int = 1,
+        fanout: int | tuple[int, int] = 1,
         cache: int | None = None,
         hit_work: Any = None,
         backend: Any = None,
@@ -304,7 +328,7 @@ class LoadBalancer(Measured, Cluster):
         if mutant is not None:
             given["mutant"] = units.choice(mutant, "mutant", self.mutants)
         names = _server_names(servers, nodes)
-        self._settings = settings = validated(names, given)
+        self._settings = settings = self._as_part(validated(names, given))
         if inspect.isgeneratorfunction(backend):
             check_signature(backend)
             self._settings = settings = replace(settings, logic=register(backend))
@@ -330,6 +354,10 @@ class LoadBalancer(Measured, Cluster):
             self._check_free_hits("work=")
         if (tolerance := tolerance_of(settings, options.get("network"))) != TOLERANCE:
             self.tolerance = tolerance
+
+    def _as_part(self, settings: PoolSettings) -> PoolSettings:
+        """Return the settings with those that a system gives its pools."""
+        return settings
 
     def _check_free_hits(self, given: str) -> None:
         """Warn that a service time which the user has given does not apply to cache hits."""
@@ -371,6 +399,8 @@ class LoadBalancer(Measured, Cluster):
         if self._callees is None and (backends := settings.backends or (settings.logic or ())[:1]):
             problem = f"a pool with the backend {listing(backends)} runs only as a part of dl.System({{...}})"
             raise ParameterError("backend", backends[0], "None outside of a system", problem)
+        if self._callees is None and settings.drop_expired is not None and settings.timeout is None:
+            raise ParameterError("drop_expired", settings.drop_expired or True, NO_DEADLINE)
 
     _require_fault_runs = _require_explorable = _require_runnable
 
@@ -443,7 +473,13 @@ class LoadBalancer(Measured, Cluster):
 
     @workload_method(unused=("reads", "mix", "width"), recorded=("kinds", "costs"))
     def workload(
-        self, clients: Clients = None, *, cost: Any = None, priority: Any = None, **options: Unpack[WorkloadOptions]
+        self,
+        clients: Clients = None,
+        *,
+        cost: Any = None,
+        priority: Any = None,
+        warm: bool = False,
+        **options: Unpack[WorkloadOptions],
     ) -> Load:
         """Start a workload of requests: an open loop with ``rate``, and a closed loop without it.
 
@@ -462,6 +498,8 @@ class LoadBalancer(Measured, Cluster):
         priority : int, mapping or callable, optional
             The priority of each request, in the same forms; 0 by default. Waiting requests of a higher priority go
             first, and an arrival that finds no room displaces the last one of a lower priority.
+        warm : bool
+            Whether the caches get, at once, the keys that they would hold after a long run of this workload.
         **options
             As for :class:`distlab.Workload`.
 
@@ -479,10 +517,10 @@ class LoadBalancer(Measured, Cluster):
         >>> pool.run().hit_rate() > 0.8, load.within("100ms")
         (True, 1.0)
         """
-        return self._start_workload(clients, cost, priority, options)
+        return self._start_workload(clients, cost, priority, warm, options)
 
     def _start_workload(
-        self, clients: Clients, cost: Any, priority: Any, options: WorkloadOptions, **changes: Any
+        self, clients: Clients, cost: Any, priority: Any, warm: bool, options: WorkloadOptions, **changes: Any
     ) -> Load:
         names = client_names(clients, len(self._settings.balancers))
         demands = self._demands(cost, priority, options)
@@ -497,13 +535,31 @@ class LoadBalancer(Measured, Cluster):
             self._check_free_hits("the cost of a request")
         if options["keys"] is None and options["trace"] is None and not isinstance(options.get("mix"), str):
             self._check_default_keys(workload._keys().to_data()["uniform"]["n"])
+        if (trace := options["trace"]) is not None and (warm or options["rate"] is not None):
+            self._check_rare_keys(trace)
+        warmed = self._pools_to_warm(popularity_of(workload)) if units.flag(warm, "warm") else []
+        if warm and not warmed:
+            warn_no_effect("warm= has no effect, since the workload reaches no pool with cache=")
         if new:
             self._join(dict.fromkeys(new, client_node(self._settings, demands.classes, self._callees)))
+        rng = np.random.default_rng([self.seed, len(self._world.workloads())]) if warmed else None
+        for pool, requests in warmed:
+            pool._is_warmed = True
+            pool._set_caches(warm_contents(pool._settings, requests, rng))
         load = super().load(workload)
         if demands.costs[0] or priority is not None:
             self._costs = (*self._costs, (len(self._world.workloads()) - 1, *demands.costs))
         self._check_balancers()
         return load
+
+    def _pools_to_warm(self, requests: Popularity) -> list[tuple[LoadBalancer, Popularity]]:
+        """Return the pools with caches that these requests reach, each with those that reach it."""
+        return [(self, requests)] if self._settings.cache else []
+
+    def _set_caches(self, contents: Iterable[tuple[str, list[str]]]) -> None:
+        for server, keys in contents:
+            if self._world.is_up(server):  # a server restarts with an empty cache
+                self.call(server, {PROTOCOL: {"set_cache": keys}})
 
     def _check_balancers(self) -> None:
         """Warn if ``service=`` makes the balancers the bottleneck of the open loops."""
@@ -519,6 +575,17 @@ class LoadBalancer(Measured, Cluster):
                     f"the number or distribution of your keys, or confirm with keys={count}"
                 )
                 self._warn_once("keys", warn_assumption, message)
+
+    def _check_rare_keys(self, trace: RequestTrace) -> None:
+        """Warn if a trace lacks many keys, as its keys with one request show (the estimate of Good and Turing)."""
+        keys = trace._recorded("keys")
+        share = 0 if keys is None else np.count_nonzero(np.bincount(keys[1]) == 1) / len(trace)
+        if share > MAX_UNSEEN and any(settings.cache for settings in self._settings_reached()):
+            message = (
+                f"about {share:.0%} of real requests would have a key that the trace lacks, so the caches here hit too "
+                "often. Use a longer log, or give keys= a distribution such as dl.Zipf"
+            )
+            self._warn_once("rare keys", warn_assumption, message)
 
     def _settings_reached(self) -> list[PoolSettings]:
         """Return the settings of the pools that this one's requests may reach, including its own."""
@@ -642,6 +709,28 @@ class LoadBalancer(Measured, Cluster):
         server, probability = self._server(server), units.probability(probability, "probability")
         self.call(server, {PROTOCOL: {"set_errors": parts_per_million(probability)}})
         return self
+
+    @journaled
+    def flush_cache(self, *servers: str) -> Self:
+        """Empty the caches of these servers, or of all, and return the cluster. Requests in progress continue.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> pool = dl.LoadBalancer(1, cache=10, hit_work="1ms")
+        >>> pool.workload(rate=100, keys=5, limit=100, warm=True)
+        >>> pool.at("0.5s").flush_cache()
+        >>> pool.run().hit_rate()
+        0.95
+        """
+        self._set_caches((server, []) for server in self._cached_servers(servers) or self.servers)
+        return self
+
+    def _cached_servers(self, names: Sequence[Any], planned: Collection[str] = ()) -> list[str]:
+        """Validate the names of servers whose caches are flushed."""
+        if self._settings.cache is None:
+            raise ParameterError("cache", None, "a number of keys, since a pool without caches has none to flush")
+        return [self._server(name, planned) for name in names]
 
     def _configure(self, server: str, weight: float) -> Self:
         """Send a server's weight to the balancers."""

@@ -307,11 +307,11 @@ def _busiest(pool: LoadBalancer, requests: int) -> float:
     """
     settings = pool.settings
     reliefs = ("capacity", "own_capacity", "codel", "red", "timeout", "retry", "breaker", "ejection", "health_check")
-    if any(getattr(settings, name) for name in (*reliefs, "cache", "bound")):
+    if any(getattr(settings, name) for name in (*reliefs, "cache", "bound", "queue", "redispatch", "growth")):
         return 0.0
     if settings.policy == "queue" and settings.backlog is None and pool._hop and not any(settings.errors.values()):
         return pool._load_at({0: 1.0})
-    if settings.policy in ("random", "round-robin") and settings.fanout == 1 and pool._hop is not None:
+    if settings.policy in ("random", "round-robin") and settings._copies == 1 and pool._hop is not None:
         total = sum(settings.weights.values())
         shares = {name: it / total * (1 - settings.errors.get(name, 0)) for name, it in settings.weights.items()}
     elif settings.policy == "hash":
@@ -319,7 +319,7 @@ def _busiest(pool: LoadBalancer, requests: int) -> float:
     else:
         return 0.0
     works = mean_work(settings)
-    return max((it * works[name] / settings._workers_of(name) for name, it in shares.items() if it), default=0.0)
+    return max((it * works[name] / settings._parallelism_of(name) for name, it in shares.items() if it), default=0.0)
 
 
 def _variants(policies: Any) -> dict[str, dict[str, Any]]:
@@ -346,4 +346,4 @@ def _throughput(pool: LoadBalancer) -> float:
     means = by_server.values()
     if not 0 < min(means) <= max(means) < math.inf:
         raise ParameterError("work", min(means) and max(means), "a finite mean above 0, which defines the utilization")
-    return sum(settings._workers_of(name) / mean for name, mean in by_server.items()) / settings.fanout
+    return sum(settings._parallelism_of(name) / mean for name, mean in by_server.items()) / settings._copies

@@ -18,17 +18,16 @@ from ...distributions import Constant, Distribution, in_seconds
 from ...errors import ParameterError
 from ...traffic.trace import RequestTrace
 from .nodes import mean_of
+from .rules import read_priority
 from .settings import listing
 
-__all__ = ["FROM_TRACE", "Demands", "of_keys", "of_trace", "prefixed", "read_priority", "with_literal_keys"]
+__all__ = ["FROM_TRACE", "Demands", "of_keys", "of_trace", "prefixed", "with_literal_keys"]
 
 FROM_TRACE = "trace"
 """The value of ``cost`` that selects the trace's own column."""
 
 MAX_KEYS = 1_000_000
 """The maximum number of generated keys for which a function gives the cost or the priority."""
-
-MAX_PRIORITY = 1_000_000
 
 _PREFIX = re.compile(r"\0[^\0,]*,[^\0,]*,")
 
@@ -46,16 +45,15 @@ class Demands(NamedTuple):
     """The share of the requests that have their own cost, and the mean of these costs in seconds."""
 
 
-def read_priority(value: Any, parameter: str) -> int:
-    """Validate a priority."""
-    allowed = f"an integer from {-MAX_PRIORITY:,} to {MAX_PRIORITY:,}; higher goes first"
-    return units.whole(value, parameter, allowed, least=-MAX_PRIORITY, most=MAX_PRIORITY)
-
-
 def prefixed(key: str | None, cost_ns: int | None = None, priority: int | None = None, of: int | None = None) -> str:
     """Return a key with the prefix that gives its request a cost, a priority and a class."""
     numbers = ",".join("" if number is None else str(number) for number in (of, cost_ns, priority))
     return f"\0{numbers}" if key is None else f"\0{numbers}\0{key}"
+
+
+def without_prefix(key: str) -> str:
+    """Return a key as its user gave it."""
+    return key[1:].partition("\0")[2] if _PREFIX.match(key) else key
 
 
 def with_literal_keys(trace: RequestTrace) -> RequestTrace:
@@ -85,7 +83,7 @@ def of_keys(keys: Mapping[str, Any], cost: Any, priority: Any) -> Demands:
     others = (None if callable(cost) else cost_of(None, None), 0 if callable(priority) else priority_of(None, None))
     classes = _Classes([others])
     by_key = {key: classes.index(cost_of(key, None), priority_of(key, None)) for key in sorted(named)}
-    shares = _key_shares(kind, fields, np.array([_key_number(key) for key in by_key], dtype=np.int64))
+    shares = key_shares(kind, fields, np.array([_key_number(key) for key in by_key], dtype=np.int64))
     indices = np.array([0, *by_key.values()])
     costs = _mean_cost(classes.means()[indices], np.array([max(1 - shares.sum(), 0), *shares]))
     return Demands({"all": classes.to_data(), "by_key": {key: at for key, at in by_key.items() if at}}, None, costs)
@@ -179,7 +177,7 @@ def _key_number(name: Any) -> int:
     return int(digits) if digits.isdigit() and len(digits) < 20 and name == f"k{int(digits)}" else -1
 
 
-def _key_shares(kind: str, fields: Mapping[str, Any], numbers: np.typing.NDArray[np.int64]) -> Any:
+def key_shares(kind: str, fields: Mapping[str, Any], numbers: np.typing.NDArray[np.int64]) -> Any:
     """Return the probability of each of these keys."""
     count = fields["n"]
     if kind in ("zipf", "latest"):

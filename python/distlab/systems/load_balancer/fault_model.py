@@ -29,6 +29,7 @@ TOLERANCE = Tolerance(
 """The fault model of a pool with the default settings."""
 
 _LONGEST_EJECTION = 10  # as a multiple of the first
+_MAX_GROWTH = 100  # the largest growth of the work for which the load of a fault run leaves room
 _QUEUE_AUDITS = 600  # the time, in audits, in which a balancer's queue drains on a lossy network
 
 
@@ -36,20 +37,26 @@ def tolerance_of(settings: PoolSettings, network: Network | None) -> Tolerance:
     """Return the fault model of a pool: a load that even its slowest server can take alone, and time to recover."""
     work, retry = longest_work(settings), settings.retry or Retry(tries=1)
     tries = retry.tries or 1
-    workers = min(map(settings._workers_of, settings.work))
-    rate = min(MAX_RATE, workers / (2 * tries * work)) if work else MAX_RATE
+    redispatch = {} if settings.redispatch is None else settings.redispatch.to_data()
+    forwards = 1 + redispatch.get("retries", 0)
+    workers = min(map(settings._parallelism_of, settings.work))
+    work *= peak_growth(settings)
+    rate = min(MAX_RATE, workers / (2 * tries * forwards * work)) if work else MAX_RATE
     # A balancer needs three audits to find a lost request, and a queue needs time to drain.
-    needed = tries * (4 * audit_interval(settings) + (settings.timeout or 0)) + 2 * sum(retry.waits(tries - 1))
+    per_try = forwards * (4 * audit_interval(settings) + units.seconds(redispatch.get("timeout") or 0))
+    needed = tries * (per_try + (settings.timeout or 0)) + 2 * sum(retry.waits(tries - 1))
     if settings.timeout is None and settings.retry is not None:
         needed += max(least_final_wait(settings), *retry.waits(tries))
-    if settings.policy == "queue":  # each lost message blocks a worker until the audits have found it
+    if settings._has_queue:  # each lost message blocks a worker until the audits have found it
         needed += _QUEUE_AUDITS * audit_interval(settings)
     if settings.ejection is not None:
-        needed += _LONGEST_EJECTION * units.seconds(settings.ejection.to_data()["duration"])
+        ejection = settings.ejection.to_data()
+        needed += units.seconds(ejection.get("max_duration", _LONGEST_EJECTION * ejection["duration"]))
     if settings.breaker is not None:
         needed += 2 * units.seconds(settings.breaker.to_data()["duration"])
     if settings.health_check is not None:
-        needed += (1 + settings.health_check.rise) * units.seconds(settings.health_check.to_data()["every"])
+        check = settings.health_check.to_data()
+        needed += units.seconds((1 + check["rise"]) * check["every"] + check.get("timeout", 0))
     heals = TOLERANCE.heals if needed <= 30 else min(30 + needed, units.seconds(MAX_RECOVERY))
     # Without a timeout or retries, a client waits forever for a request whose message was lost.
     gives_up = settings.timeout is not None or settings.retry is not None
@@ -61,6 +68,11 @@ def tolerance_of(settings: PoolSettings, network: Network | None) -> Tolerance:
     return replace(
         TOLERANCE, hazards=hazards, heals=heals, idle=idle, load=load_at(rate), always_responds=always_responds
     )
+
+
+def peak_growth(settings: PoolSettings) -> float:
+    """Return the factor by which a fault run expects the work to grow in a full server."""
+    return min(max((factor for _, factor in settings.growth), default=1.0), _MAX_GROWTH)
 
 
 def load_at(rate: float) -> dict[str, Any]:

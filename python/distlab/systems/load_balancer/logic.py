@@ -21,6 +21,7 @@ from ...errors import CallFailed, ParameterError, ParameterTypeError
 from ...errors.assumption import warn_assumption
 from ...errors.vacuous import QUIET
 from .policy import function_named, title_of
+from .rules import read_priority
 from .settings import listing
 
 MAX_CALLS = 1_000
@@ -28,7 +29,8 @@ MAX_CALLS = 1_000
 
 _QUERIES = ("read", "scan", "count", "holder", "peek", "query")
 _CONDITIONAL = ("cas", "acquire", "release")
-_YIELDS = "request.call(...), a list of such calls, or request.sleep(...)"
+_YIELDS = "request.call(...), a list of such calls, request.first(k, calls), or request.sleep(...)"
+_LATE = "late"  # the outcome of a call that request.first has not waited for
 
 _MAX_REMEMBERED = 1_000
 _last_runs: dict[tuple[Any, ...], tuple[list[Any], list[str]]] = {}
@@ -39,6 +41,13 @@ _warned: WeakSet[Any] = WeakSet()
 class _Call(NamedTuple):
     part: str
     request: list[Any]
+    context: list[int | None] | None = None
+    """The cost, the priority and the timeout, if any is given. Times are in nanoseconds."""
+
+
+class _First(NamedTuple):
+    needed: int
+    calls: list[_Call]
 
 
 class _Sleep(NamedTuple):
@@ -69,11 +78,39 @@ class BackendRequest:
     def rng(self) -> random.Random:
         return random.Random(self._seed)
 
-    def call(self, part: str, request: tuple[Any, ...] | None = None) -> _Call:
-        """Return a call to yield, with this request or another, such as ``("write", key, value)``."""
+    def call(
+        self,
+        part: str,
+        request: tuple[Any, ...] | None = None,
+        *,
+        cost: units.Duration | None = None,
+        timeout: units.Duration | None = None,
+        priority: int | None = None,
+    ) -> _Call:
+        """Return a call to yield, with this request or another, such as ``("write", key, value)``.
+
+        ``timeout`` limits the whole call, with its retries; its outcome is then unknown. In a pool, ``cost`` replaces
+        the ``work``, and ``priority`` orders the queues.
+        """
         if request is not None and not (isinstance(request, tuple | list) and request and isinstance(request[0], str)):
             raise ParameterTypeError("request", request, "a tuple such as ('read', key) or ('write', key, value)")
-        return _Call(units.text(part, "part", "the name of a part"), list(request or self._request))
+        context = [
+            None if cost is None else nanoseconds(cost, "cost"),
+            None if priority is None else read_priority(priority, "priority"),
+            None if timeout is None else units.positive(timeout, "timeout"),
+        ]
+        name = units.text(part, "part", "the name of a part")
+        return _Call(name, list(request or self._request), None if context == [None] * 3 else context)
+
+    def first(self, k: int, calls: list[_Call]) -> _First:
+        """Return concurrent calls to yield, which gives the first ``k`` results, in the order of their calls.
+
+        It raises :class:`distlab.CallFailed` as soon as fewer can succeed. The other calls are not cancelled.
+        """
+        if isinstance(calls, _Call | _First | _Sleep) or not isinstance(calls, list | tuple):
+            raise ParameterTypeError("calls", calls, "a list of request.call(...)")
+        listed = _calls_in(calls)
+        return _First(units.whole(k, "k", f"from 1 to the {len(listed)} calls", least=1, most=len(listed)), listed)
 
     def sleep(self, duration: units.Duration) -> _Sleep:
         """Return a pause to yield, during which the worker stays held."""
@@ -90,6 +127,7 @@ class BackendMachine:
     name: str
     number: int
     parts: dict[str, int]
+    stores: tuple[str, ...] = ()  # the parts that are no pools
 
     def apply(self, command: list[Any]) -> list[Any]:
         """Return the next step for a request, given the results of the earlier ones."""
@@ -110,7 +148,7 @@ class BackendMachine:
                     value = progress.result_of(step)
                     step = generator.throw(value) if isinstance(value, CallFailed) else generator.send(value)
             except StopIteration as end:
-                if isinstance(end.value, _Call | _Sleep):
+                if isinstance(end.value, _Call | _First | _Sleep):
                     raise ParameterTypeError("backend()", end.value, "a result: return (yield ...)") from None
                 return ["fail" if end.value is False and request.kind in _CONDITIONAL else "ok", end.value]
             except CallFailed as error:
@@ -128,7 +166,11 @@ class BackendMachine:
             return ["sleep", step.duration_ns]
         if unknown := [call.part for call in calls if call.part not in self.parts]:
             raise ParameterError("part", unknown[0], f"a part that this pool can call ({listing([*self.parts])})")
-        return ["calls", [self.parts[call.part] for call in calls], [call.request for call in calls]]
+        for call in calls:
+            if call.context and call.context[:2] != [None, None] and call.part in self.stores:
+                raise ParameterError("part", call.part, "a pool, since only pools use the cost and priority of a call")
+        parts, needed = [self.parts[call.part] for call in calls], step.needed if isinstance(step, _First) else None
+        return ["calls", parts, [call.request for call in calls], [call.context for call in calls], needed]
 
 
 @dataclass
@@ -143,17 +185,19 @@ class _Progress:
         """Return what a ``yield`` evaluates to, or the error that it raises."""
         if isinstance(step, _Sleep):
             return self._next(is_sleep=True)
-        values = [self._value_of(call) for call in _calls_in(step)]
+        results: list[Any] = [(call, *self._next(is_sleep=False)) for call in _calls_in(step)]
+        self.may_have_written |= any(
+            outcome != "fail" and call.request[0] not in _QUERIES for call, outcome, _ in results
+        )
+        if isinstance(step, _First):
+            successes = [value for _, outcome, value in results if outcome == "ok"]
+            if len(successes) >= step.needed:
+                return successes
+            results = [(call, outcome, None) for call, outcome, _ in results if outcome != _LATE]
+        values = [_value_of(*result) for result in results]
         if errors := [value for value in values if isinstance(value, CallFailed)]:
             return max(errors, key=lambda error: error.status == "info")
         return values[0] if isinstance(step, _Call) else values
-
-    def _value_of(self, call: _Call) -> Any:
-        outcome, value = self._next(is_sleep=False)
-        self.may_have_written |= outcome != "fail" and call.request[0] not in _QUERIES
-        if outcome == "ok" or (outcome == "fail" and value is False):
-            return value
-        return CallFailed(call.part, outcome, "the call failed" if outcome == "fail" else "the outcome is unknown")
 
     def _next(self, *, is_sleep: bool) -> Any:
         self.remaining -= 1
@@ -162,8 +206,14 @@ class _Progress:
         return result
 
 
+def _value_of(call: _Call, outcome: str, value: Any) -> Any:
+    if outcome == "ok" or (outcome == "fail" and value is False):
+        return value
+    return CallFailed(call.part, outcome, "the call failed" if outcome == "fail" else "the outcome is unknown")
+
+
 def _calls_in(step: Any) -> list[_Call]:
-    calls = [step] if isinstance(step, _Call) else step
+    calls = [step] if isinstance(step, _Call) else step.calls if isinstance(step, _First) else step
     if not isinstance(calls, list | tuple) or not all(isinstance(call, _Call) for call in calls):
         raise ParameterTypeError("yield", step, _YIELDS)
     return list(calls)

@@ -12,9 +12,11 @@ from numpy.typing import NDArray
 
 from ... import units
 from ..._core import World
+from ...cluster.nodes.busy_time import busy_fractions
 from ...errors import ParameterError
 from ...traffic.polyline import Polyline
 from ...traffic.rates import MAX_RATE
+from ...units import Duration
 from ._filling import warm_time
 from .nodes import PROTOCOL, cost_scales, mean_of, mean_work
 from .settings import PoolSettings, listing
@@ -36,6 +38,7 @@ class Measured:
     _added_ns: dict[str, int]  # the time at which each later server was added
     _hop: tuple[float, float] | None  # the mean and deviation of a message's delay, if they are known
     _costs: tuple[tuple[int, float, float], ...] = ()  # the number of a workload, and its `Demands.costs`
+    _is_warmed = False  # whether a workload has filled the caches
     _balancer_service: float = 0.0  # the mean time in which a balancer handles a message, in seconds
 
     def _stats(self, node: str, *names: str) -> dict[str, Any]:
@@ -50,7 +53,7 @@ class Measured:
 
     def _turned_away(self, name: str) -> dict[str, int]:
         """Return a counter of the servers and, if they have a queue, of the balancers."""
-        balancers = self._settings.balancers if self._settings.policy == "queue" else ()
+        balancers = self._settings.balancers if self._settings._has_queue else ()
         return self._counter(name) | {it: self._stats(it, name)[name] for it in balancers}
 
     def served(self) -> dict[str, int]:
@@ -69,14 +72,14 @@ class Measured:
     def refused(self) -> dict[str, int]:
         """Return the number of tries that each server has refused because it was full, or because of ``red``.
 
-        Under the policy ``"queue"``, the balancers follow, with the tries that exceeded their ``backlog``.
+        Balancers with a queue follow, with the tries that exceeded its length.
         """
         return self._turned_away("refused")
 
     def dropped(self) -> dict[str, int]:
         """Return the number of tries that each server has dropped because of ``drop_expired`` or ``codel``.
 
-        Under the policy ``"queue"``, the balancers follow, with the tries that expired in their queue.
+        Balancers with a queue follow, with the tries that expired in it.
         """
         return self._turned_away("dropped")
 
@@ -97,11 +100,18 @@ class Measured:
         hits, misses = (sum(self._counter(it).values()) for it in ("hits", "misses"))
         return hits / (hits + misses) if hits + misses else math.nan
 
-    def utilization(self) -> dict[str, float]:
-        """Return the fraction of time for which each server's workers have been busy since it started, from 0 to 1.
+    def utilization(self, start: Duration | None = None, end: Duration | None = None) -> dict[str, float]:
+        """Return the fraction of time for which each server's workers, or its ``cores``, have been busy, from 0 to 1.
 
-        A worker that holds a request during a pause counts as busy. :meth:`offered_load` is the utilization that the
-        workloads ask for, which can be above 1.
+        A worker that holds a request during a pause or a call counts as busy. :meth:`offered_load` is the utilization
+        that the workloads ask for, which can be above 1.
+
+        Parameters
+        ----------
+        start, end : duration, optional
+            A time window; by default from each server's start until now. It is exact at multiples of 100 ms within the
+            last 100 s (less with over 250 nodes), and at the resolution of :meth:`node_load`. Other ends are
+            interpolated, with a warning if the window is too short for that.
 
         Examples
         --------
@@ -110,8 +120,14 @@ class Measured:
         >>> pool.request()
         >>> pool.run(until="2s").utilization()
         {'s0': 0.25, 's1': 0.0}
+        >>> pool.utilization("0.5s", "1s")
+        {'s0': 0.5, 's1': 0.0}
         """
         now = self._world.now
+        if start is not None or end is not None:
+            return busy_fractions(
+                self._world, {it: self._added_ns.get(it, 0) for it in self._settings.work}, start, end
+            )
         busy = cast("Cluster", self).node_load(nodes=list(self._settings.work)).totals("utilization")
         lifetimes = {it: now - self._added_ns.get(it, 0) for it in self._settings.work}
         return {it: round(busy[it] * now / lifetime, 12) if lifetime else 0.0 for it, lifetime in lifetimes.items()}
@@ -120,10 +136,10 @@ class Measured:
         """Return the work that open-loop workloads ask for per second, divided by the workers that can do it.
 
         This is the utilization of queueing theory. Above 1, queues grow without limit. Rates that overlap in time are
-        added, and the highest sum counts; a changing rate counts with its mean. Retries and faults are left out.
-        The servers are those that are not drained now, and caches count with their hit rate so far. If ``service=``
-        makes the balancers the bottleneck, it is their utilization. The result is nan without an open loop. In a
-        system, calls from and to other parts are left out: see :meth:`utilization`.
+        added, and the highest sum counts; a changing rate counts with its mean. Retries, faults and the growth of
+        the work are left out. The servers are those that are not drained now, and caches count with their hit rate so
+        far. If ``service=`` makes the balancers the bottleneck, it is their utilization. The result is nan without an
+        open loop. In a system, calls from and to other parts are left out: see :meth:`utilization`.
 
         Examples
         --------
@@ -155,15 +171,17 @@ class Measured:
         hits = 0.0 if settings.hit_work is None else np.nan_to_num(self.hit_rate())
         hit_work = hits * mean_of(settings.hit_work) if hits and settings.hit_work is not None else 0.0
         scales, throughputs = cost_scales(settings), []
-        round_trip = 2 * self._hop[0] if self._hop and settings.policy == "queue" else 0.0  # a worker idles meanwhile
+        round_trip = 2 * self._hop[0] if self._hop and settings._has_queue else 0.0  # a worker idles meanwhile
         for name, work in mean_work(settings).items():
             miss_work = ((1 - own) * work if own < 1 else 0) + cost * scales[name]
             mean = hit_work + ((1 - hits) * miss_work if hits < 1 else 0)
-            mean = max(mean, (mean + round_trip) / len(settings.balancers))  # at best, other balancers fill the gap
-            throughputs += [settings._workers_of(name) / mean if mean else math.inf] if settings.weights[name] else []
+            parallel, sent = settings._parallelism_of(name), settings._connections(settings._workers_of(name))
+            if settings._has_queue:  # at best, further connections and balancers fill the gap
+                mean = max(mean, (mean + round_trip) * parallel / (sent * len(settings.balancers)))
+            throughputs += [parallel / mean if mean else math.inf] if settings.weights[name] else []
         throughput = math.fsum(throughputs)
         of_balancers = self._balancer_load(rate)
-        return round(float(max(rate * settings.fanout / throughput, of_balancers)), 12) if throughput else math.inf
+        return round(float(max(rate * settings._copies / throughput, of_balancers)), 12) if throughput else math.inf
 
     def _highest_rate(self) -> float:
         """Return the most requests per second that open loops send together."""
@@ -172,7 +190,7 @@ class Measured:
     def _balancer_load(self, rate: float | None = None) -> float:
         """Return the utilization of the balancers at this rate of requests; by default at the highest."""
         rate = self._highest_rate() if rate is None else rate
-        return rate * (1 + self._settings.fanout) * self._balancer_service / len(self._settings.balancers)
+        return rate * (1 + self._settings._copies) * self._balancer_service / len(self._settings.balancers)
 
     def queue_lengths(self) -> dict[str, int]:
         """Return the number of requests in each server now, waiting or in service. A server that is down has none."""

@@ -71,11 +71,14 @@ def server_nodes(settings: PoolSettings, names: list[str], callees: Callees = No
     common = {
         "discipline": settings.discipline.replace("-", "_"),
         "cache": cache,
-        "drop_expired": _ns(settings.drop_expired),
+        "cores": settings.cores,
+        "growth": [(held, parts_per_million(factor)) for held, factor in settings.growth],
+        "drop_expired": _drop_margin(settings),
         "report_every": _ns(settings.report_every),
         "report_to": [] if settings.report_every is None else list(settings.balancers),
-        "shedding": {} if settings.policy == "queue" else _shedding(settings),
+        "shedding": {} if settings._has_queue else _shedding(settings),
         "queues_probes": settings.health_check is not None and settings.health_check.queued,
+        "refuses_probes": settings.health_check is not None and settings.health_check.timeout is not None,
         "is_joined": callees is not None,
         "backend": None if callees is None else _backend(settings, callees),
         "mutant": settings.mutant,
@@ -124,13 +127,16 @@ def balancer_node(
         "servers": [member(settings, name, scale) for name in settings.work],
         "policy": _policy(settings) if machine is None else {"custom": machine},
         "fanout": settings.fanout,
+        "spares": settings.spares,
         "timeout": _ns(settings.timeout),
+        "backlog": settings.queue and settings.queue.to_data() | _queue_order(settings),
+        "redispatch": data_of(settings.redispatch),
         "reports": settings.report_every is not None,
         "health_check": data_of(settings.health_check),
         "ejection": data_of(settings.ejection),
         "slow_start": _ns(settings.slow_start),
         "audit_every": _ns(audit_interval(settings)),
-        "shedding": _shedding(settings) if settings.policy == "queue" else {},
+        "shedding": _shedding(settings) if settings._has_queue else {},
         "cancels": bool(settings.cancel_hedges),
         "random_start": bool(settings.random_start),
         "placement": settings.placement and saved_body("placement", settings.placement),
@@ -147,8 +153,10 @@ def client_node(
     config = {
         "balancers": list(settings.balancers),
         "fanout": settings.fanout,
+        "spares": settings.spares,
         "timeout": _ns(settings.timeout),
         "retry": data_of(settings.retry),
+        "retry_on": [] if settings.retry is None else [name.replace(" ", "_") for name in settings.retry.on],
         "more_hedges": 0 if settings.retry is None else settings.retry._options()["more_hedges"],
         "breaker": data_of(settings.breaker),
         "classes": classes or {},
@@ -164,7 +172,7 @@ def client_node(
 def _backend(settings: PoolSettings, callees: dict[str, int]) -> dict[str, Any] | None:
     route: dict[str, Any]
     if settings.logic is not None:
-        state = encode(vars(BackendMachine(*settings.logic, callees)))
+        state = encode(vars(BackendMachine(*settings.logic, callees, settings.stores)))
         route = {"logic": (state_machine(BackendMachine, state), state)}
     elif settings.shards is not None:
         route = {"shards": (saved_body("placement", settings.shards), [callees[name] for name in settings.backends])}
@@ -172,7 +180,17 @@ def _backend(settings: PoolSettings, callees: dict[str, int]) -> dict[str, Any] 
         route = {"part": callees[settings.backends[0]]}
     else:
         return None
-    return {"route": route, "ttl": _ns(settings.ttl), "coalesces": settings.coalesce}
+    passed = {f"passes_{name}": True for name in settings.propagate}
+    return {"route": route, "ttl": _ns(settings.ttl), "coalesces": settings.coalesce, **passed}
+
+
+def _drop_margin(settings: PoolSettings) -> int | None:
+    """Return the time left with which a waiting request is dropped. Passing deadlines implies obeying them."""
+    return 0 if settings.drop_expired is None and "deadline" in settings.propagate else _ns(settings.drop_expired)
+
+
+def _queue_order(settings: PoolSettings) -> dict[str, Any]:
+    return {"lifo": settings.discipline == "lifo", "drop_expired": _drop_margin(settings)}
 
 
 def _shedding(settings: PoolSettings) -> dict[str, Any]:
@@ -188,8 +206,7 @@ def _policy(settings: PoolSettings) -> Any:
         case "hash":
             return {"hash": {"bound": None if settings.bound is None else round(settings.bound * 1_000)}}
         case "queue":
-            is_lifo = settings.discipline == "lifo"
-            return {"queue": {"lifo": is_lifo, "limit": settings.backlog, "drop_expired": _ns(settings.drop_expired)}}
+            return {"queue": {"limit": settings.backlog, **_queue_order(settings)}}
     return settings.policy.replace("-", "_")
 
 

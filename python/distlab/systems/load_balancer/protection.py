@@ -1,28 +1,148 @@
-"""Settings that keep requests away from failing servers: health checks, outlier ejection and circuit breakers."""
+"""Settings that keep requests away from failing or busy servers, such as health checks and circuit breakers."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from ... import units
 from ..._compat._setting import Setting
+from ...errors import ParameterError
 from ...units import Duration
 
-__all__ = ["CircuitBreaker", "HealthCheck", "OutlierEjection"]
+__all__ = ["Backlog", "CircuitBreaker", "HealthCheck", "OutlierEjection", "Redispatch"]
 
 MAX_IN_A_ROW = 1_000_000
 """The maximum threshold of consecutive failures or successes."""
 
+MAX_COUNT = 10**9
+"""The maximum of a capacity, a backlog and the size of a cache."""
+
+MAX_REDISPATCHES = 1_000
+
+SERVER_FAILURES = ("refused", "error", "expired", "reset", "timeout")
+"""The values of ``PoolRequest.error`` that a try can get from a server."""
+
+FAILURES = (*SERVER_FAILURES, "no server")
+
+UNCERTAIN_FAILURES = frozenset({"reset", "timeout"})
+"""The failures after which a server may have done the work."""
+
+
+def failures_named(value: Any, parameter: str, allowed: Sequence[str]) -> tuple[str, ...]:
+    """Validate one name of a failure, or several."""
+    names = [value] if isinstance(value, str) else units.listed(value, parameter, f"some of {', '.join(allowed)}")
+    return tuple(dict.fromkeys(units.choice(name, parameter, allowed) for name in names))
+
+
+def _optional_ns(value: Duration | None, parameter: str) -> int | None:
+    return None if value is None else units.positive(value, parameter)
+
+
+@dataclass(frozen=True)
+class Backlog(Setting):
+    """A queue at each balancer, in which requests wait until the policy finds a server with room.
+
+    This is HAProxy's ``maxconn`` of a server. A request fails at once if no server is available. One whose client has
+    given up counts against its server until that responds, unless :class:`Redispatch` has ``abort_on_close``.
+
+    Parameters
+    ----------
+    length : int, optional
+        The maximum number of waiting requests; unlimited by default. One more is refused.
+    timeout : duration, optional
+        The time after which a waiting request is dropped; unlimited by default.
+    connections : int, optional
+        The most requests that a balancer has outstanding at one server; by default the server's ``workers``.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> pool = dl.LoadBalancer(1, work="1s", backlog=dl.Backlog(timeout="500ms"))
+    >>> first, second = pool.request(), pool.run_for("10ms").request()
+    >>> pool.run_until(first), second.error
+    (True, 'expired')
+    """
+
+    length: int | None = None
+    timeout: Duration | None = None
+    connections: int | None = None
+
+    def to_data(self) -> dict[str, int | None]:
+        """Return the settings as data for the simulator."""
+
+        def count(value: int | None, name: str, least: int) -> int | None:
+            return None if value is None else units.count(value, f"backlog.{name}", least=least, most=MAX_COUNT)
+
+        return {
+            "limit": count(self.length, "length", 0),
+            "timeout": _optional_ns(self.timeout, "backlog.timeout"),
+            "connections": count(self.connections, "connections", 1),
+        }
+
+
+@dataclass(frozen=True)
+class Redispatch(Setting):
+    """A balancer's own retries and timeout: it sends a failed request to another server, unseen by the client.
+
+    It retries at once, until the client has given up. It takes a server again only if no other has room.
+
+    Parameters
+    ----------
+    retries : int
+        The most times that a try is sent again, up to 1,000. With 0, only the last two options apply.
+    on : str or list of str
+        The failures that are retried: ``"refused"`` (the process is dead, or its queue is full), ``"error"``,
+        ``"expired"``, ``"reset"`` (it died during the request) and ``"timeout"``. After the last two, the request may
+        be executed twice. ``"error"`` is an error response; nginx's ``error`` is ``"refused"`` and ``"reset"``.
+    timeout : duration, optional
+        The time for which the balancer waits for a server; unlimited by default. The server still does the work.
+        Ejection counts this timeout, and then not that of the clients.
+    abort_on_close : bool
+        Whether the balancer abandons a request when its client gives up, as nginx and Envoy do. It then no longer
+        counts against its server, which still does the work, and is no failure for ejection. A waiting one is dropped.
+
+    Examples
+    --------
+    >>> import distlab as dl
+    >>> pool = dl.LoadBalancer(2, redispatch=dl.Redispatch(1, on="timeout", timeout="1s"))
+    >>> request = pool.pause("s0").request()
+    >>> pool.run_until(request), request.server, request.tries
+    (True, 's1', 1)
+    """
+
+    retries: int = 3
+    on: str | Sequence[str] = "refused"
+    timeout: Duration | None = None
+    abort_on_close: bool = False
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "on", failures_named(self.on, "redispatch.on", SERVER_FAILURES))
+        super().__post_init__()
+
+    def to_data(self) -> dict[str, Any]:
+        """Return the settings as data for the simulator."""
+        retries = units.count(self.retries, "redispatch.retries", least=0, most=MAX_REDISPATCHES)
+        if retries and not self.on:
+            raise ParameterError("redispatch.on", self.on, f"at least one of {', '.join(SERVER_FAILURES)}")
+        aborts = units.flag(self.abort_on_close, "redispatch.abort_on_close")
+        if self.timeout is None and ("timeout" in self.on if retries else not aborts):
+            allowed = "a duration, since on= has 'timeout'" if retries else "a duration, since retries is 0"
+            raise ParameterError("redispatch.timeout", None, allowed)
+        timeout = _optional_ns(self.timeout, "redispatch.timeout")
+        return {"retries": retries, "on": list(self.on), "timeout": timeout, "abort_on_close": aborts}
+
 
 @dataclass(frozen=True)
 class HealthCheck(Setting):
-    """Active health checks, as in HAProxy: each balancer probes every server, and avoids those that do not respond.
+    """Active health checks: each balancer probes every server, and avoids those that do not respond.
 
     Parameters
     ----------
     every : duration
-        The interval between probes. A probe fails if it has no response when the next one is due.
+        The interval between probes. Without ``timeout``, all servers are probed on this beat, and a probe fails if it
+        has no response when the next one is due.
     fall : int
         The number of consecutive failed probes after which a server is unhealthy.
     rise : int
@@ -30,6 +150,13 @@ class HealthCheck(Setting):
     queued : bool
         Whether a probe waits for a worker as a request does, so that an overloaded server fails its checks. Otherwise
         a running server responds at once.
+    timeout : duration, optional
+        The time after which a probe fails. With it, probes work as in HAProxy and Envoy: the interval counts from the
+        end of a probe, each server's first one comes at a random time, and a killed process refuses them at once.
+        HAProxy's ``inter 2s`` is ``every="2s", timeout="2s"``.
+    share : float, optional
+        The largest fraction of the servers that is removed at once; unlimited by default. One server may always be
+        removed, unless it is the last available one.
 
     Examples
     --------
@@ -43,30 +170,46 @@ class HealthCheck(Setting):
     fall: int = 3
     rise: int = 2
     queued: bool = False
+    timeout: Duration | None = None
+    share: float | None = None
 
     def to_data(self) -> dict[str, int]:
         """Return the settings as data for the simulator."""
         units.flag(self.queued, "health_check.queued")
-        return {
+        data = {
             "every": units.positive(self.every, "health_check.every"),
             "fall": units.count(self.fall, "health_check.fall", most=MAX_IN_A_ROW),
             "rise": units.count(self.rise, "health_check.rise", most=MAX_IN_A_ROW),
         }
+        if self.timeout is not None:
+            data["timeout"] = units.positive(self.timeout, "health_check.timeout")
+        if self.share is not None:
+            data["share"] = round(units.probability(self.share, "health_check.share") * 1_000)
+        return data
 
 
 @dataclass(frozen=True)
 class OutlierEjection(Setting):
-    """Passive health checks, as in Envoy: a balancer stops using a server whose requests keep failing.
+    """Passive health checks: a balancer stops using a server whose requests keep failing.
+
+    This follows Envoy's ``consecutive_5xx``, but Envoy ejects at most 10 % by default, and readmits only at its next
+    ``interval``.
 
     Parameters
     ----------
     failures : int
         The number of consecutive failures (refusals, errors, timeouts and lost requests) that eject a server.
     duration : duration
-        The length of a server's first ejection. The n-th lasts n times as long, up to ten times.
+        The length of a server's first ejection. The n-th in a row lasts n times as long.
     share : float
-        The largest fraction of the servers that is ejected at once. One server may always be ejected, unless it is the
-        last available one.
+        The largest fraction of the servers that is ejected at once. One server may always be ejected.
+    max_duration : duration, optional
+        The length of the longest ejection; ten times ``duration`` by default.
+    keep_last : bool
+        Whether the last available server is never ejected. nginx does eject it, and then fails every request at once.
+    half_open : bool
+        Whether an ejection ends with one trial request, as in nginx. The server stays ejected unless that succeeds or
+        is abandoned, and each late failure restarts the ejection.
 
     Examples
     --------
@@ -80,14 +223,23 @@ class OutlierEjection(Setting):
     failures: int = 5
     duration: Duration = "30s"
     share: float = 0.5
+    max_duration: Duration | None = None
+    keep_last: bool = True
+    half_open: bool = False
 
     def to_data(self) -> dict[str, int]:
         """Return the settings as data for the simulator."""
-        return {
+        data = {
             "failures": units.count(self.failures, "ejection.failures", most=MAX_IN_A_ROW),
             "duration": units.positive(self.duration, "ejection.duration"),
             "share": round(units.probability(self.share, "ejection.share") * 1_000),
         }
+        if self.max_duration is not None:
+            data["max_duration"] = units.positive(self.max_duration, "ejection.max_duration")
+            if data["max_duration"] < data["duration"]:
+                raise ParameterError("ejection.max_duration", self.max_duration, f"at least {self.duration}")
+        data |= {"half_open": True} if units.flag(self.half_open, "ejection.half_open") else {}
+        return data | ({} if units.flag(self.keep_last, "ejection.keep_last") else {"ejects_last": True})
 
 
 @dataclass(frozen=True)

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from ... import units
 from ...errors import ParameterError
 
 if TYPE_CHECKING:
@@ -21,6 +22,11 @@ CUSTOM = "custom"
 """The value of ``PoolSettings.policy`` for a Python function."""
 
 SHARING = "processor-sharing"
+
+MAX_PRIORITY = 1_000_000
+
+NO_DEADLINE = "False, since no request expires without a timeout, or a deadline that a system propagates"
+"""The allowed value of ``drop_expired`` in such a pool. It is no rule, since a system may yet pass deadlines to it."""
 
 
 class Argument(NamedTuple):
@@ -76,7 +82,8 @@ def _limits(pool: PoolSettings) -> set[tuple[int, float]]:
 
 def _most_sent(pool: PoolSettings, workers: int) -> float:
     """Return the most requests that the balancers have outstanding at a server."""
-    return workers * len(pool.balancers) if pool.policy == "queue" else math.inf
+    gives_up = pool.redispatch is not None and (pool.redispatch.timeout is not None or pool.redispatch.abort_on_close)
+    return pool._connections(workers) * len(pool.balancers) if pool._has_queue and not gives_up else math.inf
 
 
 def _most_beyond_workers(pool: PoolSettings) -> float:
@@ -86,7 +93,7 @@ def _most_beyond_workers(pool: PoolSettings) -> float:
 
 def _longest_queue(pool: PoolSettings) -> float:
     """Return the most requests in the queue that ``codel`` and ``red`` manage."""
-    if pool.policy == "queue":
+    if pool._has_queue:
         return math.inf if pool.backlog is None else pool.backlog
     return _most_beyond_workers(pool)
 
@@ -129,8 +136,13 @@ NOT_WITH_PLACEMENT = refused(
     lambda pool: pool.placement is not None, "None together with placement=, which has its own options"
 )
 NOT_WITH_SHARING = refused(
-    lambda pool: pool.discipline == SHARING and pool.policy != "queue",
-    "no value, since no request waits under processor sharing",
+    lambda pool: pool.discipline == SHARING and not pool._has_queue,
+    "no value, since no request waits under processor sharing. With cores=, requests share cores and wait for workers",
+)
+NOT_WITH_BACKLOG = refused(lambda pool: pool._has_queue, "False, since tries that wait in a backlog are not cancelled")
+NOT_WITH_FANOUT = refused(lambda pool: pool._copies > 1, "None together with fanout=; use retry=")
+WORKERS_ARE_CORES = refused(
+    lambda pool: pool.discipline == SHARING, "None, since under processor sharing the workers are the cores"
 )
 NOT_QUEUED_WITH_SHARING = refused(
     lambda pool: pool.health_check and pool.health_check.queued and pool.discipline == SHARING,
@@ -141,13 +153,12 @@ HASH_NEEDS_BOUND = refused(
     lambda pool: pool.policy == "hash" and pool.bound is None,
     "None, since the policy 'hash' uses it only together with bound",
 )
-NEEDS_TIMEOUT = refused(lambda pool: pool.timeout is None, "False, since no request expires without a timeout")
 BELOW_TIMEOUT = refused(
     lambda pool: pool.timeout is not None and (pool.drop_expired or 0) >= pool.timeout,
     "True, or a duration below the timeout ({pool.timeout:g} s)",
 )
 NEEDS_HEDGES = refused(
-    lambda pool: pool.retry is None or (pool.retry.hedge is None and pool.timeout is not None),
+    lambda pool: not pool.spares and (pool.retry is None or (pool.retry.hedge is None and pool.timeout is not None)),
     "False, since no request is hedged without retry=dl.Retry(hedge=...)",
 )
 ONLY_RETRIES_NEEDS_RETRY = refused(
@@ -160,11 +171,11 @@ ONLY_RETRIES_NEEDS_RETRY = refused(
 
 BALANCER_SENDS_TOO_FEW = Rule(
     lambda pool: _never_fills(pool, partial(_most_sent, pool)),
-    "under the policy 'queue' a balancer sends a server no more requests than it has workers, unless it has lost "
+    "a balancer with a queue sends a server no more requests than it has workers or connections, unless it has lost "
     "count of them in a fault. Limit the balancer's queue with backlog=",
 )
 RED_BELOW_CAPACITY = Rule(
-    lambda pool: pool.policy != "queue" and _never_fills(pool, lambda workers: workers + _red_limit(pool)),
+    lambda pool: not pool._has_queue and _never_fills(pool, lambda workers: workers + _red_limit(pool)),
     "red= refuses every request before a server is full. Lower capacity=, or leave it out",
 )
 RED_BELOW_BACKLOG = Rule(
@@ -181,8 +192,11 @@ WORKERS_ABOVE_CAPACITY = Rule(
     "capacity= to the workers plus the length of the queue",
 )
 NO_WORKER_IS_SHARED = Rule(
-    lambda pool: pool.discipline == SHARING and pool.policy == "queue" and len(pool.balancers) == 1,
-    "under the policy 'queue' each request gets a worker to itself, so none is shared. Choose another policy=",
+    lambda pool: (
+        pool.discipline == SHARING and all(_most_sent(pool, workers) <= workers for workers, _ in _limits(pool))
+    ),
+    "a balancer with a queue gives each request a worker to itself, so none is shared. Choose another policy=, or "
+    "set backlog=dl.Backlog(connections=...)",
 )
 NO_ROOM_BEYOND_WORKERS = Rule(
     lambda pool: not _most_beyond_workers(pool) and (pool.discipline == SHARING or not _longest_queue(pool)),
@@ -199,6 +213,10 @@ ONE_REQUEST_AT_A_TIME = Rule(
     _serves_one_at_a_time,
     "a server works on one request at a time, also during its call, so no two misses meet. Raise workers=",
 )
+A_CORE_FOR_EACH = Rule(
+    lambda pool: not (pool.backends or pool.logic) and {workers for workers, _ in _limits(pool)} == {pool.cores},
+    "each worker has a core, as it does by default. Set workers= to the number of threads",
+)
 ONE_CHOICE = Rule(
     lambda pool: pool.choices == 1, "with choices=1 a server is picked uniformly at random. Raise choices="
 )
@@ -208,14 +226,24 @@ FANOUT_TO_ALL = Rule(
     "every request goes to all of these servers. Lower fanout=",
 )
 NO_SPARE_SERVER = Rule(
-    _needs_all_servers, "a server is ejected only if enough others remain for a request. Add servers, or use breaker="
+    lambda pool: _needs_all_servers(pool) and pool.ejection and pool.ejection.keep_last,
+    "a server is ejected only if enough others remain for a request. Add servers, or use breaker=",
 )
 ONE_TRY = Rule(
-    lambda pool: pool.retry is not None and pool.retry.tries == 1, "a request has only one try. Raise retry.tries"
+    lambda pool: not pool.spares and pool.retry is not None and pool.retry.tries == 1,
+    "a request has only one try. Raise retry.tries",
 )
+
+
+def read_priority(value: Any, parameter: str) -> int:
+    """Validate a priority."""
+    allowed = f"an integer from {-MAX_PRIORITY:,} to {MAX_PRIORITY:,}; higher goes first"
+    return units.whole(value, parameter, allowed, least=-MAX_PRIORITY, most=MAX_PRIORITY)
 
 
 def check_priority(pool: PoolSettings, priority: Any) -> str | None:
     """Apply the rules of a workload's ``priority``, as :func:`check` does."""
+    if "priority" in pool.propagate and (pool.backends or pool.logic):
+        return None
     warning = check(pool, "priority", priority, (NOT_WITH_SHARING, NO_REQUEST_WAITS))
     return None if pool.policy == CUSTOM else warning  # a policy function sees the priority

@@ -69,6 +69,12 @@ class PoolSchedule(Schedule):
         self._later("fail_fast", self._server(server), units.probability(probability, "probability"))
         return self
 
+    def flush_cache(self, *servers: str) -> Self:
+        """Schedule a call of :meth:`LoadBalancer.flush_cache`."""
+        pool = self._cluster
+        self._later("flush_cache", *pool._cached_servers(servers, pool._planned_servers(self._time_ns)))
+        return self
+
     def _fault(self, fault: str | Mapping[str, Any]) -> None:
         """Schedule a fault. One that names a server that does not exist yet is kept as a call until its time."""
         planned = self._cluster._planned_servers(self._time_ns)

@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections import ChainMap
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, fields
+from datetime import timedelta
 from typing import Any, NamedTuple, TypeVar
 
 import numpy as np
@@ -24,7 +25,18 @@ from ..rpc.retry import DEFAULT_TRIES, Retry
 from ..sizes import MAX_PEERS, limited_names
 from . import rules
 from .backends import read_backend, read_coalesce, read_placement, read_ttl
-from .protection import CircuitBreaker, HealthCheck, OutlierEjection
+from .growth import Growth, tabulated, work_alone
+from .protection import (
+    FAILURES,
+    MAX_COUNT,
+    MAX_REDISPATCHES,
+    Backlog,
+    CircuitBreaker,
+    HealthCheck,
+    OutlierEjection,
+    Redispatch,
+    failures_named,
+)
 from .rules import CUSTOM, POLICIES, Argument, Rule, only_for
 
 __all__ = ["PoolSettings"]
@@ -41,9 +53,6 @@ MAX_BALANCERS = 1_000
 
 MAX_PAIRS = 1_000_000
 """The maximum of balancers times servers, since each balancer has an entry for each server."""
-
-MAX_COUNT = 10**9
-"""The maximum of a capacity, a backlog and the size of a cache."""
 
 MAX_WORKERS = 1_000_000
 
@@ -79,7 +88,14 @@ def _count(least: int, most: int) -> Callable[[Argument], int | None]:
 
 
 def _work(argument: Argument) -> tuple[dict[str, Distribution], Distribution | None]:
-    return _by_server(argument.value, "work", argument.servers, in_seconds, None)
+    work = work_alone(argument.value) if callable(argument.value) else argument.value
+    return _by_server(work, "work", argument.servers, in_seconds, None)
+
+
+def _growth(argument: Argument) -> Growth:
+    if not callable(argument.value):
+        return ()
+    return tabulated(argument.value, None if argument.others["own_capacity"] else argument.others["capacity"])
 
 
 def _errors(argument: Argument) -> tuple[dict[str, float], float | None]:
@@ -138,9 +154,44 @@ def _balancers(argument: Argument) -> tuple[str, ...]:
     return tuple(balancers)
 
 
-def _fanout(argument: Argument) -> int:
-    usable = sum(weight > 0 for weight in argument.others["weights"].values())
-    return _at_most_servers(argument.value, "fanout", usable)
+def _fanout(argument: Argument) -> tuple[int, int]:
+    """Return the numbers of needed and of spare responses."""
+    value, usable = argument.value, sum(weight > 0 for weight in argument.others["weights"].values())
+    pair = value if isinstance(value, tuple | list) and len(value) == 2 else (value, value)
+    needed, sent = (_at_most_servers(count, "fanout", usable) for count in pair)
+    if needed > sent:
+        raise ParameterError("fanout", value, "(k, n) with k at most n: the first k of n responses")
+    return needed, sent - needed
+
+
+def _backlog(argument: Argument) -> tuple[int | None, Backlog | None]:
+    """Return the length of the balancers' queues, and their settings unless they are those of the policy "queue"."""
+    if (value := argument.value) is None:
+        return None, None
+    if isinstance(value, str | timedelta | np.timedelta64):
+        value = Backlog(timeout=units.seconds(units.positive(value, "backlog")))
+    elif not isinstance(value, Backlog):
+        allowed = f'a length from 0 to {MAX_COUNT:,}, a time with its unit such as "1s", or a dl.Backlog'
+        value = Backlog(units.whole(value, "backlog", allowed, least=0, most=MAX_COUNT))
+        if argument.others["policy"] == "queue":
+            return value.length, None
+    data = value.to_data()
+    return data["limit"], Backlog(data["limit"], _in_seconds(data["timeout"]), data["connections"])
+
+
+def _redispatch(argument: Argument) -> Redispatch | None:
+    if (value := argument.value) is None or isinstance(value, bool | np.bool_):
+        return Redispatch() if value else None
+    if not isinstance(value, Redispatch):
+        allowed = f"True, a number of retries up to {MAX_REDISPATCHES:,}, or a dl.Redispatch"
+        retries = units.whole(value, "redispatch", allowed, least=0, most=MAX_REDISPATCHES)
+        return Redispatch(retries) if retries else None
+    data = value.to_data()
+    return Redispatch(data["retries"], value.on, _in_seconds(data["timeout"]), data["abort_on_close"])
+
+
+def _in_seconds(time_ns: int | None) -> float | None:
+    return None if time_ns is None else units.seconds(time_ns)
 
 
 def _hit_work(argument: Argument) -> Distribution | None:
@@ -156,7 +207,8 @@ def _ejection(argument: Argument) -> OutlierEjection | None:
     if argument.value is None:
         return None
     data = units.instance(argument.value, "ejection", OutlierEjection).to_data()
-    return OutlierEjection(data["failures"], units.seconds(data["duration"]), float(argument.value.share))
+    limits = float(argument.value.share), _in_seconds(data.get("max_duration")), "ejects_last" not in data
+    return OutlierEjection(data["failures"], units.seconds(data["duration"]), *limits, "half_open" in data)
 
 
 def _breaker(argument: Argument) -> CircuitBreaker | None:
@@ -297,7 +349,8 @@ def _health_check(argument: Argument) -> HealthCheck | None:
     if not isinstance(value, HealthCheck):
         return HealthCheck(units.seconds(units.positive(value, "health_check")))
     data = value.to_data()
-    return HealthCheck(units.seconds(data["every"]), data["fall"], data["rise"], bool(value.queued))
+    timeout, share = _in_seconds(data.get("timeout")), None if value.share is None else float(value.share)
+    return HealthCheck(units.seconds(data["every"]), data["fall"], data["rise"], bool(value.queued), timeout, share)
 
 
 def _retry(argument: Argument) -> Retry | None:
@@ -306,8 +359,6 @@ def _retry(argument: Argument) -> Retry | None:
         return None
     retry = units.instance(argument.value, "retry", Retry)
     data, options = retry.to_data(), retry._options()
-    if options["retry_on"]:
-        raise ParameterError("retry.on", retry.on, "no errors, since a LoadBalancer's clients retry every failure")
     hedges = None if data["hedge"] is None else options["more_hedges"] + 1
     tries = data["tries"] or max(DEFAULT_TRIES, (hedges or 0) + 1)
     budget = data["budget"]
@@ -321,6 +372,7 @@ def _retry(argument: Argument) -> Retry | None:
         tries=tries,
         hedges=hedges if tries > 1 else None,
         budget=None if budget is None else (max(budget["full"], 1) / 1_000, budget["gain"] / 1_000),
+        on=failures_named(options["retry_on"], "retry.on", FAILURES),
     )
 
 
@@ -378,6 +430,14 @@ class PoolSettings(Savable):
         The parts that ``backend=`` names; empty if it is a function.
     logic : tuple or None
         The name and the number that identify a ``backend=`` function.
+    backlog, queue
+        The length of a balancer's queue, and its :class:`distlab.Backlog`; None for the plain policy ``"queue"``.
+    fanout, spares : int
+        The numbers of responses that a request needs, and of further servers to which it goes.
+    growth : tuple
+        If ``work`` is a function: numbers of requests in a server, each with the factor by which the work grows.
+    propagate, stores : tuple of str
+        In a system: the context that calls pass on, and the callees that are no pools.
     placement, shards : bytes or None
         The serialized placements of keys on the servers, and on the backends.
 
@@ -407,7 +467,7 @@ class PoolSettings(Savable):
     choices: int | None = _option(None, _choices, only_for("two-choices"))
     decay: float | None = _option(None, _decay, only_for("peak-ewma"), reads_clock=True)
     bound: float | None = _option(None, _bound, rules.NOT_WITH_PLACEMENT, only_for("hash"), rules.BOUND_TOO_HIGH)
-    backlog: int | None = _option(None, _count(0, MAX_COUNT), only_for("queue"), rules.RED_BELOW_BACKLOG)
+    backlog: int | None = _option(None, _backlog, rules.RED_BELOW_BACKLOG, second="queue")
     balancers: tuple[str, ...] = _option((), _balancers)
     report_every: float | None = _option(
         None,
@@ -419,7 +479,7 @@ class PoolSettings(Savable):
     )
     timeout: float | None = _option(None, _seconds)
     retry: Retry | None = _option(None, _retry)
-    fanout: int = _option(1, _fanout)
+    fanout: int = _option(1, _fanout, second="spares")
     cache: int | None = _option(None, _count(1, MAX_COUNT))
     hit_work: Distribution | None = _option(None, _hit_work)
     health_check: HealthCheck | None = _option(None, _health_check, rules.NOT_QUEUED_WITH_SHARING)
@@ -429,7 +489,6 @@ class PoolSettings(Savable):
     drop_expired: float | None = _option(
         None,
         _drop_expired,
-        rules.NEEDS_TIMEOUT,
         rules.NOT_WITH_SHARING,
         rules.BELOW_TIMEOUT,
         rules.NO_REQUEST_WAITS,
@@ -445,7 +504,9 @@ class PoolSettings(Savable):
     red: tuple[int, int] | None = _option(
         None, _red, rules.NOT_WITH_SHARING, rules.QUEUE_STAYS_EMPTY, rules.RED_ABOVE_QUEUE
     )
-    cancel_hedges: bool | None = _option(None, _flag, rules.NOT_FOR_QUEUE, rules.NEEDS_HEDGES, rules.ONE_TRY)
+    cancel_hedges: bool | None = _option(
+        None, _flag, rules.NOT_FOR_QUEUE, rules.NOT_WITH_BACKLOG, rules.NEEDS_HEDGES, rules.ONE_TRY
+    )
     random_start: bool | None = _option(None, _flag, only_for("round-robin"))
     vnodes: int | None = _option(None, _count(1, 100_000), rules.NOT_WITH_PLACEMENT, only_for("hash"))
     placement: bytes | None = _option(None, read_placement, only_for("hash"), is_shown=False)
@@ -454,6 +515,35 @@ class PoolSettings(Savable):
     logic: tuple[str, int] | None = None
     ttl: float | None = _option(None, read_ttl, reads_clock=True)
     coalesce: bool = _option(False, read_coalesce, rules.ONE_REQUEST_AT_A_TIME)
+    queue: Backlog | None = None
+    spares: int = 0
+    redispatch: Redispatch | None = _option(None, _redispatch, rules.NOT_WITH_FANOUT, reads_clock=True)
+    cores: int | None = _option(
+        None, _count(1, MAX_WORKERS), rules.WORKERS_ARE_CORES, rules.A_CORE_FOR_EACH, reads_clock=True
+    )
+    growth: Growth = _option((), _growth, parameter="work", is_shown=False)
+    propagate: tuple[str, ...] = ()
+    stores: tuple[str, ...] = field(default=(), repr=False)
+
+    @property
+    def _has_queue(self) -> bool:
+        """Whether requests wait at the balancers."""
+        return self.policy == "queue" or self.queue is not None
+
+    @property
+    def _copies(self) -> int:
+        """The number of servers to which a request goes."""
+        return self.fanout + self.spares
+
+    def _connections(self, workers: int) -> int:
+        """Return the most requests that a balancer with a queue has outstanding at a server with these workers."""
+        return (self.queue and self.queue.connections) or workers
+
+    def _parallelism_of(self, server: str) -> int:
+        """Return the most requests on which a server works at full speed."""
+        workers = self._workers_of(server)
+        sent = self._connections(workers) * len(self.balancers) if self._has_queue else workers
+        return min(workers, self.cores or workers, sent)
 
     def _workers_of(self, server: str) -> int:
         return self.own_workers.get(server, self.workers)
@@ -463,7 +553,8 @@ class PoolSettings(Savable):
 
     def _may_read_clock(self) -> bool:
         timed = (name for name, option in OPTIONS.items() if option.reads_clock)
-        return self.logic is not None or any(map(self._differs_from_default, timed))
+        has_timed_checks = self.health_check is not None and self.health_check.timeout is not None
+        return bool(self.logic or self.propagate) or has_timed_checks or any(map(self._differs_from_default, timed))
 
 
 OPTIONS: Mapping[str, Option] = {own.name: own.metadata["option"] for own in fields(PoolSettings) if own.metadata}

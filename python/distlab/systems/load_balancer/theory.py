@@ -36,7 +36,10 @@ MANY_SERVERS = 50
 MAX_JITTER = 0.05
 """The largest standard deviation of network latency, as a fraction of the mean work, that round robin neglects."""
 
-_NO_FORMULA = ("timeout", "retry", "cache", "ejection", "breaker", "report_every", "codel", "red", "mutant")
+_NO_FORMULA = (
+    *("timeout", "retry", "redispatch", "cache", "ejection", "breaker", "report_every", "codel", "red", "cores"),
+    "mutant",
+)
 
 
 class SteadyLoad(NamedTuple):
@@ -77,6 +80,8 @@ def warn_of_early_retries(settings: PoolSettings, hop: tuple[float, float] | Non
     retry = settings.retry
     if retry is None or settings.timeout is not None or retry.hedge is not None or settings.cache is not None:
         return
+    if retry.on and "timeout" not in retry.on:
+        return
     first, needed = units.seconds(retry.to_data()["first"]), min(mean_work(settings).values())
     if retry.tries != 1 and first < needed / 2 + HOPS * (hop[0] if hop else 0):
         cause = f"without timeout=, a request is sent again after {first:g} s, although its work takes {needed:g} s"
@@ -92,12 +97,14 @@ def predict(settings: PoolSettings, hop: tuple[float, float] | None, rate: Array
     _require(not settings.own_workers, "workers", settings.own_workers, "the same for all servers")
     _require(not settings.own_capacity, "capacity", settings.own_capacity, "the same for all servers")
     _require(not settings.backends and settings.logic is None, "backend", settings.backends or settings.logic, "None")
-    _require(settings.fanout == 1, "fanout", settings.fanout, "1")
+    _require(settings._copies == 1, "fanout", settings._copies, "1")
+    _require(settings.queue is None, "backlog", settings.queue, "None, or a length under the policy 'queue'")
+    _require(not settings.growth, "work", "a function", "a distribution")
     _require(not any(settings.errors.values()), "errors", max(settings.errors.values()), "None")
     if hop is None:
         raise _refusal("network", "other costs", "only a latency, without loss, bandwidth, places or service times")
     if (check := settings.health_check) is not None:
-        is_slow = check.to_data()["every"] > 20 * sum(hop) * units.SECOND
+        is_slow = check.to_data().get("timeout", check.to_data()["every"]) > 20 * sum(hop) * units.SECOND
         _require(is_slow, "health_check", check, "an interval far above the network latency")
         _require(not check.queued, "health_check.queued", True, "False")
     groups = _groups(settings, hop)

@@ -27,6 +27,10 @@ def _operation(op: Mapping[str, Any]) -> tuple[str, str] | None:
     """Return the texts of a request to a pool alone. One that a pool passes on to a backend has the usual texts."""
     if op["kind"] == "configure":
         return filled("configure({load_balancer.configure.name})", op["call"]), outcome_text(op, None)
+    if op["kind"] == "set_cache":
+        return "warm the cache" if op["call"]["load_balancer"]["set_cache"] else "flush the cache", outcome_text(
+            op, None
+        )
     if op["kind"] != "request":
         return None
     error = filled("{load_balancer.failed.error}", op["reply"]) or filled("{load_balancer.unknown.error}", op["reply"])
@@ -67,6 +71,7 @@ WORDS = Words(
         "hit": "cache hit",
         "miss": "cache miss",
         "filled": "fills the cache",
+        "redispatch": "redispatches",
         "invalidated": "invalidates the entry",
         "breaker opened": "breaker opens",
         "breaker closed": "breaker closes",

@@ -55,7 +55,8 @@ class Retry(Setting):
         ``"UNAVAILABLE"`` matches that message, and messages with that part, such as ``"UNAVAILABLE: overloaded"``. If
         the semantics have no ``tries``, the fifth such error ends the call. The retry is executed again, because the
         failed execution had no effect. If it may have had one, only ``"at-least-once"`` retries. A server cannot ask
-        for a particular backoff (gRPC's pushback).
+        for a particular backoff (gRPC's pushback). In a :class:`distlab.LoadBalancer`, these are the only failures
+        that are retried, such as ``"refused"``; see also its ``redispatch``.
 
     Examples
     --------

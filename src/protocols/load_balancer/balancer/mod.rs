@@ -1,8 +1,11 @@
 //! The balancer: assigns tries to servers, and passes their results back.
 mod audit;
+mod backlog;
 mod cancel;
+mod health;
 mod policy;
 mod pool;
+mod redispatch;
 
 use std::sync::Arc;
 
@@ -12,15 +15,16 @@ use cancel::Copies;
 use distlab_components::store::custom::Custom;
 use distlab_data::{Deserialize, Serialize};
 use distlab_hashing::ring::{HashRing, Scheme};
-use distlab_sim::{Ghost, NodeId, OpId, Reading, SortedMap, Span, Status, Time, Value};
-use pool::Backend;
+use distlab_sim::{Ghost, NodeId, OpId, Reading, SortedMap, SortedSet, Span, Status, Time, Value};
+use pool::{Backend, Trial};
+use redispatch::Redispatched;
 use smallvec::SmallVec;
 
 use super::chooser::Chooser;
 use super::config::{BalancerConfig, Mutant, Policy};
 use super::disk::record;
 use super::indexed::Held;
-use super::message::{Forward, Request};
+use super::message::{Forward, OF_PROBE, Request};
 use super::queue::{Codel, Queue};
 use super::seen::Seen;
 use super::server::ForwardId;
@@ -49,6 +53,9 @@ pub struct Balancer {
     /// Number of servers whose weight is not 0.
     #[serde(default)]
     members: u32,
+    /// Number of those that are healthy and not ejected. Only a balancer with a `backlog` relies on it.
+    #[serde(default)]
+    available: u32,
     #[serde(default)]
     chooser: Chooser,
     /// The user's policy, with its current state.
@@ -63,7 +70,7 @@ pub struct Balancer {
     /// The state for each incarnation of each client.
     #[serde(default)]
     clients: SortedMap<(NodeId, u32), Peer>,
-    /// The tries that wait for a free worker.
+    /// The tries that wait for a server with room.
     #[serde(default)]
     waiting: Queue<Unassigned>,
     #[serde(default)]
@@ -80,6 +87,10 @@ pub struct Balancer {
     /// The number of the current round of health checks.
     #[serde(default)]
     round: u64,
+    /// If health checks have a timeout: the time on the monotonic clock at which each server's next one is due, or
+    /// its current one fails.
+    #[serde(default)]
+    probes: SortedSet<(Reading, u32)>,
     #[serde(default)]
     audit: Audit,
     /// The request and the number of the try that was accepted in the last step. Read by the invariant monitor.
@@ -116,7 +127,7 @@ shows_demand! {
         missing: u32,
         /// The servers that have answered the request, or have been assigned this try.
         taken: Servers,
-        /// The end of the client's timeout on the balancer's clock, if expired tries are dropped.
+        /// The end of the client's timeout on the balancer's clock, if that is needed.
         #[serde(default)]
         deadline: Option<Reading>,
         #[serde(default)]
@@ -127,6 +138,15 @@ shows_demand! {
         arrived: Ghost<Time>,
         #[serde(default)]
         body: Value,
+        #[serde(default)]
+        redispatched: Option<Box<Redispatched>>,
+    }
+}
+
+impl TryId {
+    /// Returns the id by which the queue finds a try. It has the form of a forward's, which servers use.
+    fn in_queue(op: OpId, attempt: u32) -> ForwardId {
+        ForwardId { balancer: NodeId(0), incarnation: attempt, id: op.0 }
     }
 }
 
@@ -136,7 +156,7 @@ impl Held for Unassigned {
     }
 
     fn forward(&self) -> Option<ForwardId> {
-        None
+        Some(TryId::in_queue(self.id.op, self.id.attempt))
     }
 }
 
@@ -146,11 +166,17 @@ struct Outstanding {
     id: TryId,
     /// The reading of the balancer's clock when it was sent, if the policy uses latencies.
     sent: Option<Reading>,
-    /// Whether it has timed out. Under the policy `Queue` it then still occupies a worker.
+    /// Whether its client has given up. If the balancer has a queue, it then still occupies a worker.
     timed_out: bool,
     /// Whether it was cancelled, so that its result says nothing about its server.
     #[serde(default)]
     is_cancelled: bool,
+    /// Whether its timer is the client's deadline, at which the balancer abandons it.
+    #[serde(default)]
+    ends_with_client: bool,
+    /// The try, if the balancer redispatches.
+    #[serde(default)]
+    original: Option<Box<Unassigned>>,
 }
 
 impl Balancer {
@@ -164,7 +190,9 @@ impl Balancer {
                 self.chooser.next(&mut |_| 0);
             }
         }
-        self.check_health(cx);
+        self.record_size(cx);
+        cx.report_queue(0, 0, 0);
+        self.start_health_checks(cx);
     }
 
     pub(super) fn on_call(&mut self, cx: &mut Context<'_>, op: OpId) {
@@ -188,6 +216,7 @@ impl Balancer {
     fn on_server_message(&mut self, cx: &mut Context<'_>, from: NodeId, msg: Msg) {
         let Some(&server) = self.indices.get(&from) else { return };
         match msg {
+            Msg::Finished { incarnation: OF_PROBE, id, .. } => self.on_probe_response(cx, server, id, false),
             Msg::Finished { incarnation, id, failure } if incarnation == cx.boots() => {
                 self.finish(cx, server, id, failure);
             }
@@ -198,7 +227,7 @@ impl Balancer {
                 self.backends[server as usize].reported = Some(length);
                 self.rate(server);
             }
-            Msg::Alive(round) if round == self.round => self.on_probe_result(cx, server, true),
+            Msg::Alive(round) => self.on_probe_response(cx, server, round, true),
             _ => {}
         }
     }
@@ -212,6 +241,7 @@ impl Balancer {
             Timer::Warm(server) if is_known(server) => self.on_warm(cx, server),
             Timer::Probe => self.check_health(cx),
             Timer::Audit => self.on_audit(cx),
+            Timer::Timeout(op, attempt) => self.on_queue_timeout(cx, op, attempt),
             _ => {}
         }
         self.assign_waiting(cx);
@@ -242,84 +272,63 @@ impl Balancer {
             peer.tried.entry(op).or_default();
         }
         let answered = answered.as_deref().map_or(&[][..], Vec::as_slice);
-        let priority = demand::split(key.as_deref()).0.priority.unwrap_or(0);
-        let mut new = Unassigned {
+        let (demand, _) = demand::split(key.as_deref());
+        let new = Unassigned {
             id: TryId { client, op, attempt },
             incarnation,
             key,
             missing: self.config.fanout.saturating_sub(answered.len() as u32).max(1),
             taken: answered.iter().filter_map(|it| self.indices.get(it).copied()).collect(),
-            deadline: None,
-            priority,
+            deadline: self.deadline(cx, demand.time_left),
+            priority: demand.priority.unwrap_or(0),
             queued: self.config.shedding.stamp(cx),
             arrived: cx.instant().time(),
             body: cx.body().clone(),
+            redispatched: None,
         };
-        let Policy::Queue { lifo, limit, drop_expired } = self.config.policy else {
-            if !self.assign(cx, &mut new) {
-                respond(cx, new.id, None, Some(Failure::NoServer));
-            }
-            return;
-        };
-        if self.waiting.is_empty() && self.assign(cx, &mut new) {
-            self.codel.drops(cx, self.config.shedding, new.queued, new.priority);
-            return;
-        }
-        let waiting = self.waiting.len();
-        if limit.is_some_and(|limit| waiting >= limit as usize) || self.config.shedding.refuses(cx, waiting) {
-            record(cx, |stats| stats.refused += 1);
-            let evicted = self.waiting.evict(new.priority, lifo);
-            respond(cx, evicted.as_ref().unwrap_or(&new).id, None, Some(Failure::Refused));
-            if evicted.is_none() {
-                return;
-            }
-        }
-        new.deadline = drop_expired.and(self.config.timeout).map(|it| cx.now().saturating_add_unsigned(it));
-        self.waiting.insert(new, lifo);
+        self.dispatch(cx, new);
     }
 
-    /// Assigns waiting tries, until the next one finds no free worker.
-    fn assign_waiting(&mut self, cx: &mut Context<'_>) {
-        let Policy::Queue { lifo, drop_expired, .. } = self.config.policy else { return };
-        let is_too_small = self.members < self.config.fanout;
-        while !self.waiting.is_empty() && (self.chooser.len() > 0 || is_too_small) {
-            let Some((slot, mut next)) = self.waiting.pop(lifo) else { break };
-            let margin = drop_expired.unwrap_or(0);
-            if is_too_small {
-                respond(cx, next.id, None, Some(Failure::NoServer));
-            } else if self.codel.drops(cx, self.config.shedding, next.queued, next.priority)
-                || next.deadline.is_some_and(|at| cx.now().saturating_add_unsigned(margin) >= at)
-            {
-                record(cx, |stats| stats.dropped += 1);
-                respond(cx, next.id, None, Some(Failure::Expired));
-            } else if !self.assign(cx, &mut next) {
-                self.waiting.put_back(slot, next);
-                break;
-            }
-        }
-        cx.report_queue(self.waiting.len() as u32, 0, 0);
+    /// Returns the end of a try's timeout on the balancer's clock, if it may wait here or be redispatched.
+    fn deadline(&self, cx: &Context<'_>, time_left: Option<Time>) -> Option<Reading> {
+        let config = &*self.config;
+        let timeout = match (time_left, config.timeout) {
+            (Some(left), timeout) => left.min(timeout.unwrap_or(left)),
+            (None, timeout) => timeout.filter(|_| {
+                config.redispatch.is_some()
+                    || config.queue().is_some_and(|queue| queue.drop_expired.is_some())
+            })?,
+        };
+        Some(cx.now().saturating_add_unsigned(timeout))
     }
 
-    /// Forwards a try to distinct servers, and avoids those of the request's earlier tries if there are enough
-    /// others. Returns `false` if it still needs servers. Only the policy `Queue` assigns a part of a try.
+    /// Forwards a try to distinct servers, and avoids those that the request has tried if there are enough others.
+    /// Returns `false` if it still needs servers. Only a balancer with a queue assigns a part of a try.
     fn assign(&mut self, cx: &mut Context<'_>, it: &mut Unassigned) -> bool {
         let (peer, op, before) = ((it.id.client, it.incarnation), it.id.op, it.taken.len());
         self.exclude(&it.taken, true);
         let tried = self.clients.get(&peer).and_then(|peer| peer.tried.get(&op)).cloned();
-        for server in tried.iter().flatten() {
-            if self.chooser.len() > it.missing as usize {
-                self.exclude(&[*server], true);
-            }
+        if let Some(earlier) = &it.redispatched {
+            earlier.servers.iter().rev().for_each(|server| self.avoid(*server, it.missing));
         }
-        let is_queue = matches!(self.config.policy, Policy::Queue { .. });
+        if let Some(tried) = &tried {
+            tried.iter().for_each(|server| self.avoid(*server, it.missing));
+        }
+        let is_queue = self.config.has_queue();
         while it.missing > 0 && (is_queue || self.chooser.len() >= it.missing as usize) {
             let Some(server) = self.choose(cx, it) else { break };
             self.forward(cx, server, it);
             it.missing -= 1;
             it.taken.push(server);
-            self.exclude(&[server], it.missing > 0);
+            self.exclude(&[server], it.missing + self.config.spares > 0);
+        }
+        if it.missing == 0 && self.config.spares > 0 {
+            self.assign_spares(cx, it);
         }
         self.exclude(&it.taken, false);
+        if let Some(earlier) = &it.redispatched {
+            self.exclude(&earlier.servers, false);
+        }
         if let Some(tried) = tried {
             self.exclude(&tried, false);
             if let Some(known) = self.clients.get_mut(&peer).and_then(|peer| peer.tried.get_mut(&op)) {
@@ -329,15 +338,53 @@ impl Balancer {
         it.missing == 0
     }
 
+    /// Excludes a server from a try that needs `missing` servers, if there are enough others.
+    fn avoid(&mut self, server: u32, missing: u32) {
+        if self.chooser.len() > (missing + self.config.spares) as usize {
+            self.exclude(&[server], true);
+        }
+    }
+
+    /// Forwards a try to its spare servers. The client awaits a response for each, so those that are missing fail.
+    fn assign_spares(&mut self, cx: &mut Context<'_>, it: &mut Unassigned) {
+        let mut missing = self.config.spares as usize;
+        while missing > 0
+            && self.chooser.len() > 0
+            && let Some(server) = self.choose(cx, it)
+        {
+            self.forward(cx, server, it);
+            it.taken.push(server);
+            self.exclude(&[server], true);
+            missing -= 1;
+        }
+        let others = (0..).zip(&self.backends).filter(|(server, _)| !it.taken.contains(server));
+        for (_, backend) in others.take(missing) {
+            respond(cx, it.id, Some(backend.member.node), Some(Failure::NoServer));
+        }
+    }
+
     fn forward(&mut self, cx: &mut Context<'_>, server: u32, it: &Unassigned) {
-        let (id, op, timeout) = (self.forwards, it.id.op, self.config.timeout);
+        let (id, op, own_timeout) = (self.forwards, it.id.op, self.config.own_timeout());
         let sent = self.decay().map(|_| cx.now());
         let rest = it.deadline.map(|at| Time::try_from(at.saturating_sub(cx.now())).unwrap_or(0));
-        let left = rest.or(timeout).unwrap_or(Time::MAX);
+        let left = rest.or(self.config.timeout).unwrap_or(Time::MAX).min(own_timeout.unwrap_or(Time::MAX));
+        let original = self.config.redispatch.as_ref().map(|_| Box::new(it.clone()));
+        let abort = rest.filter(|rest| self.config.aborts_on_close() && *rest == left);
         let backend = &mut self.backends[server as usize];
-        let (node, sequence) = (backend.member.node, backend.sent);
+        let (node, sequence, ends_with_client) = (backend.member.node, backend.sent, abort.is_some());
         backend.sent = sequence.wrapping_add(1);
-        backend.forwards.insert(id, Outstanding { id: it.id, sent, timed_out: false, is_cancelled: false });
+        let outstanding = Outstanding {
+            id: it.id,
+            sent,
+            timed_out: false,
+            is_cancelled: false,
+            ends_with_client,
+            original,
+        };
+        backend.forwards.insert(id, outstanding);
+        if backend.trial == Trial::Due {
+            self.start_trial(cx, server, id);
+        }
         if self.config.cancels {
             self.copies.entry(op).or_default().outstanding.push((server, id));
         }
@@ -348,7 +395,7 @@ impl Balancer {
         let forward = Forward { id, op, key: it.key.clone(), left, incarnation: cx.boots(), sequence };
         body::attach(cx, &it.body);
         cx.send_at_once(node, Msg::Forward(forward));
-        if let Some(timeout) = timeout {
+        if let Some(timeout) = abort.or(own_timeout).or(self.config.timeout) {
             cx.arm(Timer::Expire(id, server), Span::exactly(timeout));
         }
         self.start_audits(cx);
@@ -366,12 +413,20 @@ impl Balancer {
         let Some(forward) = self.release(server, id) else { return };
         let result = cx.body();
         if !forward.timed_out {
-            if self.config.timeout.is_some() {
+            if self.config.timeout.or(self.config.own_timeout()).is_some() || forward.ends_with_client {
                 cx.disarm(Timer::Expire(id, server));
+            }
+            if self.backends[server as usize].trial == Trial::Sent(id) {
+                let has_passed = failure.is_none() || forward.is_cancelled || body::is_rejection(result);
+                self.end_trial(cx, server, has_passed);
             }
             if !forward.is_cancelled {
                 self.observe(cx, server, forward.sent, failure.filter(|_| !body::is_rejection(result)));
             }
+        }
+        if let (Some(failure), Some(original)) = (failure, forward.original) {
+            let is_final = forward.is_cancelled || body::is_rejection(result);
+            return self.on_failure(cx, *original, server, failure, is_final);
         }
         body::attach(cx, result);
         respond(cx, forward.id, Some(self.backends[server as usize].member.node), failure);
@@ -380,12 +435,16 @@ impl Balancer {
         }
     }
 
-    /// Counts the timeout of a forward against its server. The client has a timer of its own.
+    /// Counts the timeout of a forward against its server. If it is the client's, that has a timer of its own.
     fn on_expire(&mut self, cx: &mut Context<'_>, server: u32, id: u64) {
         let Some(forward) = self.backends[server as usize].forwards.get_mut(&id) else { return };
+        forward.is_cancelled |= forward.ends_with_client;
+        if forward.ends_with_client || self.config.own_timeout().is_some() {
+            return self.finish(cx, server, id, Some(Failure::Timeout));
+        }
         forward.timed_out = true;
         let sent = forward.sent;
-        if !matches!(self.config.policy, Policy::Queue { .. }) {
+        if !self.config.has_queue() {
             self.release(server, id);
         }
         self.observe(cx, server, sent, Some(Failure::Timeout));

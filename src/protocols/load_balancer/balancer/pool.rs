@@ -1,12 +1,11 @@
-//! Decides which servers are available, and with what weight: changes of the pool, health checks, outlier
-//! ejection and slow start.
+//! Decides which servers are available, and with what weight: changes of the pool, outlier ejection and slow start.
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{NodeId, OpId, SortedMap, Span};
+use distlab_sim::{NodeId, OpId, Reading, SortedMap, Span, Time};
 
 use super::super::chooser::{Chooser, Rating};
-use super::super::config::{Member, Policy};
+use super::super::config::{Ejection, Member};
 use super::policy::PeakLatency;
-use super::{Balancer, Context, Msg, Outstanding, Timer};
+use super::{Balancer, Context, Msg, Outstanding, Timer, record};
 
 /// The number of steps of slow start, and the warmth of a server that has its full weight.
 const WARM: u32 = 10;
@@ -14,8 +13,19 @@ const WARM: u32 = 10;
 /// The largest weight. Larger ones count as this.
 const MAX_WEIGHT: u32 = 1_000_000;
 
-/// The longest ejection, in multiples of the first. Envoy's defaults are 30 s and 300 s.
-const MAX_EJECTIONS: u32 = 10;
+/// The default of the longest ejection, in multiples of the first. Envoy's defaults are 30 s and 300 s.
+const MAX_EJECTIONS: u64 = 10;
+
+/// The state of a server whose ejection ends with a trial.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(super) enum Trial {
+    #[default]
+    None,
+    /// Its next forward is the trial.
+    Due,
+    /// The forward with this id is the trial.
+    Sent(u64),
+}
 
 /// A balancer's knowledge of one server.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -30,12 +40,17 @@ pub(super) struct Backend {
     /// The last reported queue length.
     pub reported: Option<u32>,
     pub latency: PeakLatency,
-    healthy: bool,
-    /// Whether the probe of the current round is unanswered.
-    probing: bool,
+    pub healthy: bool,
+    /// Whether the latest probe is unanswered.
+    pub probing: bool,
+    /// If health checks have a timeout: the round of the latest probe, and the time in [`Balancer::probes`].
+    #[serde(default)]
+    pub probe: Option<(u64, Reading)>,
     /// Number of consecutive probes whose result contradicts `healthy`.
-    streak: u32,
+    pub streak: u32,
     ejected: bool,
+    #[serde(default)]
+    pub trial: Trial,
     /// Number of consecutive failed forwards.
     failures: u32,
     /// Number of recent ejections. It falls by one for each base duration without an ejection.
@@ -55,8 +70,10 @@ impl Backend {
             latency: PeakLatency::default(),
             healthy: true,
             probing: false,
+            probe: None,
             streak: 0,
             ejected: false,
+            trial: Trial::None,
             failures: 0,
             ejections: 0,
             warmth: WARM,
@@ -74,11 +91,34 @@ impl Balancer {
         self.backends.iter().filter(|it| it.is_available()).count()
     }
 
+    /// Updates `available`, and logs the size of the pool.
+    pub(super) fn record_size(&mut self, cx: &mut Context<'_>) {
+        self.available = self.available() as u32;
+        let (time, unhealthy) = (*cx.instant().time(), self.unhealthy());
+        let row =
+            [time, self.members.into(), unhealthy.into(), (self.members - unhealthy - self.available).into()];
+        record(cx, |stats| stats.sizes.push(row));
+    }
+
+    /// Returns the number of servers that are unhealthy and not drained.
+    pub(super) fn unhealthy(&self) -> u32 {
+        self.backends.iter().filter(|backend| backend.member.weight > 0 && !backend.healthy).count() as u32
+    }
+
+    /// Returns `true` if a further server may be removed, beside `removed` others and within `share` thousandths.
+    pub(super) fn may_remove(&self, removed: u32, share: u32, even_last: bool) -> bool {
+        let limit = (u64::from(self.members) * u64::from(share) / 1_000).max(1);
+        u64::from(removed) < limit && (even_last || self.available() > self.config.fanout as usize)
+    }
+
     /// Tells the chooser a server's current weight and load.
     pub(super) fn rate(&mut self, server: u32) {
         let it = &self.backends[server as usize];
         let outstanding = it.forwards.len() as u32;
-        let is_busy = matches!(self.config.policy, Policy::Queue { .. }) && outstanding >= it.member.workers;
+        let is_busy = self
+            .config
+            .queue()
+            .is_some_and(|queue| outstanding >= queue.connections.unwrap_or(it.member.workers));
         let weight =
             if it.is_available() && !is_busy { it.member.weight.min(MAX_WEIGHT) * it.warmth } else { 0 };
         let load = if self.config.reports { it.reported.unwrap_or(0) } else { outstanding };
@@ -135,17 +175,20 @@ impl Balancer {
                 self.admit(cx, server, "server added");
             } else if before > 0 && weight == 0 {
                 cx.note("server drained", node.0.into());
+                self.record_size(cx);
             }
+            self.start_probing(cx, server);
         }
         cx.send(from, Msg::Configured(op));
     }
 
     /// Notes that a server has joined or returned, and begins its slow start.
-    fn admit(&mut self, cx: &mut Context<'_>, server: u32, note: &'static str) {
+    pub(super) fn admit(&mut self, cx: &mut Context<'_>, server: u32, note: &'static str) {
         let backend = &mut self.backends[server as usize];
         cx.note(note, backend.member.node.0.into());
         backend.warmth = if self.config.slow_start.is_some() { 0 } else { WARM };
         self.on_warm(cx, server);
+        self.record_size(cx);
     }
 
     pub(super) fn on_warm(&mut self, cx: &mut Context<'_>, server: u32) {
@@ -157,60 +200,49 @@ impl Balancer {
         self.rate(server);
     }
 
-    /// Counts the unanswered probes as failed, and starts the next round.
-    pub(super) fn check_health(&mut self, cx: &mut Context<'_>) {
-        let Some(check) = self.config.health_check else { return };
-        self.round += 1;
-        for server in 0..self.backends.len() {
-            self.on_probe_result(cx, server as u32, false);
-            let backend = &mut self.backends[server];
-            if backend.member.weight > 0 {
-                backend.probing = true;
-                cx.send(backend.member.node, Msg::Probe(self.round));
-            }
-        }
-        cx.arm(Timer::Probe, Span::exactly(check.every.max(1)));
-    }
-
-    pub(super) fn on_probe_result(&mut self, cx: &mut Context<'_>, server: u32, is_alive: bool) {
-        let backend = &mut self.backends[server as usize];
-        let Some(check) = self.config.health_check.filter(|_| backend.probing) else { return };
-        backend.probing = false;
-        backend.streak = if is_alive == backend.healthy { 0 } else { backend.streak + 1 };
-        if backend.streak < if is_alive { check.rise } else { check.fall }.max(1) {
-            return;
-        }
-        (backend.healthy, backend.streak) = (is_alive, 0);
-        if is_alive {
-            self.admit(cx, server, "server healthy");
-        } else {
-            cx.note("server unhealthy", backend.member.node.0.into());
-            self.rate(server);
-        }
-    }
-
     /// Counts the result of a forward, and ejects its server after too many consecutive failures.
     pub(super) fn count_for_ejection(&mut self, cx: &mut Context<'_>, server: u32, failed: bool) {
         let Some(ejection) = self.config.ejection else { return };
         let backend = &mut self.backends[server as usize];
+        if failed && ejection.half_open && backend.ejected {
+            cx.arm(Timer::Readmit(server), Span::exactly(length(ejection, backend.ejections)));
+        }
         backend.failures = if failed && backend.is_available() { backend.failures + 1 } else { 0 };
-        if backend.failures < ejection.failures.max(1) {
+        if backend.failures >= ejection.failures.max(1) {
+            self.eject(cx, server);
+        }
+    }
+
+    /// Ejects an available server, unless too many are ejected.
+    fn eject(&mut self, cx: &mut Context<'_>, server: u32) {
+        let Some(ejection) = self.config.ejection else { return };
+        self.backends[server as usize].failures = 0;
+        let ejected = self.backends.iter().filter(|it| it.ejected && it.member.weight > 0).count() as u32;
+        if !self.may_remove(ejected, ejection.share, ejection.ejects_last) {
             return;
         }
-        backend.failures = 0;
-        let ejected = self.backends.iter().filter(|it| it.ejected && it.member.weight > 0).count() as u64;
-        let limit = (u64::from(self.members) * u64::from(ejection.share) / 1_000).max(1);
-        if ejected >= limit || self.available() <= self.config.fanout as usize {
-            return;
-        }
+        let most =
+            u32::try_from(length(ejection, u32::MAX).div_ceil(ejection.duration.max(1))).unwrap_or(u32::MAX);
         let backend = &mut self.backends[server as usize];
-        (backend.ejected, backend.ejections) = (true, MAX_EJECTIONS.min(backend.ejections + 1));
-        cx.arm(
-            Timer::Readmit(server),
-            Span::exactly(ejection.duration.saturating_mul(backend.ejections.into())),
-        );
+        (backend.ejected, backend.ejections) = (true, most.min(backend.ejections.saturating_add(1)));
+        cx.arm(Timer::Readmit(server), Span::exactly(length(ejection, backend.ejections)));
         cx.note("server ejected", backend.member.node.0.into());
         self.rate(server);
+        self.record_size(cx);
+    }
+
+    /// Keeps a server ejected while its trial is outstanding.
+    pub(super) fn start_trial(&mut self, cx: &mut Context<'_>, server: u32, id: u64) {
+        self.backends[server as usize].trial = Trial::Sent(id);
+        self.eject(cx, server);
+    }
+
+    /// Readmits a server at once if it has passed its trial.
+    pub(super) fn end_trial(&mut self, cx: &mut Context<'_>, server: u32, has_passed: bool) {
+        if has_passed && self.backends[server as usize].ejected {
+            self.on_readmit(cx, server);
+        }
+        self.backends[server as usize].trial = Trial::None;
     }
 
     pub(super) fn on_readmit(&mut self, cx: &mut Context<'_>, server: u32) {
@@ -222,7 +254,14 @@ impl Balancer {
             cx.arm(Timer::Readmit(server), Span::exactly(ejection.duration));
         }
         if was_ejected {
+            backend.trial = if ejection.half_open { Trial::Due } else { Trial::None };
             self.admit(cx, server, "server readmitted");
         }
     }
+}
+
+/// Returns the length of a server's n-th ejection in a row.
+fn length(ejection: Ejection, n: u32) -> Time {
+    let longest = ejection.max_duration.unwrap_or(ejection.duration.saturating_mul(MAX_EJECTIONS));
+    ejection.duration.saturating_mul(n.into()).min(longest)
 }

@@ -2,19 +2,21 @@
 //!
 //! With a timeout, the backoff starts when all tries have failed, and a late answer is ignored. Without one, the
 //! next try is also sent when no answer has arrived within the backoff, and all tries stay valid. The request
-//! then ends some time after the last try: its backoff, but at least `least_final_wait`.
+//! then ends some time after the last try: its backoff, but at least `least_final_wait`. A request from another part
+//! also ends at the deadline of its call.
 mod audit;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{NodeId, OpId, SortedMap, SortedSet, Span, Status, Time, Value};
+use distlab_sim::joining::CallContext;
+use distlab_sim::{NodeId, OpId, Reading, SortedMap, SortedSet, Span, Status, Time, Value};
 use smallvec::SmallVec;
 
 use super::breaker::Breaker;
 use super::config::{ClientConfig, Member, Mutant};
-
+use super::demand::Demand;
 use super::message::Request;
 use super::shown::shows_demand;
 use super::{Call, Context, Failure, Msg, Reply, Timer, body, count, demand};
@@ -30,6 +32,9 @@ const CONFIGURE_TRIES: u32 = 20;
 
 /// The number in the [`Timer::Timeout`] that ends a request without a timeout. Tries are numbered from 1.
 const ALL_TRIES: u32 = 0;
+
+/// The number in the [`Timer::Timeout`] that ends a request at the deadline of its call.
+const DEADLINE: u32 = u32::MAX;
 
 /// Returns the `least_final_wait` of a client that was saved without one.
 fn default_final_wait() -> Time {
@@ -98,6 +103,9 @@ shows_demand! {
         uncertain: bool,
         #[serde(default)]
         body: Value,
+        /// The deadline of its call on the monotonic clock, if it has one.
+        #[serde(default)]
+        deadline: Option<Reading>,
     } + priority
 }
 
@@ -150,7 +158,7 @@ impl Client {
     pub(super) fn on_timer(&mut self, cx: &mut Context<'_>, timer: Timer) {
         self.succeeded = None;
         match timer {
-            Timer::Timeout(op, ALL_TRIES) => self.give_up(cx, op, Failure::Timeout),
+            Timer::Timeout(op, ALL_TRIES | DEADLINE) => self.give_up(cx, op, Failure::Timeout),
             Timer::Timeout(op, attempt) => self.fail_try(cx, (op, attempt), Failure::Timeout),
             Timer::Again(op) => self.on_again(cx, op),
             Timer::Hedge(op) => self.on_hedge(cx, op),
@@ -170,14 +178,20 @@ impl Client {
     fn start(&mut self, cx: &mut Context<'_>, op: OpId, key: Option<Arc<str>>) {
         let balancer = cx.choose(self.config.balancers.len() as u32);
         let wait = self.config.retry.map_or(0, |it| it.first);
-        let key = self.config.classes.draw(cx, key);
+        let calls = if self.config.is_joined { cx.calls() } else { None };
+        let context = calls.map(|calls| calls.context()).unwrap_or_default();
+        let key = self.config.classes.draw(cx, with_context(key, context));
+        let deadline = context.timeout.map(|timeout| {
+            cx.arm(Timer::Timeout(op, DEADLINE), Span::exactly(timeout));
+            cx.monotonic().saturating_add_unsigned(timeout)
+        });
         let body = match cx.body() {
             Value::Null if self.config.is_joined => {
                 Value::from_iter(["read".into(), demand::plain_key(key.as_ref()).into()])
             }
             body => body.clone(),
         };
-        self.open.insert(op, Box::new(Open { key, balancer, wait, body, ..Open::default() }));
+        self.open.insert(op, Box::new(Open { key, balancer, wait, body, deadline, ..Open::default() }));
         self.start_audits(cx);
         if self.config.breaker.is_some_and(|config| !config.only_retries) && !self.admit(cx) {
             return cx.arm(Timer::Reject(op), Span::exactly(REJECTION_TIME));
@@ -200,6 +214,10 @@ impl Client {
         retry.allows(open.tries, self.spent)
     }
 
+    fn retries(&self, failure: Failure) -> bool {
+        self.config.retry_on.is_empty() || self.config.retry_on.contains(&failure)
+    }
+
     fn send_try(&mut self, cx: &mut Context<'_>, op: OpId) {
         let config = &*self.config;
         let oldest = self.open.first_key_value().map_or(op, |(first, _)| *first);
@@ -208,12 +226,19 @@ impl Client {
             return self.give_up(cx, op, Failure::NoServer);
         };
         open.tries += 1;
-        open.live.push((open.tries, config.fanout.saturating_sub(open.answered.len() as u32)));
+        open.live
+            .push((open.tries, config.fanout.saturating_sub(open.answered.len() as u32) + config.spares));
+        let mut key = if config.retry.is_some() { open.key.clone() } else { open.key.take() };
+        if let Some(deadline) = open.deadline {
+            let (demand, plain) = demand::split(key.as_deref());
+            let time_left = Some(Time::try_from(deadline.saturating_sub(cx.monotonic())).unwrap_or(0));
+            key = Some(Demand { time_left, ..demand }.prefixed(plain));
+        }
         let sent = self.sent.entry(balancer).or_default();
         let request = Request {
             op,
             attempt: open.tries,
-            key: if config.retry.is_some() { open.key.clone() } else { open.key.take() },
+            key,
             answered: (!open.answered.is_empty()).then(|| Arc::new(open.answered.iter().copied().collect())),
             window: config.retry.map_or(0, |_| u32::try_from(op.0 - oldest.0 + 1).unwrap_or(u32::MAX)),
             incarnation: cx.boots(),
@@ -235,7 +260,8 @@ impl Client {
 
     fn arm_backoff_without_timeout(&self, cx: &mut Context<'_>, op: OpId) {
         if self.config.timeout.is_none() {
-            if self.may_retry(op) { self.arm_backoff(cx, op) } else { self.arm_final_wait(cx, op) }
+            let resends = self.may_retry(op) && self.retries(Failure::Timeout);
+            if resends { self.arm_backoff(cx, op) } else { self.arm_final_wait(cx, op) }
         }
     }
 
@@ -324,7 +350,7 @@ impl Client {
         }
         let was_last = open.live.is_empty();
         self.count_failure(cx);
-        if was_last && self.may_retry(op) {
+        if was_last && self.may_retry(op) && self.retries(failure) {
             self.arm_backoff(cx, op);
         } else if was_last {
             self.give_up(cx, op, failure);
@@ -388,6 +414,9 @@ impl Client {
         if self.config.timeout.is_some() {
             open.live.iter().for_each(|(attempt, _)| cx.disarm(Timer::Timeout(op, *attempt)));
         }
+        if open.deadline.is_some() {
+            cx.disarm(Timer::Timeout(op, DEADLINE));
+        }
         if let Some(retry) = &self.config.retry {
             cx.disarm(Timer::Again(op));
             if self.config.timeout.is_none() {
@@ -424,6 +453,16 @@ impl Client {
     pub(super) fn is_overdue(&self, op: OpId) -> bool {
         self.changes.get(&op).is_none_or(|it| it.transmissions >= CONFIGURE_TRIES)
     }
+}
+
+/// Returns the key of a request with the cost and the priority that its caller has given.
+fn with_context(key: Option<Arc<str>>, context: CallContext) -> Option<Arc<str>> {
+    if context.cost.is_none() && context.priority.is_none() {
+        return key;
+    }
+    let demand =
+        Demand { cost: context.cost.map(Span::exactly), priority: context.priority, ..Demand::default() };
+    Some(demand.prefixed(demand::split(key.as_deref()).1))
 }
 
 impl Open {

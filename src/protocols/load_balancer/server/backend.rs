@@ -3,17 +3,19 @@
 //! The cache is read when a worker takes a request. It is filled when the result of a miss arrives, and an entry is
 //! invalidated when the result of a write does, whatever its outcome. Nothing orders the two, so a late fill can undo an
 //! invalidation (the *stale set* of Nishtala et al., *Scaling Memcache at Facebook*, 2013).
+use std::sync::Arc;
+
 use distlab_components::store::custom::Custom;
 use distlab_components::store::{Answer, Op};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::joining::{CallResult, PartId, split_request};
-use distlab_sim::{OpId, Outcome, Reading, SortedMap, Span, Value, label};
+use distlab_sim::joining::{CallContext, CallResult, PartId, split_request};
+use distlab_sim::{OpId, Outcome, Reading, SortedMap, Span, Time, Value, label};
 
 use super::super::body::is_rejection;
-use super::super::config::Route;
+use super::super::config::{BackendConfig, Route};
 use super::super::placed::owner;
 use super::values::Values;
-use super::{Context, Failure, Indexed, Job, Server, Timer, count};
+use super::{Context, Failure, Indexed, Job, Server, Timer, count, scaled};
 
 /// The state of a server with a backend. Requests are known by their numbers in `calling`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -31,15 +33,24 @@ pub(super) struct Tier {
 }
 
 /// The progress of the user's logic for one request.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 struct Program {
     seed: u32,
     began: Reading,
     /// `[outcome, value]` for each call so far; null for one in flight, and for a sleep.
     results: Vec<Value>,
+    /// The index of the first result of the current step.
+    #[serde(default)]
+    step: usize,
     /// Number of calls in flight.
     missing: usize,
+    /// The number of further successes after which the others are not awaited; `None` to await all.
+    #[serde(default)]
+    needed: Option<usize>,
 }
+
+/// The outcome in the results of a [`Program`] for a call that is no longer awaited.
+const LATE: &str = "late";
 
 /// Returns the key of a request that a cache can answer.
 fn cacheable(request: &Value) -> Option<&Value> {
@@ -65,6 +76,28 @@ impl Tier {
         (job.body, job.is_hit) = (value, true);
         Some(true)
     }
+
+    /// Makes the cache hold these keys with the value null. They get random ages, so that they do not expire together.
+    pub fn set_cache(&mut self, cx: &mut Context<'_>, keys: &[Arc<str>], entries: usize, ttl: Option<Time>) {
+        const AGES: u32 = 1 << 20;
+        self.cache = Values::default();
+        for key in keys {
+            let rest = ttl.map(|ttl| scaled(ttl, (cx.choose(AGES) + 1).into(), AGES.into()));
+            let expires = rest.map_or(Reading::MAX, |rest| cx.monotonic().saturating_add_unsigned(rest));
+            self.cache.insert(&key.clone().into(), Value::Null, expires, entries);
+        }
+    }
+}
+
+impl Job {
+    /// Returns the context that the calls of this request inherit.
+    fn inherited(&self, cx: &Context<'_>, backend: &BackendConfig) -> CallContext {
+        let mut context = CallContext::default();
+        context.priority = Some(self.priority).filter(|priority| backend.passes_priority && *priority != 0);
+        context.timeout =
+            self.deadline.map(|at| Time::try_from(at.saturating_sub(cx.monotonic())).unwrap_or(0));
+        context
+    }
 }
 
 impl Server {
@@ -82,7 +115,8 @@ impl Server {
     fn call_backend(&mut self, cx: &mut Context<'_>, job: Box<Job>) {
         let (Some(tier), Some(backend)) = (&mut self.tier, &self.config.backend) else { return };
         tier.count += 1;
-        let (number, request, op) = (tier.count, job.body.clone(), job.op);
+        let (number, request, op, context) =
+            (tier.count, job.body.clone(), job.op, job.inherited(cx, backend));
         tier.calling.insert((0, number), job);
         if backend.coalesces
             && let Some(key) = cacheable(&request)
@@ -100,13 +134,12 @@ impl Server {
                 key.as_text().map_or_else(|| shard(&key.to_string()), shard)
             }
             Route::Logic(_) => {
-                let program =
-                    Program { seed: cx.choose(1 << 30), began: cx.now(), results: Vec::new(), missing: 0 };
+                let program = Program { seed: cx.choose(1 << 30), began: cx.now(), ..Program::default() };
                 tier.programs.insert(number, program);
                 return self.resume(cx, number);
             }
         };
-        if !part.is_some_and(|part| call(cx, *part, request, count(number as usize), op)) {
+        if !part.is_some_and(|part| call(cx, *part, request, count(number as usize), op, context)) {
             self.finish(cx, number, Outcome::Fail, &Value::Null);
         }
     }
@@ -117,12 +150,9 @@ impl Server {
             self.finish(cx, number as u64, result.outcome, &result.value);
         } else if let Some(&[Value::Int(number), Value::Int(index)]) = result.tag.as_sequence()
             && let Some(program) = self.tier.as_mut().and_then(|tier| tier.programs.get_mut(&(number as u64)))
+            && program.add_result(index as usize, result.outcome, result.value)
         {
-            program.results[index as usize] = Value::from_iter([label(&result.outcome).into(), result.value]);
-            program.missing -= 1;
-            if program.missing == 0 {
-                self.resume(cx, number as u64);
-            }
+            self.resume(cx, number as u64);
         }
         self.start_waiting(cx);
         self.measure(cx);
@@ -138,12 +168,24 @@ impl Server {
         };
         let step = program.run(self.logic.get_or_insert_with(|| logic.clone()), &job.body);
         let (outcome, value) = match split_request(&step) {
-            Some(("calls", Value::List(parts), [Value::List(requests)])) => {
-                for (part, request) in parts.iter().zip(requests.iter()) {
-                    let tag = Value::from_iter([number as usize, program.results.len()].map(count));
-                    let is_sent = matches!(*part, Value::Int(part) if call(cx, part as PartId, request.clone(), tag, job.op));
-                    program.missing += usize::from(is_sent);
-                    program.results.push(Value::Null);
+            Some(("calls", Value::List(parts), [Value::List(requests), Value::List(contexts), needed])) => {
+                (program.step, program.needed) =
+                    (program.results.len(), integer(needed).map(|needed| needed as usize));
+                let (inherited, mut is_ready) = (job.inherited(cx, backend), false);
+                program.missing = parts.len();
+                program.results.resize(program.step + parts.len(), Value::Null);
+                let calls = parts.iter().zip(requests.iter()).zip(contexts.iter());
+                for (index, ((part, request), own)) in (program.step..).zip(calls) {
+                    let (tag, context) =
+                        (Value::from_iter([number as usize, index].map(count)), merged(inherited, own));
+                    if !integer(part)
+                        .is_some_and(|part| call(cx, part as PartId, request.clone(), tag, job.op, context))
+                    {
+                        is_ready |= program.add_result(index, Outcome::Fail, Value::Null);
+                    }
+                }
+                if is_ready {
+                    self.resume(cx, number);
                 }
                 return;
             }
@@ -195,6 +237,24 @@ impl Server {
 }
 
 impl Program {
+    /// Records the result of a call. Returns `true` if that ends the current step.
+    fn add_result(&mut self, index: usize, outcome: Outcome, value: Value) -> bool {
+        if self.results.get(index) != Some(&Value::Null) {
+            return false; // its step has ended without it
+        }
+        self.results[index] = Value::from_iter([label(&outcome).into(), value]);
+        self.missing -= 1;
+        self.needed = self.needed.map(|needed| needed.saturating_sub(usize::from(outcome == Outcome::Ok)));
+        let Some(needed) = self.needed else { return self.missing == 0 };
+        if (1..=self.missing).contains(&needed) {
+            return false;
+        }
+        for result in self.results[self.step..].iter_mut().filter(|result| **result == Value::Null) {
+            *result = Value::from_iter([LATE.into(), Value::Null]);
+        }
+        true
+    }
+
     fn run(&self, logic: &mut Custom, request: &Value) -> Value {
         let results = self.results.iter().cloned().collect();
         let command =
@@ -203,6 +263,32 @@ impl Program {
     }
 }
 
-fn call(cx: &mut Context<'_>, part: PartId, request: Value, tag: Value, parent: OpId) -> bool {
-    cx.calls().is_some_and(|calls| calls.call(part, request, tag, Some(parent)))
+fn integer(value: &Value) -> Option<i64> {
+    if let Value::Int(number) = value { Some(*number) } else { None }
+}
+
+/// Returns the inherited context with the values that the user's logic has given. The earlier deadline applies.
+fn merged(mut context: CallContext, own: &Value) -> CallContext {
+    if let Some([cost, priority, timeout]) = own.as_sequence() {
+        context.cost = integer(cost).map(i64::unsigned_abs);
+        context.priority = integer(priority).map(|priority| priority as i32).or(context.priority);
+        context.timeout = integer(timeout).map(i64::unsigned_abs).into_iter().chain(context.timeout).min();
+    }
+    context
+}
+
+/// Calls a part. Returns `false` if there is no route to it, or if the deadline has passed.
+fn call(
+    cx: &mut Context<'_>,
+    part: PartId,
+    request: Value,
+    tag: Value,
+    parent: OpId,
+    context: CallContext,
+) -> bool {
+    let Some(calls) = cx.calls().filter(|_| context.timeout != Some(0)) else { return false };
+    if context != CallContext::default() {
+        calls.set_context(context);
+    }
+    calls.call(part, request, tag, Some(parent))
 }

@@ -1,7 +1,8 @@
 //! The server: a queue and its workers.
 //!
 //! Processor sharing uses virtual time, which advances by the work that each request receives. A request is
-//! complete when virtual time has advanced by its service time, so an arrival changes no other request.
+//! complete when virtual time has advanced by its service time, so an arrival changes no other request. A server with
+//! `cores` shares them in this way among the requests that have a worker and are not waiting for a backend.
 mod backend;
 mod values;
 
@@ -101,6 +102,9 @@ pub(super) struct Job {
     body: Value,
     #[serde(default)]
     is_hit: bool,
+    /// The end of its timeout on the monotonic clock, if the server passes that on to its backend.
+    #[serde(default)]
+    deadline: Option<Reading>,
 }
 
 impl Held for Box<Job> {
@@ -129,14 +133,19 @@ struct Sharing {
 impl Server {
     pub(super) fn on_start(&mut self, cx: &mut Context<'_>) {
         self.tier = self.config.backend.as_ref().map(|_| Box::default());
-        self.cache = self
-            .config
-            .cache
-            .as_ref()
-            .filter(|_| self.tier.is_none())
-            .map(|it| Box::new(Cache::new(it.entries as usize)));
+        self.set_cache(cx, &[]);
         self.arm_report(cx);
         self.measure(cx);
+    }
+
+    /// Makes the cache, if there is one, hold these keys. The last is the most recently used.
+    fn set_cache(&mut self, cx: &mut Context<'_>, keys: &[Arc<str>]) {
+        let Some(entries) = self.config.cache.as_ref().map(|cache| cache.entries as usize) else { return };
+        if let (Some(tier), Some(backend)) = (&mut self.tier, &self.config.backend) {
+            return tier.set_cache(cx, keys, entries, backend.ttl);
+        }
+        let cache = self.cache.insert(Box::new(Cache::new(entries)));
+        keys.iter().for_each(|key| _ = cache.access(key));
     }
 
     /// Forgets what the invariant monitor has read of the last step.
@@ -147,8 +156,14 @@ impl Server {
 
     pub(super) fn on_call(&mut self, cx: &mut Context<'_>, op: OpId, call: &Call) {
         self.begin_step();
-        let Call::SetErrors(per_million) = call else { return cx.reply(op, Reply::Unsupported) };
-        self.errors = Some(*per_million);
+        match call {
+            Call::SetErrors(per_million) => self.errors = Some(*per_million),
+            Call::Request { key } => match demand::cache_keys(key.as_deref()) {
+                Some(keys) => self.set_cache(cx, &keys),
+                None => return cx.reply(op, Reply::Unsupported),
+            },
+            Call::Configure(_) => return cx.reply(op, Reply::Unsupported),
+        }
         cx.reply(op, Reply::Configured);
     }
 
@@ -186,6 +201,7 @@ impl Server {
                 self.sharing.virtual_time = if self.running.is_empty() { 0 } else { end };
                 self.after_work(cx, job);
                 self.arm_share(cx);
+                self.start_waiting(cx);
                 self.measure(cx);
             }
             Timer::Report => {
@@ -206,7 +222,7 @@ impl Server {
         vec![
             ("role", "server".into()),
             ("queue", count(self.len())),
-            ("busy", count(self.busy())),
+            ("busy", count(if self.config.cores.is_some() { self.in_service() } else { self.busy() })),
             ("served", count(disk.stats.served as usize)),
         ]
     }
@@ -225,9 +241,19 @@ impl Server {
         self.config.workers.max(1) as usize
     }
 
+    /// Returns `true` if the requests in service share the cores.
+    fn is_sharing(&self) -> bool {
+        self.config.discipline == Discipline::ProcessorSharing || self.config.cores.is_some()
+    }
+
+    /// Returns the number of cores, or without those the number of workers.
+    fn cores(&self) -> usize {
+        self.config.cores.unwrap_or(self.config.workers).max(1) as usize
+    }
+
+    /// Returns how many of those are in use.
     fn busy(&self) -> usize {
-        let is_sharing = self.config.discipline == Discipline::ProcessorSharing;
-        self.workers().min(if is_sharing { self.running.len() } else { self.in_service() })
+        self.cores().min(if self.is_sharing() { self.running.len() } else { self.in_service() })
     }
 
     fn held(&self) -> impl Iterator<Item = ForwardId> {
@@ -285,6 +311,9 @@ impl Server {
         }
         let margin = self.config.drop_expired.filter(|_| left < Time::MAX);
         let expires = margin.map(|it| cx.now().saturating_add_unsigned(left).saturating_sub_unsigned(it));
+        let passes_deadline = self.config.backend.as_ref().is_some_and(|backend| backend.passes_deadline);
+        let deadline =
+            (passes_deadline && left < Time::MAX).then(|| cx.monotonic().saturating_add_unsigned(left));
         let now = cx.instant().time();
         let key = demand::plain_key(key.as_ref().filter(|_| self.cache.is_some()));
         let job = Box::new(Job {
@@ -299,6 +328,7 @@ impl Server {
             started: now,
             body: if self.tier.is_some() { cx.body().clone() } else { Value::Null },
             is_hit: false,
+            deadline,
         });
         if self.config.discipline == Discipline::ProcessorSharing {
             self.start_sharing(cx, job);
@@ -324,7 +354,7 @@ impl Server {
     /// Stops the work on a request, or takes it out of the queue. A call to the backend is not interrupted.
     fn cancel(&mut self, cx: &mut Context<'_>, forward: ForwardId) {
         let running = self.running.slots_of(forward).first().copied();
-        if let Some(slot) = running.filter(|_| self.config.discipline == Discipline::ProcessorSharing) {
+        if let Some(slot) = running.filter(|_| self.is_sharing()) {
             self.advance_sharing(cx);
             self.running.remove(&slot);
             cx.disarm(Timer::Share);
@@ -362,6 +392,9 @@ impl Server {
     }
 
     fn start(&mut self, cx: &mut Context<'_>, mut job: Box<Job>) {
+        if self.config.cores.is_some() {
+            return self.start_sharing(cx, job);
+        }
         let work = self.draw_work(cx, &mut job);
         let work = cx.stretch(work);
         // Reusing low numbers keeps the node's table of timers small.
@@ -387,11 +420,23 @@ impl Server {
                 return cx.draw(&config.hit_work);
             }
         }
-        let Some(cost) = job.cost else {
-            return cx.draw(&self.config.work);
+        let work = match job.cost {
+            Some(cost) => self.config.cost_scale.map_or(cost, |scale| stretched(cost, scale)),
+            None => cx.draw(&self.config.work),
         };
-        let scale = |time| self.config.cost_scale.map_or(time, |scale| scaled(time, scale, 1_000_000));
-        Span { min: scale(cost.min), max: scale(cost.max) }
+        if self.config.growth.is_empty() { work } else { stretched(work, self.growth()) }
+    }
+
+    /// Returns the factor for the work of the request that is starting, in millionths.
+    fn growth(&self) -> u64 {
+        let (points, held) = (&self.config.growth, self.len() as u32 + 1);
+        let next = points.partition_point(|(requests, _)| *requests <= held);
+        let (low, below) = points[next.saturating_sub(1)];
+        let Some(&(high, above)) = points.get(next).filter(|(high, _)| low < held && held < *high) else {
+            return below;
+        };
+        let part = |factor, requests: u32| scaled(factor, requests.into(), (high - low).into());
+        part(below, high - held) + part(above, held - low)
     }
 
     /// Advances virtual time to the present. The caller must then call `arm_share`.
@@ -452,10 +497,10 @@ impl Server {
         send_result(cx, forward, failure);
     }
 
-    /// Records the queue length and the number of busy workers.
+    /// Records the queue length and the number of busy cores or workers.
     #[inline]
     fn measure(&self, cx: &mut Context<'_>) {
-        cx.report_queue(self.len() as u32, self.busy() as u32, self.workers() as u32);
+        cx.report_queue(self.len() as u32, self.busy() as u32, self.cores() as u32);
     }
 
     fn arm_report(&self, cx: &mut Context<'_>) {
@@ -481,6 +526,10 @@ impl Server {
 fn send_result(cx: &mut Context<'_>, forward: ForwardId, failure: Option<Failure>) {
     let ForwardId { balancer, incarnation, id } = forward;
     cx.send(balancer, Msg::Finished { incarnation, id, failure });
+}
+
+fn stretched(work: Span, millionths: u64) -> Span {
+    Span { min: scaled(work.min, millionths, 1_000_000), max: scaled(work.max, millionths, 1_000_000) }
 }
 
 /// Returns `time * numerator / denominator`, rounded down.

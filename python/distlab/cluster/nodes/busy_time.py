@@ -1,0 +1,60 @@
+"""The utilization of nodes in any time window, from the bins of their load and their recent busy time."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+import numpy as np
+
+from ... import units
+from ..._core import World, nanoseconds
+from ...errors import ParameterError
+from ...errors.assumption import warn_assumption
+from ...units import Duration
+
+_TICK_NS = 100_000_000
+"""The resolution of the recent busy time."""
+
+_ROUNDING_NS = 1_000
+"""The most by which the end of a window may exceed the present, which a float gives inexactly in a long run."""
+
+
+def busy_fractions(
+    world: World, starts: Mapping[str, int], start: Duration | None, end: Duration | None
+) -> dict[str, float]:
+    """Return the busy fraction of each node in a window. ``starts`` has the time at which each was added."""
+    raw, now = world.node_load(), world.now
+    begin, until = _window(raw["since_ns"], now, start, end)
+    edges = np.minimum(np.arange(raw["bins"] + 1, dtype=np.float64) * raw["width_ns"], now)
+    rows, busy = {name: row for row, name in enumerate(world.names)}, raw["busy_ns"].reshape(-1, raw["bins"])
+    fractions, interpolated_ns = {}, 0
+    for name, added in starts.items():
+        recent = raw["recent_busy"].get(rows[name], np.zeros(0)).reshape(-1, 2)
+        times = np.concatenate([edges, recent[:, 0]])
+        remaining = np.concatenate([np.cumsum(busy[rows[name], ::-1])[::-1], [0], recent[:, 1]])
+        order, first = np.argsort(times, kind="stable"), max(begin, added)
+        before, after = np.interp([first, until], times[order], remaining[order])
+        fractions[name] = float(np.clip(round((before - after) / (until - first), 9), 0, 1)) if first < until else 0.0
+        for time in {begin, until} - {now, raw["since_ns"]}:
+            is_recent = len(recent) and time >= recent[0, 0]
+            step = _TICK_NS if is_recent else raw["width_ns"]
+            if _ROUNDING_NS < time % step < step - _ROUNDING_NS and busy[rows[name], time // raw["width_ns"]]:
+                interpolated_ns = max(interpolated_ns, step)
+    if 2 * interpolated_ns > until - begin:
+        warn_assumption(
+            f"this utilization is interpolated, since the load at that time is kept in steps of "
+            f"{units.duration_text(units.seconds(interpolated_ns))}. Give multiples of that, or a longer window"
+        )
+    return fractions
+
+
+def _window(since: int, now: int, start: Duration | None, end: Duration | None) -> tuple[int, int]:
+    begin = since if start is None else nanoseconds(start, "start")
+    until = now if end is None else nanoseconds(end, "end")
+    if not since <= begin < now:
+        raise ParameterError(
+            "start", start, f"a time from {units.seconds(since):g} s to before {units.seconds(now):g} s"
+        )
+    if not begin < until <= now + _ROUNDING_NS:
+        raise ParameterError("end", end, f"a time after the start, and up to now, {units.seconds(now):g} s")
+    return begin, min(until, now)

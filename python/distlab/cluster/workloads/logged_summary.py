@@ -1,0 +1,63 @@
+"""The summary of a request trace, alone or beside that of a model."""
+
+from __future__ import annotations
+
+import math
+
+from ... import units
+from ..._core import nanoseconds
+from ...errors import ParameterError, ParameterTypeError
+from ...frames import Table
+from ...traffic.trace import RequestTrace
+from ...units import Duration
+from .load_summary import LoadSummary, summarize
+from .workload import Load
+
+_COMPARED = ("throughput", "mean", "p50", "p99")
+"""The figures whose difference is relative. That of the availability is in percentage points."""
+
+
+def summary_of(
+    trace: RequestTrace, start: Duration | None, end: Duration | None, against: object
+) -> LoadSummary | Table:
+    """Implement :meth:`distlab.RequestTrace.summary`."""
+    responses = trace._responses()
+    begin, last = 0 if start is None else nanoseconds(start, "start"), int(responses["replied_ns"].max())
+    end_ns = None if end is None else nanoseconds(end, "end")
+    if end_ns is not None and end_ns <= begin:
+        raise ParameterError("end", end, f"a time after the start, {units.seconds(begin):g} s")
+    own = summarize(responses, begin, end_ns, min(end_ns or last, last), last, ())
+    if trace._outcomes is None:
+        own._source_remark = "The trace has no statuses, so every request counts as a success."
+    if against is None:
+        return own
+    if not isinstance(against, Load | LoadSummary | RequestTrace):
+        raise ParameterTypeError("against", against, "a Load, its summary, or another RequestTrace")
+    return _beside(own, against if isinstance(against, LoadSummary) else against.summary(start, end))
+
+
+def _beside(log: LoadSummary, model: LoadSummary) -> Table:
+    differences, texts = [], []
+    for name in log:
+        if name in _COMPARED and log[name]:
+            differences.append(model[name] / log[name] - 1)
+            texts.append(f"{differences[-1]:+.1%}")
+        elif name == "availability":
+            differences.append(model[name] - log[name])
+            texts.append(f"{100 * differences[-1]:+.1f} points")
+        else:
+            differences.append(math.nan)
+            texts.append("")
+    rows = [
+        [name, logged, modelled, "" if math.isnan(difference) else text]
+        for (name, logged), (_, modelled), difference, text in zip(
+            log._rows(), model._rows(), differences, texts, strict=True
+        )
+    ]
+    columns = {
+        "figure": list(log),
+        "log": list(map(float, log.values())),
+        "model": [float(model[name]) for name in log],
+    }
+    remarks = [f"{name}: {remark}" for name, own in (("log", log), ("model", model)) for remark in own._remarks()]
+    return Table.of(columns | {"difference": differences}, [["", "log", "model", "difference"], *rows], remarks)

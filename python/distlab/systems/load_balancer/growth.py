@@ -1,0 +1,45 @@
+"""Tabulates a ``work`` that is a function of the number of requests in a server."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from typing import Any
+
+from ...distributions import Distribution, in_seconds, moments
+from ...errors import ParameterError
+
+Growth = tuple[tuple[int, float], ...]
+"""Ascending numbers of requests, each with the factor by which the mean work then exceeds that of a single request."""
+
+MAX_HELD = 100_000
+MAX_FACTOR = 1e6
+
+_EXACT = 128
+"""The number of requests up to which the function is called for each number. Then it is called in steps of 5 %."""
+
+
+def work_alone(function: Callable[[int], Any]) -> Distribution:
+    """Return the work of a request that has its server to itself."""
+    return _work_at(function, 1)
+
+
+def tabulated(function: Callable[[int], Any], most: int | None) -> Growth:
+    """Return the growth of the work in a server that holds at most this many requests."""
+    alone, most = moments(work_alone(function), "work(1)")[0], min(most or MAX_HELD, MAX_HELD)
+    if not 0 < alone < math.inf:
+        raise ParameterError("work(1)", function(1), "a service time with a finite mean above 0")
+    points, held = [(1, 1.0)], 1
+    while held < most and points[-1][1] < MAX_FACTOR:
+        held = min(held + 1 if held < _EXACT else math.ceil(1.05 * held), most)
+        points.append((held, min(moments(_work_at(function, held), f"work({held})")[0] / alone, MAX_FACTOR)))
+    return tuple(points)
+
+
+def _work_at(function: Callable[[int], Any], held: int) -> Distribution:
+    try:
+        value = function(held)
+    except Exception as error:
+        error.add_note(f"work is called with the number of requests in a server, here as work({held})")
+        raise
+    return in_seconds(value, f"work({held})")

@@ -1,0 +1,115 @@
+//! Active health checks.
+//!
+//! Without a timeout, all servers are probed on one beat, and a probe fails when the next is due. With one, each server
+//! has its own schedule, as in HAProxy and Envoy: the next probe follows one interval after the end of the last.
+use distlab_sim::{Reading, Span, Time};
+
+use super::super::config::HealthCheck;
+use super::{Balancer, Context, Msg, Timer};
+
+/// The number of times within the first interval at which a server's first probe may be sent.
+const PHASES: u32 = 64;
+
+impl Balancer {
+    /// Returns the settings of health checks and their timeout, if they have one.
+    fn timed_checks(&self) -> Option<(HealthCheck, Time)> {
+        self.config.health_check.and_then(|check| Some((check, check.timeout?)))
+    }
+
+    pub(super) fn start_health_checks(&mut self, cx: &mut Context<'_>) {
+        if self.timed_checks().is_none() {
+            return self.check_health(cx);
+        }
+        (0..self.backends.len() as u32).for_each(|server| self.start_probing(cx, server));
+    }
+
+    /// Schedules the first probe of a server at a random time, if checks have a timeout and it has had none.
+    pub(super) fn start_probing(&mut self, cx: &mut Context<'_>, server: u32) {
+        if let Some((check, _)) =
+            self.timed_checks().filter(|_| self.backends[server as usize].probe.is_none())
+        {
+            let phase = check.every / Time::from(PHASES) * Time::from(cx.choose(PHASES));
+            self.schedule_probe(cx, server, phase);
+        }
+    }
+
+    /// Sets the time until the server's next probe, or until the timeout of its current one.
+    fn schedule_probe(&mut self, cx: &mut Context<'_>, server: u32, wait: Time) {
+        let due = cx.monotonic().saturating_add_unsigned(wait);
+        if let Some((_, earlier)) = self.backends[server as usize].probe.replace((self.round, due)) {
+            self.probes.remove(&(earlier, server));
+        }
+        self.probes.insert((due, server));
+        let first: Reading = self.probes.first().map_or(due, |(first, _)| *first);
+        cx.arm(
+            Timer::Probe,
+            Span::exactly(Time::try_from(first.saturating_sub(cx.monotonic())).unwrap_or(0)),
+        );
+    }
+
+    /// Counts the probes whose time is up as failed, and sends those that are due.
+    pub(super) fn check_health(&mut self, cx: &mut Context<'_>) {
+        let Some(check) = self.config.health_check else { return };
+        self.round += 1;
+        if let Some(timeout) = check.timeout {
+            let Some(&(_, server)) = self.probes.first() else { return };
+            let is_sent = !self.count_probe(cx, server, false) && self.send_probe(cx, server);
+            return self.schedule_probe(cx, server, if is_sent { timeout } else { check.every }.max(1));
+        }
+        for server in 0..self.backends.len() as u32 {
+            self.count_probe(cx, server, false);
+            self.send_probe(cx, server);
+        }
+        cx.arm(Timer::Probe, Span::exactly(check.every.max(1)));
+    }
+
+    /// Probes a server. Returns `false` if it is drained.
+    fn send_probe(&mut self, cx: &mut Context<'_>, server: u32) -> bool {
+        let backend = &mut self.backends[server as usize];
+        backend.probing = backend.member.weight > 0;
+        if backend.probing {
+            cx.send(backend.member.node, Msg::Probe(self.round));
+        }
+        backend.probing
+    }
+
+    pub(super) fn on_probe_response(
+        &mut self,
+        cx: &mut Context<'_>,
+        server: u32,
+        round: u64,
+        is_alive: bool,
+    ) {
+        let latest = self.backends[server as usize].probe.map_or(self.round, |(round, _)| round);
+        if round == latest
+            && self.count_probe(cx, server, is_alive)
+            && let Some((check, _)) = self.timed_checks()
+        {
+            self.schedule_probe(cx, server, check.every.max(1));
+        }
+    }
+
+    /// Counts the result of a server's probe. Returns `false` if none is unanswered.
+    fn count_probe(&mut self, cx: &mut Context<'_>, server: u32, is_alive: bool) -> bool {
+        let backend = &mut self.backends[server as usize];
+        let Some(check) = self.config.health_check.filter(|_| backend.probing) else { return false };
+        backend.probing = false;
+        backend.streak = if is_alive == backend.healthy { 0 } else { backend.streak.saturating_add(1) };
+        if backend.streak < if is_alive { check.rise } else { check.fall }.max(1)
+            || (!is_alive
+                && check.share.is_some_and(|share| !self.may_remove(self.unhealthy(), share, false)))
+        {
+            return true;
+        }
+        let backend = &mut self.backends[server as usize];
+        (backend.healthy, backend.streak) = (is_alive, 0);
+        if is_alive {
+            self.admit(cx, server, "server healthy");
+        } else {
+            cx.note("server unhealthy", backend.member.node.0.into());
+            self.rate(server);
+            self.record_size(cx);
+        }
+        true
+    }
+}

@@ -1,0 +1,59 @@
+//! Sends a try whose forward has failed to another server, without involving its client.
+//!
+//! As HAProxy does, it prefers another server, but takes the same again if no other has room.
+use distlab_data::{Deserialize, Serialize};
+use distlab_sim::NodeId;
+
+use super::{Balancer, Context, Failure, Servers, Unassigned, body, respond};
+
+/// The failed forwards of a try.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(super) struct Redispatched {
+    /// Their servers, in order.
+    pub servers: Servers,
+    /// The latest failure after which a server may have done the work.
+    uncertain: Option<Failure>,
+}
+
+impl Unassigned {
+    /// Tells the client that this try has failed. It must not learn that no server has done the work if one may have.
+    pub(super) fn fail(&self, cx: &mut Context<'_>, server: Option<NodeId>, failure: Failure) {
+        let earlier = self.uncertain().filter(|_| !failure.is_uncertain());
+        respond(cx, self.id, server, earlier.or(Some(failure)));
+    }
+
+    fn uncertain(&self) -> Option<Failure> {
+        self.redispatched.as_ref()?.uncertain
+    }
+}
+
+impl Balancer {
+    /// Redispatches a try whose forward has failed, or else passes the failure to its client.
+    pub(super) fn on_failure(
+        &mut self,
+        cx: &mut Context<'_>,
+        mut failed: Unassigned,
+        server: u32,
+        failure: Failure,
+        is_final: bool,
+    ) {
+        let count = failed.redispatched.as_ref().map_or(0, |earlier| earlier.servers.len());
+        let is_allowed = self
+            .config
+            .redispatch
+            .as_ref()
+            .is_some_and(|rule| count < rule.retries as usize && rule.on.contains(&failure));
+        if is_final || !is_allowed || failed.deadline.is_some_and(|at| cx.now() >= at) {
+            if failed.uncertain().is_none() {
+                body::attach(cx, cx.body());
+            }
+            return failed.fail(cx, Some(self.backends[server as usize].member.node), failure);
+        }
+        let earlier = failed.redispatched.get_or_insert_default();
+        earlier.servers.push(server);
+        earlier.uncertain = Some(failure).filter(|failure| failure.is_uncertain()).or(earlier.uncertain);
+        (failed.arrived, failed.queued) = (cx.instant().time(), self.config.shedding.stamp(cx));
+        cx.remark("redispatch", failed.id.op.0);
+        self.dispatch(cx, failed);
+    }
+}
