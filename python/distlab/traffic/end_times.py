@@ -39,6 +39,8 @@ class EndTimes:
         What the times mean, for the assumptions of the trace.
     warnings : list of str
         The doubts so far.
+    total : int or None
+        The position of a column with the durations of whole requests, if neither this object nor the costs use it.
     """
 
     def __init__(self, records: Records, logged_at: str | None, *, is_time_named: bool = False) -> None:
@@ -73,6 +75,7 @@ class EndTimes:
                 problem = "there is no column of durations to subtract from the end times; name one with cost="
                 raise ParameterError("logged_at", logged_at, '"start"', problem)
             positions = [records.positions["cost"]]
+        self.total = next((it for it in candidates[:1] if not positions and it != records.positions.get("cost")), None)
         self._columns = {f"duration{position}": CostColumn() for position in positions}
         records.positions |= dict(zip(self._columns, positions, strict=True))
 
@@ -98,7 +101,7 @@ class EndTimes:
         seconds: Any = 0
         for role, column in self._columns.items():
             name = records.header[position := records.positions[role]]
-            unit = self._unit(name, column, cost_unit if position == records.positions.get("cost") else None)
+            unit = self.unit_of(name, column, cost_unit if position == records.positions.get("cost") else None)
             if unit is None or np.isinf(part := column.seconds(UNITS[unit])).any():
                 self._give_up(f"the unit of {name!a} is not known; pass cost={name!a} with cost_unit=")
                 break
@@ -125,7 +128,7 @@ class EndTimes:
         if assumed >= 5 and assumed > 20 * other:
             self._doubt(f"the order of the lines suggests the {'start' if self._is_end else 'end'}")
 
-    def _unit(self, name: Any, column: CostColumn, cost_unit: int | None) -> str | None:
+    def unit_of(self, name: Any, column: CostColumn, cost_unit: int | None) -> str | None:
         """Return the unit of a column. A ``cost_unit`` such as "2ms" only scales the costs."""
         given = next((unit for unit, length in UNITS.items() if length == cost_unit), None)
         of_format = self._records.units.get(name)

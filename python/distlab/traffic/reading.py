@@ -18,7 +18,7 @@ from ..errors import DistlabError, ParameterError, TraceError
 from ..errors.assumption import warn_assumption
 from ..errors.vacuous import warn_at_caller
 from .access_log import UNNAMED_INTEGER, AccessLog, is_access_line
-from .columns import AUTO, is_guess, is_missing, plain_name, unit_in
+from .columns import AUTO, is_guess, is_missing, is_usual, plain_name, unit_in
 from .costs import CostColumn, checked_cost_unit
 from .csv_file import CsvFile, named_header
 from .end_times import EndTimes
@@ -27,6 +27,7 @@ from .formatted_log import FormattedLog, aws_format
 from .json_lines import JsonLines, is_json_document, is_json_line
 from .labels import LabelColumn, folded, kind_names, renamed
 from .records import MAX_ROWS, Batch, Column, FileRecords, Records
+from .responses import Responses
 from .spreading import grid_of, spread_out, tick_of
 from .text import opened
 from .times import MAX_TIME, UNITS, BadCell, Nanoseconds, TimeColumn, is_time, is_timestamp
@@ -152,6 +153,7 @@ class _Reader:
             options.unit or unit_in(self.names["time"]), partial(records.bad_cell, "time"), records.date_format
         )
         self.ends = EndTimes(records, options.logged_at, is_time_named="time" not in self.auto)
+        self.responses = Responses(records, self.ends.total)
         self.cost_unit = ""
         self.labels: dict[str, LabelColumn] = {}
         self.unreadable: set[str] = set()
@@ -198,6 +200,7 @@ class _Reader:
                 else:
                     raise failure from None
         self.ends.add(Batch(places, cells), self.costs)
+        self.responses.add(Batch(places, cells))
 
     def finish(self) -> dict[str, Any]:
         """Return the fields of the trace."""
@@ -218,6 +221,7 @@ class _Reader:
             raise ParameterError("speed", speed, "a factor with which the trace lasts at most 100 years")
         times = times if speed == 1 else np.rint(times / speed)
         fields: dict[str, Any] = {"_times": times.astype("<i8", copy=False).tobytes(), "_spread": interval}
+        fields |= self._response_fields(costs, durations, order)
         del times, durations
         for role in ("key", "kind", "client"):
             fields[f"_{role}s"] = self.labels.pop(role).finish(order) if role in self.labels else None
@@ -240,6 +244,21 @@ class _Reader:
         if is_found and self.options.cost_unit is None and plain_name(self.names["cost"], "cost") not in _WORK_NAMES:
             fields["_doubtful_costs"] = str(self.names["cost"])
         return fields | {"_guessed": tuple(sorted(f"{it}s" for it in self.guessed if fields.get(f"_{it}s")))}
+
+    def _response_fields(
+        self, costs: NDArray[np.float64] | None, durations: Nanoseconds | None, order: NDArray[np.intp]
+    ) -> dict[str, Any]:
+        """Return the fields with the outcome and the latency of each request, as far as the source has them."""
+        name, fields = self.names.get("cost"), dict[str, Any]()
+        is_duration = is_usual(name, "cost") and plain_name(name, "cost") not in _WORK_NAMES
+        if costs is not None and not self.is_arrays and (is_duration or self.records.is_http):
+            fields["_has_logged_costs"] = True
+        latencies = self.responses.seconds(self.ends.unit_of) if durations is None else durations / units.SECOND
+        if latencies is not None:
+            fields["_latencies"] = latencies[order].astype("<f8", copy=False).tobytes()
+        if (outcomes := self.responses.outcomes()) is not None:
+            fields["_outcomes"] = outcomes[order].tobytes()
+        return fields
 
     def _is_meant(self, role: str, fields: Mapping[str, Any]) -> bool:
         """Return whether a column has a name such as "key" or "op", and is not one of HTTP methods."""
@@ -279,6 +298,10 @@ class _Reader:
                 assumed[role] = f"column {records.label(used[role if role in used else 'key'])}"
         if "cost" in assumed:
             assumed["cost"] += f" ({self.cost_unit})"
+        if "status" in used:
+            assumed["status"] = f"column {records.label(used['status'])}"
+        if "latency" in used and "_latencies" in fields:
+            assumed["latency"] = f"column {records.label(used['latency'])}"
         if ignored := sorted(set(range(len(records.header))) - set(used.values())):
             assumed["ignored"] = ", ".join(map(records.label, ignored))
         return assumed

@@ -89,6 +89,10 @@ class Records:
         """Return the first cells of a column."""
         raise NotImplementedError  # pragma: no cover
 
+    def is_complete(self, position: int) -> bool:
+        """Return whether a column has a cell for each row."""
+        return True
+
     def unused(self) -> list[int]:
         """Return the positions of the columns that have no role."""
         return sorted(set(range(len(self.header))) - set(self.positions.values()))

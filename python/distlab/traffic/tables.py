@@ -61,7 +61,7 @@ class Table(Arrays):
         self.header, self.positions = header, positions
 
     def batches(self) -> Iterator[Batch]:
-        for role in self.positions.keys() - self._columns.keys():  # the durations, which are chosen last
+        for role in self.positions.keys() - self._columns.keys():  # those that are chosen last
             name = self.header[self.positions[role]]
             self._parameters[role] = f"columns[{name!r}]"
             is_cost = self.positions[role] == self.positions.get("cost")  # an iterator can be read only once
@@ -70,6 +70,9 @@ class Table(Arrays):
             )
         self._check_lengths()
         return super().batches()
+
+    def is_complete(self, position: int) -> bool:
+        return _is_column(self._column(self.header[position]), self._columns["time"])
 
     def sample(self, position: int) -> Column:
         column = self._column(self.header[position])

@@ -13,12 +13,16 @@ from numpy.typing import NDArray
 
 from .. import units
 from .._compat._saved import Savable
+from .._support import _deferred
+from ..checkers.records import Latency
+from ..distributions import Empirical
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.no_effect import warn_no_effect
 from ..errors.vacuous import warn_at_caller
 from ..units import Duration
 from .columns import AUTO, check_wanted
 from .labels import KINDS, Labels, folded, indices, kind_names, values
+from .own_work import own_work
 from .reading import Options, fields_of, file_records
 from .tables import Arrays, Table, cells_of, is_table
 from .times import Nanoseconds
@@ -124,6 +128,11 @@ class RequestTrace(Savable):
     _doubtful_costs: ClassVar[str | None] = None  # the name of a guessed column that may not hold service times
     _meant: ClassVar[tuple[str, ...]] = ()  # the guessed columns of a log that have names such as "key" or "op"
     _is_log: ClassVar[bool] = False
+    _has_logged_costs: ClassVar[bool] = False  # whether the costs are response times, which include any backend
+
+    # How the recorded requests have ended. Copies keep these, but they do not affect a replay or a comparison.
+    _latencies: ClassVar[bytes | None] = None  # None if the costs are the only durations
+    _outcomes: ClassVar[bytes | None] = None
 
     def __init__(
         self,
@@ -315,8 +324,91 @@ class RequestTrace(Savable):
         """The format and the columns that the reader assumed and ignored, by topic; empty for arrays and copies."""
         return dict(self._assumed)
 
+    @property
+    def latency(self) -> Latency:
+        """The logged durations of whole requests in seconds, in the form of :attr:`Load.latency`. Plots take both."""
+        responses = self._responses()
+        columns = {"invoked": self.times, "completed": responses["replied_ns"] / units.SECOND, "status": self._statuses}
+        return Latency((responses["replied_ns"] - responses["called_ns"]) / units.SECOND, columns)
+
+    def summary(self, start: Duration | None = None, end: Duration | None = None, *, against: Any = None) -> Any:
+        """Return the counts, throughput, availability and latency that the log has recorded.
+
+        A status of 429 or from 500 is a failure. With 408, 499, 504 or none, the outcome is unknown. A proxy may log a
+        success for a request whose client had left.
+
+        Parameters
+        ----------
+        start, end : duration, optional
+            A time window, as for :meth:`Load.summary`.
+        against : Load, LoadSummary or RequestTrace, optional
+            A model's workload, or another log. The result is then a table of both, with their difference.
+
+        Returns
+        -------
+        LoadSummary
+            Or with ``against``, a dict of the columns ``figure``, ``log``, ``model`` and ``difference``.
+
+        Raises
+        ------
+        ParameterError
+            If the trace has no durations.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> log = dl.RequestTrace.from_columns({"time": [0, 1], "latency_ms": [20, 40], "status": [200, 503]})
+        >>> log.summary().availability, log.summary().mean
+        (0.5, 0.03)
+        """
+        return _deferred.logged_summary.summary_of(self, start, end, against)
+
+    def own_work(self, *, cache: int | None = None, backend: Any = None) -> Empirical:
+        """Return the distribution of a tier's own service time, for the ``work`` of a :class:`LoadBalancer`.
+
+        It rests on the costs of the successful requests. They include the time of any backend, which one of the
+        arguments removes. They also include waits in queues, so use the log of a quiet period.
+
+        Parameters
+        ----------
+        cache : int, optional
+            The number of keys in a shared LRU cache before the backend, whose entries writes invalidate. Only the
+            reads that must have hit it count.
+        backend : RequestTrace, Distribution or duration, optional
+            The backend's log of the same period, or its time for one call per request. Its mean and its variance are
+            subtracted, and the shape of the distribution stays.
+
+        Raises
+        ------
+        ParameterError
+            If the trace has no costs, fewer than 20 requests must have been hits, or the backend takes all the time.
+
+        Warns
+        -----
+        AssumptionWarning
+            If the requests are so few that their mean is uncertain by more than 10 %.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.RequestTrace([0, 1], costs=["30ms", "30ms"]).own_work(backend="20ms")
+        Empirical(samples=(0.01, 0.01))
+        """
+        return own_work(self, cache, backend)
+
+    def _responses(self) -> dict[str, NDArray[Any]]:
+        """Return the times in nanoseconds of each request and of its response, and its outcome."""
+        if (latencies := self._latencies or self._costs) is None:
+            raise ParameterError("trace", self, "a trace with durations, such as a log's request_time, or with costs")
+        replied = self._nanoseconds + np.rint(np.frombuffer(latencies, "<f8") * units.SECOND).astype(np.int64)
+        return {"called_ns": self._nanoseconds, "replied_ns": replied, "outcome": self._statuses}
+
+    @property
+    def _statuses(self) -> NDArray[np.uint8]:
+        return np.frombuffer(self._outcomes or bytes(len(self)), np.uint8)
+
     def _parts(self) -> dict[str, Any]:
-        of_reader = ("_assumed", "_doubtful_costs", "_meant", "_is_log")
+        of_reader = ("_assumed", "_doubtful_costs", "_meant", "_is_log", "_has_logged_costs")
         return {name: part for name, part in super()._parts().items() if name not in of_reader}
 
     def without(self, *columns: str) -> Self:
@@ -332,6 +424,8 @@ class RequestTrace(Savable):
         changes: dict[str, Any] = dict.fromkeys(
             [*(f"_{it}" for it in names), *(["_recorded_kinds"] if "kinds" in names else [])]
         )
+        if "costs" in names and self._has_logged_costs and self._costs is not None:
+            changes["_latencies"] = self._latencies or self._costs
         if self._assumed:
             changes["_assumed"] = {topic: text for topic, text in self._assumed.items() if f"{topic}s" not in names}
         return self._made_of(vars(self) | changes | {"_guessed": tuple(it for it in self._guessed if it not in names)})

@@ -1,0 +1,107 @@
+"""Estimates a tier's own service time from logged durations, which include those of its backend."""
+
+from __future__ import annotations
+
+import math
+from collections import OrderedDict
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from .. import units
+from ..distributions import Empirical, moments
+from ..errors import ParameterError
+from ..errors.assumption import warn_assumption
+from .labels import indices
+
+MIN_HITS = 20
+
+MAX_SAMPLES = 20_000
+"""The most samples of the result. More are replaced by evenly spaced quantiles, since every server gets a copy."""
+
+MAX_UNCERTAINTY = 0.1
+"""The relative half-width of the mean's 95 % interval above which a warning is issued."""
+
+
+def own_work(trace: Any, cache: Any, backend: Any) -> Empirical:
+    """Implement :meth:`distlab.RequestTrace.own_work`."""
+    if cache is not None and backend is not None:
+        raise ParameterError("backend", backend, "None together with cache=, since a hit does not call the backend")
+    is_chosen = trace._statuses == 0
+    if cache is not None:
+        is_chosen &= _hits(trace, units.count(cache, "cache"))
+        if (count := np.count_nonzero(is_chosen)) < MIN_HITS:
+            allowed = f"a cache that at least {MIN_HITS} reads of the trace have hit, and not {count}; or use backend="
+            raise ParameterError("cache", cache, allowed)
+    if not len(samples := _costs(trace, "trace")[is_chosen]):
+        raise ParameterError("trace", trace, "a trace with a successful request")
+    error = 1.96 * float(samples.std()) / math.sqrt(len(samples))
+    if backend is not None:
+        samples = _subtracted(samples, *_backend_moments(trace, backend))
+    if error > MAX_UNCERTAINTY * samples.mean():
+        warn_assumption(
+            f"the mean of this work, {units.duration_text(float(samples.mean()))}, is uncertain by "
+            f"{error / samples.mean():.0%}, since it rests on {len(samples):,} requests. Predictions near full load "
+            "are far more uncertain. Use a longer log"
+        )
+    if len(samples) > MAX_SAMPLES:  # the means of equal groups keep the mean, also of a heavy tail
+        edges = np.arange(MAX_SAMPLES + 1, dtype=np.int64) * len(samples) // MAX_SAMPLES
+        samples = np.add.reduceat(np.sort(samples), edges[:-1]) / np.diff(edges)
+    work = Empirical(tuple(samples.round(9).tolist()))
+    vars(work)["_is_whole_duration"] = trace._has_logged_costs and cache is None and backend is None
+    return work
+
+
+def _costs(trace: Any, parameter: str) -> NDArray[np.float64]:
+    costs: NDArray[np.float64] | None = trace.costs
+    if costs is None:
+        raise ParameterError(parameter, trace, "a trace with costs; name their column with cost=")
+    return costs
+
+
+def _hits(trace: Any, capacity: int) -> NDArray[np.bool_]:
+    """Return which requests are reads of a key that an earlier read had cached by then, with no write since."""
+    if not trace._distinct("keys"):
+        raise ParameterError("cache", capacity, "None, since the trace has no keys")
+    kinds = trace._distinct("kinds")
+    reads = np.array([kind == "read" for kind in kinds])[indices(trace._kinds)] if kinds else np.ones(len(trace), bool)
+    times = trace.times
+    rows = zip(
+        indices(trace._keys).tolist(), reads.tolist(), times.tolist(), times + _costs(trace, "trace"), strict=True
+    )
+    filled, written, hits = OrderedDict[int, float](), dict[int, float](), []  # by key, when a request has ended
+    for key, is_read, start, end in rows:
+        hits.append(is_read and filled.get(key, math.inf) <= start)
+        if not is_read:
+            filled.pop(key, None)
+            written[key] = max(end, written.get(key, end))
+        elif written.get(key, start) <= start:  # a write that is still in progress may invalidate the entry
+            filled[key] = min(end, filled.pop(key, end))
+            if len(filled) > capacity:
+                filled.popitem(last=False)
+    return np.array(hits)
+
+
+def _backend_moments(trace: Any, backend: Any) -> tuple[float, float]:
+    """Return the mean and the variance of the time that one request spends in the backend."""
+    if not isinstance(backend, type(trace)):
+        mean, square = moments(backend, "backend")
+        return mean, square - mean**2
+    costs, calls = _costs(backend, "backend"), len(backend) / len(trace)
+    spans = [float(own.times[-1] - own.times[0]) for own in (trace, backend)]
+    if min(spans) < 0.8 * max(spans):
+        lengths = " and ".join(map(units.duration_text, spans))
+        raise ParameterError("backend", backend, f"a log of the same period, but the two last {lengths}")
+    # A request makes the next lower or the next higher whole number of calls.
+    return calls * costs.mean(), calls * costs.var() + (calls % 1) * (1 - calls % 1) * costs.mean() ** 2
+
+
+def _subtracted(samples: NDArray[np.float64], mean: float, variance: float) -> NDArray[np.float64]:
+    """Return samples of the same shape, whose mean and variance are lower by these."""
+    if not (own_mean := float(samples.mean()) - mean) > 0:
+        allowed = f"less time per request than the {units.duration_text(float(samples.mean()))} of the trace"
+        raise ParameterError("backend", f"{mean:.3g} s per request", allowed)
+    scale = math.sqrt(max(1 - variance / samples.var(), 0)) if samples.var() > 0 else 0.0
+    shifted = np.maximum(own_mean + scale * (samples - samples.mean()), 0)
+    return np.asarray(shifted * own_mean / shifted.mean())
