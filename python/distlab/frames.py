@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import json
 import sys
-from collections.abc import Iterable, Iterator
-from typing import Any, ClassVar
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any, ClassVar, Self
 
 import numpy as np
 
 from . import units
 from ._compat._saved import Savable
+from ._support._tables import explanation, html_of
 
 __all__ = ["Columns", "alike"]
 
@@ -98,6 +99,30 @@ class Columns(Savable, dict[str, Any]):
 
     def copy(self) -> Columns:
         return Columns(self)
+
+
+class Table(Columns):
+    """A dict of columns that prints as a table, with units and remarks. pandas and polars get its numbers."""
+
+    _tables = ()
+    _cells: Sequence[Sequence[str]] = ()
+    _remarks: Sequence[str] = ()
+
+    @classmethod
+    def of(cls, columns: Mapping[str, Any], cells: Sequence[Sequence[str]], remarks: Sequence[str]) -> Self:
+        """Return a table that prints these rows of cells, the headings first, and then these lines."""
+        table = cls(columns)
+        table._cells, table._remarks = cells, remarks
+        return table
+
+    def __repr__(self) -> str:
+        return str(explanation(self._cells, *self._remarks))
+
+    def _repr_html_(self) -> str:
+        return html_of(explanation(self._cells, *self._remarks))
+
+    def _repr_pretty_(self, printer: Any, _cycle: bool) -> None:  # IPython would print a dict
+        printer.text(repr(self))
 
 
 def _called_from(*packages: str) -> bool:

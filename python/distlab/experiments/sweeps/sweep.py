@@ -21,13 +21,14 @@ from ..._parallel._batches import Done
 from ..._parallel._executors import checked
 from ..._parallel._runner import HERE, Runner, seed_list
 from ..._support import _deferred
-from ..._support._expect import FLAG, INTEGER, LIST, MAPPING, NONE, PATH, expect
+from ..._support._expect import FLAG, INTEGER, LIST, MAPPING, NONE, PATH, TEXT, expect
 from ..._support._room import collected, fits
 from ...checkers.records import table
 from ...errors import ParameterError, ParameterTypeError
-from ...frames import Columns, alike
+from ...frames import Columns, Table, alike
 from ._checkpoint import Checkpoint
 from ._rows import BuiltInColumns, BuiltInRows, PythonRows, Row, error_text
+from ._summary import summary_of
 
 __all__ = ["Sweep", "sweep"]
 
@@ -61,7 +62,7 @@ class Sweep(Columns):
     holds the exception of a failed run and is empty otherwise. Missing numbers are nan, and a boolean column with
     missing values has 1 and 0 for True and False. A name that another column has gets an underscore: ``seed_``.
 
-    The mean of a data frame skips nan, and so hides the runs that collapsed. ``repr`` and :meth:`plot` name them.
+    The mean of a data frame skips nan, and so hides runs that collapsed. :meth:`summary` and :meth:`plot` count them.
 
     Attributes
     ----------
@@ -196,6 +197,47 @@ class Sweep(Columns):
         import importlib
 
         return importlib.import_module(units.choice(library, "library", ("pandas", "polars"))).DataFrame(self)
+
+    def summary(
+        self,
+        result: str | None = None,
+        *,
+        against: Any = None,
+        target: float | str | None = None,
+        unit: str | None = None,
+    ) -> Table:
+        """Return a table with the mean of one result at each grid point, and its 95 % confidence interval.
+
+        As in :meth:`plot`, a point has no mean if one of its runs has no value.
+
+        Parameters
+        ----------
+        result : str, optional
+            The name of the result; by default the first, or ``p99`` of summaries.
+        against : value of a parameter, or mapping of parameters to values, optional
+            The baseline. Each point is compared, seed by seed, with the one that has this value and is otherwise equal.
+        target : float or duration, optional
+            A value of the result, such as ``"100ms"``, with which each interval is compared.
+        unit : str, optional
+            The unit of the result, as for :func:`distlab.plot.sweep`.
+
+        Returns
+        -------
+        dict of str to numpy array
+            The parameters, ``mean``, ``low``, ``high``, and the numbers of ``runs`` and of ``collapsed`` ones. A
+            baseline adds ``difference``, ``difference_low``, ``difference_high`` and ``comparison`` (``"lower"``,
+            ``"higher"`` or ``"unclear"``). A target adds ``target`` (``"below"``, ``"above"`` or ``"unclear"``). Both
+            say ``"collapsed"`` if a run has. It prints as a table, and pandas and polars accept it.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> found = dl.sweep(dl.election_times, {"timeout": [("50ms", "100ms"), ("150ms", "300ms")]}, seeds=50)
+        >>> found.summary(target="120ms")["target"].tolist()
+        ['below', 'above']
+        """
+        expect(TEXT, NONE, result=result, unit=unit)
+        return summary_of(self, result, against, target, unit)
 
     def plot(
         self, x: str | None = None, y: str | None = None, by: str | None = None, ax: Any = None, **options: Any

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 from ...checkers.records import Latency
 from ...cluster import Cluster
 from ...errors import ParameterError, ParameterTypeError
+from ...traffic.trace import RequestTrace
 from . import _style as style
 from ._records import LOAD_COLUMNS
 
@@ -19,7 +20,7 @@ MAX_PANELS = 12
 
 def is_load(source: Any) -> bool:
     """Return whether ``source`` holds whole operations, as opposed to a single column."""
-    return isinstance(source, Mapping | Cluster) or isinstance(getattr(source, "columns", None), Mapping)
+    return isinstance(source, Mapping | Cluster | RequestTrace) or isinstance(getattr(source, "columns", None), Mapping)
 
 
 def named_loads(load: Any) -> list[tuple[str, Any]]:

@@ -15,6 +15,7 @@ from ...checkers.records import Latency
 from ...cluster import Cluster
 from ...cluster.workloads.workload import Load as RunningLoad
 from ...errors import ParameterError, ParameterTypeError
+from ...traffic.trace import RequestTrace
 from ._sources import trace_of
 
 Floats = NDArray[np.float64]
@@ -97,6 +98,7 @@ class Load:
         if isinstance(source, Load):
             return source
         source = source.history if isinstance(source, Cluster) else source
+        source = source.latency if isinstance(source, RequestTrace) else source
         columns = source._operations() if isinstance(source, Latency) else columns_of(source, "load")
         invoked = np.asarray(column(columns, "invoked"), dtype=np.float64)
         arrays = (

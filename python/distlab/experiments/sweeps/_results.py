@@ -1,0 +1,196 @@
+"""The statistics and the labels of a sweep's results, which its table and its plot share."""
+
+from __future__ import annotations
+
+import dataclasses
+import math
+import re
+from collections import Counter
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from ... import units
+from ..._core import nanoseconds
+from ..._support._steady_state import replication_interval
+from ...errors import ParameterError
+
+if TYPE_CHECKING:
+    from .sweep import Sweep
+
+MAX_LABEL = 24
+"""The length above which the label of a dataclass is shortened."""
+
+MIN_UNSUCCESSFUL = 0.01
+"""The share of failed and unanswered requests from which a latency is marked."""
+
+_SUMMARY_UNITS = {"mean": "s", "p50": "s", "p99": "s", "throughput": "1/s"}
+_NANOSECONDS = {"ns": 1, "us": 10**3, "ms": 10**6, "s": 10**9, "seconds": 10**9}
+_UNIT_SUFFIX = re.compile(r"(.+)(?<!per)_(ns|us|ms|s|seconds|bytes)")
+_LATENCY = re.compile(r"((mean|median|max|tail|read|write)[_ ])?(latency|p50|p9\d+)([_ ](latency|mean|p50|p9\d+))?")
+
+
+class Runs:
+    """The values of one result, and the reasons why some runs do not count."""
+
+    def __init__(self, found: Sweep, name: str, unit: str | None, parameter: str = "y") -> None:
+        self.found, self.name, self.values = found, name, _numbers(found, name, parameter)
+        self.losses, self.label = found._losses(name), _result_label(found, name, unit)
+        own = re.fullmatch(r".*\((\w+)\)", _result_label(found, name, None))
+        if own and own[1] in _NANOSECONDS and unit in _NANOSECONDS:
+            self.values *= _NANOSECONDS[own[1]] / _NANOSECONDS[unit]
+        self.is_availability = found._has_summaries and name == "availability"
+        self.is_known = self.losses == ""
+        self.is_unsteady = np.array([caveat == "no steady state" for caveat in found._caveats] or [False] * found.runs)
+        known = self.values[self.is_known]
+        is_percent = self.label.endswith("(%)") or re.search("availab|percent|pct", name)
+        most = known.max(initial=0)
+        is_fraction = (
+            most <= 1 and not self.label.endswith("(%)") and "(" not in self.label and not _is_amount(found, name)
+        )
+        highest = 1 if is_fraction else 100 if is_percent and most <= 100 else math.inf
+        self.bounds = (0.0, highest) if known.min(initial=0) >= 0 else (-math.inf, math.inf)
+
+    def mean(self, runs: NDArray[np.bool_]) -> float:
+        """Return the mean of some runs; nan unless all have a value."""
+        return float(self.values[runs].mean()) if runs.any() and self.is_known[runs].all() else math.nan
+
+    def by_seed(self, runs: NDArray[np.bool_]) -> NDArray[np.float64]:
+        """Return the mean for each seed of some runs. Runs of one seed are not independent."""
+        seed_index = np.unique(self.found["seed"][runs], return_inverse=True)[1]
+        return np.asarray(np.bincount(seed_index, self.values[runs]) / np.bincount(seed_index))
+
+    def interval(self, runs: NDArray[np.bool_]) -> tuple[float, float]:
+        """Return the 95 % confidence interval of the mean; nan if there is no mean, or only one seed."""
+        if math.isnan(self.mean(runs)):
+            return math.nan, math.nan
+        low, high = replication_interval(self.by_seed(runs), bounds=self.bounds)
+        if self.is_availability and low == high and (requests := self.found["requests"][runs].sum()):
+            margin = 1 - 0.025 ** (1 / requests)  # Clopper and Pearson's, if no request failed or none succeeded
+            return max(low - margin, 0.0), min(high + margin, 1.0)
+        return low, high
+
+    def remarks(self) -> list[str]:
+        """Return the lines on the runs that a table or a plot of this result needs."""
+        remarks = self.found._remarks_on(self.name)
+        if self.is_availability and (count := int(self.found["unanswered"][self.is_known].sum())):
+            remarks.append(f"{count:,} unanswered requests count as unavailable: run past the end of the workload")
+        return remarks
+
+    def level(self, target: Any) -> float:
+        """Validate a target, which is a number or a duration, and return it in the unit of the result."""
+        allowed = f"a number in the unit of {self.name!r}"
+        if self.is_availability:
+            return units.real(target, "target", "a fraction from 0 to 1, such as 0.999", least=0, most=1)
+        if not isinstance(target, str):
+            return units.real(target, "target", f"{allowed}, or a duration", least=-math.inf, most=math.inf)
+        unit = match[1] if (match := re.search(r"\((.+)\)", self.label)) else "s"
+        if unit not in _NANOSECONDS or self.name == "availability":
+            raise ParameterError("target", target, allowed)
+        return nanoseconds(target, "target") / _NANOSECONDS[unit]
+
+    def text(self, value: float) -> str:
+        """Format a value of the result, a duration with its unit."""
+        if self.label.endswith("(s)") and value:
+            return "-" * (value < 0) + units.duration_text(abs(value))
+        gap = 1 - value / self.bounds[1]  # "five nines" must not be rounded to 1
+        return units.number_text(value, max(4, 1 - math.floor(math.log10(gap))) if 1e-12 < gap < 1 else 4)
+
+    def count_collapsed(self, runs: NDArray[np.bool_]) -> int:
+        """Return the number of runs without a value or a steady state."""
+        return int(np.count_nonzero((~self.is_known | self.is_unsteady)[runs]))
+
+    def collapsed(self, runs: NDArray[np.bool_]) -> str:
+        """Return a text such as "3 of 8" for the runs without a value or a steady state; empty if there is none."""
+        count = self.count_collapsed(runs)
+        return f"{count:,} of {runs.sum():,}" if count else ""
+
+    def reasons(self) -> str:
+        """Return the reasons why runs have collapsed, the most frequent first."""
+        counts = Counter([*self.losses[~self.is_known], *["no steady state"] * int(self.is_unsteady.sum())])
+        return " or ".join(reason.replace("error", "an error") for reason, _ in counts.most_common())
+
+    def unsuccessful(self, runs: NDArray[np.bool_]) -> str:
+        """Return the share of requests that a latency says little about, as a text; empty if it is small."""
+        if not self.found._has_summaries or _SUMMARY_UNITS.get(self.name) != "s" or math.isnan(self.mean(runs)):
+            return ""
+        share = 1 - self.found["availability"][runs].mean()
+        return f"{share:.0%}" if share > MIN_UNSUCCESSFUL else ""
+
+
+def default_result(found: Sweep) -> str:
+    """Return the result that is shown unless one is named: the first, or of summaries the p99."""
+    return "p99" if found._has_summaries and found.results[0] == "requests" else found.results[0]
+
+
+def _is_amount(found: Sweep, name: str) -> bool:
+    """Return whether a result is known to be a count or a latency, which may exceed 1 although no run has."""
+    return bool(_LATENCY.fullmatch(name)) or (
+        found._has_summaries and name in ("requests", "ok", "failed", "unknown", "unanswered")
+    )
+
+
+def axis_label(name: str) -> str:
+    """Return the label of an axis: ``sync (ms)`` for ``sync_ms``."""
+    return f"{parts[1]} ({parts[2]})" if (parts := _UNIT_SUFFIX.fullmatch(name)) else name
+
+
+def _result_label(found: Sweep, name: str, unit: str | None) -> str:
+    """Return the name of a result with its unit. A plain number carries none, so a guess is marked as one."""
+    if (unit := found._unit if unit is None else unit) is not None:
+        return f"{name} ({unit})" if unit else name
+    if name in _SUMMARY_UNITS and found._has_summaries:
+        return f"{name} ({_SUMMARY_UNITS[name]})"
+    values = _numbers(found, name)
+    if _LATENCY.fullmatch(name) and np.count_nonzero((values > 0) & (values < 1)) > np.count_nonzero(values >= 1):
+        return f"{name} (s), unit assumed"
+    return axis_label(name)
+
+
+def one_of(name: str, parameter: str, known: Any) -> str:
+    if name not in known:
+        raise ParameterError(
+            parameter, name, " or ".join(repr(it) for it in known) or "nothing, since the grid has no parameters"
+        )
+    return name
+
+
+def _numbers(found: Sweep, name: str, parameter: str = "y") -> NDArray[np.float64]:
+    column = np.asarray(found[name])
+    if column.dtype.kind not in "biuf":
+        raise ParameterError(parameter, name, "a column of numbers")
+    return column.astype(np.float64)
+
+
+def value_indices(found: Sweep, name: str) -> NDArray[np.int64]:
+    """Return, for each run, the index of its value of the parameter ``name`` in the grid."""
+    sizes = [len(values) for values in found.grid.values()]
+    points = int(np.prod(sizes))
+    point = np.repeat(np.arange(points), found.runs // points)
+    return np.unravel_index(point, sizes)[list(found.grid).index(name)].astype(np.int64)
+
+
+def value_texts(values: list[Any]) -> list[str]:
+    """Return a label for each value of a parameter. Long ones of settings such as ``Retry`` keep only what differs."""
+
+    def text(value: Any) -> str:
+        if callable(value) and hasattr(value, "__name__"):
+            return str(value.__name__)
+        if len(whole := _format_value(value)) <= MAX_LABEL or not dataclasses.is_dataclass(value):
+            return whole
+        peers = [other for other in values if type(other) is type(value)]
+        names = [field.name for field in dataclasses.fields(value) if field.repr]
+        varied = [name for name in names if len({repr(getattr(other, name)) for other in peers}) > 1]
+        settings = ", ".join(f"{name}={getattr(value, name)}" for name in varied)
+        return settings if varied and len(peers) == len(values) else f"{type(value).__name__}({settings or '…'})"
+
+    texts = [text(value) for value in values]
+    counts = Counter(texts)
+    return [f"{it} #{number}" if counts[it] > 1 else it for number, it in enumerate(texts, 1)]
+
+
+def _format_value(value: Any) -> str:
+    if isinstance(value, tuple | list):
+        return "-".join(map(_format_value, value))
+    return f"{value:g}" if isinstance(value, float) else str(value)
