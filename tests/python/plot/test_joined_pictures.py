@@ -159,3 +159,64 @@ def test_a_lone_miss_during_a_stall_is_not_drawn_as_a_lost_cache():
     site.workload(rate=1000, keys=1, reads=1, until="1s")
     site.run(until="1.5s")["cache"].request("new")
     assert np.nanmin(site.run(until="2s").plot(parts="cache", show="hit_rate").patches[0].get_data().values) > 80
+
+
+def test_a_row_shows_the_utilization_and_the_servers_of_its_pool():
+    protection = {"health_check": dl.HealthCheck("100ms", fall=1), "ejection": dl.OutlierEjection(1, "9s")}
+    web = dl.LoadBalancer(4, work="10ms", timeout="1s", **protection)
+    site = dl.System({"web": web}, seed=1, trace="off")
+    site.workload(rate=100, arrivals="fixed")
+    site["web"].at("1s").add_server().at("2s").fail_fast("s0").at("3s").drain("s1")
+    site.at("4s").crash("web.s2").run(until="5s")
+    panels = {ax.get_gid(): ax for ax in site.plot().figure.axes}
+
+    def level(column, label, time):
+        values, edges, _ = next(art for art in panels[f"web {column}"].patches if art.get_label() == label).get_data()
+        return values[edges.searchsorted(time) - 1]
+
+    assert [level("servers", "in use", time) for time in (0.5, 1.5, 2.5, 3.5, 4.5)] == [4, 5, 4, 3, 2]
+    assert (level("servers", "unhealthy", 4.5), level("servers", "ejected", 4.5)) == (3, 4)
+    assert [level("utilization", "mean", time) for time in (0.6, 1.6, 3.6)] == pytest.approx([25, 20, 25], abs=1.5)
+    assert level("utilization", "busiest", 3.6) == pytest.approx(33, abs=4)
+
+
+def levels(ax, time):
+    steps = {art.get_label(): art.get_data() for art in ax.patches if hasattr(art, "get_data")}
+    return {label: values[edges.searchsorted(time) - 1] for label, (values, edges, _) in steps.items()}
+
+
+@pytest.mark.parametrize("paused", ["db", "db.lb0"])
+def test_the_queue_of_a_paused_tier_has_no_audits_and_no_health_checks(paused):
+    site = dl.System({"web": Pool(2, workers=10, backend="db"), "db": Pool(2, health_check="1s")}, seed=1)
+    site.pause(paused).workload(rate=100, until="5s")
+    assert levels(site.run(until="60s").plot(parts="db", show="queue"), 59)["in progress"] == pytest.approx(20)
+
+
+def test_the_servers_are_those_that_the_running_balancers_use():
+    network = dl.Network(places={"web.s0": "a", "web.s1": "a", "web.lb0": "a", "*": "b"}, between="1ms")
+    site = dl.System({"web": Pool(4, balancers=2, timeout="500ms", health_check="500ms")}, network=network, seed=1)
+    site.workload(rate=50)
+    ax = site.at("2s").crash("a").at("6s").crash("web.lb1").run(until="8s").plot(show="servers")
+    assert [levels(ax, time)["in use"] for time in (1, 5, 7)] == [4, 2, 0]
+    assert levels(ax, 7) == {"in use": 0, "unhealthy": 0, "no balancer": 4}
+
+
+def test_the_mean_utilization_leaves_out_crashed_servers_once():
+    site = dl.System({"web": Pool(4, work="10ms", timeout="1s", health_check="100ms")}, seed=1)
+    site.workload(rate=100, arrivals="fixed")
+    site["web"].at("1s").drain("s0").at("2s").crash("s0", "s1")
+    shown = levels(site.run(until="5s").plot(show="utilization"), 4)
+    assert shown["mean"] == pytest.approx(50, abs=2)
+
+
+@pytest.mark.parametrize("is_joined", [False, True])
+def test_a_flush_and_fast_failures_are_marked(is_joined):
+    pool = Pool(2, work="1ms", hit_work="1ms", cache=10)
+    whole = dl.System({"cache": pool}) if is_joined else pool
+    pool = whole["cache"] if is_joined else pool
+    pool.workload(rate=100, keys=50, warm=True)
+    pool.at("1s").flush_cache().at("3s").fail_fast("s0").at("4s").fail_fast("s0", 0)
+    figure = whole.run(until="5s").plot().figure
+    texts = [text.get_text().replace("cache.", "") for ax in figure.axes for text in ax.texts]
+    assert sorted(text for text in texts if "s0" in text) == ["s0 fails fast", "s0, s1 flushed"]
+    assert (3, 1) in [(art.get_x(), art.get_width()) for art in figure.axes[0].patches if hasattr(art, "get_x")]

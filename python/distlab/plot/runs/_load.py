@@ -56,7 +56,7 @@ def latency_cdf(
 
     Parameters
     ----------
-    load : Load, Cluster, History, Latency or mapping
+    load : Load, Cluster, History, Latency, RequestTrace or mapping
         The operations; of a cluster, all in its history. A mapping has the columns ``invoked, completed, latency``
         (seconds; nan while pending), ``status`` (0 ok, 1 failed, 2 unknown) and ``kind`` (text). Every response counts,
         and the legend says how many are not successes; ``load.latency.only("ok")`` leaves those out. A mapping of names

@@ -19,6 +19,7 @@ from ..common._records import FAIL, INFO, Floats, Load, rate
 from ..common._text import literal_text
 from ..runs._node_load import BUSIEST, GROUPS, MAX_ROWS, draw_heat_map
 from ..runs._run import Run
+from ._servers import commanded_faults
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -145,8 +146,8 @@ def _quantity(panel: str) -> str:
 
 
 def _node_load(pool: LoadBalancer, panel: str, forwards: NDArray[np.int64] | None) -> NodeLoad:
-    """Return the load of the servers. Under the policy "queue", the balancers have a queue length too."""
-    has_queue = panel == "queue_length" and pool.settings.policy == "queue"
+    """Return the load of the servers. Balancers with a queue have its length too."""
+    has_queue = panel == "queue_length" and pool.settings._has_queue
     load = pool.node_load(nodes=pool.nodes if has_queue else pool.servers)
     if panel == "requests" and forwards is not None:
         rows = {name: row for row, name in enumerate(load.nodes)}
@@ -241,7 +242,10 @@ def _offered_text(pool: LoadBalancer, *, has_faults: bool) -> str | None:
 
 def _finish(panels: Sequence[Axes], maps: Sequence[Axes], pool: LoadBalancer) -> None:
     """Align the time axes, and add the faults, the legends and the caption."""
+    from ...systems.joined.records import PoolLogs
+
     run = Run.of_faults(pool)
+    run.episodes += commanded_faults(PoolLogs(pool), run)
     faults = run.faults(pool.now)
     curves = [it for it in panels if it not in maps]
     for ax in curves:

@@ -1,4 +1,4 @@
-"""Plot of a run of a system: a row for each part, with its requests, latency, queue and hit rate over time."""
+"""Plot of a run of a system: a row for each part, with its requests, latency, load and servers over time."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ from ..common._records import Floats, Load, rate
 from ..common._text import literal_text
 from ..runs._run import DOWN, Run
 from ._pool import MAX_BINS, REQUESTS_PER_BIN
+from ._servers import STATES, ServerCounts, commanded_faults
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -25,7 +26,14 @@ if TYPE_CHECKING:
     from ...cluster.nodes.node_load import NodeLoad
     from ...systems.joined import System
 
-PANELS = {"requests": "requests / s", "latency": "latency", "queue": "queue (requests)", "hit_rate": "hit rate (%)"}
+PANELS = {
+    "requests": "requests / s",
+    "latency": "latency",
+    "queue": "queue (requests)",
+    "utilization": "utilization (%)",
+    "servers": "servers",
+    "hit_rate": "hit rate (%)",
+}
 
 MAX_ROWS = 10
 """The most rows that are drawn unless the caller names the parts."""
@@ -48,6 +56,12 @@ _LINES: dict[str, dict[str, Any]] = {
     "failures": {"color": style.VERMILLION, "linewidth": 1.2},
     "in progress": {"color": "#C9CDD2", "fill": True},
     "of these, waiting": {"color": "#5B4DB2", "fill": True, "alpha": 0.8},
+    "mean": {"color": style.BLUE, "linewidth": 1.4, "zorder": 3},
+    "busiest": {"color": style.SKY, "linewidth": 0.9},
+    "no balancer": {"color": "#C9CDD2", "fill": True},
+    "ejected": {"color": style.PURPLE, "fill": True},
+    "unhealthy": {"color": style.VERMILLION, "fill": True},
+    "in use": {"color": "#A9D8C3", "fill": True},
     "hits": {"color": style.GREEN, "linewidth": 1.4},
 }
 
@@ -70,18 +84,17 @@ def tiers(system: System, ax: Axes | None = None, *, parts: Any = None, window: 
         groups = {name: [name] for name in _chosen(parts, "parts", system.parts)}
     columns = list(PANELS) if show is None else _chosen(show, "show", list(PANELS))
     begin, end = np.clip((0, system.now) if window is None else given.window(window), 0, system.now).tolist()
-    rows = {label: _Row(system, groups[label]) for label in list(groups)[: MAX_ROWS if parts is None else None]}
-    if not any(row.caches for row in rows.values()) and "hit_rate" in columns:
-        if show is not None:
-            raise ParameterError("show", "hit_rate", "another panel, since none of these parts has a cache")
-        columns.remove("hit_rate")
+    run = Run.of_faults(system)
+    rows = {label: _Row(system, groups[label], run) for label in list(groups)[: MAX_ROWS if parts is None else None]}
+    run.episodes += [episode for row in rows.values() for logs in row.pools for episode in commanded_faults(logs, run)]
+    columns = _useful(columns, list(rows.values()), is_chosen=show is not None)
     loads = [row.requests for row in rows.values()]
     count = max(np.count_nonzero((it.invoked <= end) & ~(it.completed < begin)) for it in loads)
     if not count or begin == end:
         nothing_to_draw(ax := given.axes(ax), NO_REQUEST)
         return ax
     edges = np.linspace(begin, end, int(np.clip(count // REQUESTS_PER_BIN, 20, MAX_BINS)) + 1)
-    grid, run = _grid(ax, len(rows), len(columns)), Run.of_faults(system)
+    grid = _grid(ax, len(rows), len(columns))
     load = system.node_load(every=system.node_load().resolution)
     for panels, (label, row) in zip(grid, rows.items(), strict=True):
         for panel, column in zip(panels, columns, strict=True):
@@ -90,6 +103,10 @@ def tiers(system: System, ax: Axes | None = None, *, parts: Any = None, window: 
                 _latency(panel, row.requests, edges)
             elif column == "hit_rate":
                 _hit_rate(panel, row, edges)
+            elif column == "utilization":
+                _utilization(panel, row, edges, load)
+            elif column == "servers":
+                _servers(panel, row, (begin, end))
             elif column == "requests":
                 _rates(panel, row.rates(edges), edges)
             else:
@@ -99,11 +116,24 @@ def tiers(system: System, ax: Axes | None = None, *, parts: Any = None, window: 
         _mark_faults(panels, run, groups[label], system.now)
     fault_lines = len({text.xyann[1] for text in grid[0, 0].texts if text.get_color() == style.BROWN})
     for column, panels in zip(columns, grid.T, strict=True):
-        _head(panels, PANELS[column], fault_lines)
+        _head(panels, PANELS[column], fault_lines, 4 if len(columns) <= 4 else 2)
     omitted = f"{len(groups) - len(rows)} more rows: choose with parts=" if len(groups) > len(rows) else None
     style.caption(grid[-1, -1], omitted, run.caveat, style.seed_text(system.seed))
     first: Axes = ax or grid[0, 0]
     return first
+
+
+def _useful(columns: list[str], rows: list[_Row], *, is_chosen: bool) -> list[str]:
+    """Return the columns that have something to show. One that the caller has chosen must have a subject."""
+    subjects = {"hit_rate": any(row.caches for row in rows)} | dict.fromkeys(
+        ("utilization", "servers"), any(row.pools for row in rows)
+    )
+    if not is_chosen:
+        subjects["servers"] = any(np.ptp(pool.by_state, axis=1).any() for row in rows for pool in row.servers)
+    elif missing := [column for column in columns if not subjects.get(column, True)]:
+        lacking = "has a cache" if missing[0] == "hit_rate" else "is a pool"
+        raise ParameterError("show", missing[0], f"another panel, since none of these parts {lacking}")
+    return [column for column in columns if subjects.get(column, True)]
 
 
 def _chosen(value: Any, parameter: str, allowed: Sequence[str]) -> list[str]:
@@ -117,12 +147,13 @@ def _chosen(value: Any, parameter: str, allowed: Sequence[str]) -> list[str]:
 class _Row:
     """The requests of one part, or of several together. Times are in seconds."""
 
-    def __init__(self, system: System, names: list[str]) -> None:
+    def __init__(self, system: System, names: list[str], run: Run) -> None:
         from ...systems.joined.records import PoolLogs, requests_of
         from ...systems.load_balancer import LoadBalancer
 
         self.parts, self._nodes = [system[name] for name in names], system._world.names
         self.pools = [PoolLogs(part) for part in self.parts if isinstance(part, LoadBalancer)]
+        self.servers = [ServerCounts(logs, run) for logs in self.pools]
         self.caches = [logs for logs in self.pools if logs.settings.cache]
         each = list(map(requests_of, self.parts))
         ops = {name: np.concatenate([columns[name] for columns in each]) for name in each[0]}
@@ -134,8 +165,7 @@ class _Row:
         rates = {"arrivals": rate(requests.invoked, edges), "successes": requests.throughput(edges)}
         if len(failures := requests.completed[requests.answered & ~requests.succeeded]):
             rates["failures"] = rate(failures, edges)
-        forwards = [logs.forwards.rows for logs in self.pools if logs.settings.retry]
-        retries = [np.unique(rows[rows[:, 1] > 1, :3], axis=0)[:, 2] / units.SECOND for rows in forwards]
+        retries = [logs.retry_times() for logs in self.pools if logs.settings.retry or logs.settings.redispatch]
         if any(map(len, retries)):
             rates["with retries"] = rate(np.concatenate([requests.invoked, *retries]), edges)
         return rates
@@ -154,21 +184,35 @@ class _Row:
             for logs in self.pools
             for node in logs.pool.nodes
         }
-        weights = np.array([workers.get(node, 0) for node in load.nodes])
-        held = load.matrix("queue_length")[weights > 0].sum(axis=0)
-        waiting = np.maximum(held - weights @ load.matrix("utilization"), 0)
+        weights, lengths = np.array([workers.get(node, 0) for node in load.nodes]), load.matrix("queue_length")
+        served = weights[:, None] * load.matrix("utilization")
+        for logs in (logs for logs in self.pools if logs.settings.cores):  # their utilization is that of the cores
+            own = np.isin(load.nodes, [f"{logs.pool._part_name}.{server}" for server in logs.pool.servers])
+            served[own] = np.minimum(lengths[own], weights[own, None])
+        held = lengths[weights > 0].sum(axis=0)
+        waiting = np.maximum(held - served.sum(axis=0), 0)
+        return {"in progress": _rebinned(held, load, edges), "of these, waiting": _rebinned(waiting, load, edges)}
 
-        def rebinned(means: Floats) -> Floats:
-            areas = np.append(0, np.cumsum(means * np.diff(load.edges)))
-            return np.asarray(np.diff(np.interp(edges, load.edges, areas)) / np.diff(edges))
+    def running(self, edges: Floats) -> Floats:
+        """Return the mean number of servers that are neither down nor drained, in each interval."""
+        return np.asarray(sum(np.diff(_integral(it.times, it.running, edges)) / np.diff(edges) for it in self.servers))
 
-        return {"in progress": rebinned(held), "of these, waiting": rebinned(waiting)}
+
+def _rebinned(means: Floats, load: NodeLoad, edges: Floats) -> Floats:
+    """Convert the means over the intervals of a load to means over others."""
+    return np.asarray(np.diff(_integral(load.edges[:-1], means, edges)) / np.diff(edges))
+
+
+def _integral(times: Floats, levels: Floats, ends: Floats) -> Floats:
+    """Return the integral up to each end of a level that changes at these times."""
+    edges = np.append(times, max(ends[-1], times[-1]))
+    return np.asarray(np.interp(ends, edges, np.append(0, np.cumsum(levels * np.diff(edges)))))
 
 
 def _grid(ax: Axes | None, rows: int, columns: int) -> Any:
     """Return an array of panels with one time axis, in a new figure or in the area of ``ax``."""
     if ax is None:
-        size = max(8.0, 1.0 + 2.75 * columns), 1.4 + 1.45 * rows  # four columns fit a notebook unscaled
+        size = max(8.0, 1.0 + min(2.75 * columns, 11.0)), 1.4 + 1.45 * rows  # wider figures are scaled in a notebook
         grid = style.pyplot().subplots(rows, columns, figsize=size, layout="constrained", squeeze=False)[1]
     elif rows == columns == 1:
         grid = np.array([[ax]])
@@ -219,6 +263,34 @@ def _latency(ax: Axes, requests: Load, edges: Floats) -> None:
     return ax.grid(axis="y", color="0.92")
 
 
+def _utilization(ax: Axes, row: _Row, edges: Floats, load: NodeLoad) -> None:
+    """Draw the mean utilization of the servers that are neither down nor drained, and that of the busiest."""
+    if not row.pools:
+        return _blank(ax, "no pool")
+    servers = np.isin(
+        load.nodes, [f"{logs.pool._part_name}.{name}" for logs in row.pools for name in logs.pool.servers]
+    )
+    busy = 100 * np.array([_rebinned(means, load, edges) for means in load.matrix("utilization")[servers]])
+    members = row.running(edges)
+    # A drained server that finishes its requests could raise the mean above the busiest.
+    series = {"mean": np.minimum(busy.sum(axis=0) / np.where(members > 0, members, np.nan), busy.max(axis=0))}
+    _steps(ax, series | ({"busiest": busy.max(axis=0)} if len(busy) > 1 else {}), edges)
+    ax.set(ylim=(0, 104), yticks=[0, 50, 100])
+    return ax.grid(axis="y", color="0.92")
+
+
+def _servers(ax: Axes, row: _Row, window: tuple[float, float]) -> None:
+    """Draw the servers that are in use, with the unhealthy and the ejected ones on top."""
+    if not row.pools:
+        return _blank(ax, "no pool")
+    edges = np.unique(np.concatenate([window, *(pool.times for pool in row.servers)]).clip(*window))
+    each = [pool.by_state[:, np.searchsorted(pool.times, edges[:-1], "right") - 1] for pool in row.servers]
+    counts = np.sum(each, axis=0)
+    layers = zip(STATES, counts, counts.cumsum(axis=0), strict=True)
+    _steps(ax, {state: top for state, own, top in reversed(list(layers)) if own.any() or state == "in use"}, edges)
+    return ax.locator_params(axis="y", integer=True, nbins=4)
+
+
 def _hit_rate(ax: Axes, row: _Row, edges: Floats) -> None:
     if not row.caches:
         return _blank(ax, "no cache")
@@ -256,13 +328,13 @@ def _fault_text(label: str, parts: list[str]) -> str:
     return short(label.replace(f", {part}.", ", ") if part in parts else label, 40)
 
 
-def _head(panels: Sequence[Axes], title: str, fault_lines: int) -> None:
+def _head(panels: Sequence[Axes], title: str, fault_lines: int, legend_columns: int) -> None:
     """Write the title and the legend of a column above it and its faults, and label its time axis."""
     from matplotlib.transforms import offset_copy
 
     named = {artist.get_label(): artist for panel in panels for artist in panel.get_legend_handles_labels()[0]}
     above = offset_copy(panels[0].transAxes, style.figure_of(panels[0]), y=9 * fault_lines, units="points")
-    look: dict[str, Any] = {"handlelength": 0.9, "columnspacing": 0.7, "handletextpad": 0.4, "ncols": 4}
+    look: dict[str, Any] = {"handlelength": 0.9, "columnspacing": 0.7, "handletextpad": 0.4, "ncols": legend_columns}
     look |= {"title": title, "title_fontsize": 10, "bbox_to_anchor": (0.5, 1), "bbox_transform": above}
     if named:
         style.legend(panels[0], handles=list(named.values()), loc="lower center", **look)
