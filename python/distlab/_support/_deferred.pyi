@@ -3,6 +3,7 @@ from .. import plot  # results have plot() methods
 from .. import systems  # load() finds the class of a saved cluster
 from .. import widgets  # a failed test writes a player; stories and failed verdicts are shown as HTML
 from ..checkers import exports, staleness, verdict  # methods of Trace and History delegate to them
+from ..cluster.workloads import logged_summary  # a trace has the summary of a workload
 from ..live import cluster as live_cluster  # live() starts the processes
 from ..plot import _failure_sequence as failure_plots  # failures and counterexamples show their diagrams
 from ..plot.diagrams import _questions as question_plots  # plot() of typed diagrams and schedules
@@ -12,6 +13,6 @@ from ..plot.systems import _waterfall as request_plots  # System.plot_request()
 from ..systems.dsm import programs as dsm_programs  # the only system whose nodes run programs
 
 __all__ = [
-    "cluster", "dsm_programs", "exports", "failure_plots", "live_cluster", "plot", "question_plots", "request_plots",
-    "staleness", "system_plots", "systems", "tier_plots", "verdict", "widgets",
+    "cluster", "dsm_programs", "exports", "failure_plots", "live_cluster", "logged_summary", "plot", "question_plots",
+    "request_plots", "staleness", "system_plots", "systems", "tier_plots", "verdict", "widgets",
 ]
