@@ -29,6 +29,7 @@ if TYPE_CHECKING:
 MAX_DEPTH = 100
 """The depth of calls from which a span is not divided."""
 
+_MAX_HOPS = 5  # the longest way back of a result, as a multiple of the mean
 _OUTCOMES = {"ok": "", "fail": "failed", "info": "unknown outcome", None: "no response"}
 
 
@@ -219,12 +220,23 @@ class Spans:
             work = mean_of(logs.settings.work[server]) * units.SECOND
         else:
             work = np.inf if span.remark == "hit" else self._fixed_work(logs, server)
+        if logs.settings.logic is not None and attempt.ended >= 0:
+            calls = self._without_stragglers(calls, end)
         first_call = calls[0].start if calls else end
         if calls and calls[0].is_remote and work == np.inf:  # the way there is taken to be as long as the way back
             first_call -= max(end - max(call.end for call in calls), 0)
         worked = attempt.started + round(min(work, first_call - attempt.started))
         self._extend(span, worked, WORK, self._stalls.halts(span.end, worked, [node], ("paused", "frozen")))
         return self._await(span, node, calls, end, LOST if is_lost else WAITING)
+
+    def _without_stragglers(self, calls: list[Span], end: int) -> list[Span]:
+        """Leave out the calls that outlast a try, if the result of another has ended it, as with ``request.first``."""
+
+        def is_last(call: Span) -> bool:
+            hop = self._system._hop_seconds[call.part] * units.SECOND if call.is_remote else 0
+            return 0 <= end - call.end <= _MAX_HOPS * hop
+
+        return [call for call in calls if call.end <= end] if any(map(is_last, calls)) else calls
 
     def _await(self, span: Span, node: str, calls: list[Span], end: int, idle: str) -> None:
         """Extend a span to ``end`` with the calls that its node waited for, and the gaps between them."""

@@ -190,3 +190,16 @@ def test_a_margin_applies_to_an_inherited_deadline_and_needs_one():
 def test_deadlines_without_a_timeout_warn():
     with pytest.warns(dl.NoEffectWarning, match="no pool has a timeout"):
         system({"web": pool(backend="db"), "db": pool()}, propagate="deadline")
+
+
+def quorum(request):
+    return (yield request.first(2, [request.call(part) for part in "abc"]))
+
+
+@pytest.mark.parametrize("deciding", [lambda: pool(work="20ms"), lambda: dl.Raft(3, service="5ms")])
+def test_the_critical_path_leaves_out_a_straggler(deciding):
+    parts = {"web": pool(backend=quorum), "a": pool(work="500ms"), "b": pool(work="1ms"), "c": deciding()}
+    site = system(parts, network=dl.Network(latency=dl.Uniform("0.5ms", "1.5ms")))
+    load = site.workload(rate=2, start="2s", until="9s")
+    text = str(site.run(until="10s") and load.summary())
+    assert "in c " in text and "in a " not in text
