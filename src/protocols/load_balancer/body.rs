@@ -9,6 +9,9 @@ use super::Context;
 /// The body of a rejection.
 pub(super) const REJECTED: Value = Value::Bool(false);
 
+/// The body of a reset that is a server's response to a call with an unknown outcome. A balancer does not pass it on.
+pub(super) const UNKNOWN: Value = Value::Bool(true);
+
 #[inline]
 pub(super) fn is_rejection(body: &Value) -> bool {
     matches!(body, Value::Bool(false))

@@ -287,6 +287,9 @@ pub struct Ejection {
     /// Whether an ejection lasts from the latest failure, and ends with a single trial forward.
     #[serde(default)]
     pub half_open: bool,
+    /// Whether a server's error response counts as a success.
+    #[serde(default)]
+    pub ignores_errors: bool,
 }
 
 /// The configuration of a server.
@@ -363,6 +366,9 @@ pub struct BackendConfig {
     /// Whether a call has the priority of its request.
     #[serde(default)]
     pub passes_priority: bool,
+    /// Whether the balancers must be able to tell an unknown outcome of the call from a reset connection.
+    #[serde(default)]
+    pub marks_unknown: bool,
 }
 
 /// The rule that chooses the calls for a request.

@@ -15,7 +15,7 @@ OPTIONS = [
     {"redispatch": dl.Redispatch(0, timeout="2s")},
     {"redispatch": dl.Redispatch(2, abort_on_close=True), "timeout": "2s"},
     {"ejection": dl.OutlierEjection(1, "200ms", 1, "200ms", keep_last=False, half_open=True)},
-    {"ejection": dl.OutlierEjection(2, "100ms", half_open=True)},
+    {"ejection": dl.OutlierEjection(2, "100ms", half_open=True, count_errors=False)},
     {"health_check": dl.HealthCheck("200ms", timeout="300ms")},
     {"health_check": dl.HealthCheck("100ms", 1, 1, queued=True, timeout="500ms", share=0.5)},
     {"health_check": dl.HealthCheck("200ms", share=0.3)},

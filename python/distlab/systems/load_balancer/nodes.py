@@ -181,6 +181,8 @@ def _backend(settings: PoolSettings, callees: dict[str, int]) -> dict[str, Any] 
     else:
         return None
     passed = {f"passes_{name}": True for name in settings.propagate}
+    if settings.redispatch or (settings.ejection and not settings.ejection.count_errors):
+        passed["marks_unknown"] = True
     return {"route": route, "ttl": _ns(settings.ttl), "coalesces": settings.coalesce, **passed}
 
 

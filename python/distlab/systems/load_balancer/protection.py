@@ -96,6 +96,7 @@ class Redispatch(Setting):
         The failures that are retried: ``"refused"`` (the process is dead, or its queue is full), ``"error"``,
         ``"expired"``, ``"reset"`` (it died during the request) and ``"timeout"``. After the last two, the request may
         be executed twice. ``"error"`` is an error response; nginx's ``error`` is ``"refused"`` and ``"reset"``.
+        The error of a server whose own call has an unknown outcome needs both ``"error"`` and ``"reset"``.
     timeout : duration, optional
         The time for which the balancer waits for a server; unlimited by default. The server still does the work.
         Ejection counts this timeout, and then not that of the clients.
@@ -210,6 +211,8 @@ class OutlierEjection(Setting):
     half_open : bool
         Whether an ejection ends with one trial request, as in nginx. The server stays ejected unless that succeeds or
         is abandoned, and each late failure restarts the ejection.
+    count_errors : bool
+        Whether error responses are failures. nginx counts them only if ``proxy_next_upstream`` lists their status.
 
     Examples
     --------
@@ -226,6 +229,7 @@ class OutlierEjection(Setting):
     max_duration: Duration | None = None
     keep_last: bool = True
     half_open: bool = False
+    count_errors: bool = True
 
     def to_data(self) -> dict[str, int]:
         """Return the settings as data for the simulator."""
@@ -239,6 +243,7 @@ class OutlierEjection(Setting):
             if data["max_duration"] < data["duration"]:
                 raise ParameterError("ejection.max_duration", self.max_duration, f"at least {self.duration}")
         data |= {"half_open": True} if units.flag(self.half_open, "ejection.half_open") else {}
+        data |= {} if units.flag(self.count_errors, "ejection.count_errors") else {"ignores_errors": True}
         return data | ({} if units.flag(self.keep_last, "ejection.keep_last") else {"ejects_last": True})
 
 

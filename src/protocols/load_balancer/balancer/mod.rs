@@ -411,21 +411,27 @@ impl Balancer {
     /// Ends a forward, and passes its result to the client.
     fn finish(&mut self, cx: &mut Context<'_>, server: u32, id: u64, failure: Option<Failure>) {
         let Some(forward) = self.release(server, id) else { return };
-        let result = cx.body();
+        let is_unknown = failure == Some(Failure::Reset) && *cx.body() == body::UNKNOWN;
+        let is_error = is_unknown || matches!(failure, Some(Failure::Error | Failure::Expired));
+        let result = if is_unknown { &Value::Null } else { cx.body() };
         if !forward.timed_out {
             if self.config.timeout.or(self.config.own_timeout()).is_some() || forward.ends_with_client {
                 cx.disarm(Timer::Expire(id, server));
             }
+            let is_ignored = is_error && self.config.ejection.is_some_and(|rule| rule.ignores_errors);
+            let counted = failure.filter(|_| !is_ignored && !body::is_rejection(result));
             if self.backends[server as usize].trial == Trial::Sent(id) {
-                let has_passed = failure.is_none() || forward.is_cancelled || body::is_rejection(result);
-                self.end_trial(cx, server, has_passed);
+                self.end_trial(cx, server, counted.is_none() || forward.is_cancelled);
             }
             if !forward.is_cancelled {
-                self.observe(cx, server, forward.sent, failure.filter(|_| !body::is_rejection(result)));
+                self.observe(cx, server, forward.sent, counted);
             }
         }
         if let (Some(failure), Some(original)) = (failure, forward.original) {
-            let is_final = forward.is_cancelled || body::is_rejection(result);
+            let retries_errors =
+                self.config.redispatch.as_ref().is_some_and(|it| it.on.contains(&Failure::Error));
+            let is_final =
+                forward.is_cancelled || body::is_rejection(result) || (is_unknown && !retries_errors);
             return self.on_failure(cx, *original, server, failure, is_final);
         }
         body::attach(cx, result);

@@ -44,7 +44,7 @@ impl Balancer {
             .as_ref()
             .is_some_and(|rule| count < rule.retries as usize && rule.on.contains(&failure));
         if is_final || !is_allowed || failed.deadline.is_some_and(|at| cx.now() >= at) {
-            if failed.uncertain().is_none() {
+            if failed.uncertain().is_none() && body::is_rejection(cx.body()) {
                 body::attach(cx, cx.body());
             }
             return failed.fail(cx, Some(self.backends[server as usize].member.node), failure);

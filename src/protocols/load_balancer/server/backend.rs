@@ -11,7 +11,7 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::joining::{CallContext, CallResult, PartId, split_request};
 use distlab_sim::{OpId, Outcome, Reading, SortedMap, Span, Time, Value, label};
 
-use super::super::body::is_rejection;
+use super::super::body::{UNKNOWN, is_rejection};
 use super::super::config::{BackendConfig, Route};
 use super::super::placed::owner;
 use super::values::Values;
@@ -229,6 +229,7 @@ impl Server {
         let (failure, value) = match outcome {
             Outcome::Ok => (None, value),
             Outcome::Fail => (Some(Failure::Error), if is_rejection(value) { value } else { &Value::Null }),
+            Outcome::Info if backend.marks_unknown => (Some(Failure::Reset), &UNKNOWN),
             Outcome::Info => (Some(Failure::Reset), &Value::Null),
         };
         self.complete(cx, &job, failure, value);

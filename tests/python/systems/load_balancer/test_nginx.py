@@ -17,7 +17,7 @@ def nginx(read_timeout=60, next_upstream=True, fail_timeout=10, **options):
     failures, ejected = ["refused", "reset", "timeout"], fail_timeout + 0.5
     return options | {
         "redispatch": dl.Redispatch(2 * next_upstream, failures, read_timeout, abort_on_close=True),
-        "ejection": dl.OutlierEjection(1, ejected, 1, ejected, keep_last=False, half_open=True),
+        "ejection": dl.OutlierEjection(1, ejected, 1, ejected, keep_last=False, half_open=True, count_errors=False),
     }
 
 
@@ -82,3 +82,18 @@ def test_an_abandoned_request_frees_its_connection_and_is_no_failure(aborts, for
     pool.request()
     pool.run_for("2s").request()
     assert len(pool.run_for("2s").assigned()) == forwards and pool.available() == ["s0"] * aborts
+
+
+def test_error_responses_eject_no_server():
+    pool = dl.LoadBalancer(4, work="55ms", workers=2, seed=1, **nginx(timeout=1))
+    load = pool.workload(rate=60, until="20s")
+    pool.at("5s").fail_fast("s0").run(until="22s")
+    assert 1 - load.summary().availability == pytest.approx(0.187, abs=0.02)
+
+
+@pytest.mark.parametrize(("also", "forwards"), [([], 1), (["error"], 2)])
+def test_the_timeout_of_a_servers_own_call_is_an_error_response(also, forwards):
+    options = nginx() | {"redispatch": dl.Redispatch(1, ["reset", *also])}
+    site = dl.System({"web": dl.LoadBalancer(2, backend="db", **options), "db": dl.LoadBalancer(1, timeout="1s")})
+    site.pause("db")["web"].request("x")
+    assert len(site.run(until="5s")["web"].assigned()) == forwards and len(site["web"].available()) == 2
