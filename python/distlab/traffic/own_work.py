@@ -24,13 +24,17 @@ MAX_UNCERTAINTY = 0.1
 """The relative half-width of the mean's 95 % interval above which a warning is issued."""
 
 
-def own_work(trace: Any, cache: Any, backend: Any) -> Empirical:
+def own_work(trace: Any, cache: Any, ttl: Any, backend: Any) -> Empirical:
     """Implement :meth:`distlab.RequestTrace.own_work`."""
+    cache = None if cache is None else units.count(cache, "cache")
+    lifetime = math.inf if ttl is None else units.seconds(units.positive(ttl, "ttl"))
+    if ttl is not None and cache is None:
+        raise ParameterError("ttl", ttl, "None without cache=")
     if cache is not None and backend is not None:
         raise ParameterError("backend", backend, "None together with cache=, since a hit does not call the backend")
     is_chosen = trace._statuses == 0
     if cache is not None:
-        is_chosen &= _hits(trace, units.count(cache, "cache"))
+        is_chosen &= _hits(trace, cache, lifetime)
         if (count := np.count_nonzero(is_chosen)) < MIN_HITS:
             allowed = f"a cache that at least {MIN_HITS} reads of the trace have hit, and not {count}; or use backend="
             raise ParameterError("cache", cache, allowed)
@@ -49,7 +53,8 @@ def own_work(trace: Any, cache: Any, backend: Any) -> Empirical:
         edges = np.arange(MAX_SAMPLES + 1, dtype=np.int64) * len(samples) // MAX_SAMPLES
         samples = np.add.reduceat(np.sort(samples), edges[:-1]) / np.diff(edges)
     work = Empirical(tuple(samples.round(9).tolist()))
-    vars(work)["_is_whole_duration"] = trace._has_logged_costs and cache is None and backend is None
+    is_whole = trace._has_logged_costs and cache is None and backend is None
+    vars(work).update(_is_whole_duration=is_whole, _assumes_no_ttl=cache is not None and ttl is None)
     return work
 
 
@@ -60,7 +65,7 @@ def _costs(trace: Any, parameter: str) -> NDArray[np.float64]:
     return costs
 
 
-def _hits(trace: Any, capacity: int) -> NDArray[np.bool_]:
+def _hits(trace: Any, capacity: int, ttl: float) -> NDArray[np.bool_]:
     """Return which requests are reads of a key that an earlier read had cached by then, with no write since."""
     if not trace._distinct("keys"):
         raise ParameterError("cache", capacity, "None, since the trace has no keys")
@@ -71,8 +76,15 @@ def _hits(trace: Any, capacity: int) -> NDArray[np.bool_]:
         indices(trace._keys).tolist(), reads.tolist(), times.tolist(), times + _costs(trace, "trace"), strict=True
     )
     filled, written, hits = OrderedDict[int, float](), dict[int, float](), []  # by key, when a request has ended
+    # The age of an entry is known only after a certain miss: the first read after a write, or after a ttl without any.
+    last_read, expiry = dict[int, float](), dict[int, float]()
     for key, is_read, start, end in rows:
-        hits.append(is_read and filled.get(key, math.inf) <= start)
+        if ttl < math.inf and start - last_read.get(key, times[0]) >= ttl:
+            filled.pop(key, None)
+            expiry[key] = start + ttl
+        last_read[key] = end if is_read else -math.inf
+        is_fresh = ttl == math.inf or start < expiry.get(key, start)
+        hits.append(is_read and is_fresh and filled.get(key, math.inf) <= start)
         if not is_read:
             filled.pop(key, None)
             written[key] = max(end, written.get(key, end))

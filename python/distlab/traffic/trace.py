@@ -363,7 +363,7 @@ class RequestTrace(Savable):
         """
         return _deferred.logged_summary.summary_of(self, start, end, against)
 
-    def own_work(self, *, cache: int | None = None, backend: Any = None) -> Empirical:
+    def own_work(self, *, cache: int | None = None, ttl: Duration | None = None, backend: Any = None) -> Empirical:
         """Return the distribution of a tier's own service time, for the ``work`` of a :class:`LoadBalancer`.
 
         It rests on the costs of the successful requests. They include the time of any backend, which one of the
@@ -374,6 +374,8 @@ class RequestTrace(Savable):
         cache : int, optional
             The number of keys in a shared LRU cache before the backend, whose entries writes invalidate. Only the
             reads that must have hit it count.
+        ttl : duration, optional
+            The time after which an entry of that cache expires.
         backend : RequestTrace, Distribution or duration, optional
             The backend's log of the same period, or its time for one call per request. Its mean and its variance are
             subtracted, and the shape of the distribution stays.
@@ -394,7 +396,7 @@ class RequestTrace(Savable):
         >>> dl.RequestTrace([0, 1], costs=["30ms", "30ms"]).own_work(backend="20ms")
         Empirical(samples=(0.01, 0.01))
         """
-        return own_work(self, cache, backend)
+        return own_work(self, cache, ttl, backend)
 
     def _responses(self) -> dict[str, NDArray[Any]]:
         """Return the times in nanoseconds of each request and of its response, and its outcome."""

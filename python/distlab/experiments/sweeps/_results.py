@@ -26,6 +26,7 @@ MIN_UNSUCCESSFUL = 0.01
 """The share of failed and unanswered requests from which a latency is marked."""
 
 _SUMMARY_UNITS = {"mean": "s", "p50": "s", "p99": "s", "throughput": "1/s"}
+_ELLIPSIS = "\N{HORIZONTAL ELLIPSIS}"
 _NANOSECONDS = {"ns": 1, "us": 10**3, "ms": 10**6, "s": 10**9, "seconds": 10**9}
 _UNIT_SUFFIX = re.compile(r"(.+)(?<!per)_(ns|us|ms|s|seconds|bytes)")
 _LATENCY = re.compile(r"((mean|median|max|tail|read|write)[_ ])?(latency|p50|p9\d+)([_ ](latency|mean|p50|p9\d+))?")
@@ -183,7 +184,7 @@ def value_texts(values: list[Any]) -> list[str]:
         names = [field.name for field in dataclasses.fields(value) if field.repr]
         varied = [name for name in names if len({repr(getattr(other, name)) for other in peers}) > 1]
         settings = ", ".join(f"{name}={getattr(value, name)}" for name in varied)
-        return settings if varied and len(peers) == len(values) else f"{type(value).__name__}({settings or '…'})"
+        return settings if varied and len(peers) == len(values) else f"{type(value).__name__}({settings or _ELLIPSIS})"
 
     texts = [text(value) for value in values]
     counts = Counter(texts)

@@ -57,11 +57,17 @@ def describe_all(parts: Any) -> dict[str, Description]:
             error = ParameterError if isinstance(name, str) else ParameterTypeError
             raise error("parts", name, "names that are not empty, without '.' and '*'")
     described = {str(name): _describe(f"parts[{name!r}]", part, name) for name, part in parts.items()}
+    has_ttl = any(part.options.get("ttl") is not None for part in described.values())
     for name, part in described.items():
         if (part.backends or part.has_logic) and getattr(part.options.get("work"), "_is_whole_duration", False):
             warn_assumption(
                 f"the work of {name!r} is from logged durations, which include its backend, so that counts twice. "
                 "Give own_work() the cache= or the backend=, or confirm with backend=0"
+            )
+        if has_ttl and getattr(part.options.get("work"), "_assumes_no_ttl", False):
+            warn_assumption(
+                f"the work of {name!r} is from logged reads that were hits only if no entry expired, but a cache has "
+                "a ttl. Give own_work() the ttl= of the logged cache"
             )
     return described
 

@@ -143,8 +143,9 @@ class JoinedPool(_Base):
             if self._system._is_store(part) and not part._traits.is_one_object and part._spec in (None, "kv"):
                 raise ParameterError(parameter, value, f"{allowed}, since the backend {name!r} needs keys")
 
-    def _server(self, name: Any, planned: Collection[str] = ()) -> str:
-        return super()._server(name.removeprefix(f"{self._part_name}.") if isinstance(name, str) else name, planned)
+    def _server(self, name: Any, planned: Collection[str] = (), parameter: str = "server") -> str:
+        name = name.removeprefix(f"{self._part_name}.") if isinstance(name, str) else name
+        return super()._server(name, planned, parameter)
 
     def hit_rate(self, start: units.Duration | None = None, end: units.Duration | None = None) -> float:
         """Return the fraction of cache lookups from ``start`` and before ``end`` that were hits; nan without any."""

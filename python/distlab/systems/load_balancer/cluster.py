@@ -78,7 +78,7 @@ from .theory import (
     warn_of_busy_balancers,
     warn_of_early_retries,
 )
-from .warming import Popularity, popularity_of, warm_contents
+from .warming import Popularity, popularity_of, warm_contents, warn_of_lost_warmth
 from .words import WORDS
 
 __all__ = ["LoadBalancer"]
@@ -346,14 +346,17 @@ class LoadBalancer(Measured, Cluster):
             )
         self._hop = hop_latency(options.get("network"), options.get("service"))
         self._balancer_service = balancer_service(options.get("service"), settings.balancers)
-        warn_of_early_retries(settings, self._hop)
-        for message in unused_options(settings, given):
-            warn_no_effect(message)
         self._has_default_hit_work = cache is not None and hit_work is None
-        if work is not DEFAULT_WORK and longest_work(settings):
-            self._check_free_hits("work=")
+        self._warn_of_options(given)
         if (tolerance := tolerance_of(settings, options.get("network"))) != TOLERANCE:
             self.tolerance = tolerance
+
+    def _warn_of_options(self, given: Mapping[str, Any]) -> None:
+        warn_of_early_retries(self._settings, self._hop)
+        for message in unused_options(self._settings, given):
+            warn_no_effect(message)
+        if given["work"] is not DEFAULT_WORK and longest_work(self._settings):
+            self._check_free_hits("work=")
 
     def _as_part(self, settings: PoolSettings) -> PoolSettings:
         """Return the settings with those that a system gives its pools."""
@@ -499,7 +502,7 @@ class LoadBalancer(Measured, Cluster):
             The priority of each request, in the same forms; 0 by default. Waiting requests of a higher priority go
             first, and an arrival that finds no room displaces the last one of a lower priority.
         warm : bool
-            Whether the caches get, at once, the keys that they would hold after a long run of this workload.
+            Whether the caches get, at once, the keys that they would hold after a long run of this workload alone.
         **options
             As for :class:`distlab.Workload`.
 
@@ -544,6 +547,7 @@ class LoadBalancer(Measured, Cluster):
             self._join(dict.fromkeys(new, client_node(self._settings, demands.classes, self._callees)))
         rng = np.random.default_rng([self.seed, len(self._world.workloads())]) if warmed else None
         for pool, requests in warmed:
+            warn_of_lost_warmth(pool._settings, pool._is_warmed, units.seconds(workload.to_data()["from"]) - self.now)
             pool._is_warmed = True
             pool._set_caches(warm_contents(pool._settings, requests, rng))
         load = super().load(workload)
@@ -728,9 +732,10 @@ class LoadBalancer(Measured, Cluster):
 
     def _cached_servers(self, names: Sequence[Any], planned: Collection[str] = ()) -> list[str]:
         """Validate the names of servers whose caches are flushed."""
+        servers = [self._server(name, planned, "servers") for name in names]
         if self._settings.cache is None:
             raise ParameterError("cache", None, "a number of keys, since a pool without caches has none to flush")
-        return [self._server(name, planned) for name in names]
+        return servers
 
     def _configure(self, server: str, weight: float) -> Self:
         """Send a server's weight to the balancers."""
@@ -740,11 +745,11 @@ class LoadBalancer(Measured, Cluster):
         self.call(OPERATOR, {PROTOCOL: {"configure": member(settings, server, self._scale)}})
         return self
 
-    def _server(self, name: Any, planned: Collection[str] = ()) -> str:
+    def _server(self, name: Any, planned: Collection[str] = (), parameter: str = "server") -> str:
         """Validate the name of a server that exists, or is among the ``planned`` ones."""
-        name = units.text(name, "server", "the name of a server")
+        name = units.text(name, parameter, "the name of a server")
         if name not in self._settings.work and name not in planned:
-            raise ParameterError("server", name, f"the name of a server ({listing([*self.servers, *planned])})")
+            raise ParameterError(parameter, name, f"the name of a server ({listing([*self.servers, *planned])})")
         return str(name)
 
     def _new_weight(self, server: str, value: Any) -> float:

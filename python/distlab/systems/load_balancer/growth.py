@@ -8,6 +8,7 @@ from typing import Any
 
 from ...distributions import Distribution, in_seconds, moments
 from ...errors import ParameterError
+from ...errors.assumption import warn_assumption
 
 Growth = tuple[tuple[int, float], ...]
 """Ascending numbers of requests, each with the factor by which the mean work then exceeds that of a single request."""
@@ -15,6 +16,7 @@ Growth = tuple[tuple[int, float], ...]
 MAX_HELD = 100_000
 MAX_FACTOR = 1e6
 
+_SAME_SHAPE = 0.05
 _EXACT = 128
 """The number of requests up to which the function is called for each number. Then it is called in steps of 5 %."""
 
@@ -29,11 +31,24 @@ def tabulated(function: Callable[[int], Any], most: int | None) -> Growth:
     alone, most = moments(work_alone(function), "work(1)")[0], min(most or MAX_HELD, MAX_HELD)
     if not 0 < alone < math.inf:
         raise ParameterError("work(1)", function(1), "a service time with a finite mean above 0")
-    points, held = [(1, 1.0)], 1
+    points, held, shape = [(1, 1.0)], 1, _shape(work_alone(function))
     while held < most and points[-1][1] < MAX_FACTOR:
         held = min(held + 1 if held < _EXACT else math.ceil(1.05 * held), most)
-        points.append((held, min(moments(_work_at(function, held), f"work({held})")[0] / alone, MAX_FACTOR)))
+        work = _work_at(function, held)
+        points.append((held, min(moments(work, f"work({held})")[0] / alone, MAX_FACTOR)))
+        if abs(_shape(work) - shape) > _SAME_SHAPE * shape:
+            shape = math.nan
+            warn_assumption(
+                f"work({held}) has another shape than work(1), but only its mean is used: the distribution of work(1) "
+                "is scaled to it. Return the same kind of distribution for every number"
+            )
     return tuple(points)
+
+
+def _shape(work: Distribution) -> float:
+    """Return the mean square over the squared mean, which scaling does not change; nan if there is none."""
+    mean, square = moments(work, "work")
+    return square / mean / mean if mean else math.nan
 
 
 def _work_at(function: Callable[[int], Any], held: int) -> Distribution:

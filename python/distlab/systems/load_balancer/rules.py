@@ -217,6 +217,10 @@ A_CORE_FOR_EACH = Rule(
     lambda pool: not (pool.backends or pool.logic) and {workers for workers, _ in _limits(pool)} == {pool.cores},
     "each worker has a core, as it does by default. Set workers= to the number of threads",
 )
+IDLE_CORES = Rule(
+    lambda pool: all(workers < (pool.cores or 0) for workers, _ in _limits(pool)),
+    "a server has more cores than workers, so some stay idle. Set workers= to the number of threads",
+)
 ONE_CHOICE = Rule(
     lambda pool: pool.choices == 1, "with choices=1 a server is picked uniformly at random. Raise choices="
 )

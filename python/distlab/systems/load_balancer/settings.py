@@ -208,7 +208,8 @@ def _ejection(argument: Argument) -> OutlierEjection | None:
         return None
     data = units.instance(argument.value, "ejection", OutlierEjection).to_data()
     limits = float(argument.value.share), _in_seconds(data.get("max_duration")), "ejects_last" not in data
-    return OutlierEjection(data["failures"], units.seconds(data["duration"]), *limits, "half_open" in data)
+    flags = "half_open" in data, "ignores_errors" not in data
+    return OutlierEjection(data["failures"], units.seconds(data["duration"]), *limits, *flags)
 
 
 def _breaker(argument: Argument) -> CircuitBreaker | None:
@@ -519,7 +520,7 @@ class PoolSettings(Savable):
     spares: int = 0
     redispatch: Redispatch | None = _option(None, _redispatch, rules.NOT_WITH_FANOUT, reads_clock=True)
     cores: int | None = _option(
-        None, _count(1, MAX_WORKERS), rules.WORKERS_ARE_CORES, rules.A_CORE_FOR_EACH, reads_clock=True
+        None, _count(1, MAX_WORKERS), rules.WORKERS_ARE_CORES, rules.A_CORE_FOR_EACH, rules.IDLE_CORES, reads_clock=True
     )
     growth: Growth = _option((), _growth, parameter="work", is_shown=False)
     propagate: tuple[str, ...] = ()

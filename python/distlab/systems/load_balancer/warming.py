@@ -13,13 +13,18 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from ... import units
 from ...cluster.workloads.workload import Workload
 from ...errors import ParameterError
+from ...errors.assumption import warn_assumption
 from ...hashing import HashRing, Placement
 from ...hashing.placement import _load
 from ...traffic.labels import indices
 from .demands import MAX_KEYS, key_shares, without_prefix
 from .settings import PoolSettings, points_of
+
+MAX_EXPIRED = 0.05
+"""The share of the ttl that may pass between warming and the start of the workload."""
 
 
 class Popularity(NamedTuple):
@@ -79,6 +84,20 @@ def warm_contents(settings: PoolSettings, requests: Popularity, rng: Any) -> Ite
         present = np.flatnonzero((rng.random(len(kept)) < kept) & (own.rates > 0))
         ages = -np.log1p(-rng.random(len(present))) / own.rates[present]
         yield server, own.keys[present[np.argsort(ages, kind="stable")[: settings.cache][::-1]]].tolist()
+
+
+def warn_of_lost_warmth(settings: PoolSettings, is_warm: bool, delay: float) -> None:
+    """Warn if warming replaces earlier contents, or if they expire in the seconds before their workload starts."""
+    if is_warm:
+        warn_assumption(
+            "warm=True replaces the keys that an earlier workload has put into the caches. Give it only to the "
+            "workload with the most reads, or run all of them until the caches are full"
+        )
+    if settings.ttl is not None and delay > MAX_EXPIRED * settings.ttl:
+        warn_assumption(
+            f"warm=True fills the caches now, and their entries expire in the {units.duration_text(delay)} until the "
+            "workload starts. Run until then, and then add the workload"
+        )
 
 
 def placement_of(saved: bytes) -> Placement:

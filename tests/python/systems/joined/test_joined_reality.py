@@ -5,6 +5,7 @@ import json
 import statistics
 from importlib.resources import files
 
+import numpy as np
 import pytest
 
 import distlab as dl
@@ -119,3 +120,18 @@ def test_whole_durations_as_the_work_before_a_backend_warn():
     with pytest.warns(dl.AssumptionWarning, match="counts twice"):
         site()
     site(backend=0)
+
+
+def test_expired_entries_are_no_hits():
+    def site(work):
+        cache = dl.LoadBalancer(1, work=0, hit_work=0, workers=99, cache=200, ttl="3s", backend="db")
+        web, db = dl.LoadBalancer(work=work, workers=99, backend="cache"), dl.LoadBalancer(work="80ms", workers=99)
+        return dl.System({"web": web, "cache": cache, "db": db}, network=dl.Network(latency=0))
+
+    times, keys = np.arange(2000) / 20, [f"k{key}" for key in np.random.default_rng(0).zipf(1.3, 2000) % 200]
+    logged = site("40ms")
+    logged.workload(trace=dl.RequestTrace(times, keys, kinds=["read"] * 2000))
+    log = dl.RequestTrace(times, keys, costs=[op.completed - op.invoked for op in logged.run().history])
+    assert statistics.mean(log.own_work(cache=200, ttl="3s").samples) == pytest.approx(0.04, rel=0.05)
+    with pytest.warns(dl.AssumptionWarning, match="ttl"):
+        site(log.own_work(cache=200))

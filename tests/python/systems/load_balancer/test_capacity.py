@@ -146,3 +146,24 @@ def test_a_window_counts_an_added_server_from_its_start_and_refuses_the_future()
         with pytest.raises(dl.ParameterError) as raised:
             cluster.utilization(*window)
         assert raised.value.parameter == parameter
+
+
+def test_warmth_that_is_replaced_or_expires_warns():
+    site = dl.System(
+        {"cache": dl.LoadBalancer(1, cache=9, hit_work=0, ttl="5s", backend="db"), "db": dl.LoadBalancer()}
+    )
+    with pytest.warns(dl.AssumptionWarning, match="expire in the 10 s"):
+        site.workload(rate=50, keys=20, warm=True, start="10s")
+    with pytest.warns(dl.AssumptionWarning, match="replaces the keys"):
+        site.run_for("1s").workload(rate=1, keys=900, warm=True)
+
+
+def test_more_cores_than_workers_warn():
+    with pytest.warns(dl.NoEffectWarning, match="more cores than workers"):
+        dl.LoadBalancer(1, cores=8)
+
+
+def test_a_work_function_that_changes_its_shape_warns():
+    with pytest.warns(dl.AssumptionWarning, match=r"work\(5\) has another shape") as caught:
+        dl.LoadBalancer(1, work=lambda held: "10ms" if held < 5 else dl.Exponential("20ms"))
+    assert len(caught) == 1
