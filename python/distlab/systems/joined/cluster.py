@@ -242,6 +242,8 @@ class System(Cluster):
             warn_no_effect("call_timeout applies only to parts without clients: name others, as in {'db': '200ms'}")
         for name, timeout in {**dict.fromkeys(remote, default), **by_part}.items():
             part, timeout_ns = self[name], units.positive(timeout, f"call_timeout[{name!r}]")
+            if isinstance(part, JoinedPool) and part._settings.breaker and part._settings.timeout is None:
+                warn_no_effect(f"the breaker of {name!r} does not count a call_timeout. Give that pool a timeout=")
             nodes = [f"{name}.{node}" for node in part._callable_nodes() or part.nodes] if name in remote else []
             self._world.wire({"entries": {"part": part._part_index, "nodes": nodes, "timeout": timeout_ns}})
 

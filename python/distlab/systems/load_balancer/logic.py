@@ -89,8 +89,8 @@ class BackendRequest:
     ) -> _Call:
         """Return a call to yield, with this request or another, such as ``("write", key, value)``.
 
-        ``timeout`` limits the whole call, with its retries; its outcome is then unknown. In a pool, ``cost`` replaces
-        the ``work``, and ``priority`` orders the queues.
+        ``timeout`` limits the whole call, with its retries; its outcome is then unknown. A pool's own ``timeout``
+        still limits each try. In a pool, ``cost`` replaces the ``work``, and ``priority`` orders the queues.
         """
         if request is not None and not (isinstance(request, tuple | list) and request and isinstance(request[0], str)):
             raise ParameterTypeError("request", request, "a tuple such as ('read', key) or ('write', key, value)")

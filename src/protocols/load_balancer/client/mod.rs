@@ -158,7 +158,13 @@ impl Client {
     pub(super) fn on_timer(&mut self, cx: &mut Context<'_>, timer: Timer) {
         self.succeeded = None;
         match timer {
-            Timer::Timeout(op, ALL_TRIES | DEADLINE) => self.give_up(cx, op, Failure::Timeout),
+            Timer::Timeout(op, ALL_TRIES) => self.give_up(cx, op, Failure::Timeout),
+            Timer::Timeout(op, DEADLINE) => {
+                if self.open.get(&op).is_some_and(|open| !open.live.is_empty()) {
+                    self.count_failure(cx);
+                }
+                self.give_up(cx, op, Failure::Timeout);
+            }
             Timer::Timeout(op, attempt) => self.fail_try(cx, (op, attempt), Failure::Timeout),
             Timer::Again(op) => self.on_again(cx, op),
             Timer::Hedge(op) => self.on_hedge(cx, op),

@@ -203,3 +203,15 @@ def test_the_critical_path_leaves_out_a_straggler(deciding):
     load = site.workload(rate=2, start="2s", until="9s")
     text = str(site.run(until="10s") and load.summary())
     assert "in c " in text and "in a " not in text
+
+
+def impatient(request):
+    return (yield request.call("db", timeout="100ms"))
+
+
+def test_a_breaker_counts_the_timeout_of_a_call_or_warns():
+    site = system({"web": pool(backend=impatient), "db": pool(breaker=dl.CircuitBreaker(3, "9s"))}).pause("db")
+    site.workload(rate=5, arrivals="fixed", limit=10)
+    assert len(site.run(until="3s")["db"].assigned()) == 3
+    with pytest.warns(dl.NoEffectWarning, match="does not count a call_timeout"):
+        system({"web": pool(backend="db"), "db": pool(breaker=dl.CircuitBreaker())}, call_timeout={"db": "1s"})
