@@ -220,3 +220,10 @@ def test_a_flush_and_fast_failures_are_marked(is_joined):
     texts = [text.get_text().replace("cache.", "") for ax in figure.axes for text in ax.texts]
     assert sorted(text for text in texts if "s0" in text) == ["s0 fails fast", "s0, s1 flushed"]
     assert (3, 1) in [(art.get_x(), art.get_width()) for art in figure.axes[0].patches if hasattr(art, "get_x")]
+
+
+def test_the_calls_of_a_crashed_caller_are_no_latency_of_its_backend():
+    site = dl.System({"web": Pool(2, work="1ms", workers=99, backend="db"), "db": Pool(1, work="50ms", workers=99)})
+    site.workload(rate=200, until="4s")
+    ax = site.at("2s").crash("web", duration="1s").run(until="9s").plot(parts="db", show="latency")
+    assert len(site["db"].history) > sum(op.status == "ok" for op in site["db"].history) and ax.get_ylim()[1] < 0.1

@@ -100,7 +100,7 @@ def tiers(system: System, ax: Axes | None = None, *, parts: Any = None, window: 
         for panel, column in zip(panels, columns, strict=True):
             panel.set(xlim=(begin, end), gid=f"{label} {column}")
             if column == "latency":
-                _latency(panel, row.requests, edges)
+                _latency(panel, row.awaited(), edges)
             elif column == "hit_rate":
                 _hit_rate(panel, row, edges)
             elif column == "utilization":
@@ -110,7 +110,7 @@ def tiers(system: System, ax: Axes | None = None, *, parts: Any = None, window: 
             elif column == "requests":
                 _rates(panel, row.rates(edges), edges)
             else:
-                _steps(panel, row.queue(edges, load, run), edges)
+                _steps(panel, row.queue(edges, load), edges)
         name = short(label, 18) + (f"\n({len(row.parts)} parts)" if len(row.parts) > 1 else "")
         panels[0].set_ylabel(name, rotation=0, ha="right", va="center", weight="bold", labelpad=8)
         _mark_faults(panels, run, groups[label], system.now)
@@ -151,13 +151,22 @@ class _Row:
         from ...systems.joined.records import PoolLogs, requests_of
         from ...systems.load_balancer import LoadBalancer
 
-        self.parts, self._nodes = [system[name] for name in names], system._world.names
+        self.parts = [system[name] for name in names]
         self.pools = [PoolLogs(part) for part in self.parts if isinstance(part, LoadBalancer)]
         self.servers = [ServerCounts(logs, run) for logs in self.pools]
         self.caches = [logs for logs in self.pools if logs.settings.cache]
         each = list(map(requests_of, self.parts))
         ops = {name: np.concatenate([columns[name] for columns in each]) for name in each[0]}
-        self.requests, self.caller = Load.of_outcomes(ops, system.now), ops["caller"]
+        self.requests = Load.of_outcomes(ops, system.now)
+        self.ended = np.nan_to_num(self.requests.completed, nan=np.inf)
+        """The time of each response, or of the crash of a caller that had none yet; otherwise infinity."""
+        for caller in np.unique(ops["caller"][np.isinf(self.ended) & (ops["caller"] >= 0)]):
+            for crash in (span.start for span in run.spans.get(system._world.names[caller], ()) if span.state == DOWN):
+                self.ended[np.isinf(self.ended) & (ops["caller"] == caller) & (self.requests.invoked <= crash)] = crash
+
+    def awaited(self) -> Load:
+        """Return the requests, without those whose callers have crashed: their waits say nothing about this part."""
+        return self.requests.pick(self.requests.answered | np.isinf(self.ended))
 
     def rates(self, edges: Floats) -> dict[str, Floats]:
         """Return the requests and the responses per second."""
@@ -170,14 +179,10 @@ class _Row:
             rates["with retries"] = rate(np.concatenate([requests.invoked, *retries]), edges)
         return rates
 
-    def queue(self, edges: Floats, load: NodeLoad, run: Run) -> dict[str, Floats]:
+    def queue(self, edges: Floats, load: NodeLoad) -> dict[str, Floats]:
         """Return the mean number of requests that a pool's nodes hold, or that another part has not answered."""
         if not self.pools:
-            called, ended = self.requests.invoked, np.nan_to_num(self.requests.completed, nan=np.inf)
-            for caller in np.unique(self.caller[np.isinf(ended) & (self.caller >= 0)]):
-                for crash in (span.start for span in run.spans.get(self._nodes[caller], ()) if span.state == DOWN):
-                    ended[np.isinf(ended) & (self.caller == caller) & (called <= crash)] = crash
-            areas = [np.maximum(np.minimum(ended, edge) - called, 0).sum() for edge in edges]
+            areas = [np.maximum(np.minimum(self.ended, edge) - self.requests.invoked, 0).sum() for edge in edges]
             return {"in progress": np.diff(areas) / np.diff(edges)}
         workers = {
             f"{logs.pool._part_name}.{node}": logs.settings._workers_of(node) if node in logs.settings.work else 1
