@@ -100,13 +100,30 @@ def _backend_moments(trace: Any, backend: Any) -> tuple[float, float]:
     if not isinstance(backend, type(trace)):
         mean, square = moments(backend, "backend")
         return mean, square - mean**2
-    costs, calls = _costs(backend, "backend"), len(backend) / len(trace)
-    spans = [float(own.times[-1] - own.times[0]) for own in (trace, backend)]
-    if min(spans) < 0.8 * max(spans):
-        lengths = " and ".join(map(units.duration_text, spans))
-        raise ParameterError("backend", backend, f"a log of the same period, but the two last {lengths}")
+    costs, has_failed = _costs(backend, "backend"), backend._statuses != 0
+    _check_periods(trace, backend)
+    # Only successful requests count. A failed call has failed its request, unless there are too few of those.
+    fatal = min(np.count_nonzero(trace._statuses), np.count_nonzero(has_failed))
+    weights = np.where(has_failed, 1 - fatal / max(np.count_nonzero(has_failed), 1), 1.0)
+    if not weights.any():
+        raise ParameterError("backend", backend, "a trace with a successful request")
+    calls, mean = weights.sum() / (len(trace) - fatal), np.average(costs, weights=weights)
+    variance = np.average((costs - mean) ** 2, weights=weights)
     # A request makes the next lower or the next higher whole number of calls.
-    return calls * costs.mean(), calls * costs.var() + (calls % 1) * (1 - calls % 1) * costs.mean() ** 2
+    return calls * mean, calls * variance + (calls % 1) * (1 - calls % 1) * mean**2
+
+
+def _check_periods(trace: Any, backend: Any) -> None:
+    """Refuse logs of very different lengths, and warn if chance does not explain a smaller difference."""
+    spans = [float(own.times[-1] - own.times[0]) for own in (trace, backend)]
+    lengths, share = " and ".join(map(units.duration_text, spans)), min(spans) / max(spans) if any(spans) else 1
+    if share < 0.8:
+        raise ParameterError("backend", backend, f"a log of the same period, but the two last {lengths}")
+    if 1 - share > max(0.02, 8 / min(len(trace), len(backend))):
+        warn_assumption(
+            f"the two logs last {lengths}, so the calls per request may be wrong by {1 - share:.0%}. Cut them to "
+            "the same period"
+        )
 
 
 def _subtracted(samples: NDArray[np.float64], mean: float, variance: float) -> NDArray[np.float64]:

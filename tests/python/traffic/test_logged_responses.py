@@ -132,3 +132,24 @@ def test_keys_that_occur_once_warn_of_the_hit_rate():
     dl.LoadBalancer(1).workload(rate=5, keys=trace)
     with pytest.warns(dl.AssumptionWarning, match="about 30% of real requests"):
         dl.LoadBalancer(1, cache=99, hit_work=0).workload(rate=5, keys=trace)
+
+
+def log_of(costs, has_failed, count=None):
+    rows = [
+        f"{row / 10},{cost},{500 if bad else 200}"
+        for row, (cost, bad) in enumerate(zip(costs, has_failed, strict=True))
+    ]
+    return dl.RequestTrace.read(io.StringIO("\n".join(["time,duration_ms,status", *rows[:count]])))
+
+
+@pytest.mark.parametrize("is_fatal", [False, True])
+def test_fast_failures_of_the_backend_do_not_count_as_own_work(is_fatal):
+    failed = np.arange(2000) % 4 == 0
+    calls = np.where(failed, 2, 90)
+    work = log_of(calls + 30, failed & is_fatal).own_work(backend=log_of(calls, failed))
+    assert np.mean(work.samples) == pytest.approx(0.03)
+
+
+def test_logs_of_somewhat_different_periods_warn():
+    with pytest.warns(dl.AssumptionWarning, match="same period"):
+        log_of([120] * 400, [0] * 400).own_work(backend=log_of([90] * 400, [0] * 400, 350))
