@@ -105,6 +105,9 @@ def _difference(result: Runs, runs: NDArray[np.bool_], base: NDArray[np.bool_]) 
     mean, low, high = result.mean(runs) - result.mean(base), math.nan, math.nan
     if not math.isnan(mean):
         low, high = replication_interval(result.by_seed(runs) - result.by_seed(base))
+    if low == high and result.is_availability and not (runs == base).all():  # no run has shown the rare outcome
+        own, other = result.interval(runs), result.interval(base)
+        low, high = own[0] - other[1], own[1] - other[0]
     verdict = "lower" if high < 0 else "higher" if low > 0 else "equal" if low == high == 0 else "unclear"
     if result.collapsed(runs) or result.collapsed(base):
         verdict = "collapsed" if result.collapsed(runs) else "baseline collapsed"

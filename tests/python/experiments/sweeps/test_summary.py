@@ -114,3 +114,8 @@ def test_an_availability_names_the_requests_in_flight():
     assert f"{found['unanswered'].sum()} unanswered requests count as unavailable" in repr(
         found.summary("availability")
     )
+
+
+def test_availabilities_without_a_failure_are_not_known_to_be_equal():
+    table = swept(served, {"servers": [1, 2]}, 3).summary("availability", against=1)
+    assert table["difference_low"][1] < 0 < table["difference_high"][1] and table["comparison"][1] == "unclear"
