@@ -57,6 +57,7 @@ WARNED = [  # the option, its value, and the options that leave it without effec
     ("backlog", 5, QUEUE | {"red": (1, 4)}),
     ("workers", 9, NO_ROOM),
     ("cores", 2, {}),
+    ("cores", 8, {}),
     ("discipline", SHARING, QUEUE),
     ("discipline", SHARING, QUEUE | {"backend": "db"}),
     ("discipline", SHARING, NO_ROOM),
