@@ -103,8 +103,9 @@ def _backend_moments(trace: Any, backend: Any) -> tuple[float, float]:
     costs, has_failed = _costs(backend, "backend"), backend._statuses != 0
     _check_periods(trace, backend)
     # Only successful requests count. A failed call has failed its request, unless there are too few of those.
-    fatal = min(int(np.count_nonzero(trace._statuses)), int(np.count_nonzero(has_failed)))
-    weights = np.where(has_failed, 1 - fatal / max(np.count_nonzero(has_failed), 1), 1.0)
+    failed = int(np.count_nonzero(has_failed))
+    fatal = min(int(np.count_nonzero(trace._statuses)), failed)
+    weights = np.where(has_failed, 1 - fatal / max(failed, 1), 1.0)
     if not weights.any():
         raise ParameterError("backend", backend, "a trace with a successful request")
     calls, mean = weights.sum() / (len(trace) - fatal), np.average(costs, weights=weights)

@@ -325,8 +325,11 @@ class RequestTrace(Savable):
         return dict(self._assumed)
 
     @property
-    def latency(self) -> Latency:
-        """The logged durations of whole requests in seconds, in the form of :attr:`Load.latency`. Plots take both."""
+    def latency(self) -> Latency | None:
+        """The logged durations of whole requests in seconds, as in :attr:`Load.latency`; None without durations."""
+        return None if self._latencies is None and self._costs is None else self._logged_latency()
+
+    def _logged_latency(self) -> Latency:
         responses = self._responses()
         columns = {"invoked": self.times, "completed": responses["replied_ns"] / units.SECOND, "status": self._statuses}
         return Latency((responses["replied_ns"] - responses["called_ns"]) / units.SECOND, columns)

@@ -98,7 +98,7 @@ class Load:
         if isinstance(source, Load):
             return source
         source = source.history if isinstance(source, Cluster) else source
-        source = source.latency if isinstance(source, RequestTrace) else source
+        source = source._logged_latency() if isinstance(source, RequestTrace) else source
         columns = source._operations() if isinstance(source, Latency) else columns_of(source, "load")
         invoked = np.asarray(column(columns, "invoked"), dtype=np.float64)
         arrays = (
