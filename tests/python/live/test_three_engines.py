@@ -50,6 +50,7 @@ SCRIPTS = {
             send("b", "a", ("write", "across the partition")),
             ("heal",),
             send("b", "a", ("write", "after it")),
+            call("a"),  # its response waits for the sync, which a live crash could otherwise precede
             ("crash", "a"),
             send("b", "a", ("write", "while down")),
             ("recover", "a"),
