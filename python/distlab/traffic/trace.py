@@ -130,7 +130,7 @@ class RequestTrace(Savable):
     _is_log: ClassVar[bool] = False
     _has_logged_costs: ClassVar[bool] = False  # whether the costs are response times, which include any backend
 
-    # How the recorded requests have ended. Copies keep these, but they do not affect a replay or a comparison.
+    # The logged durations and outcomes. Copies keep them, but they do not affect a replay or equality.
     _latencies: ClassVar[bytes | None] = None  # None if the costs are the only durations
     _outcomes: ClassVar[bytes | None] = None
 
