@@ -67,6 +67,8 @@ def heading_and_stretches(scene: Scene, lane: str) -> tuple[str, list[Stretch]]:
     steps = [step for step in scene.steps if step.lane == lane]
     roles = {band.text for band in (role, *(step.role for step in steps)) if band and band.text}
     is_fixed = len(roles) == 1 and (bool(role.text) or outage == DOWN) and all(step.role != Band() for step in steps)
+    if is_fixed and any(step.kind == "crash" for step in steps):  # another node may have had the role meanwhile
+        is_fixed = not any(step.role and step.role.text in roles for step in scene.steps if step.lane != lane)
     stretches = [Stretch(None, None, state if state.text or is_fixed else role, outage)]
     for step in steps:
         role, state, outage = step.role or role, step.state or state, outage_after(step, outage)

@@ -56,13 +56,18 @@ def columns(lanes: Sequence[str], widths: Iterable[tuple[list[tuple[int, int]], 
 def stub_drop(arrow: Arrow, places: dict[str, int], zoom: float) -> float:
     """Return how far down a message without a target reaches. Those of one step fan out."""
     rank = [other for other in arrow.source.sent if other.target is None and other.to == arrow.to].index(arrow)
-    return zoom * (12 + 3 * abs(places[arrow.to] - places[arrow.source.lane]) + ROW * rank)
+    start = places[arrow.source.lane]
+    reach = places[arrow.to] - start
+    # It would lie on an arrow that goes further in the same direction.
+    rank += any(other.target and (places[other.to] - start) * reach > reach**2 for other in arrow.source.sent)
+    return zoom * (12 + 3 * abs(reach) + ROW * rank)
 
 
 def rows(scene: Scene, texts_beside: Callable[[Step], int], zoom: float) -> Rows:
     """Set the ``y`` of every step. ``texts_beside`` counts the lines of text that a step has beside its lifeline."""
     places, room = {lane: place for place, lane in enumerate(scene.lanes)}, ROW * zoom
-    arrival, pause = _arrivals(scene, places, zoom), PAUSE * usual_delay(scene)
+    arrival, delay = _arrivals(scene, places, zoom), usual_delay(scene)
+    pause = PAUSE * delay
     first_steps, fold_ends = {fold.first for fold in scene.folds}, {fold.last: fold.end for fold in scene.folds}
     bottom, time, breaks = 20.0 * zoom, scene.steps[0].time, []
     free = defaultdict[str, float](float)  # the next position on each lifeline
@@ -75,7 +80,9 @@ def rows(scene: Scene, texts_beside: Callable[[Step], int], zoom: float) -> Rows
             breaks += [bottom + room] if is_break else []
             bottom += 2.2 * room
         sent_earlier = [step for step in group if step.cause and step.cause.time < step.time]
-        floor = max([bottom + 3 * zoom, *(free[step.lane] for step in group[:1]), *map(arrival, sent_earlier)])
+        # A clearly later event must not seem to share the row of an earlier one, and so its time.
+        gap = 13 if scene.is_timed and group[0].time - time > delay / 4 and not group[0].received else 3
+        floor = max([bottom + gap * zoom, *(free[step.lane] for step in group[:1]), *map(arrival, sent_earlier)])
         previous: dict[str, Step] = {}
         for step in group:
             if step.kind == "fault" or (step.begins and any(other.completes for other in previous.values())):

@@ -220,6 +220,8 @@ class _Reader:
             self._arrows[row.id] = Arrow(row.id, row.label, step, self.run.lane_of(row.peer), row.node)
             step.sent.append(self._arrows[row.id])
             self._last_send = row.number, row.id
+        elif part and row.label == "lie":
+            step.notes.append("falsifies a message")
         elif part and row.label == "called":
             if part == self.run.part:
                 self._begin(step, part, row.id)

@@ -103,6 +103,9 @@ def _causes(scene: Scene, kept: set[Step], lanes: set[str], followed: Collection
             seen.add(step)
             yield step
             if step.kind == "timer":
+                # A backoff has no meaning without the timeout that began it. A periodic timer needs no earlier one.
+                if (armed := step.cause) and armed.kind == "timer" and armed.text not in ("", step.text):
+                    yield from () if armed.sent else [armed]
                 break
             # Another operation's message can explain a response, as the release of a lock does, but not a batch.
             owners = step.received.owners if step.received and followed else None

@@ -74,7 +74,7 @@ WORDS = Words(
         "silence": "heartbeat timeout",
         "released": "lease expires",
     },
-    notes={"suspected": "suspects a server", "steps down": "steps down"},
+    notes={"suspected": "suspects a server", "steps down": "steps down", "refused": "rejects a stale message"},
     roles={"client": "", "configuration": "configuration service", "outside": "left out"},
     tones={
         **dict.fromkeys(("head", "tail", "sequencer"), "good"),

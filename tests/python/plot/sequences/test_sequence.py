@@ -396,3 +396,24 @@ def test_a_role_from_before_the_followed_operation_is_not_drawn_as_its_effect():
 def test_the_interactive_diagram_has_the_outages_from_before_its_rows():
     trace = elected().crash("n2").run_for("1s").set_trace("full", clear=True).run_for("0.1s").trace
     assert encode(trace, dl.causality(trace))["spans"] == [(2, 0, -1, "down")]
+
+
+def test_a_rejected_update_and_a_falsified_message_are_marked():
+    pair = dl.PrimaryBackup(2, detector=dl.Timeout("100ms"), trace="full").pause("n0")
+    pair.client("ann").put("x", 1)
+    assert any("rejects a stale message" in text for text in texts(pair.at("300ms").resume("n0").run(until="320ms")))
+    raft = elected()
+    raft.lie(raft.leader, set={"term": 0}, kind="append_entries").client("ann").put("x", 1)
+    assert any(text.startswith("falsifies a message") for text in texts(raft.run_for("5ms"), window=("1s", "1.005s")))
+
+
+def test_a_backoff_comes_with_its_timeout():
+    pool = dl.LoadBalancer(2, work="1ms", timeout="50ms", retry=dl.Retry("1ms", tries=2), trace="full").crash("s0")
+    request = pool.request()
+    assert {"timeout", "end of the wait"} <= set(texts(pool.run(until="200ms"), follow=request))
+
+
+def test_a_later_crash_does_not_share_the_row_of_an_arrival():
+    chain = dl.Chain(3, network=dl.Network(latency="1ms"), trace="full")
+    chain.client("ann").put("x", 1)
+    assert {"1.0 ms", "1.5 ms"} <= set(texts(chain.at("1.5ms").crash("n1").run(until="40ms")))
