@@ -213,6 +213,10 @@ class _Reader:
         times = times[order]
         self._report_assumed_seconds(times)
         interval = self._interval(times, first_reading)
+        if interval and "time" in self.auto and "msec" in map(self.records.header.__getitem__, self.records.unused()):
+            self.warnings.append(
+                f"{self.records.name}: the times are rounded, but the field 'msec' has exact ones; pass time='msec'"
+            )
         if durations is not None:
             times, order = self._arrivals(times, durations[order], order, interval, first_reading is not None)
         elif interval:

@@ -153,3 +153,36 @@ def test_fast_failures_of_the_backend_do_not_count_as_own_work(is_fatal):
 def test_logs_of_somewhat_different_periods_warn():
     with pytest.warns(dl.AssumptionWarning, match="same period"):
         log_of([120] * 400, [0] * 400).own_work(backend=log_of([90] * 400, [0] * 400, 350))
+
+
+def whole_seconds(seconds, more=""):
+    line = '1.2.3.4 - - [01/May/2024:12:{:02}:{:02} +0000] "GET /a HTTP/1.1" 200 5 "-" "curl" rt=0.020{}\n'
+    times = (tenth / 10 for tenth in range(9, 10 * seconds + 1))
+    return io.StringIO("".join(line.format(*divmod(int(time), 60), more.format(1714564800 + time)) for time in times))
+
+
+def test_a_short_log_with_rounded_times_doubts_its_throughput():
+    short = dl.RequestTrace.read(whole_seconds(20))
+    assert short.summary().throughput < 9.5 and "throughput may be up to 10% too low" in repr(short.summary())
+    assert short.summary(2, 18).throughput == pytest.approx(10, rel=0.01) and "rounded" not in repr(
+        short.summary(2, 18)
+    )
+    assert "rounded" not in repr(dl.RequestTrace.read(whole_seconds(200)).summary())
+
+
+def test_exact_times_beside_rounded_ones_are_named():
+    with pytest.warns(RuntimeWarning, match="time='msec'"):
+        dl.RequestTrace.read(whole_seconds(5, " msec={:.3f}"))
+    assert dl.RequestTrace.read(whole_seconds(5, " msec={:.3f}"), time="msec").summary().throughput > 10
+
+
+def test_a_comparison_with_an_unfinished_replay_warns():
+    log = dl.RequestTrace([0, 1, 2], costs=["10ms"] * 3)
+    pool = dl.LoadBalancer(1)
+    replay = pool.workload(trace=log)
+    pool.run(until="1.5s")
+    with pytest.warns(dl.AssumptionWarning, match="has run for 1.5 s, but the log has requests until 2 s"):
+        log.summary(against=replay)
+    assert log.summary(0, "1.5s", against=replay)["log"][0] == 2
+    pool.run()
+    assert log.summary(against=replay)["model"][0] == 3

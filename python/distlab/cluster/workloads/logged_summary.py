@@ -7,6 +7,7 @@ import math
 from ... import units
 from ..._core import nanoseconds
 from ...errors import ParameterError, ParameterTypeError
+from ...errors.assumption import warn_assumption
 from ...frames import Table
 from ...traffic.trace import RequestTrace
 from ...units import Duration
@@ -15,6 +16,9 @@ from .workload import Load
 
 _COMPARED = ("throughput", "mean", "p50", "p99")
 """The figures whose difference is relative. That of the availability is in percentage points."""
+
+_COARSE = 0.02
+"""The error of a throughput from rounded times that is worth a remark."""
 
 
 def summary_of(
@@ -27,13 +31,32 @@ def summary_of(
     if end_ns is not None and end_ns <= begin:
         raise ParameterError("end", end, f"a time after the start, {units.seconds(begin):g} s")
     own = summarize(responses, begin, end_ns, min(end_ns or last, last), last, ())
-    if trace._outcomes is None:
-        own._source_remark = "The trace has no statuses, so every request counts as a success."
+    remarks = ["The trace has no statuses, so every request counts as a success."] * (trace._outcomes is None)
+    # The log may cover only a part of its first and of its last interval.
+    partial = trace._spread * ((begin < trace._spread) + (min(end_ns or last, last) > last - trace._spread))
+    if (share := partial / max(min(end_ns or last, last) - begin, 1)) > _COARSE:
+        remarks.append(
+            f"Its times are rounded to {units.seconds(trace._spread):g} s, so the throughput may be up to "
+            f"{min(share, 1):.0%} too low. Give a start and an end within the log."
+        )
+    own._source_remark = " ".join(remarks)
     if against is None:
         return own
     if not isinstance(against, Load | LoadSummary | RequestTrace):
         raise ParameterTypeError("against", against, "a Load, its summary, or another RequestTrace")
+    if isinstance(against, Load):
+        _check_covered(against, min(end_ns or last, int(responses["called_ns"].max())))
     return _beside(own, against if isinstance(against, LoadSummary) else against.summary(start, end))
+
+
+def _check_covered(load: Load, last_request_ns: int) -> None:
+    """Warn if a model has not run up to the last request of the log that it is compared with."""
+    if (now := load._cluster._world.now) < last_request_ns:
+        warn_assumption(
+            f"the model has run for {units.seconds(now):g} s, but the log has requests until "
+            f"{units.seconds(last_request_ns):g} s, so their figures are of different periods. Run it further, or give "
+            "start and end"
+        )
 
 
 def _beside(log: LoadSummary, model: LoadSummary) -> Table:
