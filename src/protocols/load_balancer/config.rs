@@ -337,6 +337,9 @@ pub struct ServerConfig {
     /// Whether a health check waits for a worker, as a request does.
     #[serde(default)]
     pub queues_probes: bool,
+    /// Whether a health check is served as a request, with its work and its call to the backend.
+    #[serde(default)]
+    pub serves_probes: bool,
     /// Whether a killed server refuses health checks, instead of ignoring them.
     #[serde(default)]
     pub refuses_probes: bool,
@@ -379,9 +382,10 @@ pub enum Route {
     Part(PartId),
     /// The request goes to the owner of its key. The list has the part for each server of the placement.
     Shards(Placed, Vec<PartId>),
-    /// A user's state machine. Its command is `[request, results so far, random number, time]`. Its result is
-    /// `["calls", parts, requests, contexts, successes needed]`, `["sleep", time]` or `[outcome, value]`. A context
-    /// is null or `[cost, priority, timeout]`. If the number of successes is null, all results are awaited.
+    /// A user's state machine. Its command is `[request, results so far, random number, time, requests held]`. Its
+    /// result is `["calls", parts, requests, contexts, successes needed]`, `["sleep", time]`, `["pause", time]`,
+    /// `["crash", time or null]` or `[outcome, value]`. A context is null or `[cost, priority, timeout]`. If the number
+    /// of successes is null, all results are awaited.
     Logic(Custom),
 }
 

@@ -14,7 +14,7 @@ pub enum Msg {
     Request(Request),
     /// A try, from a balancer to one of its servers, or its cancellation, which views show as `cancel`.
     Forward(Forward),
-    /// The result of a forward, from a server to the balancer, or the refusal of a health check.
+    /// The result of a forward, from a server to the balancer, or the failure of a health check.
     Finished {
         /// The incarnation of the balancer that sent the forward, from 1. It is 0 for the health check of round `id`.
         incarnation: u32,
@@ -69,7 +69,7 @@ pub enum Msg {
     Configured(OpId),
 }
 
-/// The incarnation in a [`Msg::Finished`] that refuses a health check.
+/// The incarnation in a [`Msg::Finished`] that fails a health check.
 pub(super) const OF_PROBE: u32 = 0;
 
 shows_demand! {

@@ -135,6 +135,9 @@ impl Protocol for Node {
             (Self::Balancer(it), Timer::Audit) => !it.needs_audit(),
             (Self::Client(client), Timer::Audit) => !client.needs_audit(),
             (Self::Client(it), Timer::Configure(op)) => it.is_overdue(*op),
+            (Self::Server(server), Timer::Work(_) | Timer::Share | Timer::Again(_)) => {
+                server.holds_only_probes()
+            }
             (_, Timer::Report | Timer::Probe | Timer::Readmit(_) | Timer::Warm(_) | Timer::Breaker) => true,
             _ => false,
         }

@@ -7,7 +7,7 @@ use std::sync::{Arc, LazyLock};
 use distlab_data::{Deserialize, Serialize};
 
 use crate::{
-    Access, KvRequest, NodeId, OpId, Operation, Outcome, Protocol, Request, Time, Value, Verb, label,
+    Access, Fault, KvRequest, NodeId, OpId, Operation, Outcome, Protocol, Request, Time, Value, Verb, label,
 };
 
 /// The index of a part.
@@ -92,6 +92,8 @@ pub trait Calls {
     }
     /// Sets the body of the handler's next message or reply.
     fn attach(&mut self, body: &Value);
+    /// Injects a fault of this node once the handler has returned, and repairs it after `duration` if that is given.
+    fn inject(&mut self, _fault: Fault, _duration: Option<Time>) {}
 }
 
 /// Returns the list for a workload's request, in which `key` stands for its key.

@@ -16,7 +16,9 @@ use super::{Core, Event, World};
 use crate::interface::joining::{CallContext, CallResult, Calls, Carriers, Envelope, Origin, PartId};
 use crate::machine::node::Machine;
 use crate::network::transfer::Transfer;
-use crate::{Cx, Error, Input, NO_LOAD, NodeId, Op, OpId, Order, Outcome, Protocol, RowKind, Value};
+use crate::{
+    Cx, Error, Fault, Input, NO_LOAD, NodeId, Op, OpId, Order, Outcome, Protocol, RowKind, Time, Value,
+};
 
 /// A call whose result has not reached its caller.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -127,6 +129,14 @@ impl<P: Protocol> Calls for Port<'_, P> {
 
     fn attach(&mut self, body: &Value) {
         self.joined().handling.attached = body.clone();
+    }
+
+    fn inject(&mut self, fault: Fault, duration: Option<Time>) {
+        let (now, repair) = (self.core.now, duration.zip(fault.repair()));
+        self.core.queue.push(now, Event::Fault(Box::new(fault)));
+        if let Some((duration, repair)) = repair {
+            self.core.queue.push(now.saturating_add(duration), Event::Fault(Box::new(repair)));
+        }
     }
 }
 

@@ -19,6 +19,8 @@ OPTIONS = [
     {"health_check": dl.HealthCheck("200ms", timeout="300ms")},
     {"health_check": dl.HealthCheck("100ms", 1, 1, queued=True, timeout="500ms", share=0.5)},
     {"health_check": dl.HealthCheck("200ms", share=0.3)},
+    {"health_check": dl.HealthCheck("200ms", timeout="1s", deep=True)},
+    {"health_check": dl.HealthCheck("1s", 2, 1, deep=True)},
     {"ejection": dl.OutlierEjection(1, "200ms", 1, "200ms", keep_last=False)},
     {"retry": dl.Retry("5ms", tries=3, on="refused")},
     {"retry": dl.Retry("5ms", tries=2, on=["timeout", "no server"]), "timeout": "2s"},

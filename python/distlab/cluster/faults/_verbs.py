@@ -10,9 +10,12 @@ from ...errors import ParameterError
 from ...errors.guesses import explains_options
 from ...errors.no_effect import warn_no_effect
 
-__all__ = ["METHOD_ADVICE", "ended_by_defaults", "verb"]
+__all__ = ["LINKS", "METHOD_ADVICE", "ended_by_defaults", "verb"]
 
 _Method = TypeVar("_Method", bound=Callable[..., Any])
+
+LINKS = "partition or isolation"
+"""The subject of the faults that one repair ends together."""
 
 METHOD_ADVICE = {
     **dict.fromkeys(("restart", "reboot"), 'use recover("n0") after a crash, or crash("n0", duration="1s") for both'),

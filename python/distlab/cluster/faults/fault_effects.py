@@ -14,6 +14,7 @@ from ...errors.no_effect import warn_no_effect
 from ...errors.vacuous import QUIET
 from ..interface import ClusterInterface
 from ..nodes._context_use import context_use
+from ._verbs import LINKS
 from .plan import Fault, Plan
 
 if TYPE_CHECKING:
@@ -42,6 +43,9 @@ _STOPS = ("crash", "process_crash", "wipe", "pause")
 _OTHER_SEEDS = 20
 """The number of seeds with which a hazard must yield no fault, so that its absence is not taken for chance."""
 
+_MAX_TIMED = 500
+"""The number of latest faults with a duration that a new one is compared with."""
+
 _SET_SYNC = 'Create the cluster with disk=dl.Disk(sync="1ms")'
 _EXTRA_OF_A_POOL = (
     "slow(extra=...) does not lengthen a pool's work: a server spends that time on each message, one at a time, "
@@ -69,12 +73,15 @@ class Uses(NamedTuple):
 class FaultEffects(ClusterInterface):
     """Checks whether the faults and options of a cluster can act. In doubt there is no warning."""
 
-    _kept: ClassVar[tuple[str, ...]] = ("_disk_options", "_fault_kinds", "_role_times", "_served_nodes", "_warned")
+    _kept: ClassVar[tuple[str, ...]] = (
+        *("_disk_options", "_fault_kinds", "_role_times", "_served_nodes", "_timed_faults", "_warned"),
+    )
     # The next three are None in a cluster that an older version has saved.
     _served_nodes: frozenset[str] | None = None  # the nodes that have been given a service time, or ALL_NODES
     _disk_options: tuple[str, ...] | None = None  # the options of the disk that differ from their defaults
     _fault_kinds: frozenset[str] | None = None  # the kinds of the faults that were injected or scheduled
     _role_times: frozenset[int] = frozenset()  # the times in ns of the faults on roles that may still miss
+    _timed_faults: tuple[tuple[str, int, int], ...] = ()  # the subject, start and end in ns of those with a duration
     _warned: frozenset[str] = frozenset()  # the subjects of the warnings that a cluster and its copies issue only once
 
     def _warn_once(self, subject: str, warn: Callable[[str], None], message: str) -> None:
@@ -200,6 +207,22 @@ class FaultEffects(ClusterInterface):
                 f"nemesis: no fault is scheduled for {', '.join(repr(it.strike) for it in hazards)}. Set a later "
                 "until=, a shorter Hazard(every=...), or most_down=, which is a minority of the nodes by default"
             )
+
+    def _check_overlap(self, subjects: Sequence[str], start: int, end: int) -> None:
+        """Warn if a fault that lasts from ``start`` to ``end`` (in ns) meets another of the same kind and target."""
+        if QUIET.get() or "overlap" in self._warned:
+            return
+        timed, named = [fault for fault in self._timed_faults if fault[2] > self._world.now], set(subjects)
+        for subject, began, ended in timed:
+            # At one instant, the repair of an earlier call comes first. Links that heal together do add up.
+            if subject in named and start < ended and began <= end and (subject != LINKS or end != ended):
+                message = (
+                    f"two faults overlap: {subject} from {units.seconds(began):g} s to {units.seconds(ended):g} s, and "
+                    f"from {units.seconds(start):g} s to {units.seconds(end):g} s. They do not add up, and the first "
+                    "repair ends both. Give faults that follow each other, in their order"
+                )
+                self._warn_once("overlap", warn_assumption, message)
+        self._timed_faults = (*timed, *((subject, start, end) for subject in subjects))[-_MAX_TIMED:]
 
     def _has_workers(self, node: str) -> bool:
         """Return whether a node serves requests with workers, apart from the processor that handles its messages."""

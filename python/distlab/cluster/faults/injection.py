@@ -19,7 +19,7 @@ from ...errors import ParameterError, ParameterTypeError
 from ...errors.guesses import missing_attribute
 from ...units import Duration
 from ._durations import in_nanoseconds
-from ._verbs import METHOD_ADVICE, ended_by_defaults, verb
+from ._verbs import LINKS, METHOD_ADVICE, ended_by_defaults, verb
 from .lying import with_values
 from .selection import selectors
 
@@ -240,16 +240,27 @@ class FaultVerbs(RenamedMethods):
         """Return the object that schedules faults so much later than this one does."""
         raise TypeError("faults need a Cluster, a Schedule or a Plan")  # pragma: no cover
 
-    def _repairs(self, duration: Duration | None) -> FaultVerbs | None:
-        """Validate the duration of a fault, and return the object that schedules its repair, if it has one."""
-        return None if duration is None else self._faults_after(units.positive(duration, "duration"))
+    def _repairs(self, duration: Duration | None, *subjects: str) -> FaultVerbs | None:
+        """Validate the duration of a fault, and return the object that schedules its repair, if it has one.
+
+        Faults with one of the same ``subjects`` share their repair.
+        """
+        if duration is None:
+            return None
+        later = self._faults_after(duration_ns := units.positive(duration, "duration"))
+        if isinstance(later, Schedule):
+            later._cluster._check_overlap(subjects, later._time_ns - duration_ns, later._time_ns)
+        return later
 
     def _on_each(
         self, nodes: Sequence[str], fault: str, fields: Mapping[str, Any], duration: Duration | None = None
     ) -> Self:
         """Inject a fault into each node, and schedule its repair if it has a duration."""
-        later = self._repairs(duration)
-        for node in self._unknown_first(nodes):
+        nodes, roles = self._unknown_first(nodes), getattr(self._faulted_cluster(), "_roles", ())
+        scope = "".join(f", {name}={fields[name]!r}" for name in ("peer", "kind") if fields.get(name))
+        # A role may be another node each time.
+        later = self._repairs(duration, *(f"{fault} of {node}{scope}" for node in nodes if node not in roles))
+        for node in nodes:
             self._do(fault, node=node, **fields)
             if later is not None:
                 repair, changes = _REPAIRS[fault]
@@ -418,7 +429,7 @@ class FaultVerbs(RenamedMethods):
         ...
         distlab.ParameterError: groups: expected disjoint groups, got 'n1 is listed twice'
         """
-        later = self._repairs(duration)
+        later = self._repairs(duration, LINKS)
         sides = [units.members(it, "groups", "lists of names of nodes, such as ['n0', 'n1']") for it in groups]
         sides = [[node for name in side for node in self._as_nodes(name, clients=True)] for side in sides]
         self._do("partition", groups=[*sides, self._other_side(sides[0])] if len(sides) == 1 else sides)
@@ -441,7 +452,7 @@ class FaultVerbs(RenamedMethods):
     @verb
     def cut(self, a: str, b: str, *, oneway: bool = False, duration: Duration | None = None) -> Self:
         """Cut the link between two nodes; with ``oneway`` only the direction from ``a`` to ``b``."""
-        later = self._repairs(duration)
+        later = self._repairs(duration, f"cut from {a} to {b}")
         with units.called("a", "from"), units.called("b", "to"):
             self._do("cut", **{"from": a, "to": b, "oneway": oneway})
         if later is not None:
@@ -457,7 +468,7 @@ class FaultVerbs(RenamedMethods):
     @verb
     def isolate(self, node: str, *others: str, duration: Duration | None = None) -> Self:
         """Cut each of these nodes off from all others, clients included. After ``duration`` comes :meth:`heal`."""
-        later = self._repairs(duration)
+        later = self._repairs(duration, LINKS)
         self._on_each((node, *others), "isolate", {})
         if later is not None:
             later.heal()
@@ -498,7 +509,7 @@ class FaultVerbs(RenamedMethods):
         duration : duration, optional
             The time after which the fault ends.
         """
-        later = self._repairs(duration)
+        later = self._repairs(duration, f"degraded link from {src or 'any node'} to {dst or 'any node'}")
         effects: dict[str, Any] = {
             "loss": units.probability(loss, "loss"),
             "duplicate": units.probability(duplicate, "duplicate"),

@@ -34,7 +34,8 @@ def busy_fractions(
         remaining = np.concatenate([np.cumsum(busy[rows[name], ::-1])[::-1], [0], recent[:, 1]])
         order, first = np.argsort(times, kind="stable"), max(begin, added)
         before, after = np.interp([first, until], times[order], remaining[order])
-        fractions[name] = float(np.clip(round((before - after) / (until - first), 9), 0, 1)) if first < until else 0.0
+        span = until - (first if start is None else begin)
+        fractions[name] = float(np.clip(round((before - after) / span, 9), 0, 1)) if first < until else 0.0
         for time in {begin, until} - {now, raw["since_ns"]}:
             is_recent = len(recent) and time >= recent[0, 0]
             step = _TICK_NS if is_recent else raw["width_ns"]

@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import inspect
-import itertools
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from copy import copy
 from dataclasses import replace
 from numbers import Integral
-from typing import Any, ClassVar, Literal, Self, Unpack
+from typing import Any, ClassVar, Literal, Unpack
 
 import numpy as np
 from numpy.typing import ArrayLike
@@ -18,14 +17,13 @@ from ..._support import _deferred
 from ...checkers.records import table
 from ...cluster import Cluster, Traits
 from ...cluster.faults.fault_effects import NO_DISK, Uses
-from ...cluster.faults.injection import Call
 from ...cluster.faults.scenarios import Limit
 from ...cluster.nodes.portrait import NodeSummary, Tone
 from ...cluster.options import ClusterOptions
 from ...cluster.replay.journal import journaled
 from ...cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
 from ...cluster.workloads.workload import Load, Workload
-from ...distributions import Distribution, Exponential, in_seconds
+from ...distributions import Exponential, in_seconds
 from ...errors import ParameterError, UnexplorableError
 from ...errors.assumption import warn_assumption
 from ...errors.no_effect import warn_no_effect
@@ -36,6 +34,7 @@ from ...traffic.trace import RequestTrace
 from ...units import Duration
 from ..rpc.retry import Retry
 from ..sizes import client_names, limited_names, new_clients
+from .changes import PoolChanges
 from .client import LoadBalancerClient, PoolRequest, request_call
 from .demands import FROM_TRACE, Demands, of_keys, of_trace, with_literal_keys
 from .fault_model import MUTANT_SCENARIOS, TOLERANCE, tolerance_of
@@ -47,9 +46,7 @@ from .nodes import (
     balancer_node,
     client_node,
     longest_work,
-    member,
     naming_work,
-    parts_per_million,
     server_nodes,
 )
 from .policy import PolicyFunction, function_named, keep_policy, machine_data, machine_of, register, title_of
@@ -57,14 +54,10 @@ from .protection import Backlog, CircuitBreaker, HealthCheck, OutlierEjection, R
 from .rules import CUSTOM, NO_DEADLINE, check_priority
 from .schedule import PoolSchedule
 from .settings import (
-    MAX_PAIRS,
     MAX_SERVERS,
     OPERATOR,
     PoolSettings,
-    check_ring,
-    check_weight,
     listing,
-    read_weight,
     unused_options,
     validated,
     weight_scale,
@@ -93,7 +86,7 @@ MAX_UNSEEN = 0.1
 """The share of requests for keys beyond those of a trace, above which its hit rates are doubted."""
 
 
-class LoadBalancer(Measured, Cluster):
+class LoadBalancer(PoolChanges, Measured, Cluster):
     """A pool of servers with queues behind load balancers, and clients with timeouts and retries.
 
     Parameters
@@ -238,13 +231,14 @@ class LoadBalancer(Measured, Cluster):
     each balancer gets its own copy, which is forked and saved with the cluster, and reset by a crash. To load such a
     cluster in another process, pass the function or class as ``dl.load(path, nodes=[policy])``.
 
-    A backend function gets a request with ``kind``, ``key``, ``value``, ``time`` and ``rng``, and returns a result. It
-    yields ``request.call("db")`` to pass the request on, ``request.call("db", ("write", key, value))`` for another, a
-    list of calls to make them at once, ``request.first(k, calls)`` to wait for only k successes, or
-    ``request.sleep("5ms")``; at most 1,000 for one request. A call takes ``timeout=``, and to a pool ``cost=`` and
-    ``priority=``. One that fails raises :class:`distlab.CallFailed` at the ``yield``; a rejected compare-and-set
-    returns False. The function is run again from its start with each result, so it must be deterministic and have no
-    side effects.
+    A backend function gets a request with ``kind``, ``key``, ``value``, ``time``, ``rng``, the name of its ``server``,
+    that server's ``region``, and the number of requests ``held`` in it. It returns a result. It yields
+    ``request.call("db")`` to pass the request on, ``request.call("db", ("write", key, value))`` for another, a list of
+    calls to make them at once, ``request.first(k, calls)`` to wait for only k successes, or ``request.sleep("5ms")``;
+    at most 1,000 for one request. ``request.pause("1s")`` stops the whole server for that time, and
+    ``request.crash("10s")`` kills it. A call takes ``timeout=``, and to a pool ``cost=`` and ``priority=``. One that
+    fails raises :class:`distlab.CallFailed` at the ``yield``; a rejected compare-and-set returns False. The function is
+    run again from its start with each result, so it must be deterministic and have no side effects.
 
     Examples
     --------
@@ -342,7 +336,9 @@ class LoadBalancer(Measured, Cluster):
         )
         with naming_work():
             super().__init__(
-                server_nodes(settings, names, self._callees) | dict.fromkeys(settings.balancers, balancer), **options
+                server_nodes(settings, names, self._callees, self._region_of_server)
+                | dict.fromkeys(settings.balancers, balancer),
+                **options,
             )
         self._hop = hop_latency(options.get("network"), options.get("service"))
         self._balancer_service = balancer_service(options.get("service"), settings.balancers)
@@ -560,11 +556,6 @@ class LoadBalancer(Measured, Cluster):
         """Return the pools with caches that these requests reach, each with those that reach it."""
         return [(self, requests)] if self._settings.cache else []
 
-    def _set_caches(self, contents: Iterable[tuple[str, list[str]]]) -> None:
-        for server, keys in contents:
-            if self._world.is_up(server):  # a server restarts with an empty cache
-                self.call(server, {PROTOCOL: {"set_cache": keys}})
-
     def _check_balancers(self) -> None:
         """Warn if ``service=`` makes the balancers the bottleneck of the open loops."""
         if self._balancer_service and (busy := self._balancer_load()) >= 1:
@@ -632,8 +623,6 @@ class LoadBalancer(Measured, Cluster):
             raise ParameterError("keys", options["keys"], "None with costs or priorities: give the trace its keys")
         return of_trace(trace, cost, priority, uses_column=uses_column)
 
-    # -- changes of the pool --------------------------------------------------------------------------
-
     def at(self, time: Duration) -> PoolSchedule:
         """Schedule faults and changes of the pool: ``pool.at("5s").add_server().at("9s").drain("s0")``.
 
@@ -643,153 +632,6 @@ class LoadBalancer(Measured, Cluster):
             If the time is in the past.
         """
         return PoolSchedule(self, super().at(time)._time_ns)
-
-    @journaled
-    def add_server(self, name: str | None = None, work: Any = None, weight: float = 1.0) -> Self:
-        """Start a new server, and return the cluster.
-
-        This change, like :meth:`drain` and :meth:`set_weight`, is an operation of the node ``operator``, which sends it
-        to the balancers until each has it on its disk. So it takes effect after the latency of the network.
-
-        Parameters
-        ----------
-        name : str, optional
-            Its name; by default the next free one of ``s0, s1, ...``.
-        work : Distribution, duration, or pair of durations, optional
-            Its service time; by default the one that was given for all servers, or under ``"*"``.
-        weight : float
-            Its weight.
-
-        Examples
-        --------
-        >>> import distlab as dl
-        >>> dl.LoadBalancer(2).add_server().run().available()
-        ['s0', 's1', 's2']
-        """
-        name, work, weight = self._new_server(name, work, weight)
-        it = self._settings
-        settings = replace(it, work={**it.work, name: work}, errors={**it.errors, name: it.default_errors})
-        with naming_work():
-            self._join(server_nodes(settings, [name], self._callees))
-        self._settings, self._added_ns = settings, {**self._added_ns, name: self._world.now}
-        return self._configure(name, weight)
-
-    @journaled
-    def drain(self, server: str) -> Self:
-        """Stop sending requests to a server, which finishes those that it has. :meth:`set_weight` puts it back.
-
-        Examples
-        --------
-        >>> import distlab as dl
-        >>> dl.LoadBalancer(3).drain("s1").run().available()
-        ['s0', 's2']
-        """
-        return self._configure(self._server(server), 0.0)
-
-    @journaled
-    def set_weight(self, server: str, weight: float) -> Self:
-        """Change the weight of a server, and return the cluster. A weight of 0 drains it.
-
-        Examples
-        --------
-        >>> import distlab as dl
-        >>> dl.LoadBalancer(2, weights=[1, 0]).set_weight("s1", 2).run().available()
-        ['s0', 's1']
-        """
-        return self._configure(self._server(server), self._new_weight(server, weight))
-
-    @journaled
-    def fail_fast(self, server: str, probability: float = 1.0) -> Self:
-        """Make a running server fail requests at once, with this probability, until it restarts. 0 ends the fault.
-
-        Examples
-        --------
-        >>> import distlab as dl
-        >>> pool = dl.LoadBalancer(1).fail_fast("s0")
-        >>> request = pool.request()
-        >>> pool.run_until(request), request.error
-        (True, 'error')
-        """
-        server, probability = self._server(server), units.probability(probability, "probability")
-        self.call(server, {PROTOCOL: {"set_errors": parts_per_million(probability)}})
-        return self
-
-    @journaled
-    def flush_cache(self, *servers: str) -> Self:
-        """Empty the caches of these servers, or of all, and return the cluster. Requests in progress continue.
-
-        Examples
-        --------
-        >>> import distlab as dl
-        >>> pool = dl.LoadBalancer(1, cache=10, hit_work="1ms")
-        >>> pool.workload(rate=100, keys=5, limit=100, warm=True)
-        >>> pool.at("0.5s").flush_cache()
-        >>> pool.run().hit_rate()
-        0.95
-        """
-        self._set_caches((server, []) for server in self._cached_servers(servers) or self.servers)
-        return self
-
-    def _cached_servers(self, names: Sequence[Any], planned: Collection[str] = ()) -> list[str]:
-        """Validate the names of servers whose caches are flushed."""
-        servers = [self._server(name, planned, "servers") for name in names]
-        if self._settings.cache is None:
-            raise ParameterError("cache", None, "a number of keys, since a pool without caches has none to flush")
-        return servers
-
-    def _configure(self, server: str, weight: float) -> Self:
-        """Send a server's weight to the balancers."""
-        self._settings = settings = replace(self._settings, weights={**self._settings.weights, server: weight})
-        if not self._world.has_node(OPERATOR):
-            self._join({OPERATOR: client_node(PoolSettings(balancers=settings.balancers))})
-        self.call(OPERATOR, {PROTOCOL: {"configure": member(settings, server, self._scale)}})
-        return self
-
-    def _server(self, name: Any, planned: Collection[str] = (), parameter: str = "server") -> str:
-        """Validate the name of a server that exists, or is among the ``planned`` ones."""
-        name = units.text(name, parameter, "the name of a server")
-        if name not in self._settings.work and name not in planned:
-            raise ParameterError(parameter, name, f"the name of a server ({listing([*self.servers, *planned])})")
-        return str(name)
-
-    def _new_weight(self, server: str, value: Any) -> float:
-        """Validate a new weight of a server."""
-        settings, weight = self._settings, read_weight(value, "weight")
-        if settings.policy == "queue" and weight not in (0, 1):
-            raise ParameterError("weight", value, "0 or 1, since the policy 'queue' does not use weights")
-        check_weight(weight, self._scale, "weight")
-        if settings.placement is not None and weight not in (0, 1):
-            raise ParameterError("weight", value, "0 or 1, since the placement has its own weights")
-        if settings.policy == "hash":
-            check_ring(replace(settings, weights={**settings.weights, server: weight}), "weight", value)
-        return weight
-
-    def _planned_servers(self, until_ns: int | None = None) -> dict[str, tuple[Any, ...]]:
-        """Return the work and weight of each server that is scheduled to be added, up to a time or at any time."""
-        return {
-            call.arguments[0]: call.arguments[1:]
-            for at_ns, call in self._scheduled
-            if isinstance(call, Call) and call.verb == "add_server" and (until_ns is None or at_ns <= until_ns)
-        }
-
-    def _new_server(self, name: Any, work: Any, weight: Any) -> tuple[str, Distribution, float]:
-        """Validate the arguments of :meth:`add_server`, and fill in their defaults."""
-        settings, planned = self._settings, self._planned_servers()
-
-        def is_free(name: str) -> bool:
-            return not self._world.has_node(name) and name not in planned and name != OPERATOR
-
-        if name is None:
-            name = next(filter(is_free, (f"s{it}" for it in itertools.count(len(settings.work)))))
-        elif not is_free(name := units.name(name, "name", "the name of a new server")):
-            allowed = "a name that no node or scheduled server has (set_weight puts a drained server back)"
-            raise ParameterError("name", name, allowed)
-        if len(settings.work) + len(planned) >= (most := min(MAX_SERVERS, MAX_PAIRS // len(settings.balancers))):
-            raise ParameterError("name", name, f"no further server, since this pool can have at most {most:,}")
-        work = settings.default_work if work is None else in_seconds(work, "work")
-        if work is None:
-            raise ParameterError("work", None, "the service time of the new server, since work has no entry '*'")
-        return name, work, self._new_weight(name, weight)
 
     # -- theory and plots -----------------------------------------------------------------------------
 

@@ -29,7 +29,7 @@ MAX_CALLS = 1_000
 
 _QUERIES = ("read", "scan", "count", "holder", "peek", "query")
 _CONDITIONAL = ("cas", "acquire", "release")
-_YIELDS = "request.call(...), a list of such calls, request.first(k, calls), or request.sleep(...)"
+_YIELDS = "request.call(...), a list of such calls, request.first(k, calls), or request.sleep, pause or crash(...)"
 _LATE = "late"  # the outcome of a call that request.first has not waited for
 
 _MAX_REMEMBERED = 1_000
@@ -51,7 +51,11 @@ class _First(NamedTuple):
 
 
 class _Sleep(NamedTuple):
-    duration_ns: int
+    """A step without a result."""
+
+    duration_ns: int | None
+    kind: str = "sleep"
+    """Either that, or ``"pause"`` or ``"crash"`` for one that stops the whole server."""
 
 
 class BackendRequest:
@@ -67,10 +71,18 @@ class BackendRequest:
         The server's clock when the function first ran, in seconds.
     rng : random.Random
         The function's only source of random numbers.
+    held : int
+        The number of requests in the server at that ``time``, waiting or in service, including this one.
+    server : str
+        The name of the server, such as ``"s0"``.
+    region : str or None
+        The server's region in the network's ``places``.
     """
 
-    def __init__(self, request: list[Any], seed: int, time_ns: int) -> None:
-        self._request, self._seed = request, seed
+    def __init__(
+        self, request: list[Any], seed: int, time_ns: int, held: int = 1, server: str = "", region: str | None = None
+    ) -> None:
+        self._request, self._seed, self.held, self.server, self.region = request, seed, held, server, region
         self.kind, self.key = (*request, None)[:2]
         self.value, self.time = request[-1] if len(request) > 2 else None, units.seconds(time_ns)
 
@@ -113,8 +125,22 @@ class BackendRequest:
         return _First(units.whole(k, "k", f"from 1 to the {len(listed)} calls", least=1, most=len(listed)), listed)
 
     def sleep(self, duration: units.Duration) -> _Sleep:
-        """Return a pause to yield, during which the worker stays held."""
+        """Return a wait to yield, during which the worker stays held."""
         return _Sleep(nanoseconds(duration, "duration"))
+
+    def pause(self, duration: units.Duration) -> _Sleep:
+        """Return a pause of the whole server to yield, like a garbage collection that stops all threads.
+
+        The requests that ask for a pause at one instant, as when an earlier one ends, share the first one's.
+        """
+        return _Sleep(units.positive(duration, "duration"), "pause")
+
+    def crash(self, duration: units.Duration | None = None) -> _Sleep:
+        """Return a crash of the server's process to yield, as for lack of memory. It restarts after ``duration``.
+
+        This is ``crash(lose_unsynced=False)``: the server's requests are reset, and new ones are refused.
+        """
+        return _Sleep(None if duration is None else units.positive(duration, "duration"), "crash")
 
     def __repr__(self) -> str:
         return f"<request {tuple(self._request)!r}>"
@@ -128,12 +154,15 @@ class BackendMachine:
     number: int
     parts: dict[str, int]
     stores: tuple[str, ...] = ()  # the parts that are no pools
+    server: str = ""
+    region: str | None = None
 
     def apply(self, command: list[Any]) -> list[Any]:
         """Return the next step for a request, given the results of the earlier ones."""
-        items, results, seed, time_ns = command
-        request, progress = BackendRequest(items, seed, time_ns), _Progress(iter(results), len(results))
-        function, key = function_named(self.name, self.number), (self.name, self.number, seed, time_ns, repr(items))
+        items, results, seed, time_ns, held = command
+        request = BackendRequest(items, seed, time_ns, held, self.server, self.region)
+        function, progress = function_named(self.name, self.number), _Progress(iter(results), len(results))
+        key = self.name, self.number, self.server, self.region, seed, time_ns, held, repr(items)
         last_results, last_steps = _last_runs.pop(key, ([], []))
         steps: list[str] = []
         with closing(function(request)) as generator:
@@ -163,7 +192,7 @@ class BackendMachine:
         if earlier + max(len(calls), 1) > MAX_CALLS:
             raise ParameterError("backend", self.name, f"at most {MAX_CALLS:,} calls and sleeps for one request")
         if isinstance(step, _Sleep):
-            return ["sleep", step.duration_ns]
+            return [step.kind, step.duration_ns]
         if unknown := [call.part for call in calls if call.part not in self.parts]:
             raise ParameterError("part", unknown[0], f"a part that this pool can call ({listing([*self.parts])})")
         for call in calls:

@@ -14,6 +14,7 @@ from ... import units
 from ..._core import World
 from ...cluster.nodes.busy_time import busy_fractions
 from ...errors import ParameterError
+from ...errors.assumption import warn_assumption
 from ...traffic.polyline import Polyline
 from ...traffic.rates import MAX_RATE
 from ...units import Duration
@@ -109,9 +110,10 @@ class Measured:
         Parameters
         ----------
         start, end : duration, optional
-            A time window; by default from each server's start until now. It is exact at multiples of 100 ms within the
-            last 100 s (less with over 250 nodes), and at the resolution of :meth:`node_load`. Other ends are
-            interpolated, with a warning if the window is too short for that.
+            A time window; by default from each server's start until now. A server that was added after ``start`` counts
+            as idle before that, so the sum is the number of busy servers. The result is exact at multiples of 100 ms
+            within the last 100 s (less with over 250 nodes), and at the resolution of :meth:`node_load`. Other ends
+            are interpolated, with a warning if the window is too short for that.
 
         Examples
         --------
@@ -149,7 +151,14 @@ class Measured:
         >>> pool.offered_load()
         1.2
         """
-        return max(map(self._load_at, _overlapping_rates(self._world)), default=math.nan)
+        load = max(map(self._load_at, _overlapping_rates(self._world)), default=math.nan)
+        if self._settings.growth and not math.isnan(load):
+            message = (
+                "offered_load() counts the work of a request that is alone in its server. Since the work grows with "
+                "the requests held, the pool can collapse below a load of 1. utilization() measures the true load"
+            )
+            cast("Cluster", self)._warn_once("offered_load growth", warn_assumption, message)
+        return load
 
     def _has_load_of_calls(self) -> bool:
         """Return whether calls from or to other parts occupy workers, which the offered load leaves out."""

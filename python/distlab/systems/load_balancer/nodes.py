@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
@@ -65,7 +65,9 @@ def parts_per_million(probability: float) -> int:
     return round(probability * 1_000_000)
 
 
-def server_nodes(settings: PoolSettings, names: list[str], callees: Callees = None) -> dict[str, Any]:
+def server_nodes(
+    settings: PoolSettings, names: list[str], callees: Callees, region_of: Callable[[str], str | None]
+) -> dict[str, Any]:
     """Return these servers. Equal ones are the same object, so that the simulator parses their settings once."""
     cache = settings.cache and {"entries": settings.cache, "hit_work": data_of(settings.hit_work)}
     common = {
@@ -78,22 +80,25 @@ def server_nodes(settings: PoolSettings, names: list[str], callees: Callees = No
         "report_to": [] if settings.report_every is None else list(settings.balancers),
         "shedding": {} if settings._has_queue else _shedding(settings),
         "queues_probes": settings.health_check is not None and settings.health_check.queued,
+        "serves_probes": settings.health_check is not None and settings.health_check.deep,
         "refuses_probes": settings.health_check is not None and settings.health_check.timeout is not None,
         "is_joined": callees is not None,
-        "backend": None if callees is None else _backend(settings, callees),
+        "backend": None if callees is None or settings.logic else _backend(settings, callees),
         "mutant": settings.mutant,
     }
     made: dict[tuple[Any, ...], Any] = {}
     nodes, scales = {}, cost_scales(settings)
     for name in names:
-        own = {
+        own: dict[str, Any] = {
             "errors": parts_per_million(settings.errors[name]),
             "workers": settings._workers_of(name),
             "capacity": settings.own_capacity.get(name, settings.capacity),
             "cost_scale": None if scales[name] == 1 else parts_per_million(scales[name]),
         }
         work = settings.work[name]
-        if (kind := (id(work), *own.values())) not in made:
+        if (kind := (id(work), *own.values(), settings.logic and name)) not in made:
+            if callees is not None and settings.logic:  # a backend function knows its server
+                own["backend"] = _backend(settings, callees, (name, region_of(name)))
             made[kind] = {PROTOCOL: {"server": {"config": {**common, **own, "work": work.to_data()}}}}
         nodes[name] = made[kind]
     return nodes
@@ -169,10 +174,13 @@ def client_node(
     return {PROTOCOL: {"client": {"config": config, **waiting}}}
 
 
-def _backend(settings: PoolSettings, callees: dict[str, int]) -> dict[str, Any] | None:
+def _backend(
+    settings: PoolSettings, callees: dict[str, int], server: tuple[str, str | None] = ("", None)
+) -> dict[str, Any] | None:
+    """Return the settings of a server's calls. ``server`` is its name and its region."""
     route: dict[str, Any]
     if settings.logic is not None:
-        state = encode(vars(BackendMachine(*settings.logic, callees, settings.stores)))
+        state = encode(vars(BackendMachine(*settings.logic, callees, settings.stores, *server)))
         route = {"logic": (state_machine(BackendMachine, state), state)}
     elif settings.shards is not None:
         route = {"shards": (saved_body("placement", settings.shards), [callees[name] for name in settings.backends])}

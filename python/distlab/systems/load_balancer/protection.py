@@ -158,6 +158,10 @@ class HealthCheck(Setting):
     share : float, optional
         The largest fraction of the servers that is removed at once; unlimited by default. One server may always be
         removed, unless it is the last available one.
+    deep : bool
+        Whether a probe is served as a request, whatever ``queued`` says: it waits, takes the ``work``, and can fail. It
+        skips the cache, and sends ``("read", "health")`` to the ``backend``, so a failing one fails every server.
+        Its time counts in the utilization, but the server's counts of requests leave it out.
 
     Examples
     --------
@@ -173,10 +177,12 @@ class HealthCheck(Setting):
     queued: bool = False
     timeout: Duration | None = None
     share: float | None = None
+    deep: bool = False
 
     def to_data(self) -> dict[str, int]:
         """Return the settings as data for the simulator."""
         units.flag(self.queued, "health_check.queued")
+        units.flag(self.deep, "health_check.deep")
         data = {
             "every": units.positive(self.every, "health_check.every"),
             "fall": units.count(self.fall, "health_check.fall", most=MAX_IN_A_ROW),

@@ -82,6 +82,8 @@ def _limits(pool: PoolSettings) -> set[tuple[int, float]]:
 
 def _most_sent(pool: PoolSettings, workers: int) -> float:
     """Return the most requests that the balancers have outstanding at a server."""
+    if pool.health_check is not None and pool.health_check.deep:  # probes pile up, whatever the balancers count
+        return math.inf
     gives_up = pool.redispatch is not None and (pool.redispatch.timeout is not None or pool.redispatch.abort_on_close)
     return pool._connections(workers) * len(pool.balancers) if pool._has_queue and not gives_up else math.inf
 

@@ -49,7 +49,8 @@ class PoolSchedule(Schedule):
 
     def drain(self, server: str) -> Self:
         """Schedule a call of :meth:`LoadBalancer.drain`."""
-        self._later("drain", self._server(server))
+        for name in self._servers(server):
+            self._later("drain", name)
         return self
 
     def set_weight(self, server: str, weight: float) -> Self:
@@ -61,12 +62,16 @@ class PoolSchedule(Schedule):
         >>> dl.LoadBalancer(2).at("1s").set_weight("s0", 3).run(until="2s").settings.weights
         {'s0': 3.0, 's1': 1.0}
         """
-        self._later("set_weight", self._server(server), self._cluster._new_weight(server, weight))
+        for name, valid in [(name, self._cluster._new_weight(name, weight)) for name in self._servers(server)]:
+            self._later("set_weight", name, valid)
         return self
 
-    def fail_fast(self, server: str, probability: float = 1.0) -> Self:
+    def fail_fast(self, server: str, probability: float = 1.0, *, duration: units.Duration | None = None) -> Self:
         """Schedule a call of :meth:`LoadBalancer.fail_fast`."""
-        self._later("fail_fast", self._server(server), units.probability(probability, "probability"))
+        servers, probability = self._servers(server), units.probability(probability, "probability")
+        self._cluster._end_errors(servers, self._time_ns, duration)
+        for name in servers:
+            self._later("fail_fast", name, probability)
         return self
 
     def flush_cache(self, *servers: str) -> Self:
@@ -85,6 +90,6 @@ class PoolSchedule(Schedule):
         self._try_on_fork(fault, lambda trial: [trial.add_server(name, *planned[name]) for name in new])
         self._later("apply_fault", copy.deepcopy(fault))
 
-    def _server(self, name: str) -> str:
-        """Validate the name of a server that exists, or will exist at this time."""
-        return self._cluster._server(name, self._cluster._planned_servers(self._time_ns))
+    def _servers(self, name: str) -> list[str]:
+        """Return the servers that a name stands for, among those that exist or will exist at this time."""
+        return self._cluster._servers_named(name, self._cluster._planned_servers(self._time_ns))

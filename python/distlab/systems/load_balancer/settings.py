@@ -351,7 +351,8 @@ def _health_check(argument: Argument) -> HealthCheck | None:
         return HealthCheck(units.seconds(units.positive(value, "health_check")))
     data = value.to_data()
     timeout, share = _in_seconds(data.get("timeout")), None if value.share is None else float(value.share)
-    return HealthCheck(units.seconds(data["every"]), data["fall"], data["rise"], bool(value.queued), timeout, share)
+    beat = units.seconds(data["every"]), data["fall"], data["rise"]
+    return HealthCheck(*beat, bool(value.queued), timeout, share, bool(value.deep))
 
 
 def _retry(argument: Argument) -> Retry | None:

@@ -107,6 +107,7 @@ def predict(settings: PoolSettings, hop: tuple[float, float] | None, rate: Array
         is_slow = check.to_data().get("timeout", check.to_data()["every"]) > 20 * sum(hop) * units.SECOND
         _require(is_slow, "health_check", check, "an interval far above the network latency")
         _require(not check.queued, "health_check.queued", True, "False")
+        _require(not check.deep, "health_check.deep", True, "False")
     groups = _groups(settings, hop)
     models = tuple((share, count, it._models[0]) for share, count, it in groups)
     work = sum(share * it.work for share, _, it in models)

@@ -9,7 +9,7 @@ use distlab_components::store::custom::Custom;
 use distlab_components::store::{Answer, Op};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::joining::{CallContext, CallResult, PartId, split_request};
-use distlab_sim::{OpId, Outcome, Reading, SortedMap, Span, Time, Value, label};
+use distlab_sim::{Fault, OpId, Outcome, Reading, SortedMap, Span, Time, Value, label};
 
 use super::super::body::{UNKNOWN, is_rejection};
 use super::super::config::{BackendConfig, Route};
@@ -30,6 +30,12 @@ pub(super) struct Tier {
     /// The misses that wait for each such miss.
     coalesced: SortedMap<u64, Vec<u64>>,
     programs: SortedMap<u64, Program>,
+    /// The reading of the monotonic clock at which the logic last paused the server.
+    #[serde(default)]
+    paused: Option<Reading>,
+    /// Whether the logic has crashed the server, which takes effect after the other events of this instant.
+    #[serde(default)]
+    is_crashing: bool,
 }
 
 /// The progress of the user's logic for one request.
@@ -37,7 +43,10 @@ pub(super) struct Tier {
 struct Program {
     seed: u32,
     began: Reading,
-    /// `[outcome, value]` for each call so far; null for one in flight, and for a sleep.
+    /// Number of requests in the server when the logic began, including this one.
+    #[serde(default)]
+    held: usize,
+    /// `[outcome, value]` for each call so far; null for one in flight, and for a sleep or a pause.
     results: Vec<Value>,
     /// The index of the first result of the current step.
     #[serde(default)]
@@ -87,9 +96,43 @@ impl Tier {
             self.cache.insert(&key.clone().into(), Value::Null, expires, entries);
         }
     }
+
+    /// Pauses the server. The requests that ask for that at one instant, as after an earlier pause, share one pause.
+    fn pause(&mut self, cx: &mut Context<'_>, duration: Time) {
+        let now = cx.monotonic();
+        if self.paused.replace(now) != Some(now)
+            && let Some(calls) = cx.calls()
+        {
+            calls.inject(Fault::Pause { node: calls.node() }, Some(duration));
+        }
+    }
+
+    /// Kills the server's process, which restarts after `duration`.
+    fn crash(&mut self, cx: &mut Context<'_>, duration: Option<Time>) {
+        if !std::mem::replace(&mut self.is_crashing, true)
+            && let Some(calls) = cx.calls()
+        {
+            let node = calls.node();
+            calls.inject(Fault::Crash { node, lose_unsynced: false, torn: false, corrupt: false }, duration);
+        }
+    }
 }
 
 impl Job {
+    /// Returns the request for the backend. That of a health check bypasses the cache, since its body is null.
+    fn request(&self) -> Value {
+        if self.forward.is_probe() {
+            Value::from_iter(["read", "health"].map(Value::from))
+        } else {
+            self.body.clone()
+        }
+    }
+
+    /// Returns the operation that the calls of this request serve.
+    fn parent(&self) -> Option<OpId> {
+        (!self.forward.is_probe()).then_some(self.op)
+    }
+
     /// Returns the context that the calls of this request inherit.
     fn inherited(&self, cx: &Context<'_>, backend: &BackendConfig) -> CallContext {
         let mut context = CallContext::default();
@@ -113,12 +156,14 @@ impl Server {
 
     #[inline(never)]
     fn call_backend(&mut self, cx: &mut Context<'_>, job: Box<Job>) {
+        let held = self.len() + 1;
         let (Some(tier), Some(backend)) = (&mut self.tier, &self.config.backend) else { return };
         tier.count += 1;
         let (number, request, op, context) =
-            (tier.count, job.body.clone(), job.op, job.inherited(cx, backend));
+            (tier.count, job.request(), job.parent(), job.inherited(cx, backend));
         tier.calling.insert((0, number), job);
         if backend.coalesces
+            && op.is_some()
             && let Some(key) = cacheable(&request)
         {
             let first = *tier.fetching.entry(key.clone()).or_insert(number);
@@ -134,7 +179,8 @@ impl Server {
                 key.as_text().map_or_else(|| shard(&key.to_string()), shard)
             }
             Route::Logic(_) => {
-                let program = Program { seed: cx.choose(1 << 30), began: cx.now(), ..Program::default() };
+                let program =
+                    Program { seed: cx.choose(1 << 30), began: cx.now(), held, ..Program::default() };
                 tier.programs.insert(number, program);
                 return self.resume(cx, number);
             }
@@ -166,7 +212,7 @@ impl Server {
         else {
             return;
         };
-        let step = program.run(self.logic.get_or_insert_with(|| logic.clone()), &job.body);
+        let step = program.run(self.logic.get_or_insert_with(|| logic.clone()), job.request());
         let (outcome, value) = match split_request(&step) {
             Some(("calls", Value::List(parts), [Value::List(requests), Value::List(contexts), needed])) => {
                 (program.step, program.needed) =
@@ -178,9 +224,9 @@ impl Server {
                 for (index, ((part, request), own)) in (program.step..).zip(calls) {
                     let (tag, context) =
                         (Value::from_iter([number as usize, index].map(count)), merged(inherited, own));
-                    if !integer(part)
-                        .is_some_and(|part| call(cx, part as PartId, request.clone(), tag, job.op, context))
-                    {
+                    if !integer(part).is_some_and(|part| {
+                        call(cx, part as PartId, request.clone(), tag, job.parent(), context)
+                    }) {
                         is_ready |= program.add_result(index, Outcome::Fail, Value::Null);
                     }
                 }
@@ -189,10 +235,15 @@ impl Server {
                 }
                 return;
             }
-            Some(("sleep", Value::Int(time), [])) => {
+            Some((kind @ ("sleep" | "pause"), Value::Int(time), [])) => {
                 program.results.push(Value::Null);
-                return cx.arm(Timer::Again(OpId(number)), Span::exactly(time.unsigned_abs()));
+                cx.arm(Timer::Again(OpId(number)), Span::exactly(time.unsigned_abs()));
+                if kind == "pause" {
+                    tier.pause(cx, time.unsigned_abs());
+                }
+                return;
             }
+            Some(("crash", time, [])) => return tier.crash(cx, integer(time).map(i64::unsigned_abs)),
             Some(("ok", value, [])) => (Outcome::Ok, value),
             Some(("fail", value, [])) => (Outcome::Fail, value),
             _ => (Outcome::Info, &Value::Null),
@@ -256,10 +307,9 @@ impl Program {
         true
     }
 
-    fn run(&self, logic: &mut Custom, request: &Value) -> Value {
-        let results = self.results.iter().cloned().collect();
-        let command =
-            Value::from_iter([request.clone(), results, i64::from(self.seed).into(), self.began.into()]);
+    fn run(&self, logic: &mut Custom, request: Value) -> Value {
+        let (results, seed) = (self.results.iter().cloned().collect(), i64::from(self.seed));
+        let command = Value::from_iter([request, results, seed.into(), self.began.into(), count(self.held)]);
         if let Answer::Value(step) = logic.apply(&Op::Apply { command }) { step } else { Value::Null }
     }
 }
@@ -284,12 +334,12 @@ fn call(
     part: PartId,
     request: Value,
     tag: Value,
-    parent: OpId,
+    parent: Option<OpId>,
     context: CallContext,
 ) -> bool {
     let Some(calls) = cx.calls().filter(|_| context.timeout != Some(0)) else { return false };
     if context != CallContext::default() {
         calls.set_context(context);
     }
-    calls.call(part, request, tag, Some(parent))
+    calls.call(part, request, tag, parent)
 }

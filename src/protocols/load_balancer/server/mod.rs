@@ -4,6 +4,7 @@
 //! complete when virtual time has advanced by its service time, so an arrival changes no other request. A server with
 //! `cores` shares them in this way among the requests that have a worker and are not waiting for a backend.
 mod backend;
+mod probes;
 mod values;
 
 use std::sync::Arc;
@@ -17,9 +18,9 @@ use smallvec::SmallVec;
 use super::cache::Cache;
 use super::config::{Discipline, Mutant, ServerConfig};
 use super::demand;
-use super::disk::record;
+use super::disk::{Stats, record};
 use super::indexed::{Held, Indexed};
-use super::message::Forward;
+use super::message::{Forward, OF_PROBE};
 use super::queue::{Codel, Queue};
 use super::seen::Seen;
 use super::{Call, Context, Disk, Failure, Msg, Reply, Timer, body, count};
@@ -77,6 +78,20 @@ pub(super) struct ForwardId {
     pub balancer: NodeId,
     pub incarnation: u32,
     pub id: u64,
+}
+
+impl ForwardId {
+    /// Returns `true` for a health check that is served as a request. Its `id` is the round.
+    fn is_probe(self) -> bool {
+        self.incarnation == OF_PROBE
+    }
+
+    /// Changes the statistics of requests, which leave out health checks.
+    fn record(self, cx: &mut Context<'_>, change: impl FnOnce(&mut Stats)) {
+        if !self.is_probe() {
+            record(cx, change);
+        }
+    }
 }
 
 /// A request in a server. It is boxed, because it moves between several maps.
@@ -290,9 +305,22 @@ impl Server {
         }
         let forward = ForwardId { balancer, incarnation, id };
         self.accepted = Some(forward);
+        self.admit(cx, forward, op, key, left);
+    }
+
+    /// Fails a new request, or starts or queues it. `left` is the rest of its timeout.
+    #[inline(always)] // a call would cost each request
+    fn admit(
+        &mut self,
+        cx: &mut Context<'_>,
+        forward: ForwardId,
+        op: OpId,
+        key: Option<Arc<str>>,
+        left: Time,
+    ) {
         self.unanswered += 1;
         if cx.chance(self.errors.unwrap_or(self.config.errors)) {
-            record(cx, |stats| stats.errors += 1);
+            forward.record(cx, |stats| stats.errors += 1);
             return self.respond(cx, forward, Some(Failure::Error));
         }
         if self.is_full() && self.breaks(Mutant::EvictSilently) {
@@ -302,11 +330,11 @@ impl Server {
         let (cost, priority) = (demand.cost, demand.priority.unwrap_or(0));
         let (shedding, is_lifo) = (self.config.shedding, self.is_lifo());
         if self.is_full() || shedding.refuses(cx, self.waiting.len()) {
-            record(cx, |stats| stats.refused += 1);
-
             let Some(evicted) = self.waiting.evict(priority, is_lifo) else {
+                forward.record(cx, |stats| stats.refused += 1);
                 return self.respond(cx, forward, Some(Failure::Refused));
             };
+            evicted.forward.record(cx, |stats| stats.refused += 1);
             self.depart(cx, evicted.forward, Some(Failure::Refused));
         }
         let margin = self.config.drop_expired.filter(|_| left < Time::MAX);
@@ -341,16 +369,6 @@ impl Server {
         self.measure(cx);
     }
 
-    fn on_probe(&mut self, cx: &mut Context<'_>, from: NodeId, round: u64) {
-        if !self.config.queues_probes || self.has_idle_worker() {
-            cx.send(from, Msg::Alive(round));
-        } else if !self.is_full() {
-            // The balancer ignores the response to an earlier round.
-            self.probes.retain(|(balancer, ..)| *balancer != from);
-            self.probes.push((from, round, if self.is_lifo() { 1 } else { self.waiting.len() as u32 + 1 }));
-        }
-    }
-
     /// Stops the work on a request, or takes it out of the queue. A call to the backend is not interrupted.
     fn cancel(&mut self, cx: &mut Context<'_>, forward: ForwardId) {
         let running = self.running.slots_of(forward).first().copied();
@@ -382,7 +400,7 @@ impl Server {
             if self.codel.drops(cx, self.config.shedding, job.queued, job.priority)
                 || job.expires.is_some_and(|at| cx.now() >= at)
             {
-                record(cx, |stats| stats.dropped += 1);
+                job.forward.record(cx, |stats| stats.dropped += 1);
                 self.depart(cx, job.forward, Some(Failure::Expired));
             } else {
                 job.started = cx.instant().time();
@@ -467,6 +485,9 @@ impl Server {
     }
 
     fn complete(&mut self, cx: &mut Context<'_>, job: &Job, failure: Option<Failure>, result: &Value) {
+        if job.forward.is_probe() {
+            return self.depart(cx, job.forward, failure);
+        }
         let visit = [job.op.0, *job.arrived, *job.started, *cx.instant().time()];
         record(cx, |stats| {
             stats.served += 1;
@@ -525,6 +546,9 @@ impl Server {
 
 fn send_result(cx: &mut Context<'_>, forward: ForwardId, failure: Option<Failure>) {
     let ForwardId { balancer, incarnation, id } = forward;
+    if forward.is_probe() && failure.is_none() {
+        return cx.send(balancer, Msg::Alive(id));
+    }
     cx.send(balancer, Msg::Finished { incarnation, id, failure });
 }
 

@@ -1,0 +1,218 @@
+"""The changes of a pool during a run: adding, draining and reweighting servers, errors, and flushed caches."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Self
+
+from ... import units
+from ...cluster.faults.injection import Call
+from ...cluster.replay.journal import journaled
+from ...distributions import Distribution, in_seconds
+from ...errors import ParameterError
+from ...units import Duration
+from .nodes import PROTOCOL, Callees, client_node, member, naming_work, parts_per_million, server_nodes
+from .settings import MAX_PAIRS, MAX_SERVERS, OPERATOR, PoolSettings, check_ring, check_weight, listing, read_weight
+
+if TYPE_CHECKING:
+    from ...cluster import Cluster as _Base
+else:
+    _Base = object
+
+ALL_SERVERS = "*"
+
+
+class PoolChanges(_Base):
+    """The methods of ``LoadBalancer`` that change its servers."""
+
+    _settings: PoolSettings
+    _scale: float
+    _added_ns: dict[str, int]
+    _callees: Callees
+
+    @journaled
+    def add_server(self, name: str | None = None, work: Any = None, weight: float = 1.0) -> Self:
+        """Start a new server, and return the cluster.
+
+        This change, like :meth:`drain` and :meth:`set_weight`, is an operation of the node ``operator``, which sends it
+        to the balancers until each has it on its disk. So it takes effect after the latency of the network.
+
+        Parameters
+        ----------
+        name : str, optional
+            Its name; by default the next free one of ``s0, s1, ...``.
+        work : Distribution, duration, or pair of durations, optional
+            Its service time; by default the one that was given for all servers, or under ``"*"``.
+        weight : float
+            Its weight.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.LoadBalancer(2).add_server().run().available()
+        ['s0', 's1', 's2']
+        """
+        name, work, weight = self._new_server(name, work, weight)
+        it = self._settings
+        settings = replace(it, work={**it.work, name: work}, errors={**it.errors, name: it.default_errors})
+        with naming_work():
+            self._join(server_nodes(settings, [name], self._callees, self._region_of_server))
+        self._settings, self._added_ns = settings, {**self._added_ns, name: self._world.now}
+        return self._configure(name, weight)
+
+    @journaled
+    def drain(self, server: str) -> Self:
+        """Stop sending requests to a server, which finishes those that it has. :meth:`set_weight` puts it back.
+
+        Here, in :meth:`set_weight` and in :meth:`fail_fast`, a region of the network's ``places`` stands for its
+        servers, and ``"*"`` for all.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.LoadBalancer(3).drain("s1").run().available()
+        ['s0', 's2']
+        """
+        for name in self._servers_named(server):
+            self._configure(name, 0.0)
+        return self
+
+    @journaled
+    def set_weight(self, server: str, weight: float) -> Self:
+        """Change the weight of a server, and return the cluster. A weight of 0 drains it.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> dl.LoadBalancer(2, weights=[1, 0]).set_weight("s1", 2).run().available()
+        ['s0', 's1']
+        """
+        for name, valid in [(name, self._new_weight(name, weight)) for name in self._servers_named(server)]:
+            self._configure(name, valid)
+        return self
+
+    @journaled
+    def fail_fast(self, server: str, probability: float = 1.0, *, duration: Duration | None = None) -> Self:
+        """Make a running server fail requests at once, with this probability. A restart ends the fault, and so does 0.
+
+        After ``duration``, the server has its own ``errors`` again.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> pool = dl.LoadBalancer(1).fail_fast("s0")
+        >>> request = pool.request()
+        >>> pool.run_until(request), request.error
+        (True, 'error')
+        """
+        servers, probability = self._servers_named(server), units.probability(probability, "probability")
+        self._end_errors(servers, self._world.now, duration)
+        for name in servers:
+            self.call(name, {PROTOCOL: {"set_errors": parts_per_million(probability)}})
+        return self
+
+    def _end_errors(self, servers: Sequence[str], start_ns: int, duration: Duration | None) -> None:
+        """Schedule the end of :meth:`fail_fast`, if it has a duration."""
+        if duration is None:
+            return
+        end_ns, settings = start_ns + units.positive(duration, "duration"), self._settings
+        self._check_overlap([f"fail_fast of {name}" for name in servers], start_ns, end_ns)
+        for name in servers:
+            self.at(f"{end_ns}ns")._later("fail_fast", name, settings.errors.get(name, settings.default_errors))
+
+    @journaled
+    def flush_cache(self, *servers: str) -> Self:
+        """Empty the caches of these servers, or of all, and return the cluster. Requests in progress continue.
+
+        Examples
+        --------
+        >>> import distlab as dl
+        >>> pool = dl.LoadBalancer(1, cache=10, hit_work="1ms")
+        >>> pool.workload(rate=100, keys=5, limit=100, warm=True)
+        >>> pool.at("0.5s").flush_cache()
+        >>> pool.run().hit_rate()
+        0.95
+        """
+        self._set_caches((server, []) for server in self._cached_servers(servers) or self._settings.work)
+        return self
+
+    def _set_caches(self, contents: Iterable[tuple[str, list[str]]]) -> None:
+        for server, keys in contents:
+            if self._world.is_up(server):  # a server restarts with an empty cache
+                self.call(server, {PROTOCOL: {"set_cache": keys}})
+
+    def _cached_servers(self, names: Sequence[Any], planned: Collection[str] = ()) -> list[str]:
+        """Validate the names of servers whose caches are flushed."""
+        servers = [self._server(name, planned, "servers") for name in names]
+        if self._settings.cache is None:
+            raise ParameterError("cache", None, "a number of keys, since a pool without caches has none to flush")
+        return servers
+
+    def _configure(self, server: str, weight: float) -> Self:
+        """Send a server's weight to the balancers."""
+        self._settings = settings = replace(self._settings, weights={**self._settings.weights, server: weight})
+        if not self._world.has_node(OPERATOR):
+            self._join({OPERATOR: client_node(PoolSettings(balancers=settings.balancers))})
+        self.call(OPERATOR, {PROTOCOL: {"configure": member(settings, server, self._scale)}})
+        return self
+
+    def _server(self, name: Any, planned: Collection[str] = (), parameter: str = "server") -> str:
+        """Validate the name of a server that exists, or is among the ``planned`` ones."""
+        name = units.text(name, parameter, "the name of a server")
+        if name not in self._settings.work and name not in planned:
+            raise ParameterError(parameter, name, f"the name of a server ({listing([*self._settings.work, *planned])})")
+        return str(name)
+
+    def _servers_named(self, name: Any, planned: Collection[str] = ()) -> list[str]:
+        """Return the servers for the name of a server or a region, or for ``"*"``."""
+        if isinstance(name, str) and name not in self._settings.work and name not in planned:
+            servers = [*self._settings.work, *planned]
+            if named := [server for server in servers if name in (ALL_SERVERS, self._region_of_server(server))]:
+                return named
+        return [self._server(name, planned)]
+
+    def _region_of_server(self, server: str) -> str | None:
+        """Return the name of a server's region, or None if the network has none."""
+        site = self._site_of(server)
+        return None if site is None else self._regions.region_names[site]
+
+    def _new_weight(self, server: str, value: Any) -> float:
+        """Validate a new weight of a server."""
+        settings, weight = self._settings, read_weight(value, "weight")
+        if settings.policy == "queue" and weight not in (0, 1):
+            raise ParameterError("weight", value, "0 or 1, since the policy 'queue' does not use weights")
+        check_weight(weight, self._scale, "weight")
+        if settings.placement is not None and weight not in (0, 1):
+            raise ParameterError("weight", value, "0 or 1, since the placement has its own weights")
+        if settings.policy == "hash":
+            check_ring(replace(settings, weights={**settings.weights, server: weight}), "weight", value)
+        return weight
+
+    def _planned_servers(self, until_ns: int | None = None) -> dict[str, tuple[Any, ...]]:
+        """Return the work and weight of each server that is scheduled to be added, up to a time or at any time."""
+        return {
+            call.arguments[0]: call.arguments[1:]
+            for at_ns, call in self._scheduled
+            if isinstance(call, Call) and call.verb == "add_server" and (until_ns is None or at_ns <= until_ns)
+        }
+
+    def _new_server(self, name: Any, work: Any, weight: Any) -> tuple[str, Distribution, float]:
+        """Validate the arguments of :meth:`add_server`, and fill in their defaults."""
+        settings, planned = self._settings, self._planned_servers()
+
+        def is_free(name: str) -> bool:
+            return not self._world.has_node(name) and name not in planned and name != OPERATOR
+
+        if name is None:
+            name = next(filter(is_free, (f"s{it}" for it in itertools.count(len(settings.work)))))
+        elif not is_free(name := units.name(name, "name", "the name of a new server")):
+            allowed = "a name that no node or scheduled server has (set_weight puts a drained server back)"
+            raise ParameterError("name", name, allowed)
+        if len(settings.work) + len(planned) >= (most := min(MAX_SERVERS, MAX_PAIRS // len(settings.balancers))):
+            raise ParameterError("name", name, f"no further server, since this pool can have at most {most:,}")
+        work = settings.default_work if work is None else in_seconds(work, "work")
+        if work is None:
+            raise ParameterError("work", None, "the service time of the new server, since work has no entry '*'")
+        return name, work, self._new_weight(name, weight)
