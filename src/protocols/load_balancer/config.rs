@@ -313,6 +313,9 @@ pub struct ServerConfig {
     /// The maximum number of requests, waiting or in service; `None` for no limit.
     #[serde(default)]
     pub capacity: Option<u32>,
+    /// If set, a request beyond the capacity kills the server's process, which restarts after this time.
+    #[serde(default)]
+    pub crash_when_full: Option<Time>,
     /// The server's cache.
     #[serde(default)]
     pub cache: Option<CacheConfig>,

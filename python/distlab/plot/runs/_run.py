@@ -117,7 +117,10 @@ class Run:
         merged: dict[tuple[float, float, str], list[str]] = {}
         for it in self.episodes:
             merged.setdefault((it.start, it.end, it.words), []).extend(() if it.family == WEATHER else it.nodes)
-        found = [FaultInterval(a, b, f"{listed(nodes)} {words}".strip()) for (a, b, words), nodes in merged.items()]
+        found = []
+        for (a, b, words), nodes in merged.items():
+            verb = words.replace("drops", "drop") if len(nodes) > 1 else words
+            found.append(FaultInterval(a, b, f"{listed(nodes)} {verb}".strip()))
         return sorted(found + [FaultInterval(it.start, it.end, it.label) for it in self.splits])
 
     def faults(self, until: float) -> list[FaultInterval]:

@@ -111,6 +111,9 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
     capacity : int, or mapping of str to int, optional
         The maximum number of requests in a server, waiting or in service. One more is refused at once, and its try
         fails. Unlimited by default.
+    crash_when_full : duration, optional
+        With this, one request more than ``capacity`` kills the server's process, as a lack of memory does. It restarts
+        after this time.
     policy : str or callable
         The rule by which a balancer picks a server: ``"round-robin"`` (nginx's smooth weighted order), ``"random"``
         (by weight), ``"least-connections"`` (fewest outstanding requests for its weight; ties at random),
@@ -286,6 +289,7 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
         cores: int | None = None,
         discipline: Literal["fifo", "lifo", "processor-sharing"] = "fifo",
         capacity: int | Mapping[str, int | None] | None = None,
+        crash_when_full: Duration | None = None,
         policy: PolicyName | PolicyFunction = "round-robin",
         weights: Mapping[str, float] | Sequence[float] | None = None,
         choices: int | None = None,
@@ -694,7 +698,7 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
         Raises
         ------
         UnexplorableError
-            If the policy is a Python function.
+            If the policy is a Python function, or the pool has ``crash_when_full``.
 
         Examples
         --------
@@ -707,6 +711,8 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
             raise UnexplorableError(
                 "the random numbers of a policy function cannot be enumerated: use a built-in policy"
             )
+        if self._settings.crash_when_full is not None:
+            raise UnexplorableError("crash_when_full= needs time: leave it out, and allow crashes by faults=")
         self._begin_own_run()
         pool = self
         if not options.get("calls") and not (self._world.outcomes()["replied_ns"] < 0).any():

@@ -72,12 +72,15 @@ class BackendRequest:
     rng : random.Random
         The function's only source of random numbers.
     held : int
-        The number of requests in the server at that ``time``, waiting or in service, including this one.
+        The number of requests in the server at that ``time``, waiting or in service, including this one. The
+        function runs only after a request's own work: to limit the queue, use ``capacity`` and ``crash_when_full``.
     server : str
         The name of the server, such as ``"s0"``.
     region : str or None
         The server's region in the network's ``places``.
     """
+
+    _stop: _Sleep | None = None
 
     def __init__(
         self, request: list[Any], seed: int, time_ns: int, held: int = 1, server: str = "", region: str | None = None
@@ -133,14 +136,23 @@ class BackendRequest:
 
         The requests that ask for a pause at one instant, as when an earlier one ends, share the first one's.
         """
-        return _Sleep(units.positive(duration, "duration"), "pause")
+        self._stop = _Sleep(units.positive(duration, "duration"), "pause")
+        return self._stop
 
     def crash(self, duration: units.Duration | None = None) -> _Sleep:
-        """Return a crash of the server's process to yield, as for lack of memory. It restarts after ``duration``.
+        """Return a crash of the server's process to yield, as by a query of death. It restarts after ``duration``.
 
         This is ``crash(lose_unsynced=False)``: the server's requests are reset, and new ones are refused.
         """
-        return _Sleep(None if duration is None else units.positive(duration, "duration"), "crash")
+        self._stop = _Sleep(None if duration is None else units.positive(duration, "duration"), "crash")
+        return self._stop
+
+    def _require_yielded(self, step: object) -> None:
+        """Refuse a pause or a crash that the function has not yielded as its next step."""
+        stop, self._stop = self._stop, None
+        if stop is not None and step is not stop:
+            call = f"request.{stop.kind}(...)"
+            raise ParameterError("backend", call, f"yield {call}, since it does nothing without that")
 
     def __repr__(self) -> str:
         return f"<request {tuple(self._request)!r}>"
@@ -174,9 +186,12 @@ class BackendMachine:
                     differs = len(steps) <= len(last_steps) and steps[-1] != last_steps[len(steps) - 1]
                     if differs and repr(results[: len(last_results)]) == repr(last_results):
                         _warn_of_state(function)
+                    request._require_yielded(step)
                     value = progress.result_of(step)
                     step = generator.throw(value) if isinstance(value, CallFailed) else generator.send(value)
+                request._require_yielded(step)
             except StopIteration as end:
+                request._require_yielded(end.value)
                 if isinstance(end.value, _Call | _First | _Sleep):
                     raise ParameterTypeError("backend()", end.value, "a result: return (yield ...)") from None
                 return ["fail" if end.value is False and request.kind in _CONDITIONAL else "ok", end.value]

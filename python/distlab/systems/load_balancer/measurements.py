@@ -88,14 +88,17 @@ class Measured:
         """Return the number of tries that were cancelled at each server because of ``cancel_hedges``."""
         return self._counter("cancelled")
 
-    def hit_rate(self) -> float:
+    def hit_rate(self, start: Duration | None = None, end: Duration | None = None) -> float:
         """Return the fraction of cache lookups that were hits, on all servers together; nan before the first.
 
         Raises
         ------
         ParameterError
-            If the servers have no cache.
+            If the servers have no cache, or if a pool outside of a :class:`distlab.System` is given a time window.
         """
+        if start is not None or end is not None:
+            allowed = "None: only a part of a system records its lookups, as in dl.System({'pool': pool})['pool']"
+            raise ParameterError(*(("end", end) if start is None else ("start", start)), allowed)
         if self._settings.cache is None:
             raise ParameterError("cache", None, "a number of keys, since a pool without caches has no hit rate")
         hits, misses = (sum(self._counter(it).values()) for it in ("hits", "misses"))

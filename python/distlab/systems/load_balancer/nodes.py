@@ -74,6 +74,7 @@ def server_nodes(
         "discipline": settings.discipline.replace("-", "_"),
         "cache": cache,
         "cores": settings.cores,
+        "crash_when_full": _ns(settings.crash_when_full),
         "growth": [(held, parts_per_million(factor)) for held, factor in settings.growth],
         "drop_expired": _drop_margin(settings),
         "report_every": _ns(settings.report_every),

@@ -151,6 +151,10 @@ NOT_QUEUED_WITH_SHARING = refused(
     "False, since nothing waits under processor sharing",
     flag="queued",
 )
+NEEDS_CAPACITY = refused(
+    lambda pool: all(capacity == math.inf for _, capacity in _limits(pool)),
+    "None, unless capacity= gives the number of requests that fit into a server",
+)
 HASH_NEEDS_BOUND = refused(
     lambda pool: pool.policy == "hash" and pool.bound is None,
     "None, since the policy 'hash' uses it only together with bound",

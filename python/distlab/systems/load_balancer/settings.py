@@ -21,6 +21,7 @@ from ..._compat._saved import Savable
 from ..._core import nanoseconds
 from ...distributions import Distribution, in_seconds
 from ...errors import ParameterError, ParameterTypeError
+from ...errors.vacuous import quietly
 from ..rpc.retry import DEFAULT_TRIES, Retry
 from ..sizes import MAX_PEERS, limited_names
 from . import rules
@@ -355,6 +356,7 @@ def _health_check(argument: Argument) -> HealthCheck | None:
     return HealthCheck(*beat, bool(value.queued), timeout, share, bool(value.deep))
 
 
+@quietly()  # the original has issued its warnings
 def _retry(argument: Argument) -> Retry | None:
     """Return an equal policy that has a limit of tries, and only plain numbers as its fields."""
     if argument.value is None:
@@ -524,6 +526,7 @@ class PoolSettings(Savable):
         None, _count(1, MAX_WORKERS), rules.WORKERS_ARE_CORES, rules.A_CORE_FOR_EACH, rules.IDLE_CORES, reads_clock=True
     )
     growth: Growth = _option((), _growth, parameter="work", is_shown=False)
+    crash_when_full: float | None = _option(None, _seconds, rules.NEEDS_CAPACITY)
     propagate: tuple[str, ...] = ()
     stores: tuple[str, ...] = field(default=(), repr=False)
 

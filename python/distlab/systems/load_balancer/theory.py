@@ -99,6 +99,7 @@ def predict(settings: PoolSettings, hop: tuple[float, float] | None, rate: Array
     _require(not settings.backends and settings.logic is None, "backend", settings.backends or settings.logic, "None")
     _require(settings._copies == 1, "fanout", settings._copies, "1")
     _require(settings.queue is None, "backlog", settings.queue, "None, or a length under the policy 'queue'")
+    _require(settings.crash_when_full is None, "crash_when_full", settings.crash_when_full, "None")
     _require(not settings.growth, "work", "a function", "a distribution")
     _require(not any(settings.errors.values()), "errors", max(settings.errors.values()), "None")
     if hop is None:

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use backend::Tier;
 use distlab_components::store::custom::Custom;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Ghost, NodeId, OpId, Reading, Span, Status, Time, Value};
+use distlab_sim::{FileSystemCall, Ghost, NodeId, OpId, Reading, Span, Status, Time, Value};
 use smallvec::SmallVec;
 
 use super::cache::Cache;
@@ -330,6 +330,9 @@ impl Server {
         let (cost, priority) = (demand.cost, demand.priority.unwrap_or(0));
         let (shedding, is_lifo) = (self.config.shedding, self.is_lifo());
         if self.is_full() || shedding.refuses(cx, self.waiting.len()) {
+            if let Some(downtime) = self.config.crash_when_full.filter(|_| self.is_full()) {
+                cx.file_system(FileSystemCall::Restart(downtime));
+            }
             let Some(evicted) = self.waiting.evict(priority, is_lifo) else {
                 forward.record(cx, |stats| stats.refused += 1);
                 return self.respond(cx, forward, Some(Failure::Refused));

@@ -111,7 +111,7 @@ def test_every_fault_lasts_until_its_repair():
         (2, 3, "n0 slow \N{MULTIPLICATION SIGN}2"),
         (3, 4, "25 % loss"),
         (3, 4, "n2 paused"),
-        (3, 5, "n0, n1 drops messages"),
+        (3, 5, "n0, n1 drop messages"),
         (4, 4, "n1 clock -2 s"),
         (4, 4, "n2 wiped"),
         (4, 5, "n0 → all: delay"),

@@ -197,3 +197,41 @@ def test_overlapping_faults_of_one_kind_warn(inject):
         pool.at("4s").pause("s0", duration="1s").slow("s2", factor=2, duration="1s")
     with pytest.warns(dl.AssumptionWarning, match="from 3 s to 8 s, and from 4 s to 5 s"):
         inject(pool.at("4s"), "1s")
+
+
+def test_a_server_runs_out_of_memory_while_all_its_workers_wait():
+    site = web_and_db(None, capacity=60, crash_when_full="2s", redispatch=3)
+    load = site.workload(rate=200, until="8s")
+    site.at("1s").pause("db", duration="2s").run(until="2.9s")
+    assert not any(map(site["web"].up, site["web"].servers))
+    assert site.run(until="9s") and load.summary("5s").availability == 1
+    alone = dl.LoadBalancer(1, work="1s", capacity=2, crash_when_full="1s", check_invariants=True)
+    requests = [alone.request() for _ in range(3)]
+    assert sorted(request.error for request in requests if alone.run_until(request)) == ["refused", "reset", "reset"]
+    with pytest.raises(dl.ParameterError, match=r"crash_when_full: .*unless capacity="):
+        dl.LoadBalancer(1, crash_when_full="1s")
+
+
+@pytest.mark.parametrize("calls", [0, 1])
+def test_a_crash_without_yield_is_refused(calls):
+    def forgetful(request):
+        request.crash()
+        for _ in range(calls):
+            yield request.call("db")
+
+    site = web_and_db(None, backend=forgetful)
+    site["web"].request("x")
+    with pytest.raises(Exception, match=r"yield request.crash\(...\), since it does nothing"):
+        site.run()
+
+
+def test_a_budget_that_allows_no_retry_warns():
+    for budget in (0.1, 2, (2, 1)):
+        with pytest.warns(dl.NoEffectWarning, match="allows no retry"):
+            dl.Retry("1ms", budget=budget)
+    assert dl.Retry("1ms", budget=3).budget == 3
+
+
+def test_a_window_of_the_hit_rate_needs_a_system():
+    with pytest.raises(dl.ParameterError, match=r"start: .*part of a system"):
+        dl.LoadBalancer(1, cache=5).hit_rate("1s", "2s")
