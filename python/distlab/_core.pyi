@@ -636,6 +636,8 @@ class World:
     def request_kinds(self) -> list[tuple[str, int, int]]:
         """Return each kind of request, with the numbers of its requests and successes."""
 
+    def vary_disks(self, sync_ns: int | None, seed: int | None, is_stepwise: bool) -> None:
+        """Give the disks of nodes in Python a sync time, a seed for the writes that crashes keep, or single writes."""
     def record_activity(self) -> None:
         """Begin to record the kinds of timers and the faults."""
 

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any
+from itertools import islice
+from typing import Any, NamedTuple
 
 from .. import units
 from .._compat._aliases import renamed
@@ -27,6 +29,11 @@ _DEFAULTS: dict[str, Any] = {
     "history": False,
     "clock": "refused",
 }
+
+PREFIX_CLOSED = ("linearizable", "sequential", "causal", "serializable", "strict-serializable", "snapshot-isolation")
+"""The consistency models that a history must satisfy at every moment, and not only after the recovery."""
+
+_OF_DISKS = ("slow_syncs", "partial_writes")
 
 _CLOCKS = ("refused", "frozen")
 
@@ -68,6 +75,67 @@ def setup(
     }
 
 
+def demanded_model(cluster: Explorable) -> str | None:
+    """Return the consistency model of a fault model that the user has set."""
+    return getattr(vars(cluster).get("tolerance"), "consistent", None)
+
+
+class ConsistentHistory(NamedTuple):
+    """The property that a history satisfies a consistency model."""
+
+    model: str
+
+    def __call__(self, view: Any) -> bool:
+        history = view.history
+        if len(history) and (verdict := history.check(self.model)).ok is False:
+            raise AssertionError(verdict.reason)
+        return True
+
+
+def with_slow_syncs(
+    cluster: Explorable,
+    options: Mapping[str, Any],
+    settings: Mapping[str, Any],
+    search: Callable[[Mapping[str, Any]], dict[str, Any]],
+) -> dict[str, Any]:
+    """Search, and search again with syncs that take time if the first search shows that crashes could tell.
+
+    A node that writes once in a handler, before all that it sends, cannot. So its states are not multiplied.
+    """
+    began, found = time.monotonic(), search(settings)
+    allowed = vars(getattr(cluster, "tolerance", cluster)).get("variations", _OF_DISKS)
+    if not (found["depends_on_syncs"] and options["faults"]["crashes"] != 0 and "slow_syncs" in allowed):
+        return found
+    if found["stopped"] in ("time", "memory", "cancelled") or _has_violation(found):
+        return found
+    is_stepwise = "partial_writes" in allowed
+    cluster._world.vary_disks(1, None, is_stepwise)
+    if (seconds := settings["seconds"]) is not None:
+        settings = {**settings, "seconds": max(seconds - (time.monotonic() - began), 1e-9)}
+    found = search(settings)
+    for steps in (each["actions"] for each in found["counterexamples"]):
+        # A replay on the user's own cluster needs the same disks, so the steps say so.
+        for fields in islice((fields for step in steps if isinstance(step, dict) for fields in step.values()), 1):
+            fields["variations"] = list(_OF_DISKS[: 1 + is_stepwise])
+    return found
+
+
+def _has_violation(found: Mapping[str, Any]) -> bool:
+    return any(each["claim"] != "sometimes" for each in found["counterexamples"])
+
+
+def _without_variations(cluster: Explorable, step: Any) -> Any:
+    """Give a cluster the variations of disks that a step names, and return the step without them."""
+    if not isinstance(step, Mapping) or not isinstance(fields := next(iter(step.values()), None), Mapping):
+        return step
+    if "variations" not in fields:
+        return step
+    names = units.members(fields["variations"], "variations", f"some of {', '.join(_OF_DISKS)}")
+    names = [units.choice(name, "variations", _OF_DISKS) for name in names]
+    cluster._world.vary_disks(1 if "slow_syncs" in names else None, None, "partial_writes" in names)
+    return {kind: {name: value for name, value in fields.items() if name != "variations"} for kind in step}
+
+
 _NAMES = "a list of names of nodes"
 
 
@@ -104,6 +172,7 @@ def replay(
             fork.watch(invariants)
     always = fork._with_memories(always)
     fork.set_trace("full")  # a replay does so anyway, but the cluster must know which earlier rows it lacks
+    given, steps = steps, [_without_variations(fork, step) for step in steps]
     fork._world.begin_replay(list(_calls(cluster, calls)))
     fork._mark_step(is_start=True)
     for index, step in enumerate(steps):
@@ -119,7 +188,7 @@ def replay(
         fork._mark_step()
         for name, predicate in always.items():
             if (detail := _violation(predicate, fork)) is not None:
-                found = _counterexample(cluster, name, steps[: index + 1], detail=detail, calls=calls, clock=clock)
+                found = _counterexample(cluster, name, given[: index + 1], detail=detail, calls=calls, clock=clock)
                 found._keep_recording(fork)
                 raise PropertyViolation(name, found)
     return fork

@@ -22,7 +22,7 @@ from ..distributions import plain_numbers
 from ..errors import BudgetExceeded, ParameterError, ParameterTypeError, PropertyViolation
 from ..errors._tla import is_tla
 from ..errors.vacuous import quietly, warn_vacuous
-from .clusters import setup
+from .clusters import PREFIX_CLOSED, ConsistentHistory, demanded_model, setup, with_slow_syncs
 from .counterexample import Counterexample
 from .explorable import Explorable, is_cluster
 from .specification import Spec, parts
@@ -565,6 +565,7 @@ def _explored(
         found = run(report)
     seconds = time.perf_counter() - begin
     operations = found.pop("operations", None)
+    found.pop("depends_on_syncs", None)
     violations = tuple(Counterexample._of(system, it, **more) for it in found.pop("counterexamples"))
     results = tuple(
         PropertyResult(name, claim, outcome, None if index is None else violations[index])
@@ -646,6 +647,8 @@ def _of_cluster(
         raise ParameterTypeError("faults", budget, "a distlab.Budget")
     built_in, own = cluster._split_invariants(invariants)
     native_setup = setup(cluster, budget, not cluster._is_all_python and built_in, groups, given)
+    if (model := demanded_model(cluster)) in PREFIX_CLOSED and native_setup["history"]:
+        own, model = own | {model: ConsistentHistory(model)}, None
     base = cluster.fork()
     base._check_each_step({})  # the exploration checks them, as properties
     taken = {name for name, _, _ in claims}
@@ -657,6 +660,16 @@ def _of_cluster(
         claims = [*((name, "always", it) for name, it in parts.items()), *(it for it in claims if it[1] != "always")]
     predicates = {name: predicate for name, _, predicate in claims}
     more = {"predicates": predicates, "calls": native_setup["calls"], "options": again}
-    return _explored(
-        base, lambda it: base._world.explore(native_setup, claims, settings, it), settings, progress, **more
-    )
+
+    def search(report: Any) -> dict[str, Any]:
+        return with_slow_syncs(
+            base, native_setup, settings, lambda own: base._world.explore(native_setup, claims, own, report)
+        )
+
+    found = _explored(base, search, settings, progress, **more)
+    if found.ok is not False and model and not found.vacuous:
+        warn_vacuous(
+            f"explore did not check the fault model's consistent={model!r}. "
+            + ("Pass history=True" if model in PREFIX_CLOSED else "It holds only after a recovery: use a swarm")
+        )
+    return found

@@ -5,11 +5,12 @@ use std::collections::VecDeque;
 use distlab_data::{Deserialize, Serialize};
 
 use super::backlog::{Backlog, Job, NewTimes, Slowdown};
+use super::disk_variations::DiskVariations;
 use crate::error::Error;
 use crate::network::transfer::transfer_time;
 use crate::random::distribution::Distribution;
 use crate::random::rng::{Probability, Rng};
-use crate::{NodeId, OpId, Protocol, Storage, Time};
+use crate::{NodeId, OpId, Order, Protocol, Storage, Time};
 
 /// The timing and durability parameters of all disks.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -72,7 +73,7 @@ pub struct SyncStatus {
 }
 
 /// A position in a disk's sequence of writes: the number of writes made up to some point.
-type WriteCount = u64;
+pub(super) type WriteCount = u64;
 
 /// The sync state of one node's disk. The contents are stored separately, so that handlers can borrow them.
 /// As in `Node`, the field order is fixed for cache locality.
@@ -91,6 +92,8 @@ pub(crate) struct Disk<P: Protocol> {
     /// Whether the node keeps real files (see `file_system.rs`).
     #[serde(skip)]
     has_files: bool,
+    #[serde(default)]
+    pub(crate) variations: Option<Box<DiskVariations>>,
     outbox: VecDeque<(WriteCount, HeldOutput<P>)>,
     /// The undo log: the inverses of the writes that are not durable, oldest first.
     undo: VecDeque<(WriteCount, <P::Disk as Storage>::Write)>,
@@ -133,6 +136,7 @@ impl<P: Protocol> Disk<P> {
             extra: 0,
             full: false,
             has_files: false,
+            variations: None,
             file_bytes: 0,
             free_at: 0,
             backlog: Backlog::default(),
@@ -158,6 +162,11 @@ impl<P: Protocol> Disk<P> {
 
     /// Returns `true` if writes are durable as soon as they are made.
     pub(crate) fn instant(&self, model: &DiskModel) -> bool {
+        self.is_instant_unvaried(model) && self.variations.as_ref().is_none_or(|varied| varied.sync.is_none())
+    }
+
+    #[inline(always)] // each handler asks, and a build for size would not inline it
+    fn is_instant_unvaried(&self, model: &DiskModel) -> bool {
         matches!(model.sync, Distribution::Constant(0))
             && self.extra == 0
             && (if self.has_files { model.speed.is_none() } else { !self.full })
@@ -174,8 +183,8 @@ impl<P: Protocol> Disk<P> {
         self.outbox.is_empty() && self.written == self.synced
     }
 
-    /// Registers a write that `inverse` undoes.
-    pub(crate) fn wrote(&mut self, inverse: <P::Disk as Storage>::Write, model: &DiskModel) {
+    /// Registers a write that `inverse` undoes. `handler` is the number of the event that has made it.
+    pub(crate) fn wrote(&mut self, inverse: <P::Disk as Storage>::Write, model: &DiskModel, handler: u64) {
         if self.needs_no_undo(model) {
             return;
         }
@@ -183,6 +192,17 @@ impl<P: Protocol> Disk<P> {
         self.undo.push_back((self.written, inverse));
         if !model.fsync {
             self.acknowledged = self.written;
+        }
+        if let Some(variations) = &mut self.variations {
+            variations.note_write(handler, (self.synced, self.written));
+        }
+    }
+
+    /// Registers a message or response of the handler of the event with this number.
+    #[inline(always)]
+    pub(crate) fn note_output(&mut self, handler: u64, order: Order) {
+        if let Some(variations) = &mut self.variations {
+            variations.note_output(handler, (self.synced, self.written), order != Order::AfterWrites);
         }
     }
 
@@ -208,12 +228,22 @@ impl<P: Protocol> Disk<P> {
     }
 
     /// Starts a sync if one is needed and none is in progress. Returns the delay until event `number` completes it.
-    pub(crate) fn begin_sync(&mut self, model: &DiskModel, now: Time, number: u64) -> Option<Time> {
+    pub(crate) fn begin_sync(
+        &mut self,
+        model: &DiskModel,
+        now: Time,
+        number: u64,
+        shortest_timer: Option<Time>,
+    ) -> Option<Time> {
         if self.syncing.is_some() || (self.full && !self.has_files) || self.written == self.synced {
             return None;
         }
-        self.syncing = Some(self.written);
-        let duration = self.planned.pop_front().unwrap_or_else(|| model.sync.sample(&mut self.rng));
+        let is_stepwise = self.variations.as_ref().is_some_and(|varied| varied.is_stepwise);
+        self.syncing = Some(if is_stepwise { self.synced + 1 } else { self.written });
+        let varied = self.variations.as_ref().filter(|_| matches!(model.sync, Distribution::Constant(0)));
+        let duration =
+            varied.and_then(|varied| varied.sync_time(shortest_timer)).or_else(|| self.planned.pop_front());
+        let duration = duration.unwrap_or_else(|| model.sync.sample(&mut self.rng));
         let bytes = std::mem::take(&mut self.file_bytes);
         let Some(speed) = model.speed else { return Some(self.slowdown().duration(duration)) };
         Some(self.enqueue(duration.saturating_add(transfer_time(bytes, speed)), now, number) - now)
@@ -258,6 +288,21 @@ impl<P: Protocol> Disk<P> {
             return None;
         }
         self.outbox.pop_front().map(|(_, held)| held)
+    }
+
+    /// Returns the number of writes that are not durable.
+    pub(crate) fn volatile(&self) -> usize {
+        self.undo.len()
+    }
+
+    /// Makes durable the writes that the disk's variations let survive a power loss.
+    pub(crate) fn keep_prefix(&mut self, model: &DiskModel) {
+        let spares_atomic = model.fsync && self.is_instant_unvaried(model);
+        if let (Some(variations), Some((first, _))) = (&mut self.variations, self.undo.front()) {
+            let surviving = variations.surviving((first - 1, self.written), spares_atomic);
+            self.discarded = self.discarded.filter(|_| surviving < *first);
+            self.undo.retain(|(count, _)| *count > surviving);
+        }
     }
 
     /// Simulates a power loss by undoing the writes that are not durable. With `torn`, part of the oldest

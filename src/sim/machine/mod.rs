@@ -2,6 +2,7 @@
 pub(crate) mod backlog;
 pub(crate) mod clock;
 pub(crate) mod disk;
+pub(crate) mod disk_variations;
 pub(crate) mod file_system;
 pub(crate) mod node;
 pub(crate) mod timers;

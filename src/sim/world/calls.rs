@@ -107,6 +107,7 @@ impl<P: Protocol> Calls for Port<'_, P> {
             OpenCall { caller, callee, tag, parent, is_delivered: false, is_abandoned: false, context };
         joined.open.insert(id, call);
         if self.admit_effect() {
+            self.machine.disk.note_output(self.core.metrics.events, Order::AfterWrites);
             self.send_ordered(
                 Order::AfterWrites,
                 callee,

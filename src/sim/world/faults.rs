@@ -212,12 +212,14 @@ impl<P: Protocol> World<P> {
         self.nodes[id.index()].machine.interface.sends_until = self.core.now;
         self.nodes[id.index()].machine.killed = false;
         let crash = if wipe { Crash::Wipe } else { Crash::PowerLoss { torn, corrupt } };
-        let node = &mut self.nodes[id.index()];
+        let node = &self.nodes[id.index()];
         // A power loss after a process crash can still undo the writes that are not yet flushed.
         if !node.takes_inputs() && !wipe && !node.machine.disk.is_writing() {
             self.go_down(id, crash);
             return Ok(());
         }
+        self.keep_prefix(id);
+        let node = &mut self.nodes[id.index()];
         let mut undone = node.machine.disk.lose_unsynced(&mut node.content, torn);
         if corrupt {
             undone.extend(node.content.corrupt());

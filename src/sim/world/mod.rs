@@ -33,6 +33,7 @@ mod tests;
 mod timeline;
 mod transit;
 mod trials;
+mod variations;
 mod workloads;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -256,6 +257,9 @@ struct Core<P: Protocol> {
     /// The faults and repairs so far. It is `None` if an earlier version saved the world without a record of them.
     #[serde(default)]
     fault_log: Option<Chunked<(Time, Fault)>>,
+    /// The length of the shortest timer of a node whose disk has variations.
+    #[serde(default)]
+    shortest_timer: Option<Time>,
 }
 
 /// A deterministic discrete-event simulation of nodes that run protocol `P`.
@@ -325,6 +329,7 @@ impl<P: Protocol> World<P> {
             states: States::default(),
             joined: None,
             fault_log: Some(Chunked::new()),
+            shortest_timer: None,
         };
         let mut world = Self {
             seed,

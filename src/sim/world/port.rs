@@ -52,13 +52,14 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
                 if self.core.collecting {
                     self.core.collected.push(inverse.clone());
                 }
-                self.machine.disk.wrote(inverse, self.core.disk_of(self.id));
+                self.machine.disk.wrote(inverse, self.core.disk_of(self.id), self.core.metrics.events);
             }
             Effect::Note(what, number) => self.note(what, number),
         }
     }
 
     fn send(&mut self, to: NodeId, msg: P::Msg, order: Order) {
+        self.machine.disk.note_output(self.core.metrics.events, order);
         match () {
             () if !self.admit_effect() => {}
             () if self.core.joined().is_some() => self.send_in_part(to, msg, order),
@@ -67,6 +68,7 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
     }
 
     fn reply(&mut self, op: OpId, reply: P::Reply, order: Order) {
+        self.machine.disk.note_output(self.core.metrics.events, order);
         let reply = self.with_attached(reply);
         match order {
             _ if !self.admit_effect() => {}
@@ -79,6 +81,9 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
         if self.admit_effect() {
             if let Some(activity) = &mut self.core.activity {
                 activity.count_set(self.id, &timer, span);
+            }
+            if self.machine.disk.variations.is_some() {
+                self.core.note_timer_length(span.min);
             }
             self.set_timer(timer, span);
         }
@@ -332,9 +337,12 @@ impl<P: Protocol> Port<'_, P> {
             }
         }
         let number = self.core.queue.next_number();
-        if let Some(duration) =
-            self.machine.disk.begin_sync(self.core.disk_of(self.id), self.core.now, number)
-        {
+        if let Some(duration) = self.machine.disk.begin_sync(
+            self.core.disk_of(self.id),
+            self.core.now,
+            number,
+            self.core.shortest_timer,
+        ) {
             let (node, boot) = (self.id, self.machine.disk.boot());
             self.core.queue.push(self.core.now.saturating_add(duration), Event::Sync { node, boot });
         }

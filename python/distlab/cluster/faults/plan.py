@@ -29,7 +29,16 @@ from .event_schedule import EventSchedule, Step
 from .event_schedule import _ns as _ns
 from .injection import FaultVerbs
 from .selection import Target
-from .variations import checked_variations, fewest_variations, reseeded
+from .variations import (
+    OF_DISKS,
+    PARTIAL_WRITES,
+    SLOW_SYNCS,
+    SYNC_TIMES,
+    checked_variations,
+    fewest_variations,
+    reseeded,
+    variations_of,
+)
 from .watching import planned
 
 if TYPE_CHECKING:
@@ -52,6 +61,9 @@ VARIED_FORMAT = "distlab plan 3"
 
 RECOVERY_FORMAT = "distlab plan 4"
 """The format of a plan with ``after_repair``, which may also have a schedule and variations."""
+
+DISK_FORMAT = "distlab plan 5"
+"""The format of a plan with variations of disks, which may also have all that format 4 has."""
 
 LOAD_AFTER_REPAIR = units.SECOND
 """The default time for which clients keep sending requests after the last repair, in nanoseconds."""
@@ -125,7 +137,7 @@ class Plan(Savable, list[tuple[float, Any]]):
     schedule : EventSchedule, optional
         The requests, deliveries and timeouts that belong to the faults; by default the schedule of ``faults``.
     variations : bool, sequence of str, or mapping of str to int, optional
-        The :attr:`variations`: True for all, their names, or the seed of each; by default those of ``faults``.
+        The :attr:`variations`: True for all of hosts, their names, or the seed of each; by default those of ``faults``.
     after_repair : duration or pair of durations, optional
         The times of :attr:`after_repair`, or one time for both; by default those of ``faults``, or 1 s.
 
@@ -190,7 +202,7 @@ class Plan(Savable, list[tuple[float, Any]]):
 
     @property
     def variations(self) -> dict[str, int]:
-        """The behaviour of real machines that :class:`Hosts` show under this plan, by name: see :class:`Tolerance`.
+        """The behaviour of real machines that hosts or nodes show under this plan, by name: see :class:`Tolerance`.
 
         Each has a seed, which selects its random stream together with the cluster's seed. Variations begin when the
         plan is applied, and are never repaired.
@@ -216,15 +228,18 @@ class Plan(Savable, list[tuple[float, Any]]):
         return self._with(other._schedule)._varied(other._variations)._followed_by(*other._after_repair_ns)
 
     def _begin_variations(self, cluster: Cluster) -> None:
-        if self._variations and hasattr(cluster._world, "vary"):
-            cluster._world.vary(self._variations)
+        own = {name: seed for name, seed in self._variations.items() if name in variations_of(cluster)}
+        if own and hasattr(cluster._world, "vary"):
+            cluster._world.vary(own)
+        elif own:
+            sync_ns = SYNC_TIMES[own[SLOW_SYNCS] % len(SYNC_TIMES)] if SLOW_SYNCS in own else None
+            cluster._whole._world.vary_disks(sync_ns, own.get(PARTIAL_WRITES), False)
 
     def _warn_of_unused_variations(self, cluster: Cluster) -> None:
-        if self._variations and not hasattr(cluster._world, "vary"):
-            names = ", ".join(self._variations)
-            warn_at_caller(
-                f"the plan's variations have no effect, since only Hosts have them: {names}", NoEffectWarning
-            )
+        if unused := [name for name in self._variations if name not in variations_of(cluster)]:
+            owners = "nodes in Python" if unused[0] in OF_DISKS else "Hosts"
+            problem = f"the plan's variations have no effect, since only {owners} have them"
+            warn_at_caller(f"{problem}: {', '.join(unused)}", NoEffectWarning)
 
     @property
     def _brief_variations(self) -> list[str] | dict[str, int]:
@@ -427,6 +442,8 @@ class Plan(Savable, list[tuple[float, Any]]):
             fields |= {"format": f'"{VARIED_FORMAT}"', "variations": json.dumps(self._brief_variations)}
         if self._sets_after_repair:
             fields |= {"format": f'"{RECOVERY_FORMAT}"', "after_repair": json.dumps(self.after_repair)}
+        if not self._variations.keys().isdisjoint(OF_DISKS):
+            fields["format"] = f'"{DISK_FORMAT}"'
         where, lines = Path(path), ",\n".join(f' "{name}": {text}' for name, text in fields.items())
         write_whole(where, f"{{\n{lines}\n}}\n".encode())
         return where
@@ -455,18 +472,18 @@ class Plan(Savable, list[tuple[float, Any]]):
             if not isinstance(saved, dict):
                 raise ValueError('expected an object with "format" and "faults"')
             found = saved.get("format")
-            if found not in (FORMAT, SCHEDULED_FORMAT, VARIED_FORMAT, RECOVERY_FORMAT):
+            if found not in (FORMAT, SCHEDULED_FORMAT, VARIED_FORMAT, RECOVERY_FORMAT, DISK_FORMAT):
                 if isinstance(found, str) and found.startswith(FORMAT[:-1]) and found[len(FORMAT) - 1 :].isdigit():
                     raise SaveFileError(f"{path}: written by a newer version")
                 allowed = f"{FORMAT!r}, or {SCHEDULED_FORMAT!r} with a schedule, or {VARIED_FORMAT!r} with variations"
                 raise ParameterError("format", found, f"{allowed}, or {RECOVERY_FORMAT!r} with after_repair")
-            if found != RECOVERY_FORMAT and "after_repair" in saved:
+            if found not in (RECOVERY_FORMAT, DISK_FORMAT) and "after_repair" in saved:
                 raise ParameterError("format", found, f"{RECOVERY_FORMAT!r}, since the plan has after_repair")
             if found in (FORMAT, SCHEDULED_FORMAT) and "variations" in saved:
                 raise ParameterError("format", found, f"{VARIED_FORMAT!r}, since the plan has variations")
             if found == FORMAT and "schedule" in saved:
                 raise ParameterError("format", found, f"{SCHEDULED_FORMAT!r}, since the plan has a schedule")
-            if found == RECOVERY_FORMAT:  # released formats ignore other fields
+            if found in (RECOVERY_FORMAT, DISK_FORMAT):  # earlier formats ignore other fields
                 for name in saved:
                     units.choice(name, "field", ("format", "faults", "schedule", "variations", "after_repair"))
             has_schedule = found == SCHEDULED_FORMAT or "schedule" in saved

@@ -36,9 +36,6 @@ CLOCKS = ("clock_jump", "clock_drift", "clock_freeze")
 EVERY_HAZARD = (*CRASHES, *DELAYS, *LOSSES, "duplicates", *CLOCKS)
 """The hazards that ``"all"`` stands for: those that neither destroy durable data nor falsify messages."""
 
-LASTING = {"crash": "down", "pause": "paused", "isolate": "isolated"}
-"""The hazards of ``serves_despite``, each with the state in which it leaves a node."""
-
 ALL = 2**31
 """Sentinel for ``most_down`` that allows all nodes to be down at once."""
 
@@ -109,7 +106,8 @@ class Tolerance(Savable):
         ``until`` of the run.
     always_responds : bool
         Whether every request after the last repair must get a response. Pass False for a protocol that does not
-        retransmit, on a network with ``loss``. Some request must succeed in either case.
+        retransmit, on a network with ``loss``. Some request must succeed in either case. With False, a client or
+        replica that never works again is only a warning.
     requests : list, callable, or mapping of str to these
         Further requests that are sent at random during the faults, as for :meth:`Cluster.call`, such as proposals or
         changes of membership. A list is for all nodes with ``on_call``, or all built-in nodes that accept the request;
@@ -119,14 +117,18 @@ class Tolerance(Savable):
         10,000 more for nodes in Python. Kinds that the data type of the history does not have are left out of the
         consistency check. A cluster with such a function cannot be saved.
     variations : bool or sequence of str
-        For :class:`Hosts`, the behaviour of real machines from which each run of a swarm draws some:
-        ``"split_streams"``, ``"short_writes"``, ``"loop_lag"``, ``"thread_switches"`` and ``"failed_lookups"``. True
-        allows all, and False none.
+        The behaviour of real machines from which each run of a swarm draws some. True allows all, and False none.
+        :class:`Hosts` have ``"split_streams"``, ``"short_writes"``, ``"loop_lag"``, ``"thread_switches"`` and
+        ``"failed_lookups"``. Nodes in Python that may crash have ``"slow_syncs"`` (up to 5 ms where they took no time,
+        but at most a sixteenth of the shortest timer) and ``"partial_writes"`` (a power loss keeps any prefix of the
+        unsynced writes, also of one handler). :meth:`Cluster.explore` has these two as well.
     serves_despite : mapping, optional
-        The faults during which requests must still succeed, within ``heals`` of the repair of all others. It maps
-        ``"crash"``, ``"pause"`` or ``"isolate"`` to a number of nodes, or to numbers by node, role, part or class:
-        ``{"crash": {Broker: 1}}``. In a quarter of a swarm's runs, which count as ``"random"``, one of these kinds
-        lasts. A fault of a plan lasts if it has no repair, follows a successful request, and precedes all other faults.
+        The faults during which requests must still succeed, within ``heals`` of the repair of all others. It maps the
+        name of any hazard to a number of nodes, or to numbers by node, role, part or class: ``{"crash": {Broker: 1}}``.
+        ``"disk_full"`` is a hung disk. Each node has one cut link, loses or delays the messages that it sends, is on
+        the smaller side of a partition, or is the bridge. ``"disk_slow"`` adds 10 ms to its factor. In a quarter of a
+        swarm's runs, which count as ``"random"``, one of these kinds lasts. A fault of a plan lasts if it has no
+        repair, follows a successful request, and precedes all other faults.
 
     Examples
     --------
@@ -231,7 +233,7 @@ def _lasting(faults: Any) -> dict[str, Any]:
         raise ParameterTypeError("serves_despite", faults, "a mapping such as {'crash': 1} or {'crash': {'leader': 1}}")
     found: dict[str, Any] = {}
     for kind, budget in faults.items():
-        parameter = f"serves_despite[{choice(kind, 'serves_despite', tuple(LASTING))!r}]"
+        parameter = f"serves_despite[{choice(kind, 'serves_despite', tuple(NAMED_HAZARDS))!r}]"
         if not isinstance(budget, Mapping):
             found[kind] = count(budget, parameter)
             continue

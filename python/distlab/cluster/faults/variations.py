@@ -1,29 +1,61 @@
-"""The names of the variations: behaviour of real machines that is no fault, and that plain runs of hosts leave out."""
+"""The names of the variations: behaviour of real machines that is no fault, and that plain runs leave out."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
-from typing import Any
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
 from ... import units
 
-__all__ = ["VARIATIONS", "checked_variations", "fewest_variations", "reseeded", "variation_names"]
+if TYPE_CHECKING:
+    from ..base import Cluster
+
+__all__ = [
+    "OF_DISKS",
+    "VARIATIONS",
+    "allowed_variations",
+    "checked_variations",
+    "fewest_variations",
+    "reseeded",
+    "variation_names",
+    "variations_of",
+]
 
 VARIATIONS = ("split_streams", "short_writes", "loop_lag", "thread_switches", "failed_lookups")
+"""The variations of hosts."""
+
+SLOW_SYNCS, PARTIAL_WRITES = OF_DISKS = "slow_syncs", "partial_writes"
+"""The variations of nodes in Python."""
+
+SYNC_TIMES = (1_000_000, 5_000_000, 50_000)
+"""The durations of a sync in nanoseconds. The seed of ``SLOW_SYNCS`` selects one."""
 
 RESEEDS = 6
 """Number of other seeds that shrinking tries, because any change to a run moves the choices of its variations."""
 
 
 def variation_names(variations: Any) -> tuple[str, ...]:
-    """Validate True, False or a list of names, and return the names in their standard order."""
+    """Validate True, False or a list of names, and return the names in their order. True means those of hosts."""
     if isinstance(variations, bool | np.bool_):
         return VARIATIONS if variations else ()
-    given = units.members(variations, "variations", f"True, False, or a list of some of {', '.join(VARIATIONS)}")
-    names = {units.choice(name, "variations", VARIATIONS) for name in given}
-    return tuple(name for name in VARIATIONS if name in names)
+    known = (*VARIATIONS, *OF_DISKS)
+    given = units.members(variations, "variations", f"True, False, or a list of some of {', '.join(known)}")
+    names = {units.choice(name, "variations", known) for name in given}
+    return tuple(name for name in known if name in names)
+
+
+def allowed_variations(tolerance: object, among: Sequence[str]) -> list[str]:
+    """Return those of some variations that a fault model allows."""
+    return [name for name in among if name in vars(tolerance).get("variations", among)]
+
+
+def variations_of(cluster: Cluster) -> tuple[str, ...]:
+    """Return the variations that the nodes of a cluster have."""
+    if hasattr(cluster._world, "vary"):
+        return VARIATIONS
+    return OF_DISKS if cluster._whole._world.python_nodes() else ()
 
 
 def checked_variations(variations: Any) -> dict[str, int]:

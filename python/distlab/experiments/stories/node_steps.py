@@ -97,7 +97,7 @@ class NodeObserver(Observer):
         world, self._current, self._released = self._world, {}, []
         for position, row in enumerate(rows, self._rows - len(rows)):
             if row.kind == "crash" and position in self._faults:
-                self._crash(row.node, self._faults[position])
+                self._crash(row.node, self._faults[position], rows)
             elif (row.kind == "sync" or (row.kind, row.label) == ("fault", "disk_full")) and self._held[row.node]:
                 count = len(self._held[row.node]) - len(world.machine_state(row.node)["held"])
                 self._released += self._held[row.node][:count]
@@ -155,8 +155,13 @@ class NodeObserver(Observer):
         self._disks[node] = new
         return tuple(differences({} if old is None and new and type(new) is dict else old, new, name))
 
-    def _crash(self, node: str, step: Step) -> None:
+    def _crash(self, node: str, step: Step, rows: list[Row]) -> None:
         step.changes = self._disk_changes(node, "disk")
+        counts = {row.label: row.id for row in rows if (row.kind, row.node) == ("remark", node)}
+        if lost := counts.get("unsynced writes lost"):
+            total = lost + counts.get("unsynced writes kept", 0)
+            writes = "its unsynced write" if total == 1 else f"the last {lost} of its {total} unsynced writes"
+            step.content += f", and loses {f'all {total} of its unsynced writes' if 1 < lost == total else writes}"
         step.lost_timers = {
             self._timer(node, label, text): label for text, (label, _) in self._timers.get(node, {}).items()
         }

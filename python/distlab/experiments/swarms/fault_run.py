@@ -29,11 +29,13 @@ from ...errors import (
     ParameterTypeError,
 )
 from ...errors.vacuous import quietly, warn_vacuous
+from ...exploring.clusters import PREFIX_CLOSED
 from ...units import Duration
 from ..services.clients import do_recorded, latest_workloads, repeat
 from ..services.control import keep_origin
 from ..services.doubts import Doubts
 from ..services.own_requests import declared, for_adversary
+from ..services.partial_outages import require_every_node
 from ..stories.host_reports import explaining, is_hosts
 from .evidence import Evidence
 from .random_plans import known_names
@@ -50,9 +52,6 @@ SERVED = "served despite a lasting fault"
 AT_CRASH_POINT = "host crashed at a file operation"
 """The entry of the coverage that counts crash points."""
 
-PREFIX_CLOSED = ("linearizable", "sequential", "causal", "serializable", "strict-serializable", "snapshot-isolation")
-"""The consistency models that a history must satisfy at every moment, and not only after the recovery."""
-
 
 def endure(
     cluster: _Cluster,
@@ -68,9 +67,10 @@ def endure(
     """Run a new cluster through faults, repair them all, and check that it recovers.
 
     The clients of its :class:`distlab.Tolerance` send requests during the whole run; if the cluster already has a
-    workload, only after the repair. Every request after the repair must get a response and one must succeed, the nodes
-    must converge, and the history must satisfy the consistency model. The clients of a workload that sends nothing
-    after the repair are tested with a few more requests, on a fork unless the cluster is a :class:`Hosts`.
+    workload, only after the repair. Every request after the repair must get a response and one must succeed, a client
+    or replica that has worked must work again, the nodes must converge, and the history must satisfy the consistency
+    model. The clients of a workload that sends nothing after the repair are tested with a few more requests, on a fork
+    unless the cluster is a :class:`Hosts`.
 
     Parameters
     ----------
@@ -284,6 +284,7 @@ def run_plan(
         for served in cluster._named_parts().values() or [cluster]:  # one part's success must not hide another's outage
             require_service(served, criteria["healed"], drain, rerun)
         require_own_service(cluster, rerun)
+        require_every_node(cluster, criteria["healed"], rerun)
 
 
 def _start_full_load(cluster: Cluster) -> None:

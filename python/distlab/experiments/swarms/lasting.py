@@ -17,12 +17,13 @@ from ...cluster import Cluster
 from ...cluster.faults.groups import present_groups
 from ...cluster.faults.plan import Plan, _ns, named
 from ...cluster.faults.selection import OTHERS, Resolver, Target
-from ...cluster.faults.tolerance import LASTING
 from ...errors import ParameterError
 from ..services.clients import Rerun, latest_workloads, sent_since
 from ..services.doubts import Doubts, unchecked_guarantee
 from ..services.own_requests import declared
 from ..services.probing import Probes
+from ..stories.fault_texts import fault_text
+from .lasting_faults import SPLITS, faults_of, kind_of, victims_of
 from .recovery import require_own_service
 
 __all__ = ["draw_lasting", "require_service_despite", "with_lasting"]
@@ -31,6 +32,8 @@ SHARE = 0.25
 """The share of a swarm's runs that have a lasting fault."""
 
 _DOWN = ("crash", "wipe", "pause")
+
+_STATES = {"crash": "down", "pause": "paused", "isolate": "isolated"}
 
 _CUTS = ("isolate", "partition", "cut", "ring", "bridge")
 
@@ -50,17 +53,18 @@ class Guarantee(NamedTuple):
     kind: str
     budgets: list[Budget]
 
-    def admits(self, resolver: Resolver, faults: Sequence[Any]) -> bool:
+    def admits(self, cluster: Cluster, resolver: Resolver, faults: Sequence[Any]) -> bool:
         """Return whether faults are within the budgets now, whichever node of a role each of them hits."""
 
         def members(nodes: list[str], roles: list[str]) -> set[str]:
             return {node for node, role in resolver.present.items() if node in nodes or role in roles}
 
-        if any(_kind(fault) != self.kind for fault in faults):
-            return False
-        targets = [members(*resolver.find(_target(fault))) for fault in faults]
         groups = [(members(nodes, roles), most) for nodes, roles, most in self.budgets]
         selected = {node for nodes, _ in groups for node in nodes}
+        covered = selected.union(role for budget in self.budgets for role in budget.roles)
+        if (victims := victims_of(self.kind, faults, cluster.nodes, covered)) is None:
+            return False
+        targets = [members(*resolver.find(victim)) for victim in victims]
         return all(target and target <= selected for target in targets) and all(
             sum(not nodes.isdisjoint(target) for target in targets) <= most for nodes, most in groups
         )
@@ -86,9 +90,11 @@ class Guarantee(NamedTuple):
             ):
                 chosen.append(name)
         for index, name in enumerate(chosen):
-            if name not in resolver.present:
+            if name not in resolver.present and self.kind in SPLITS:  # the check tests whether it has the role by then
+                chosen[index] = rng.choice(sorted(holders(name)) or cluster.nodes)
+            elif name not in resolver.present:
                 chosen[index] = str(Target(name, resolver.rank_format(name, by_term=False).format(rng.randrange(size))))
-        return [{self.kind: {"node": name}} for name in chosen]
+        return faults_of(self.kind, list(dict.fromkeys(chosen)) if self.kind in SPLITS else chosen, cluster.nodes, rng)
 
 
 def _guarantees(cluster: Cluster, resolver: Resolver) -> list[Guarantee]:
@@ -115,8 +121,12 @@ def _target(fault: Any) -> str:
     return Target.parse(named(fault)[0]).name
 
 
-def _kind(fault: Any) -> str:
-    return fault if isinstance(fault, str) else str(next(iter(fault)))
+def _condition(hazard: str, faults: Sequence[Any], names: Sequence[str]) -> str:
+    """Return the lasting faults as a clause that follows "while"."""
+    if hazard not in _STATES:
+        return f"this lasts: {', and '.join(map(fault_text, faults))}"
+    targets = [name if name in names else f"a {name}" for name in map(_target, faults)]
+    return f"{' and '.join(targets)} {'stays' if len(faults) == 1 else 'stay'} {_STATES[hazard]}"
 
 
 def draw_lasting(cluster: Cluster, within: Sequence[str] | None) -> list[Any]:
@@ -137,12 +147,13 @@ def with_lasting(cluster: Cluster, faults: list[Any], others: Plan, until_ns: in
     most_down = (len(cluster.nodes) - 1) // 2 if most_down is None else most_down
     has_room = isinstance(most_down, int) and most_down > len(faults) and not present_groups(cluster)
     spare = set(cluster.nodes) - victims if has_room and victims <= set(cluster.nodes) else set()
-    excluded, kept, busy_until = ("lie", *(_CUTS if "isolate" in faults[0] else ())), [], begin
+    own = kind_of(faults[0])
+    excluded, kept, busy_until = ("lie", *(_CUTS if own in _CUTS else () if own in _DOWN else [own])), [], begin
     for part in others._as_parts():
         fault, end = part.faults[0][1][1], part.faults[-1][1][0]
-        if part.time <= begin or len(part.faults) == 1 or _kind(fault) in excluded:
+        if part.time <= begin or len(part.faults) == 1 or kind_of(fault) in excluded:
             continue
-        if _kind(fault) in _DOWN:
+        if kind_of(fault) in _DOWN:
             if part.time <= busy_until or named(fault)[0] not in spare:
                 continue
             busy_until = end
@@ -174,12 +185,11 @@ def require_service_despite(
         raise ParameterError("tolerance.serves_despite", cluster, allowed)
     run_to(_ns(lasting[0][0]) - 1)
     resolver, parts = Resolver(cluster), cluster._named_parts()
-    guarantee = next((one for one in _guarantees(cluster, resolver) if one.admits(resolver, faults)), None)
+    guarantee = next((one for one in _guarantees(cluster, resolver) if one.admits(cluster, resolver, faults)), None)
     if guarantee is None or not any(op.is_ok for op in sent_since(parts.get(guarantee.part, cluster), 0)):
         return False
     run_to(healed - 1)
-    targets = [name if name in world.names else f"a {name}" for name in map(_target, faults)]
-    state = f"{' and '.join(targets)} {'stays' if len(faults) == 1 else 'stay'} {LASTING[guarantee.kind]}"
+    state = _condition(guarantee.kind, faults, world.names)
     part = guarantee.part if guarantee.part and parts[guarantee.part]._world.workloads() else next(iter(parts), "")
     workloads = latest_workloads(parts.get(part, cluster))
     probes = Probes(healed + 1, rerun, part if workloads else "", workloads, state)

@@ -28,7 +28,8 @@ from ...cluster.faults.groups import (
 from ...cluster.faults.injection import NAMED_HAZARDS, Hazard
 from ...cluster.faults.plan import Plan
 from ...cluster.faults.selection import Selection
-from ...cluster.faults.variations import variation_names
+from ...cluster.faults.tolerance import CRASHES
+from ...cluster.faults.variations import OF_DISKS, SLOW_SYNCS, SYNC_TIMES, allowed_variations, variations_of
 from ...cluster.network import Exponential
 from ...errors import ParameterError, ParameterTypeError
 
@@ -128,10 +129,18 @@ def hurried(hazards: Sequence[Hazard], length_ns: int) -> list[Hazard]:
     return [replace(hazard, every=every) if has_free_rate(hazard) else hazard for hazard in hazards]
 
 
-def random_variations(cluster: Cluster) -> list[str]:
-    """Return some of the variations that the fault model allows. Switching one off does not change the others."""
-    allowed = variation_names(hasattr(cluster._world, "vary") and vars(cluster.tolerance).get("variations", True))
-    return [name for name in allowed if random.Random(f"{name} {cluster.seed}").random() < VARIED_SHARE]
+def random_variations(cluster: Cluster, strategy: str, hazards: Iterable[str | Hazard]) -> dict[str, int]:
+    """Return some variations that the fault model allows, with their seeds. Switching one off changes no other."""
+    allowed = variations_of(cluster)
+    if allowed == OF_DISKS and all(kinds_of(hazard).isdisjoint(CRASHES) for hazard in hazards):
+        return {}  # they matter only in a crash
+    for owner in (cluster, *cluster._named_parts().values()):
+        allowed = tuple(allowed_variations(owner.tolerance, allowed))
+    found = {name: 0 for name in allowed if random.Random(f"{name} {cluster.seed}").random() < VARIED_SHARE}
+    if SLOW_SYNCS in found:  # the rounds of "untimed" wait for each sync
+        rng = random.Random(f"sync time {cluster.seed}")
+        found[SLOW_SYNCS] = SYNC_TIMES.index(min(SYNC_TIMES)) if strategy == "untimed" else int(2 * rng.random())
+    return found
 
 
 def draw(cluster: Cluster, hazards: list[Hazard], until_ns: int, seed: int, beyond: Sequence[str] = ()) -> Plan:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any
 
 import numpy as np
@@ -12,6 +13,8 @@ from ...cluster import Cluster
 from ...cluster.nodes.inspection import facts_of
 from ...errors import ParameterError
 from ..services.clients import UNCONDITIONAL, Rerun, latest_workloads, repeat, sent_since
+from ..services.control import before_faults
+from ..services.doubts import Doubts
 from ..services.own_requests import declared, kind_of
 
 __all__ = ["require_own_service", "require_reported", "require_service"]
@@ -158,4 +161,17 @@ def _probe(cluster: Cluster, healed: int, drain: Callable[[Cluster], None], reru
             _require_each_kind(cluster, healed, rerun)
             return
         if world.now >= deadline:
-            raise cluster._violation("serves again", f"none of {len(later)} requests after the last repair succeeded")
+            detail = f"none of {len(later)} requests after the last repair succeeded"
+            raise cluster._violation("serves again", detail + _cause_without_faults(cluster, rerun))
+
+
+def _cause_without_faults(cluster: Cluster, rerun: Rerun) -> str:
+    """Return a remark for the report of an outage, if the cluster does not serve without faults either."""
+    if Doubts.current().is_repetition and not cluster._swarm.writes_replays:  # a candidate of shrinking
+        return ""
+    with suppress(Exception), before_faults(cluster._whole) as control:
+        rerun(control, lambda *_: True)
+        outcomes = control._named_parts().get(cluster._part_name, control)._world.outcomes()["outcome"]
+        if len(outcomes) >= MANY and outcomes.all():
+            return ". Nor does any succeed in a run without faults, as with a timeout that is too short"
+    return ""

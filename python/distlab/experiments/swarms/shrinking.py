@@ -22,10 +22,11 @@ from ...cluster.faults.groups import shrinking_groups
 from ...cluster.faults.plan import Plan, PlanPart, _ns
 from ...cluster.replay.repeating import repetition
 from ...errors import ConsistencyViolation, DistlabError
+from ...exploring.clusters import PREFIX_CLOSED
 from ..stories.node_steps import NodeObserver
 from ..stories.recording import recorded_schedule
 from ..stories.selection import requests_of
-from .fault_run import PREFIX_CLOSED, violated
+from .fault_run import violated
 from .random_plans import tolerated
 from .run import Checkpoints, Outcome, Run
 from .strategies import Freedom, has_independent_requests
@@ -122,7 +123,7 @@ class Shrinker:
         faults = len(self.plan)
         self._shrink_plan(is_random=is_random)
         self._shrink_schedule(faults_only=faults_only)
-        if len(self.plan) < faults:
+        if len(self.plan) < faults or (self.plan.schedule is not None and self._has_checkpoints):
             self._shrink_variations()
         if not faults_only:
             self._shorten_recovery()

@@ -134,8 +134,10 @@ def attempt(
     if length.timer_ns and strategy == "random" and "dense" in usable:
         strategy = "dense"  # the faults of "random" have fixed lengths
 
+    variations = random_variations(cluster, strategy, [*names, *own, *beyond])
+
     def planned(strategy: str, faults: Plan) -> Attempt:
-        plan = Plan(faults, random_requests(cluster, until_ns), random_variations(cluster))
+        plan = Plan(faults, random_requests(cluster, until_ns), variations)
         return Attempt(strategy, plan, None, until_ns)
 
     if has_lasting_faults(cluster) and "random" in (strategies or STRATEGIES):
@@ -148,7 +150,7 @@ def attempt(
         return planned(strategy, outage_plan(cluster, until_ns, names) or random_plan(cluster, until_ns, within))
     if not is_hosts and strategy not in ("random", "dense"):
         adversary = _adversary(cluster, strategy, until_ns, names, targeted(own)) | {"steps": length.steps}
-        return Attempt(strategy, Plan(), adversary, until_ns)
+        return Attempt(strategy, Plan(variations=variations), adversary, until_ns)
     plan = _dense_plan(cluster, length, names, own) if strategy == "dense" else None
     plan = plan or random_plan(cluster, until_ns, within, beyond)
     if is_hosts and (may_aim or strategy == "triggered"):

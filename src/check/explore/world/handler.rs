@@ -45,7 +45,16 @@ pub(super) struct HandlerRun<P: Protocol> {
     pub effects: u64,
     pub clock_read: bool,
     pub incarnation_read: bool,
+    /// The ways in which the handler has used the disk, as a bit set.
+    pub disk_use: u8,
 }
+
+/// A handler has written.
+pub(super) const WRITES: u8 = 1;
+/// A handler has sent something without waiting for the disk, or has asked whether its writes are durable.
+pub(super) const OVERTAKES: u8 = 2;
+/// A handler has written after another write or an output of its own.
+pub(super) const WRITES_LATE: u8 = 4;
 
 struct Recorder<'a, P: Protocol> {
     machine: Machine,
@@ -57,6 +66,8 @@ struct Recorder<'a, P: Protocol> {
     armed: Vec<(P::Timer, Span)>,
     script: &'a [u32],
     incarnation_read: Cell<bool>,
+    durability_read: Cell<bool>,
+    has_written_or_sent: bool,
     run: HandlerRun<P>,
 }
 
@@ -114,6 +125,7 @@ fn record<P: Protocol>(
         effects: 0,
         clock_read: false,
         incarnation_read: false,
+        disk_use: 0,
     };
     let mut recorder = Recorder {
         machine,
@@ -124,18 +136,27 @@ fn record<P: Protocol>(
         armed: Vec::new(),
         script,
         incarnation_read: Cell::new(false),
+        durability_read: Cell::new(false),
+        has_written_or_sent: false,
         run,
     };
     let mut cx = Cx::new(local.node, machine.now, &mut local.disk, &mut recorder);
     handler(&mut cx);
     let clock_read = cx.clock_was_read();
-    HandlerRun { clock_read, incarnation_read: recorder.incarnation_read.get(), ..recorder.run }
+    let disk_use = recorder.run.disk_use | if recorder.durability_read.get() { OVERTAKES } else { 0 };
+    HandlerRun { clock_read, incarnation_read: recorder.incarnation_read.get(), disk_use, ..recorder.run }
 }
 
 impl<P: Protocol> Recorder<'_, P> {
+    fn is_durable(&self) -> bool {
+        !self.machine.fsync || self.unsynced.is_empty()
+    }
+
     fn output(&mut self, held: Held<P>, order: Order) {
+        self.has_written_or_sent = true;
+        self.run.disk_use |= if order == Order::AfterWrites { 0 } else { OVERTAKES };
         match order {
-            Order::AfterWrites if !self.durable() => self.held.push((self.unsynced.len() as u32, held)),
+            Order::AfterWrites if !self.is_durable() => self.held.push((self.unsynced.len() as u32, held)),
             _ => self.run.outputs.push(held),
         }
     }
@@ -170,6 +191,8 @@ impl<P: Protocol> Backend<P> for Recorder<'_, P> {
                 self.run.watched.retain(|it| *it != node);
             }
             Effect::Wrote(inverse) => {
+                let is_late = std::mem::replace(&mut self.has_written_or_sent, true);
+                self.run.disk_use |= WRITES | if is_late { WRITES_LATE } else { 0 };
                 if self.machine.keep_writes {
                     self.run.writes.push(inverse.clone());
                 }
@@ -192,7 +215,8 @@ impl<P: Protocol> Backend<P> for Recorder<'_, P> {
     }
 
     fn durable(&self) -> bool {
-        !self.machine.fsync || self.unsynced.is_empty()
+        self.durability_read.set(true);
+        self.is_durable()
     }
 
     fn sync_status(&self) -> SyncStatus {

@@ -23,6 +23,8 @@ pub(super) struct Local<P: Protocol> {
     pub unsynced: Vec<<P::Disk as Storage>::Write>,
     /// Number of `unsynced` writes that the sync in progress covers; 0 if there is no such sync.
     pub syncing: u32,
+    /// Whether each sync covers only one write, so that a crash can keep any prefix of them.
+    pub syncs_stepwise: bool,
     /// The held-back messages and responses in order, each with the number of `unsynced` writes that it waits
     /// for.
     pub held: Vec<(u32, Held<P>)>,
@@ -62,7 +64,7 @@ impl<P: Protocol> Local<P> {
     pub fn all(world: &World<P>, snapshot: &WorldSnapshot<P>) -> Vec<Self> {
         let convert = |(node, simulated)| {
             let mut local = Self::of(node, simulated);
-            local.killed = world.node(node).is_killed();
+            (local.killed, local.syncs_stepwise) = (world.node(node).is_killed(), world.syncs_stepwise(node));
             let watches = snapshot.watching.iter().filter(|(watcher, _)| *watcher == node);
             local.watches.extend(watches.map(|(_, of)| *of));
             let notices = snapshot.notices.iter().filter(|(watcher, ..)| *watcher == node);
@@ -105,6 +107,7 @@ impl<P: Protocol> Local<P> {
             disk: moment.disk.clone(),
             unsynced: moment.unsynced.clone(),
             syncing: moment.syncing,
+            syncs_stepwise: false,
             held: moment.held.clone(),
             timers: timers.collect(),
             watches: BTreeSet::new(),
@@ -131,7 +134,7 @@ impl<P: Protocol> Local<P> {
     /// Starts a sync if there are unsynced writes and no sync is in progress.
     pub fn begin_sync(&mut self) {
         if self.syncing == 0 {
-            self.syncing = self.unsynced.len() as u32;
+            self.syncing = (self.unsynced.len() as u32).min(if self.syncs_stepwise { 1 } else { u32::MAX });
         }
     }
 

@@ -45,6 +45,7 @@ mod view;
 mod tests;
 
 use std::sync::OnceLock;
+use std::sync::atomic::AtomicU8;
 
 pub use actions::Action;
 pub use checker::Checker;
@@ -77,6 +78,8 @@ pub struct WorldModel<P: Protocol, J: Checker<P>> {
     spawned: Vec<P>,
     machines: Vec<Machine>,
     incarnations: Incarnations,
+    /// The ways in which the handlers of each node that can crash have used its disk.
+    disk_uses: Vec<AtomicU8>,
     /// `true` if nodes can subscribe to notifications of other nodes' crashes ("crash notices").
     watching: bool,
     crashable: Vec<bool>,

@@ -1,8 +1,10 @@
 //! Computes and memoizes the outcomes of an input to a node.
+use std::sync::atomic::Ordering::Relaxed;
+
 use distlab_sim::{Crash, Cx, Held, Input, NodeId, Protocol, Storage};
 
 use super::checker::Checker;
-use super::handler::{self, HandlerRun, Machine, next_script};
+use super::handler::{self, HandlerRun, Machine, OVERTAKES, WRITES, WRITES_LATE, next_script};
 use super::local::{Local, MAX_TIMERS, Phase, remove};
 use super::tables::{NodeEvent, Outcome};
 use super::{Clocks, Failure, WorldModel};
@@ -75,6 +77,14 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         Ok(self.outcome(local, run.outputs, undone, vec![], &[]))
     }
 
+    /// Returns `true` if the search has seen a node for which a crash during a sync differs from one before a handler.
+    #[doc(hidden)]
+    pub fn depends_on_syncs(&self, node: NodeId) -> bool {
+        let machine = self.machines[node.index()];
+        let uses = self.disk_uses[node.index()].load(Relaxed) | if machine.fsync { 0 } else { OVERTAKES };
+        uses & WRITES != 0 && uses & (OVERTAKES | WRITES_LATE) != 0
+    }
+
     fn machine_of(&self, local: &Local<P>) -> Machine {
         Machine { boots: self.incarnation(local), ..self.machines[local.node.index()] }
     }
@@ -87,6 +97,9 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
             let mut local = before.clone();
             let run = handler::run(&mut local, spawned, machine, input.clone(), &script);
             self.note_incarnation_read(before.node, &run);
+            if self.crashable[before.node.index()] {
+                self.disk_uses[before.node.index()].fetch_or(run.disk_use, Relaxed);
+            }
             let HandlerRun { outputs, writes, choices: made, watched, effects, clock_read, .. } = run;
             self.check_handler()?;
             if !(watched.is_empty() || self.watching) {

@@ -72,6 +72,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
             spawned: moment.nodes.iter().map(|it| it.spawned.clone()).collect(),
             machines: moment.nodes.iter().zip(world.nodes()).map(machine).collect(),
             incarnations: Incarnations::new(&moment, &setup.budget, watching),
+            disk_uses: (0..count).map(|_| Default::default()).collect(),
             watching,
             crashable: (0..count as u32).map(|node| all(&setup.crashable, node)).collect(),
             byzantine: (0..count as u32).map(|node| all(&setup.liars, node)).collect(),

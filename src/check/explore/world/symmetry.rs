@@ -222,6 +222,7 @@ fn rename_local<P: Protocol>(local: &Local<P>, renaming: &Renaming) -> Option<Lo
         local.notices.iter().map(|(of, incarnation)| (renaming.node(*of), *incarnation)).collect();
     notices.sort_unstable();
     Some(Local {
+        syncs_stepwise: local.syncs_stepwise,
         node: renaming.node(local.node),
         phase: local.phase,
         killed: local.killed,

@@ -285,6 +285,9 @@ pub fn explore<'py>(
     let succeeded = in_env(&inner.env, || worlds.replies().any(|it| Actor::outcome(it) == Outcome::Ok));
     report
         .set_item("operations", (worlds.operation_count(), worlds.replies().next().is_some(), succeeded))?;
+    let mut own =
+        (0..).map(NodeId).zip(inner.world.nodes()).filter(|(_, node)| node.spawned().python().is_some());
+    report.set_item("depends_on_syncs", own.any(|(id, _)| worlds.depends_on_syncs(id)))?;
     Ok(report)
 }
 

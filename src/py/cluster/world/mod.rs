@@ -739,6 +739,10 @@ impl PyWorld {
         columns::fault_log(py, &*self.0.open()?)
     }
 
+    fn vary_disks(&self, sync_ns: Option<Time>, seed: Option<u64>, is_stepwise: bool) -> PyResult<()> {
+        self.0.open().map(|mut inner| inner.vary_disks(sync_ns, seed, is_stepwise))
+    }
+
     fn record_activity(&self) -> PyResult<()> {
         self.0.open().map(|mut inner| inner.world.record_activity(activity::timer_kind))
     }

@@ -15,6 +15,15 @@ use crate::shown;
 type Object<'py> = Bound<'py, PyAny>;
 
 impl Inner {
+    /// Adds variations to the disks of all nodes in Python.
+    pub fn vary_disks(&mut self, sync: Option<Time>, seed: Option<u64>, is_stepwise: bool) {
+        for id in (0..self.world.nodes().len() as u32).map(NodeId) {
+            if self.world.node(id).spawned().python().is_some() {
+                self.world.vary_disk(id, sync, seed, is_stepwise);
+            }
+        }
+    }
+
     /// Converts the steps of a schedule. The request of a step is parsed in the protocol of its node.
     pub fn read_steps(&self, steps: &[(Time, Object<'_>)]) -> PyResult<Vec<(Time, Step<Call>)>> {
         let names = &self.env.names;

@@ -1,0 +1,143 @@
+"""Finds a client or a replica that was served before the faults, and never is again, although others are.
+
+A node may refuse for a good reason: it has become a follower, or its timeout is too short. So the check fails only if,
+in a control run without faults, every node serves every request of a kind.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from itertools import chain, islice
+
+from ... import units
+from ...cluster import Cluster
+from ...errors import SerializationError
+from .clients import Rerun, Sent, latest_workloads, sent_since
+from .control import before_faults, has_default_heals, wait
+from .doubts import Doubts
+from .own_requests import declared
+from .probing import CONDITIONAL, CONTROL_ROUNDS, GRACE, GRACE_EVENTS, MIN_SUCCESSES, NOT_COPIED, ROUNDS, Probes
+
+__all__ = ["require_every_node"]
+
+
+def require_every_node(cluster: Cluster, healed: int, rerun: Rerun) -> None:
+    """Raise an error if the requests of some node have stopped succeeding for good. ``healed`` is the last repair."""
+    parts = cluster._named_parts()
+    for name, part in (parts or {"": cluster}).items():
+        if not (nodes := _suspects(part, healed)) or not Doubts.current().may_probe:
+            continue
+        entry = name if part._world.workloads() else next(iter(parts), "")  # a backend gets its requests from the front
+        if (workloads := latest_workloads(parts.get(entry, cluster))) or declared(cluster):
+            _Outage(Probes(healed, rerun, entry if workloads else "", workloads), name).check(cluster, nodes)
+
+
+def _suspects(cluster: Cluster, healed: int) -> list[str]:
+    """Return the nodes without a success since the repair that have once worked at the same time as another.
+
+    Where only a leader serves, two nodes seldom do, which spares such systems most control runs.
+    """
+    world, ops = cluster._world, cluster._world.outcomes()
+    nodes, is_ok, is_later = ops["node"], ops["outcome"] == 0, ops["called_ns"] >= healed
+    is_pair = is_ok[:-1] & is_ok[1:] & (nodes[:-1] != nodes[1:])
+    working = set(nodes[is_ok & is_later].tolist())
+    stopped = set(nodes[:-1][is_pair].tolist()).union(nodes[1:][is_pair].tolist()) - working
+    if not (working and stopped):
+        return []
+    names, asked = world.names, set(nodes[is_later].tolist())
+    clients = {client for workload in world.workloads() for client in workload["clients"]}
+    return [names[node] for node in sorted(stopped) if node in asked or names[node] in clients]
+
+
+@dataclass(frozen=True)
+class _Outage:
+    """The check of the nodes of one part, or of a whole cluster if ``part`` is empty."""
+
+    probes: Probes
+    part: str
+
+    def check(self, cluster: Cluster, nodes: list[str]) -> None:
+        """Probe a fork, or hosts themselves, until the nodes have served a request or the recovery time has passed."""
+        doubts, is_copied = Doubts.current(), not cluster._traits.forks_by_replay
+        try:
+            probed = cluster.fork() if is_copied else cluster
+        except SerializationError:
+            doubts.outages.add(NOT_COPIED)
+            return
+        doubts.has_probed |= not is_copied or bool(cluster._world.python_nodes())
+        heals, begin_ns, control = units.positive(cluster.tolerance.heals, "heals"), probed._world.now, list[Sent]()
+        for number, _ in enumerate(self.probes._rounds(probed, 0), 1):
+            sent = self._sent(probed, self.probes.since_ns)
+            nodes = [node for node in nodes if not any(op.is_ok for op in sent if op.node == node)]
+            if nodes and number == 2:  # so that rightful refusals do not cost all rounds
+                nodes = [node for node in nodes if any(op.node == node for op in sent)]
+                control = self._control(cluster, nodes) if nodes else []
+                nodes = [node for node in nodes if _is_proven(node, sent, control, 1) or _is_flaky(node, control)]
+            if not nodes:
+                return
+            if 1 < number < ROUNDS:
+                probed._run(max(begin_ns + number * heals // (ROUNDS - 1), probed._world.now), False)
+        node = next((node for node in nodes if _is_proven(node, sent, control, MIN_SUCCESSES)), None)
+        name, within = f"{self.part}.{node or nodes[0]}".lstrip("."), f"within {units.seconds(heals):g} s"
+        if node is None or not vars(cluster.tolerance).get("always_responds", True):
+            cause = "; some fail without faults too, as if a timeout is too short" * _is_flaky(nodes[0], control)
+            doubts.outages.add(f"no request of {name} succeeded after the repair{cause}")
+        elif is_copied and has_default_heals(cluster) and self._recovers_later(probed, node):
+            doubts.outages.add(f"{name} was served again, but not {within} (set Tolerance(heals=...))")
+        else:
+            if is_copied:
+                next(self.probes._rounds(cluster, 0))  # for the story
+            count = sum(op.node == node for op in sent)
+            raise cluster._violation(
+                "serves again",
+                f"{name} worked before the faults, but none of its {count} requests succeeded {within} of the last "
+                "repair, unlike those of other nodes, and unlike in a run without faults",
+            )
+
+    def _sent(self, cluster: Cluster, since_ns: int) -> list[Sent]:
+        return sent_since(cluster._named_parts().get(self.part, cluster), since_ns)
+
+    def _control(self, cluster: Cluster, nodes: list[str]) -> list[Sent]:
+        """Return the probes of a run without faults; none if that run cannot be made."""
+        with suppress(Exception), before_faults(cluster) as control:
+            self.probes.rerun(control, lambda *_: True)
+            control._swarm.request_streams = cluster._swarm.request_streams
+            begin_ns, sent = control._world.now + 1, list[Sent]()
+            # A replica behind a pool gets only some of the probes.
+            for number, _ in enumerate(chain(*(self.probes._rounds(control, begin_ns) for _ in range(3))), 1):
+                if not number % CONTROL_ROUNDS:
+                    sent = self._sent(control, begin_ns)
+                    if all(sum(op.node == node for op in sent) >= 2 * MIN_SUCCESSES for node in nodes):
+                        break
+            return sent
+        Doubts.current().outages.add("a node served no request after the repair, and the control run raised an error")
+        return []
+
+    def _recovers_later(self, probed: Cluster, node: str) -> bool:
+        """Return whether a node serves a request after a long wait, such as for a lease."""
+        most = probed._world.events + GRACE_EVENTS
+        with suppress(Exception):  # the outage is the first failure
+            wait(probed, lambda: probed._world.events > most, probed._world.now + GRACE)
+            since_ns, rounds = probed._world.now, islice(self.probes._rounds(probed, 0), CONTROL_ROUNDS)
+            return any(op.is_ok and op.node == node for _ in rounds for op in self._sent(probed, since_ns))
+        return False
+
+
+def _reliable_kinds(node: str, control: list[Sent]) -> Iterator[str]:
+    """Yield the kinds of requests that never fail at any node of a control run, and often succeed at this one."""
+    for kind in {op.kind for op in control}.difference(CONDITIONAL, (op.kind for op in control if not op.is_ok)):
+        if sum(op.kind == kind and op.node == node for op in control) >= MIN_SUCCESSES:
+            yield kind
+
+
+def _is_proven(node: str, sent: list[Sent], control: list[Sent], least: int) -> bool:
+    """Return whether at least so many requests have failed at a node that never do without faults."""
+    kinds = set(_reliable_kinds(node, control))
+    return sum(op.node == node and op.kind in kinds for op in sent) >= least
+
+
+def _is_flaky(node: str, control: list[Sent]) -> bool:
+    """Return whether a node's requests time out or go unanswered in a control run, as opposed to being refused."""
+    return any(op.node == node and not (op.is_ok or op.is_refused) for op in control)

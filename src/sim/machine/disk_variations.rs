@@ -1,0 +1,81 @@
+//! The behaviour of real disks that a search adds to a node: syncs take time, and a power loss keeps some writes.
+//!
+//! A handler is *atomic* if it writes at most once, and all its outputs wait for that write. No other node can tell
+//! the loss of such a write from a crash just before the handler. An invariant that has seen the node's memory could,
+//! and would raise a false alarm. So a power loss only undoes the writes from the first handler that is not atomic.
+use distlab_data::{Deserialize, Serialize};
+
+use super::disk::WriteCount;
+use crate::{Rng, Time};
+
+/// The shortest timer is at least this many times as long as a sync, which therefore breaks no bound on delays.
+const SYNCS_PER_TIMER: Time = 16;
+
+/// The variations of one disk.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct DiskVariations {
+    /// The duration of a sync that would take no time; `None` to leave it so.
+    pub sync: Option<Time>,
+    /// Chooses the writes that a power loss keeps; `None` to keep as few as possible.
+    pub prefixes: Option<Rng>,
+    /// Whether each sync covers one write, and a power loss undoes all others. A model checker then finds every prefix.
+    pub is_stepwise: bool,
+    /// The number of the latest handler with a write or an output, and the number of writes before that handler.
+    handler: (u64, WriteCount),
+    /// The writes of the handlers that were not atomic: the counts before the first and after the last.
+    exposed: (WriteCount, WriteCount),
+}
+
+impl DiskVariations {
+    /// Returns the duration of a sync, given the length of the shortest timer.
+    pub fn sync_time(&self, shortest_timer: Option<Time>) -> Option<Time> {
+        Some(self.sync?.min(shortest_timer.map_or(Time::MAX, |timer| timer / SYNCS_PER_TIMER)).max(1))
+    }
+
+    /// Notes a message or response of a handler. It `overtakes` if it does not wait for earlier writes.
+    pub fn note_output(
+        &mut self,
+        handler: u64,
+        (synced, written): (WriteCount, WriteCount),
+        overtakes: bool,
+    ) {
+        if self.handler.0 != handler {
+            self.handler = (handler, written);
+        }
+        if overtakes {
+            self.expose(synced, (synced, written));
+        }
+    }
+
+    /// Notes a write of a handler, which has made the count `written`.
+    pub fn note_write(&mut self, handler: u64, (synced, written): (WriteCount, WriteCount)) {
+        if self.handler.0 == handler {
+            self.expose(self.handler.1, (synced, written));
+        } else {
+            self.handler = (handler, written - 1);
+        }
+    }
+
+    fn expose(&mut self, from: WriteCount, (synced, written): (WriteCount, WriteCount)) {
+        let (first, last) = self.exposed;
+        self.exposed = (if last > synced { first.min(from) } else { from }, written);
+    }
+
+    /// Returns the count up to which writes survive a power loss. Those up to `durable` do in any case. With
+    /// `spares_atomic`, so do those before the first handler that was not atomic.
+    pub fn surviving(
+        &mut self,
+        (durable, written): (WriteCount, WriteCount),
+        spares_atomic: bool,
+    ) -> WriteCount {
+        let least = match self.exposed {
+            _ if !spares_atomic || self.is_stepwise => durable,
+            (first, last) if last > durable => first.max(durable),
+            _ => written,
+        };
+        match &mut self.prefixes {
+            Some(rng) if least < written => least + rng.below(written - least + 1),
+            _ => least,
+        }
+    }
+}

@@ -1,0 +1,206 @@
+"""In swarms and in model checking, syncs take time, and a crash keeps any prefix of the unsynced writes."""
+
+import json
+import warnings
+
+import pytest
+
+import distlab as dl
+
+CALLS = {"n0": [("write", "x", 1)]}
+
+
+class Store(dl.Node):
+    def on_start(self, cx):
+        self.data = cx.disk or {}
+
+    def on_call(self, cx, op, call):
+        if call[0] == "read":
+            return self.read(cx, op, self.data.get(call[1]))
+        self.data[call[1]] = call[2]
+        self.write(cx, op)
+
+    def read(self, cx, op, value):
+        cx.reply(op, value)
+
+    def write(self, cx, op):
+        cx.write(self.data)
+        cx.reply(op)
+
+
+class RepliesAtOnce(Store):
+    def write(self, cx, op):
+        cx.write(self.data)
+        cx.reply(op, at_once=True)
+
+
+class RepliesFirst(Store):
+    def write(self, cx, op):
+        cx.reply(op)
+        cx.write(self.data)
+
+
+class ReadsDirty(Store):
+    def read(self, cx, op, value):
+        cx.reply(op, value, at_once=True)
+
+
+class ReadsAtOnceIfDurable(Store):
+    def read(self, cx, op, value):
+        cx.reply(op, value, at_once=cx.durable)
+
+
+def store(node, seed=0, disk=None, **options):
+    cluster = dl.Cluster.of([node()], seed=seed, **({"disk": disk} if disk else {}))
+    load = {"rate": 30, "keys": 2}
+    cluster.tolerance = dl.Tolerance(("crash",), most_down=1, load=load, consistent="linearizable", **options)
+    return cluster
+
+
+class Bank(dl.Node):
+    """Moves money in three writes."""
+
+    def on_start(self, cx):
+        self.accounts = cx.disk or [100, 100, 100]
+
+    def on_call(self, cx, op, call):
+        for account, change in enumerate((-2, 1, 1)):
+            self.accounts[account] += change
+            cx.write(self.accounts)
+        cx.reply(op)
+
+    @dl.invariant
+    def money_is_conserved(view):
+        return not view.up("n0") or sum(view.node("n0").accounts) == 300
+
+
+def bank(seed=0, **options):
+    cluster = dl.Cluster.of([Bank()], seed=seed)
+    cluster.tolerance = dl.Tolerance(("crash",), most_down=1, load={"rate": 30, "reads": 0}, **options)
+    return cluster
+
+
+@pytest.mark.parametrize("node", [RepliesAtOnce, RepliesFirst, ReadsDirty])
+def test_a_default_swarm_finds_a_response_that_overtakes_its_write(node):
+    failure = dl.swarm(lambda seed: store(node, seed), 300, max_failures=1).failures[0].shrink()
+    assert (failure.broken, list(failure.plan.variations)) == ("linearizable", ["slow_syncs"])
+    assert "n0 crashes, and loses " in str(failure.story()) and "disk" in str(failure.story())
+    with pytest.raises(dl.ConsistencyViolation):
+        dl.endure(store(node, failure.seed), failure.plan)
+
+
+@pytest.mark.parametrize("node", [Store, ReadsAtOnceIfDurable])
+def test_a_store_that_waits_for_its_disk_passes(node):
+    assert dl.swarm(lambda seed: store(node, seed), 40).ok
+    assert explore(store(node)).ok
+
+
+def test_a_disk_that_skips_fsync_loses_writes_without_a_sync_time():
+    with warnings.catch_warnings(action="ignore", category=dl.NoEffectWarning):
+        assert dl.swarm(lambda seed: store(Store, seed, dl.Disk(fsync=False)), max_failures=1).ok is False
+
+
+def test_a_crash_falls_between_the_writes_of_one_handler():
+    failure = dl.swarm(bank, max_failures=1).failures[0].shrink()
+    assert list(failure.plan.variations) == ["slow_syncs", "partial_writes"]
+    assert "loses the last " in str(failure.story())
+
+
+def test_a_crash_keeps_every_prefix_and_nothing_else():
+    def after_crash(seed):
+        cluster = dl.Plan(variations={"slow_syncs": 0, "partial_writes": seed}).apply(bank())
+        cluster.call("n0", ("write", "x", 1))
+        copy = cluster.run_for("0.5ms").fork()
+        assert copy.crash("n0").state("n0")["disk"] == cluster.crash("n0").state("n0")["disk"]
+        return tuple(cluster.recover("n0").node("n0").accounts)
+
+    assert set(map(after_crash, range(30))) == {(100, 100, 100), (98, 100, 100), (98, 101, 100), (98, 101, 101)}
+
+
+@pytest.mark.parametrize(("variations", "finds"), [(False, ""), (["slow_syncs"], "early"), (True, "early split")])
+def test_a_fault_model_excludes_variations(variations, finds):
+    early, split = (
+        (lambda seed: store(RepliesAtOnce, seed, variations=variations)),
+        (lambda seed: bank(seed, variations=variations)),
+    )
+    assert [dl.swarm(make, 30, max_failures=1).ok for make in (early, split)] == [
+        name not in finds for name in ("early", "split")
+    ]
+    assert explore(early(0)).ok == ("early" not in finds)
+    assert split(0).explore(calls=CALLS, faults=dl.Budget(crashes=1)).ok == ("split" not in finds)
+
+
+class Counter(dl.Node):
+    def on_start(self, cx):
+        self.count = cx.disk or 0
+
+    def on_call(self, cx, op, call):
+        self.count += 1
+        cx.write(self.count)
+        cx.reply(op)
+
+
+def test_a_write_that_no_one_has_seen_is_not_undone():
+    def make(seed):
+        highest.clear()
+        cluster = dl.Cluster.of([Counter()], seed=seed)
+        cluster.tolerance = dl.Tolerance(("crash",), most_down=1, load={"rate": 100, "reads": 0})
+        return cluster
+
+    def never_falls(view):
+        highest.append(view.node("n0").count if view.up("n0") else highest[-1])
+        return highest[-1] >= highest[max(len(highest) - 2, 0)]
+
+    highest = []
+    found = dl.swarm(make, 20, until="1s", invariants=[never_falls])
+    assert found.ok and found.coverage["Counter crashed before its disk had synced"]
+
+
+def test_a_sync_is_far_shorter_than_the_shortest_timer():
+    class Hasty(Counter):
+        def on_call(self, cx, op, call):
+            cx.arm("timeout", "1.6ms")
+            super().on_call(cx, op, call)
+
+        def on_timer(self, cx, name):
+            pass
+
+    def latency(node, plan):
+        cluster = plan.apply(dl.Cluster.of([node()]))
+        op = cluster.call("n0", ("write", "x", 1))
+        return cluster.run_until(op) and op.latency
+
+    slow = dl.Plan(variations={"slow_syncs": 1})
+    assert [latency(Counter, dl.Plan()), latency(Counter, slow), latency(Hasty, slow)] == [0, 0.005, 0.0001]
+
+
+def test_a_plan_with_variations_of_disks_is_saved_in_a_format_of_its_own(tmp_path):
+    plan = dl.Plan([(1, {"crash": {"node": "n0"}})], variations={"slow_syncs": 2}, after_repair="2s")
+    path = plan.save(tmp_path / "plan.json")
+    assert (dl.Plan.load(path), json.loads(path.read_text())["format"]) == (plan, "distlab plan 5")
+    assert "slow_syncs" not in dl.Plan(variations=True).variations
+    with pytest.warns(dl.NoEffectWarning, match="only nodes in Python have them: slow_syncs"):
+        plan.apply(dl.Raft(3))
+
+
+def explore(cluster):
+    calls = {"n0": [("write", "x", 1), ("read", "x")]}
+    return cluster.explore(calls=calls, faults=dl.Budget(crashes=1), history=True)
+
+
+@pytest.mark.parametrize("node", [RepliesAtOnce, RepliesFirst])
+def test_model_checking_finds_an_early_response_and_its_steps_repeat_on_a_plain_cluster(node):
+    found = explore(store(node)).violation
+    assert found.property == "linearizable" and "crashes" in str(found)
+    replayed = store(node).replay([*found.before, *found.actions], calls=dict(found.calls))
+    assert replayed.history.check("linearizable").ok is found.replay().history.check("linearizable").ok is False
+
+
+def test_model_checking_adds_no_state_for_nodes_that_write_once_and_first():
+    assert explore(store(Store)).distinct == explore(store(Store, variations=False)).distinct
+    assert "sync" not in explore(store(Store)).coverage
+
+
+def test_model_checking_says_that_it_has_not_checked_consistency():
+    with pytest.warns(dl.VacuousWarning, match="did not check the fault model's consistent='linearizable'"):
+        assert store(Store).explore(calls=CALLS, always=lambda view: True).ok
