@@ -31,10 +31,9 @@ class Standby(dl.Node):
         cx.arm("tick", "500ms")
 
     def on_call(self, cx, op, call):
-        if not self.is_active:
-            return cx.reply(op, outcome="fail")
-        cx.write(call)
-        cx.reply(op)
+        if self.is_active:
+            cx.write(call)
+        cx.reply(op, outcome="ok" if self.is_active else "fail")
 
 
 @pytest.mark.parametrize("bypasses_disk", [False, True])

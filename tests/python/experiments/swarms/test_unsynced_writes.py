@@ -16,9 +16,10 @@ class Store(dl.Node):
 
     def on_call(self, cx, op, call):
         if call[0] == "read":
-            return self.read(cx, op, self.data.get(call[1]))
-        self.data[call[1]] = call[2]
-        self.write(cx, op)
+            self.read(cx, op, self.data.get(call[1]))
+        else:
+            self.data[call[1]] = call[2]
+            self.write(cx, op)
 
     def read(self, cx, op, value):
         cx.reply(op, value)
@@ -70,7 +71,7 @@ class Bank(dl.Node):
         cx.reply(op)
 
     @dl.invariant
-    def money_is_conserved(view):
+    def money_is_conserved(view):  # noqa: N805
         return not view.up("n0") or sum(view.node("n0").accounts) == 300
 
 
