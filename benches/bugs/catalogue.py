@@ -10,12 +10,17 @@ import bugs_given
 import harness
 import protocols
 import system_commit
+import system_failover
 import system_isr
 import system_jobs
 import system_locks
+import system_queue
 import system_register
 import system_shards
+import system_shipping
+import system_transactions
 import system_views
+import system_zab
 from mutants import mutants_of
 
 HERE = Path(__file__).resolve().parent
@@ -40,6 +45,14 @@ MUTATED = {
     "untuned": ["paxos", "isr", "shards"],
     "unseen": ["commit", "register", "views", "jobs"],
 }
+STORAGE = {
+    "zab": system_zab.Server,
+    "failover": system_failover.Server,
+    "queue": system_queue.Broker,
+    "shipping": system_shipping.Primary,
+    "transactions": system_transactions.Coordinator,
+}
+"""One class of each system with storage bugs and gray failures. These systems are not mutated."""
 
 
 @dataclass(frozen=True)
@@ -60,10 +73,13 @@ def written():
     groups = {"given": bugs_given.BUGS, "systems": system_isr.BUGS + system_shards.BUGS + system_locks.BUGS}
     if (HERE / "bugs_held.py").exists():
         groups["held"] = importlib.import_module("bugs_held").BUGS
+    numbered = sorted(pair for node in STORAGE.values() for pair in sys.modules[node.__module__].BUGS.items())
+    groups["storage_tuned"] = [bug for number, bug in numbered if number % 2 == 1]
+    groups["storage_held"] = [bug for number, bug in numbered if number % 2 == 0]
     groups["correct"] = [
         harness.Bug(f"correct_{name}", classes[0], None, 5 if name == "membership" else 3, name == "read_index")
         for name, classes in PROTOCOLS.items()
-    ]
+    ] + [harness.Bug(f"correct_{name}", node, None) for name, node in STORAGE.items()]
     return groups
 
 

@@ -2,8 +2,14 @@
 
 import copy
 import itertools
+from functools import partial
 
 import distlab as dl
+
+DISK = dl.Disk(sync="1ms")
+"""The disk of scripts that crash a node during a sync. Swarms keep the default disk."""
+PREFIX_SEEDS = range(8)
+"""Enough seeds of the variation `partial_writes` that one of them keeps only the first of two writes."""
 
 
 class Role(dl.Node):
@@ -86,3 +92,31 @@ class Script:
 
     def linearizable(self):
         self.cluster.history.check("linearizable").raise_if_bad()
+
+
+class DiskScript(Script):
+    """A script in which a write stays unsynced until `sync` or `talk`. With `prefix_seed`, a crash may keep some."""
+
+    def __init__(self, make, planted, prefix_seed=None):
+        super().__init__(partial(make, disk=DISK), planted)
+        if prefix_seed is not None:
+            dl.Plan(variations={"partial_writes": prefix_seed}).apply(self.cluster)
+
+    def sync(self, *nodes):
+        while found := self.cluster.pending(kind="sync", dst=nodes):
+            self.cluster.deliver(found[0]["id"])
+
+    def talk(self, *nodes):
+        """Sync the disks of these nodes and deliver the messages among them until none is left. Others are lost."""
+        self.sync(*nodes)
+        while found := self.flying(src=nodes, dst=nodes):
+            self.cluster.deliver(found[0])
+            self.sync(*nodes)
+        self.lose()
+
+
+def assert_converges(cluster, entry):
+    """Run for 5 s without faults, and compare a status entry on the nodes that report it."""
+    cluster.run_for("5s")
+    values = {name: status[entry] for name in cluster.nodes if entry in (status := cluster.status(name))}
+    assert all(value == next(iter(values.values())) for value in values.values()), f"{entry} differs: {values}"

@@ -1,6 +1,7 @@
 """Measure the CPU time, summed over all workers, that distlab's searches need to find each bug.
 
-NAME is a case, a group (given, systems, tuned, untuned, unseen, correct), or a protocol such as locks for its mutants.
+NAME is a case, a group (given, systems, storage_tuned, storage_held, tuned, untuned, unseen, correct), or a protocol
+such as locks for its mutants.
 An outcome is "found", "missed" within the limit, "passes" if the search ended by itself, "n/a" or "error". The exit
 status is 1 after a false alarm or an error. Needs Linux or macOS, psutil, and pytest for the grader.
 """
@@ -25,7 +26,8 @@ import distlab as dl
 
 VIOLATIONS = (dl.InvariantViolation, dl.ConsistencyViolation, AssertionError)
 RUNS = 1_000_000
-SECONDS = {"tuned": 5, "untuned": 5, "unseen": 5, "systems": 10, "given": 15, "held": 15, "correct": 15}
+SECONDS = {"tuned": 5, "untuned": 5, "unseen": 5, "systems": 10, "given": 15, "held": 15}
+SECONDS |= {"storage_tuned": 15, "storage_held": 15, "correct": 15}
 SHOWN = ("cpu", "runs", "strategy", "broken", "steps", "shrink_cpu")
 
 

@@ -1,4 +1,4 @@
-"""The mutants, the measurement and the comparison of ``benches/bugs``."""
+"""The mutants, the scripts, the measurement and the comparison of ``benches/bugs``."""
 
 import importlib
 import inspect
@@ -78,6 +78,17 @@ def test_a_mutant_has_source_and_does_not_call_the_method_that_it_replaces(bench
     node.abandon(None)
     assert node.acks == {"n1": 1}
     assert "def abandon" in inspect.getsource(type(node))
+
+
+@pytest.mark.parametrize("group", ["storage_tuned", "storage_held"])
+@pytest.mark.parametrize("index", range(7))
+def test_the_script_of_a_storage_bug_fails_only_with_the_bug(bench, group, index):
+    bugs = bench.catalogue.written()[group]
+    assert len(bugs) == 7
+    bug = bugs[index]
+    bug.script(bug.correct)
+    with pytest.raises((dl.InvariantViolation, dl.ConsistencyViolation, AssertionError)):
+        bug.script(bug.node)
 
 
 def rows(limit=5, **times):
