@@ -181,7 +181,7 @@ def rows_of(group, name, method, options):
         rows.append(row := row_of(group, name, method, seed, options))
         if row["outcome"] == "error":
             print(f"{name}, {method}, seed {seed}: {row['detail']}", file=sys.stderr)
-        elif group not in ("untuned", "unseen"):
+        elif group not in ("untuned", "unseen", "storage_held"):
             details = " ".join(f"{field}={row[field]}" for field in SHOWN if field in row)
             print(f"{name:56} {method} seed={seed} {row['outcome']:7}{details}")
     return rows

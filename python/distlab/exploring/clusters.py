@@ -76,8 +76,8 @@ def setup(
 
 
 def demanded_model(cluster: Explorable) -> str | None:
-    """Return the consistency model of a fault model that the user has set."""
-    return getattr(vars(cluster).get("tolerance"), "consistent", None)
+    """Return the consistency model of the fault model of the user's nodes. Built-in ones have invariants instead."""
+    return getattr(vars(cluster).get("tolerance"), "consistent", None) if cluster._world.python_nodes() else None
 
 
 class ConsistentHistory(NamedTuple):

@@ -182,7 +182,15 @@ impl Agenda {
 
     /// Crashes a node after `delay`, for the time `lasts`. Returns `false` if the fault model forbids that.
     pub fn crash(&mut self, node: NodeId, delay: Time, lasts: Time) -> bool {
-        let mut kinds = vec![Allowed::Crash, Allowed::TornCrash, Allowed::ProcessCrash];
+        self.crash_by(vec![Allowed::Crash, Allowed::TornCrash, Allowed::ProcessCrash], node, delay, lasts)
+    }
+
+    /// Makes a node lose power during its present sync, and restart at once. Returns `false` if that is forbidden.
+    pub fn interrupt_sync(&mut self, node: NodeId) -> bool {
+        self.crash_by(vec![Allowed::Crash, Allowed::TornCrash], node, 0, 0)
+    }
+
+    fn crash_by(&mut self, mut kinds: Vec<Allowed>, node: NodeId, delay: Time, lasts: Time) -> bool {
         kinds.retain(|kind| self.allows_at(node, *kind));
         !kinds.is_empty() && {
             let kind = self.one_of(&kinds);

@@ -10,6 +10,9 @@ const KEPT_RESPONSES: usize = 6;
 /// The difference of [`Incarnation::changes`] at which a node has restarted, or may be back in an earlier role.
 const FULL_CHANGE: u32 = 2;
 
+/// The probability of a power loss right after a rare step that [is exposed](Handled::is_exposed).
+pub(super) const INTERRUPTED: f64 = 0.6;
+
 type Link = (NodeId, NodeId);
 
 /// The way in which the nodes of a system communicate.
@@ -29,6 +32,8 @@ pub(super) struct Handled {
     /// Whether its role or its term is new.
     pub has_changed: bool,
     pub has_written: bool,
+    /// Whether a power loss now would leave the step half done: it has written twice, or has sent before a sync.
+    pub is_exposed: bool,
     /// The time since the node last made a step with the same kinds of effects.
     gap: Time,
 }
@@ -61,8 +66,11 @@ pub(super) struct Observer {
     nodes: Vec<Incarnation>,
     writes: u64,
     sent: u64,
-    /// The last time of each kind of step: its node, the kind of its first message, and whether it sent and wrote.
-    last_steps: SortedMap<(NodeId, Option<Label>, bool, bool), Time>,
+    /// The numbers of messages and of responses after the last event of any kind.
+    outputs: (u64, u64),
+    /// The last time of each kind of step: its node, the kind of its first message, and whether it sent, wrote and
+    /// was exposed.
+    last_steps: SortedMap<(NodeId, Option<Label>, [bool; 3]), Time>,
     /// Number of messages that were seen, and of those among them that were part of a broadcast.
     seen: usize,
     broadcast: usize,
@@ -81,6 +89,7 @@ impl Observer {
             nodes: (0..world.node_count()).map(NodeId).map(incarnation).collect(),
             writes: world.metrics().writes,
             sent: world.metrics().sent,
+            outputs: (world.metrics().sent, world.metrics().replies),
             last_steps: SortedMap::new(),
             seen: 0,
             broadcast: 0,
@@ -98,8 +107,14 @@ impl Observer {
         }
     }
 
-    /// Describes the step that `node` has just made. Call it before [`stale_responses`](Self::stale_responses).
-    pub fn step(&mut self, world: &dyn Target, node: NodeId, now: Time) -> Handled {
+    /// Describes the last event, if it is the step of a node. Call it before [`stale_responses`](Self::stale_responses).
+    pub fn observe(&mut self, world: &dyn Target, node: Option<NodeId>, now: Time) -> Option<Handled> {
+        let step = node.map(|node| self.step(world, node, now));
+        self.outputs = (world.metrics().sent, world.metrics().replies);
+        step
+    }
+
+    fn step(&mut self, world: &dyn Target, node: NodeId, now: Time) -> Handled {
         self.nodes.resize(world.node_count() as usize, Incarnation::default());
         let (known, role, number) =
             (&mut self.nodes[node.index()], world.role(node), world.incarnation(node));
@@ -109,15 +124,18 @@ impl Observer {
         let is_full = known.number != number || (has_changed && !has_new_role);
         let changes = known.changes + if is_full { FULL_CHANGE } else { has_new_role.into() };
         *known = Incarnation { number, role, changes };
-        let has_written = std::mem::replace(&mut self.writes, world.metrics().writes) != self.writes;
+        let writes = world.metrics().writes - std::mem::replace(&mut self.writes, world.metrics().writes);
         let has_sent = std::mem::replace(&mut self.sent, world.metrics().sent) != self.sent;
+        let has_output = self.outputs != (world.metrics().sent, world.metrics().replies);
+        let (has_written, is_exposed) = (writes > 0, (writes > 1 || has_output) && world.is_syncing(node));
         let kind = world.messages().get(self.seen).map(|message| message.kind.clone());
-        let last = self.last_steps.insert((node, kind, has_sent, has_written), now);
+        let last = self.last_steps.insert((node, kind, [has_sent, has_written, is_exposed]), now);
         Handled {
             node,
             has_new_role,
             has_changed,
             has_written,
+            is_exposed,
             gap: last.map_or(Time::MAX, |last| now - last),
         }
     }

@@ -4,7 +4,7 @@
 use distlab_sim::{NodeId, SortedMap, Time};
 
 use super::agenda::{Action, Agenda, Policy};
-use super::observer::{Handled, Observer};
+use super::observer::{Handled, INTERRUPTED, Observer};
 use super::target::Target;
 use super::time_scales::TimeScales;
 use super::{Allowed, Strategy};
@@ -192,6 +192,12 @@ impl Timed {
 
     fn react(&mut self, agenda: &mut Agenda, world: &dyn Target, step: Handled) {
         let Handled { node, has_new_role, has_changed, has_written, .. } = step;
+        if step.is_exposed
+            && agenda.chance(INTERRUPTED * step.rarity(self.timeout))
+            && agenda.interrupt_sync(node)
+        {
+            return;
+        }
         let acceptance = if has_new_role { agenda.acceptance(world, node) } else { 0.0 };
         if agenda.chance(0.7 * acceptance) {
             for _ in 0..=agenda.rng.below(2) {
@@ -213,7 +219,7 @@ impl Timed {
 
 impl Policy for Timed {
     fn observe(&mut self, agenda: &mut Agenda, world: &dyn Target, handled: Option<NodeId>) {
-        let step = handled.map(|node| self.observer.step(world, node, agenda.now));
+        let step = self.observer.observe(world, handled, agenda.now);
         if handled.is_some_and(|node| self.scales.observe(agenda, world, node)) {
             self.timeout = self.scales.draw(agenda);
         }

@@ -8,7 +8,7 @@ use distlab_sim::{NodeId, SortedMap, Time};
 
 use super::Allowed;
 use super::agenda::{Action, Agenda, Policy};
-use super::observer::{Observer, Shape};
+use super::observer::{INTERRUPTED, Observer, Shape};
 use super::rounds::Mix;
 use super::target::Target;
 use super::time_scales::ClockAdvance;
@@ -309,7 +309,7 @@ impl Untimed {
 
 impl Policy for Untimed {
     fn observe(&mut self, agenda: &mut Agenda, world: &dyn Target, handled: Option<NodeId>) {
-        let step = handled.map(|node| self.observer.step(world, node, agenda.now));
+        let step = self.observer.observe(world, handled, agenda.now);
         let probability = if self.hops > 0 { self.mix.stale_response } else { 0.0 };
         self.stale_responses.extend(self.observer.stale_responses(agenda, world, probability));
         let Some(step) = step.filter(|_| self.stage == Stage::Running) else { return };
@@ -322,6 +322,12 @@ impl Policy for Untimed {
             self.hops *= u64::from(self.is_calm || !agenda.chance(self.mix.stop_at_role));
         }
         let rarity = step.rarity(RARE_STEPS * self.time_per_step as f64);
+        if step.is_exposed && agenda.chance(INTERRUPTED * rarity.sqrt()) && agenda.interrupt_sync(step.node) {
+            // The damage must spread before a later message of this round repairs it.
+            (self.hops, self.is_eventful) = (self.hops.min(agenda.rng.below(3)), agenda.chance(0.5));
+            self.actor = if self.is_eventful { step.node } else { self.actor };
+            return;
+        }
         if !self.is_calm && self.stopped.is_none() && agenda.chance(self.mix.stop_at_rare * rarity) {
             (self.stopped, self.hops) = (Some(step.node), agenda.rng.below(2));
         }

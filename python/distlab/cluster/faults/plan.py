@@ -137,7 +137,8 @@ class Plan(Savable, list[tuple[float, Any]]):
     schedule : EventSchedule, optional
         The requests, deliveries and timeouts that belong to the faults; by default the schedule of ``faults``.
     variations : bool, sequence of str, or mapping of str to int, optional
-        The :attr:`variations`: True for all of hosts, their names, or the seed of each; by default those of ``faults``.
+        The :attr:`variations`: their names, the seed of each, or True for all that hosts have; by default those of
+        ``faults``. Nodes in Python have ``"slow_syncs"`` and ``"partial_writes"``.
     after_repair : duration or pair of durations, optional
         The times of :attr:`after_repair`, or one time for both; by default those of ``faults``, or 1 s.
 

@@ -150,8 +150,8 @@ class Announcer(dl.Node):
     def on_call(self, cx, op, call):
         cx.reply(op)
         if op >= 10 and not cx.disk:
-            cx.send("listener", "announced")
             cx.write("announced") if self.is_atomic else cx.arm("record", "1us")
+            cx.send("listener", "announced")
 
     def on_timer(self, cx, name):
         cx.write("announced")

@@ -360,7 +360,7 @@ def test_a_system_serves_while_a_minority_of_its_store_is_down(count, is_of_part
     assert (found.ok, SERVED in found.coverage) == (count == 1, count == 1)
 
 
-@pytest.mark.parametrize("bad", [1, "crash", {"wipe": 1}, {"crash": 0}, {"crash": {}}, {"crash": {"n9": 1}}])
+@pytest.mark.parametrize("bad", [1, "crash", {"flood": 1}, {"crash": 0}, {"crash": {}}, {"crash": {"n9": 1}}])
 def test_a_bad_guarantee_is_refused(bad):
     with pytest.raises((dl.ParameterError, dl.ParameterTypeError), match="serves_despite"):
         passes(maker(Quorum, 3, load=LOAD, serves_despite=bad))
