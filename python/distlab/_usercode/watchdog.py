@@ -25,6 +25,7 @@ from typing import Any
 from .. import units
 from .._core import reset_watchdog, running_handlers
 from ..errors import LivelockError
+from .quitting import escalated
 
 __all__ = [
     "WATCHERS",
@@ -180,7 +181,7 @@ def explained(error: BaseException, owner: Any, handler: str) -> BaseException:
     if (watcher := WATCHERS.get(type(owner))) is not None:
         return watcher.explain(owner, error)
     if not isinstance(error, Stop):
-        return error
+        return escalated(error)
     frames = traceback.extract_tb(error.__traceback__)
     name = f"{type(owner).__name__}.{handler}"
     location = f" at line {frames[-1].lineno} of {frames[-1].filename}" if frames else ""

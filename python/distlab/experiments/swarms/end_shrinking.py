@@ -13,6 +13,7 @@ from dataclasses import replace
 from itertools import pairwise
 
 from ... import units
+from ..._usercode.quitting import raise_if_quit
 from ...cluster.faults.event_schedule import EventSchedule
 from ...cluster.faults.plan import Plan, _ns
 from ...errors.vacuous import quietly
@@ -138,6 +139,7 @@ class EndShrinker(Shrinker):
                 with quietly():
                     raise_if_failed(run.check(outcome.cluster))
         except Exception as error:
+            raise_if_quit(error)
             return outcome if self._is_same(error) else None
         return None
 

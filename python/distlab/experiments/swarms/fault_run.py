@@ -12,6 +12,7 @@ from typing import Any, TypeVar
 
 from ... import units
 from ..._core import FaultRun, nanoseconds
+from ..._usercode.quitting import ending_on_quit
 from ...checkers.history import History
 from ...cluster import Cluster
 from ...cluster.faults.event_schedule import EventSchedule, from_adversary
@@ -215,7 +216,7 @@ def run_and_check(
     options |= {"eventually": eventually} if eventually else {}
     keep_origin(cluster)
     try:
-        with cluster._written("endure", (plan,), options, again):
+        with ending_on_quit(), cluster._written("endure", (plan,), options, again):
             criteria = prepare(cluster, healed, invariants, plan)
             run_plan(cluster, plan, criteria, seen, stop_ns, cancelled, adversary, eventually)
     finally:

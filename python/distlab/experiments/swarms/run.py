@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from ... import units
+from ..._usercode.quitting import raise_if_quit
 from ...checkers.broadcast import BroadcastReport, BroadcastVerdict
 from ...checkers.verdict import Verdict
 from ...cluster import Cluster
@@ -82,6 +83,7 @@ class Run:
                 result = self.check(cluster)
                 raise_if_failed(result)
         except Exception as error:
+            raise_if_quit(error)
             is_argument = isinstance(error, ParameterError | TypeError | UnknownNode)
             is_set_up = not seen or str(getattr(error, "parameter", "")).startswith(
                 ("tolerance.", "invariants[", "check()", "eventually[")
@@ -90,6 +92,9 @@ class Run:
             if (is_argument and is_set_up) or isinstance(error, VacuousWarning):
                 raise
             return Outcome(self, seed, cluster, plan, seen[0] if seen else {}, error, result, unchecked, doubts)
+        finally:
+            for _, unhandled in cluster._unhandled_errors():  # a host outlives the exceptions of its programs
+                raise_if_quit(unhandled)
         return Outcome(self, seed, cluster, plan, seen[0], None, doubts=doubts)
 
     def picklable(self) -> Run:
@@ -151,6 +156,7 @@ class Checkpoints:
             if self._run.check is not None and stop_ns is None:
                 raise_if_failed(self._run.check(cluster))
         except Exception as error:
+            raise_if_quit(error)
             return error, cluster.now
         return None, cluster.now
 
@@ -166,6 +172,7 @@ class Checkpoints:
         try:
             checkpoint._run(target, False)
         except Exception as error:
+            raise_if_quit(error)
             self._end = error, checkpoint.now
             return None
         self._checkpoints.append(checkpoint)

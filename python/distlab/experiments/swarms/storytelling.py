@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple
 
 from ... import units
+from ..._usercode.quitting import raise_if_quit
 from ..._usercode.tracebacks import node_notes
 from ...checkers._trace_gaps import Gap
 from ...checkers.story import Story, with_none
@@ -221,6 +222,7 @@ def _until_check_fails(first: Outcome, steps: list[Step], end_ns: int) -> list[S
             with quietly():
                 raise_if_failed(check(cluster))
         except Exception as error:
+            raise_if_quit(error)
             if _origin_of(error) == _origin_of(first.error):
                 counts.append(len(inputs))
 
