@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextvars import ContextVar
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -21,6 +22,9 @@ if TYPE_CHECKING:
 __all__ = ["EventSchedule"]
 
 CONTROLS = ("requests", "messages", "timers")
+
+IS_SHRINKING = ContextVar("is_shrinking", default=False)
+"""Whether parts of a schedule are being tried, in which many steps are impossible."""
 
 _KINDS = ("deliver", "fire", "call")
 

@@ -25,7 +25,7 @@ from ._durations import in_nanoseconds
 from .crash_points import is_crash_point, without_point
 from .delta_debugging import minimize
 from .disk_errors import as_omission, from_omission, refuse_disk_errors
-from .event_schedule import EventSchedule, Step
+from .event_schedule import IS_SHRINKING, EventSchedule, Step
 from .event_schedule import _ns as _ns
 from .injection import FaultVerbs
 from .selection import Target
@@ -539,7 +539,11 @@ class Plan(Savable, list[tuple[float, Any]]):
         if whole.schedule is not None:
             if not fails(whole):
                 raise ParameterError("fails", False, _MUST_FAIL)
-            return whole._only(minimize(whole._as_parts(), lambda some: some if fails(whole._only(some)) else None))
+            token = IS_SHRINKING.set(True)
+            try:
+                return whole._only(minimize(whole._as_parts(), lambda some: some if fails(whole._only(some)) else None))
+            finally:
+                IS_SHRINKING.reset(token)
         if any(is_crash_point(fault) for _, fault in whole) and fails(whole):
             whole = next(filter(fails, whole._crash_points_alone()), whole)
         known: dict[str, Any] = {}  # maps the simulator's form, which has all default fields, to the original entry

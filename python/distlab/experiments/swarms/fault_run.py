@@ -39,6 +39,7 @@ from ..stories.host_reports import explaining, is_hosts
 from .evidence import Evidence
 from .random_plans import known_names
 from .recovery import require_own_service, require_reported, require_service
+from .stale_plans import warning_if_stale
 from .strategies import Attempt, attempt, checked_strategies, has_independent_requests, has_lasting_faults
 
 __all__ = ["endure"]
@@ -111,7 +112,8 @@ def endure(
     -----
     VacuousWarning
         If the run tested nothing: it had no fault, no request, or no request that succeeded. Also if the check of
-        liveness was inconclusive.
+        liveness was inconclusive, or if many steps of the plan's schedule were impossible, as after a kind of message
+        is renamed.
 
     Examples
     --------
@@ -143,7 +145,8 @@ def endure(
     expects_faults = given is None and wants_faults(within, beyond) and not faults
     faults._warn_of_unused_variations(cluster)
     applied, coverage = planned(faults), dict[str, int]()
-    with explaining(cluster), Doubts() as doubts:
+    schedule = applied.schedule if applied is given else None
+    with warning_if_stale(cluster, schedule), explaining(cluster), Doubts() as doubts:
         adversary = adversary if applied is faults else None
         run_and_check(cluster, applied, healed, invariants, coverage.update, adversary=adversary, eventually=eventually)
     if unproven := sorted(doubts.outages.union(text for text, is_made in doubts.checked.items() if not is_made)):

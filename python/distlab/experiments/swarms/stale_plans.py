@@ -1,0 +1,50 @@
+"""Warns if a run passes under a plan whose schedule no longer fits the code, as after a message is renamed."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+
+from ...cluster import Cluster
+from ...cluster.faults.event_schedule import IS_SHRINKING, EventSchedule, _ns
+from ...errors.vacuous import warn_vacuous
+
+__all__ = ["warning_if_stale"]
+
+
+@contextmanager
+def warning_if_stale(cluster: Cluster, schedule: EventSchedule | None) -> Iterator[None]:
+    """Count the events of the block up to the end of a schedule, and warn if it passes with too few of them."""
+    if schedule is None or IS_SHRINKING.get() or not {"messages", "timers"} & {*schedule.controls}:
+        yield
+        return
+    before, counts = cluster._world.metrics(), dict[str, int]()
+
+    def count(running: Cluster) -> None:
+        if running is cluster:  # forks inherit scheduled code
+            after = cluster._world.metrics()
+            counts.update({name: after[name] - before[name] for name in ("sent", "delivered", "unheard", "timers")})
+
+    cluster._plan(max(_ns(schedule.until) - 1, cluster._world.now), count)  # the end releases the held messages
+    try:
+        yield
+    finally:
+        cluster._scheduled[:] = [entry for entry in cluster._scheduled if entry[1] is not count]
+    if counts and (problem := _problem(schedule, counts)):
+        warn_vacuous(f"endure passed, but {problem}: the plan no longer fits the code. Find a new one with a swarm")
+
+
+def _problem(schedule: EventSchedule, counts: Mapping[str, int]) -> str | None:
+    """Describe the steps without effect if they are too many. A fix usually makes only the last few impossible."""
+    steps = Counter(kind for at, step in schedule.steps if at < schedule.until for kind in step)
+    arrived = counts["delivered"] + counts["unheard"]
+    missed = max(steps["deliver"] - arrived, 0)
+    unused = missed + max(steps["fire"] - counts["timers"], 0)
+    # If only the responses are renamed, half of the deliveries remain, and the new messages are left over.
+    is_renamed = (
+        counts["sent"] > arrived and missed > 0 and missed >= min(steps["deliver"], max(steps["deliver"] / 2, 2))
+    )
+    if is_renamed or unused > steps.total() / 2:
+        return f"{unused:,} of the plan's {steps['deliver'] + steps['fire']:,} deliveries and timeouts had no effect"
+    return None
