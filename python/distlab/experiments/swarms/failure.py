@@ -15,6 +15,7 @@ from ..._compat._saved import Savable
 from ..._parallel._progress import progress_bar
 from ..._support import _deferred
 from ..._support._expect import FLAG, expect
+from ..._usercode.changes import Versions, changed_since
 from ..._usercode.tracebacks import clipped, frames_of, node_notes
 from ..._usercode.watchdog import was_stopped
 from ...checkers._trace_gaps import LEVELS
@@ -95,10 +96,12 @@ class Failure(Savable):
     is_shrunk: bool = field(default=False, compare=False)
     _diagnostics: tuple[Section, ...] | None = field(default=None, repr=False, compare=False)  # set only for hosts
     _evident_ns: int | None = field(default=None, repr=False, compare=False)  # from when on the caller's check fails
+    _versions: Versions | None = field(default=None, repr=False, compare=False)  # of the user's code; never saved
 
     def _parts(self) -> dict[str, Any]:
         optional = ("_diagnostics", "_evident_ns")
-        return {name: part for name, part in super()._parts().items() if part is not None or name not in optional}
+        parts = {name: part for name, part in super()._parts().items() if name != "_versions"}
+        return {name: part for name, part in parts.items() if part is not None or name not in optional}
 
     def __reduce_ex__(self, protocol: Any) -> tuple[Any, ...]:
         return Savable.__reduce_ex__(replace(self, run=self.run.picklable()), protocol)
@@ -146,7 +149,7 @@ class Failure(Savable):
                 found = shrinker.run(self.seed, cluster, shrinker.plan)
                 if found.error is None or violated(found.error) != self.broken:
                     return self
-                shrunk = failure_of(found, self.strategy)
+                shrunk = replace(failure_of(found, self.strategy), _versions=self._versions)
                 return replace(shrunk, is_shrunk=shrinker.is_complete, _evident_ns=shrinker.evident_ns)
 
         try:
@@ -190,11 +193,16 @@ class Failure(Savable):
         if self._diagnostics is not None:
             remark += "" if self.is_shrunk else " shrink() finds the faults and variations that matter."
             limit = None if max_steps is None else count
-            story, excerpt = story_of_hosts(
-                self.run, self.seed, self.plan, self._headline, self.broken, _ns(self.time), limit, remark
-            )
+            story, excerpt = story_of_hosts(self, limit, remark)
             return replace(story, diagnostics=story.diagnostics or self._diagnostics or ()), excerpt
         return story_of(self, count, remark, is_default=max_steps is None)
+
+    def _not_repeated(self, outcome: str = "did not fail again") -> str:
+        """Return the remark for a repetition that had another outcome, with the likely reason."""
+        if self._versions is not None and (names := changed_since(self._versions, self.run.versions())):
+            listed = ", ".join(names[:3]) + (", ..." if len(names) > 3 else "")
+            return f"The run {outcome}: the code has changed since it failed ({listed})."
+        return f"The run {outcome}: the code under test is not deterministic, or it or its data has changed since."
 
     def to_html(self, path: str | os.PathLike[str]) -> Path:
         """Write the :meth:`story` as a self-contained page with a diagram, and return its path."""
@@ -217,7 +225,7 @@ class Failure(Savable):
         if error is None:
             error = InvariantViolation(self.broken, self.detail, self.seed, time=self.time, plan=self.plan)
             if repeats:
-                error.add_note("it did not fail again with the same seed: the code under test is not deterministic")
+                error.add_note(self._not_repeated())
         story = shrunk.story() if has_story else Story("", (), (), diagnostics=self._diagnostics or ())
         if (note := "\n".join(story._lines())) and note not in getattr(error, "__notes__", ()):
             error.add_note(note)

@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from ... import units
+from ..._usercode.changes import Versions, versions_of
 from ..._usercode.quitting import raise_if_quit
 from ...checkers.broadcast import BroadcastReport, BroadcastVerdict
 from ...checkers.verdict import Verdict
@@ -96,6 +97,10 @@ class Run:
             for _, unhandled in cluster._unhandled_errors():  # a host outlives the exceptions of its programs
                 raise_if_quit(unhandled)
         return Outcome(self, seed, cluster, plan, seen[0], None, doubts=doubts)
+
+    def versions(self) -> Versions:
+        """Return the present versions of the user's functions that a run may call."""
+        return versions_of(self.make, self.check, self.invariants, self.eventually)
 
     def picklable(self) -> Run:
         """Return this run or, if its functions cannot be pickled, a stub that raises an error when it is repeated."""

@@ -13,7 +13,7 @@ from ..._usercode.quitting import raise_if_quit
 from ..._usercode.tracebacks import node_notes
 from ...checkers._trace_gaps import Gap
 from ...checkers.story import Story, with_none
-from ...cluster.faults.plan import Plan, _ns
+from ...cluster.faults.plan import _ns
 from ...cluster.replay.repeating import repetition
 from ...errors import ConsistencyViolation, DistlabError
 from ...errors.vacuous import quietly
@@ -28,7 +28,7 @@ from ..stories.selection import Clues, carry_clock_jumps, needed_steps, select, 
 from ..stories.story_steps import Step, fault_step, numbered
 from ..stories.system_steps import call_steps, failed_part, is_system, local_numbers, part_of, stuck_part
 from .fault_run import repair_time, violated
-from .run import RECOVERY_CHECKS, Outcome, Run, raise_if_failed
+from .run import RECOVERY_CHECKS, Outcome, raise_if_failed
 from .shrinking import _origin_of
 
 if TYPE_CHECKING:
@@ -51,22 +51,18 @@ MAX_FAULT_STEPS = 8
 _FAULT = 2
 """The kind of a timeline's entries that are faults."""
 
-_NOT_REPEATED = "The run did not fail again: the code under test is not deterministic."
 
-
-def story_of_hosts(
-    run: Run, seed: int, plan: Plan, title: str, broken: str, end_ns: int, max_steps: int | None, remark: str
-) -> tuple[Story, Excerpt | None]:
-    """Repeat a run of hosts that failed at ``end_ns``, and observe all of it. Return its story and its excerpt."""
+def story_of_hosts(failure: Failure, max_steps: int | None, remark: str) -> tuple[Story, Excerpt | None]:
+    """Repeat a failed run of hosts, and observe all of it. Return its story and its excerpt."""
+    run, seed, plan, title, end_ns = failure.run, failure.seed, failure.plan, failure._headline, _ns(failure.time)
     with without_output(), repetition(lambda: run.make(seed), traced=True) as hosts:
         assert is_hosts(hosts)
         hosts._swarm.after_step = observer = HostObserver(hosts._world, hosts._site, end_ns)
         outcome = run(seed, hosts, plan)
-        if outcome.error is None or violated(outcome.error) != broken:
-            return Story(title, (), (), remark=_NOT_REPEATED), None
+        if outcome.error is None or violated(outcome.error) != failure.broken:
+            return Story(title, (), (), remark=failure._not_repeated()), None
         if _ns(outcome.time) != end_ns:
-            remark = "The run failed again at another time: the code under test is not deterministic."
-            return Story(title, (), (), remark=remark), None
+            return Story(title, (), (), remark=failure._not_repeated("failed again at another time")), None
         with suppress(DistlabError):
             observer()  # a step that raises an exception has not been observed
         story = host_story(
@@ -91,7 +87,7 @@ def story_of(failure: Failure, max_steps: int, remark: str, *, is_default: bool)
     with repetition(lambda: failure.run.make(failure.seed), traced=True) as cluster:
         first = failure.run(failure.seed, cluster, failure.plan)
     if first.error is None or violated(first.error) != failure.broken:
-        return Story(failure._headline, (), (), remark=_NOT_REPEATED), None
+        return Story(failure._headline, (), (), remark=failure._not_repeated()), None
     world, verdict = cluster._world, first.error.verdict if isinstance(first.error, ConsistencyViolation) else None
     has_culprit = first.is_single_step or failure._evident_ns is not None
     end_ns = _ns(first.time) if failure._evident_ns is None else failure._evident_ns

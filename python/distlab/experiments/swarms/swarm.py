@@ -332,6 +332,9 @@ def swarm(
         found, tried = _search(settings, seeds, limit, progress, checked(executor), seconds)
     finally:
         _lines.release()
+    if found.failures:  # only now, since the probes of lines have replaced the code of handlers
+        versions = run.versions()
+        found.failures = [replace(failure, _versions=versions) for failure in found.failures]
     if tried is not None:
         _report_untried(found, tried, settings, is_length_fixed=until is not None)
     if found.vacuous:
