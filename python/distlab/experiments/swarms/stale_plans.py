@@ -12,6 +12,8 @@ from ...errors.vacuous import warn_vacuous
 
 __all__ = ["warning_if_stale"]
 
+_COUNTERS = ("sent", "delivered", "unheard", "timers", "replies")
+
 
 @contextmanager
 def warning_if_stale(cluster: Cluster, schedule: EventSchedule | None) -> Iterator[None]:
@@ -24,7 +26,7 @@ def warning_if_stale(cluster: Cluster, schedule: EventSchedule | None) -> Iterat
     def count(running: Cluster) -> None:
         if running is cluster:  # forks inherit scheduled code
             after = cluster._world.metrics()
-            counts.update({name: after[name] - before[name] for name in ("sent", "delivered", "unheard", "timers")})
+            counts.update({name: after[name] - before[name] for name in _COUNTERS})
 
     cluster._plan(max(_ns(schedule.until) - 1, cluster._world.now), count)  # the end releases the held messages
     try:
@@ -41,10 +43,10 @@ def _problem(schedule: EventSchedule, counts: Mapping[str, int]) -> str | None:
     arrived = counts["delivered"] + counts["unheard"]
     missed = max(steps["deliver"] - arrived, 0)
     unused = missed + max(steps["fire"] - counts["timers"], 0)
-    # If only the responses are renamed, half of the deliveries remain, and the new messages are left over.
-    is_renamed = (
-        counts["sent"] > arrived and missed > 0 and missed >= min(steps["deliver"], max(steps["deliver"] / 2, 2))
-    )
+    # A renamed kind leaves the earlier phases of a protocol intact. Its messages are left over, and requests get stuck.
+    share = 1 / 4 if steps["call"] and not counts["replies"] else 1 / 2
+    is_many = missed >= max(share * steps["deliver"], 2) or 0 < missed == steps["deliver"]
+    is_renamed = is_many and counts["sent"] > arrived
     if is_renamed or unused > steps.total() / 2:
         return f"{unused:,} of the plan's {steps['deliver'] + steps['fire']:,} deliveries and timeouts had no effect"
     return None

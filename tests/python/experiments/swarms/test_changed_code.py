@@ -5,6 +5,7 @@ import warnings
 import pytest
 
 import distlab as dl
+from distlab.experiments.swarms import stale_plans
 
 
 class Front(dl.Node):
@@ -36,14 +37,14 @@ class Store(dl.Node):
 def make(seed, request="request", response="done", is_durable=False):
     cluster = dl.Cluster.of({"front": Front(request), "store": Store(response, is_durable)}, seed=seed)
     cluster.tolerance = dl.Tolerance(
-        hazards=("crash", "lossy"), load={"rate": 30}, consistent="linearizable", most_down=1
+        hazards=("crash", "lossy"), load={"rate": 30, "keys": 2}, consistent="linearizable", most_down=1
     )
     return cluster
 
 
 @pytest.fixture(scope="module")
 def failure():
-    return dl.swarm(make, until="3s", max_failures=1).failures[0]
+    return dl.swarm(make, until="1s", max_failures=1).failures[0]
 
 
 @pytest.fixture(scope="module")
@@ -55,6 +56,14 @@ def shrunk(failure):
 def test_a_plan_warns_after_a_kind_of_message_is_renamed(shrunk, renamed):
     with pytest.warns(dl.VacuousWarning, match=r"\d of the plan's \d deliveries and timeouts had no effect"):
         dl.endure(make(shrunk.seed, **{renamed: "other"}), shrunk.plan)
+
+
+@pytest.mark.parametrize(("delivered", "replies", "warns"), [(12, 0, True), (12, 1, False), (18, 0, False)])
+def test_a_minority_of_missed_deliveries_counts_only_if_no_request_completes(delivered, replies, warns):
+    call, deliver = {"call": {"node": "a", "call": 1}}, {"deliver": {"from": "a", "to": "b", "kind": "x", "sent": 0}}
+    schedule = dl.EventSchedule([(0, call), *[(1, deliver)] * 20], until=2, controls=["messages"])
+    counts = {"sent": 30, "delivered": delivered, "unheard": 0, "timers": 0, "replies": replies}
+    assert bool(stale_plans._problem(schedule, counts)) == warns
 
 
 def test_a_plan_does_not_warn_after_its_bug_is_fixed(shrunk):
