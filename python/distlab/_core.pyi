@@ -1223,6 +1223,10 @@ class View:
     def nodes(self) -> list[str]:
         """The names of all nodes."""
 
+    @property
+    def changed(self) -> str:
+        """The node that has just taken a step. Only the view of an invariant with memory has it."""
+
     def _violations(self) -> list[tuple[str, str, str]]: ...
     def up(self, node: _Node) -> bool:
         """Return whether a node is running."""

@@ -8,7 +8,7 @@ import warnings
 import weakref
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from types import FunctionType, MappingProxyType, MethodType
-from typing import Any, Self, TypeAlias
+from typing import Any, Self, TypeAlias, cast
 
 import numpy as np
 
@@ -39,6 +39,12 @@ _SHORT = reprlib.Repr()
 _SHORT.maxdict = _SHORT.maxlist = _SHORT.maxtuple = 8
 
 
+def _like_staticmethod(decorator: Callable[..., object]) -> type[staticmethod[..., object]]:
+    """Present a decorator to type checkers as ``staticmethod``. With any other, pyright takes ``view`` for ``self``."""
+    return cast("type[staticmethod[..., object]]", decorator)
+
+
+@_like_staticmethod
 def invariant(predicate: Callable[..., object]) -> Callable[..., object]:
     """Declare an invariant in the class of a node. Runs, swarms and model checking all check it under its name.
 

@@ -2,11 +2,19 @@
 
 from __future__ import annotations
 
-from typing import Any
+from collections.abc import Callable
+from typing import Any, TypeVarTuple
 
 from ..._core import Context
 
 __all__ = ["Context", "Node"]
+
+_Parameters = TypeVarTuple("_Parameters")
+
+
+def _handler(method: Callable[[*_Parameters], None]) -> Callable[[*_Parameters], None]:
+    """Tell type checkers that a method gets its arguments by position, so that an override may rename them."""
+    return method
 
 
 class Node:
@@ -60,6 +68,7 @@ class Node:
     ...         cx.send(sender, {"count": cx.disk})
     """
 
+    @_handler
     def on_start(self, cx: Context) -> None:
         """Called when the node starts, for the first time or after a crash.
 
@@ -69,6 +78,7 @@ class Node:
             The context, through which the node sends messages, sets timers and uses its disk.
         """
 
+    @_handler
     def on_message(self, cx: Context, sender: str, msg: Any) -> None:
         """Called when a message arrives.
 
@@ -82,6 +92,7 @@ class Node:
             A copy of the message.
         """
 
+    @_handler
     def on_timer(self, cx: Context, name: Any) -> None:
         """Called when a timer expires.
 
@@ -93,6 +104,7 @@ class Node:
             The name of the timer, as given to ``cx.arm``: any data, such as ``"retry"`` or ``("retry", op)``.
         """
 
+    @_handler
     def on_down(self, cx: Context, node: str, incarnation: int) -> None:
         """Called when a node that this one watches (``cx.watch``) has crashed.
 
@@ -119,6 +131,7 @@ class Node:
         1.01
         """
 
+    @_handler
     def on_call(self, cx: Context, op: int, call: Any) -> None:
         """Called when a client, or your code, calls the node from outside the cluster.
 
