@@ -2,7 +2,8 @@
 
 pytest loads this module in every environment that has distlab, whatever its own version. So the module imports neither
 numpy nor the core, and uses only what old versions of pytest have. The hooks that run tests (``_plugin_session.py``)
-are registered only in a session with a test that uses the fixture ``dl_seed`` or the marker ``distlab``.
+are registered only in a session with a test that uses the fixture ``dl_seed`` or the marker ``distlab``. Those that
+explain failures (``_plugin_story.py``) are imported only for a test whose runs have failed or skipped a breakpoint.
 
 PYTEST_DONT_REWRITE: this word keeps pytest from warning if the module was imported before it started.
 """
@@ -10,10 +11,12 @@ PYTEST_DONT_REWRITE: this word keeps pytest from warning if the module was impor
 from __future__ import annotations
 
 import argparse
+from collections.abc import Generator
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from .._usercode.hidden_runs import current_log, logging_runs
 from .pytest._plugin_seeds import is_seeded, marker_error, seed_of
 
 if TYPE_CHECKING:
@@ -69,6 +72,25 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
         _expect_support()
         if error := marker_error(item):
             pytest.fail(error, pytrace=False)
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_protocol() -> Generator[None, Any, None]:
+    """Keep a log of the test's runs."""
+    with logging_runs():
+        yield
+
+
+@pytest.hookimpl(hookwrapper=True, tryfirst=True)
+def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) -> Generator[None, Any, None]:
+    """Open the report of a failed run with its story."""
+    outcome, log = (yield), current_log()
+    if not IS_SUPPORTED or log is None or outcome.excinfo is not None:
+        return
+    if log.explanation or log.skipped or (call.excinfo is not None and (log.endured or log.told or log.not_ok)):
+        from .pytest._plugin_story import Explanation
+
+        Explanation.of(log).edit(item, call, outcome.get_result())
 
 
 @pytest.fixture

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import sys
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import chdir, contextmanager
 from dataclasses import dataclass, field, replace
@@ -29,6 +30,9 @@ MAX_CALLS = 1_000
 
 MANUAL = -1
 """Sentinel in ``RecordedCall.events`` for a call that was made in manual mode."""
+
+_AT_LAST_CALL = -1
+"""Sentinel in ``RunRecord.now_ns`` for a record that ends before the other events of its last call's instant."""
 
 _ATTRIBUTES = ("manual", "tolerance")
 """The recorded calls that are assignments."""
@@ -350,6 +354,12 @@ class RunRecord(NamedTuple):
             self._repeat_calls(cluster, events)
         return cluster
 
+    def before(self, call: RecordedCall) -> Cluster:
+        """Return a new cluster in the state in which one of the recorded calls found the original."""
+        earlier = takewhile(lambda other: other is not call, self.deeds)
+        deeds = (*earlier, call._replace(again=lambda _cluster: None))
+        return self._replace(deeds=deeds, now_ns=_AT_LAST_CALL).again(sys.maxsize)
+
     def _repeat_calls(self, cluster: Cluster, events: int) -> None:
         if self.tolerance is not None:
             cluster.tolerance = self.tolerance
@@ -372,7 +382,7 @@ class RunRecord(NamedTuple):
                 call.do(cluster)
             else:
                 cluster._plan(max(call.now_ns, cluster._world.now), call.do)
-        if not cluster.manual:
+        if not cluster.manual and self.now_ns != _AT_LAST_CALL:
             advance(self.now_ns, None)
 
     @property

@@ -18,10 +18,12 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from ..._usercode.hidden_runs import RunLog, Skip, current_log
 from ...cluster.faults.watching import Watcher, watching
 from ...errors import VacuousWarning
 from ..swarms.fault_run import violated
 from ._alarm import alarm
+from ._plugin_story import Explanation, sections_of
 
 if TYPE_CHECKING:
     from ...cluster.faults.plan import Plan
@@ -44,6 +46,12 @@ class Run:
     """The plans that replace those of the test, if the run is part of shrinking."""
     limit_seconds: float | None = None
     """Real time after which a phase of the run is interrupted."""
+    lines: Sequence[str] = ()
+    """The first lines of the report's section "distlab"."""
+    skip: Skip = Skip.RERUN
+    """The reason for skipping breakpoints. ``NONE`` means that the test will not be run again for them."""
+    is_debugged: bool = False
+    explanation: Explanation = field(default_factory=lambda: Explanation(RunLog()))
     watcher: Watcher = field(default_factory=Watcher)
     reports: list[pytest.TestReport] = field(default_factory=list)
     """The reports of the three phases and of the subtests."""
@@ -96,7 +104,7 @@ class Runner:
         """Execute a run. Fixtures of classes, modules and the session stay set up until :func:`tear_down`."""
         item, began = run.item, time.monotonic()
         sibling = pytest.Function.from_parent(item.parent, name="next_run", callobj=lambda: None)
-        earlier = len(_sections(item))
+        earlier = len(sections_of(item))
         self.current = run
         try:
             with watching(run.instead or ()) as run.watcher:
@@ -117,7 +125,10 @@ class Runner:
         if (run := self.current) is None:
             yield
             return
-        with warnings.catch_warnings(record=True) as caught:
+        log = current_log() or RunLog()
+        log.is_debugged, can_rerun = run.is_debugged, run.skip is not Skip.NONE
+        log.explanation = run.explanation = Explanation(log, list(run.lines), is_seeded=True, can_rerun=can_rerun)
+        with warnings.catch_warnings(record=True) as caught, log.skipping(run.skip):
             yield
         run.is_vacuous = any(issubclass(it.category, VacuousWarning) for it in caught)
         for it in caught if run.instead is None else ():
@@ -129,6 +140,7 @@ class Runner:
         if (run := self.current) is not None:
             run.reruns += [it for it in run.reports if str(it.outcome) == "rerun"]
             run.reports, run.failure = [], None
+            run.explanation.lines, run.explanation.is_done = list(run.lines), False
             run.watcher.clear()
         with _time_limit(run):
             yield
@@ -213,7 +225,7 @@ def tear_down(item: pytest.Item, nextitem: pytest.Item | None) -> pytest.TestRep
         if it.plugin_name not in ("runner", "capturemanager")
     ]
     hook = item.config.pluginmanager.subset_hook_caller("pytest_runtest_teardown", others)
-    earlier, ends_session = len(_sections(item)), (pytest.exit.Exception, KeyboardInterrupt)
+    earlier, ends_session = len(sections_of(item)), (pytest.exit.Exception, KeyboardInterrupt)
     call = pytest.CallInfo.from_call(lambda: hook(item=item, nextitem=nextitem), "teardown", reraise=ends_session)
     if call.excinfo is None:
         report = pytest.TestReport.from_item_and_call(item, call)
@@ -223,11 +235,6 @@ def tear_down(item: pytest.Item, nextitem: pytest.Item | None) -> pytest.TestRep
             item.ihook.pytest_exception_interact(node=item, call=call, report=report)
     del report.sections[:earlier]
     return report
-
-
-def _sections(item: pytest.Item) -> list[tuple[str, str]]:
-    """Return the output that has been captured for an item so far."""
-    return pytest.TestReport.from_item_and_call(item, pytest.CallInfo.from_call(lambda: None, "setup")).sections
 
 
 def _kind(error: BaseException) -> tuple[str, str]:

@@ -10,20 +10,25 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from ..._usercode.tracebacks import frames_of
+from ..._usercode.hidden_runs import RunLog, Skip
+from ..._usercode.quitting import is_quit
+from ..._usercode.tracebacks import frames_of, headline
 from ..._usercode.watchdog import was_stopped
+from ..stories.fault_texts import fault_text
 from ..stories.host_reports import report_lines
 from ._plugin_cache import FailedSeeds
 from ._plugin_items import Copies, Spares
 from ._plugin_runs import Run, Runner, Wrapper, can_interrupt, tear_down
 from ._plugin_seeds import command, is_seeded, marker_error, name_from, run_count, seeds, seeds_in_order
+from ._plugin_story import attach, prepend
+from ._shown_run import MAX_SECONDS
 from .artifacts import save_artifacts
 
 if TYPE_CHECKING:
     from ...cluster.faults.plan import Plan
 
-MAX_RERUNS, MAX_SECONDS, MAX_INTERRUPTED = 400, 30, 3
-"""Limits on shrinking a test's fault plans: runs, seconds of real time, and runs that had to be interrupted."""
+MAX_RERUNS, MAX_INTERRUPTED = 400, 3
+"""Limits on shrinking a test's fault plans, besides ``MAX_SECONDS``: runs, and runs that had to be interrupted."""
 
 MIN_LIMIT_SECONDS, LIMIT_FACTOR = 2.0, 5
 """While shrinking, a run's time limit is the larger of these seconds and this multiple of the failed run's time."""
@@ -92,7 +97,7 @@ class SeededTests:
         """Add the seed to the failures of a test that requested it while it ran."""
         outcome = yield
         if LATE_SEED in item.stash and outcome.excinfo is None and outcome.get_result().failed:
-            _attach(outcome.get_result(), [command(item, item.stash[LATE_SEED])])
+            attach(outcome.get_result(), [command(item, item.stash[LATE_SEED])])
 
     def pytest_keyboard_interrupt(self) -> None:
         """Print the command for the run that was interrupted, which may be one that never ends."""
@@ -109,13 +114,20 @@ class SeededTests:
         remembered, session = self._failed_seeds.load(item), item.session
         copies = Copies(item, run_count(item) + len(remembered), self._spares)
         shown: Run | None = None
+        stopping: Run | None = None  # the first run that has skipped a breakpoint
+        skip = Skip.CANDIDATE if _why_not_rerun(item) is None else Skip.NONE
         reruns, seconds, is_vacuous = list[pytest.TestReport](), 0.0, True
         for seed, is_last in _flag_last(seeds_in_order(item, remembered)):
-            run = self._runner.execute(Run(copies.collected() if is_last else copies.new(), seed))
-            if run.failed:
+            lines = [command(item, seed), *[REMEMBERED] * (seed in remembered)]
+            run = self._runner.execute(
+                Run(copies.collected() if is_last else copies.new(), seed, lines=lines, skip=skip)
+            )
+            if run.failed and not is_quit(run.watcher.error):
                 self._failed_seeds.remember(item, seed)
             elif seed in remembered and run.has_passed:
                 self._failed_seeds.forget(item, seed)
+            if stopping is None and skip in run.explanation.log.skipped:
+                stopping = run
             reruns += run.reruns
             seconds += sum(it.duration for it in run.phases if it.when == "call")
             is_vacuous &= run.is_vacuous or run.is_skipped
@@ -126,7 +138,9 @@ class SeededTests:
                 break
         assert shown is not None
         if shown.failed:
-            self._explain(item, shown, copies, is_remembered=shown.seed in remembered)
+            self._explain(item, shown, copies)
+        elif stopping is not None and not session.shouldstop:
+            self._debug(stopping, copies)
         for report in shown.phases:
             if report.when == "call":
                 report.duration = seconds
@@ -135,32 +149,54 @@ class SeededTests:
             vars(item)["execution_count"] = 1 + len(reruns)
         return _Result(shown.item, [*reruns, *shown.reports])
 
-    def _explain(self, item: pytest.Item, run: Run, copies: Copies, *, is_remembered: bool) -> None:
+    def _explain(self, item: pytest.Item, run: Run, copies: Copies) -> None:
         """Add to a failure's report its command, the shrunk plans, the story of hosts, and the folder of artifacts."""
-        config, lines, best = item.config, [command(item, run.seed)], run
-        if is_remembered:
-            lines.append(REMEMBERED)
-        lines += run.watcher.replay_remarks()
+        config, lines = item.config, run.explanation.lines
         for report in run.phases:
             # In this hook, pytest 9 fails a test that has failed subtests. Shrinking would add to their count.
             config.hook.pytest_report_teststatus(report=report, config=config)
-        if any(plan or plan.schedule or plan.variations for plan in run.watcher.plans):
-            if reason := _why_not_shrunk(run):
-                title = f"fault plan, not shrunk because {reason}"
-            else:
-                shrinker = _Shrinker(self._runner, copies, run)
-                title, best = shrinker.shrink(), shrinker.best
-            for plan in best.watcher.plans:
-                steps = len(plan.schedule or ())
-                size = f"{len(plan.episodes)} faults{f' and {steps:,} steps' if steps else ''}"
-                code = plan.to_code() if len(plan) + steps <= 2 * MAX_SHOWN else f"{size}, in plan.json"
-                lines.append(f"{title}:\n{code}")
-        lines += report_lines(best.watcher.clusters, best.watcher.error, may_repeat=_why_not_shrunk(run) is None)
-        lines += save_artifacts(config, name_from(config.rootpath, item), best.watcher, lines)
         first, *others = run.failed
-        _attach(first, lines)
+        if not run.explanation.is_done:
+            lines += run.watcher.replay_remarks()
+            best = self._shrunk(run, copies, lines)
+            if Skip.CANDIDATE in run.explanation.log.skipped and _why_not_shrunk(run) is None:
+                self._debug(best, copies)
+            # The report is that of the shrunk run.
+            first.longrepr, sections = best.failed[0].longrepr, {it.when: it.sections for it in best.phases}
+            for report in run.phases:
+                report.sections = sections.get(report.when, [])
+            error, endured = best.watcher.error, best.explanation.log.endured
+            with RunLog().skipping(Skip.RERUN):
+                story = report_lines(best.watcher.clusters, error, may_repeat=_why_not_shrunk(run) is None)
+                saved = save_artifacts(config, name_from(config.rootpath, item), best.watcher, [*lines, *story])
+            if story and error is not None and endured is not None and endured[0] is error:
+                prepend(first, [headline(error), *story])
+            else:
+                lines += story
+            lines += saved
+        attach(first, lines)
         for report in others:
-            _attach(report, lines[:1])
+            attach(report, lines[:1])
+
+    def _shrunk(self, run: Run, copies: Copies, lines: list[str]) -> Run:
+        """Return the failed run with the smallest plans, and add their faults to the lines of the report."""
+        if not any(plan or plan.schedule or plan.variations for plan in run.watcher.plans):
+            return run
+        if reason := _why_not_shrunk(run):
+            title, best = f"fault plan, not shrunk because {reason}", run
+        else:
+            shrinker = _Shrinker(self._runner, copies, run)
+            title, best = shrinker.shrink(), shrinker.best
+        for number, plan in enumerate(best.watcher.plans):
+            size = f"{len(plan.episodes)} fault{'s' * (len(plan.episodes) != 1)}"
+            steps = f" and {len(plan.schedule):,} steps" if plan.schedule else ""
+            faults = [f"{at:10.4f} s  {fault_text(fault)}" for at, fault in plan] if len(plan) <= 2 * MAX_SHOWN else []
+            lines += [f"{title}:", *faults, f"{size}{steps}, in plan{number or ''}.json"]
+        return best
+
+    def _debug(self, run: Run, copies: Copies) -> None:
+        """Repeat the run that is shown, and stop at the breakpoints that it has skipped."""
+        self._runner.execute(Run(copies.new(), run.seed, run.instead, skip=Skip.NONE, is_debugged=True))
 
 
 class _Publisher:
@@ -253,24 +289,21 @@ def _is_hypothesis(item: pytest.Item) -> bool:
     return bool(getattr(getattr(item, "obj", None), "is_hypothesis_test", False))
 
 
+def _why_not_rerun(item: pytest.Item) -> str | None:
+    """Return the reason for never running a test again with the same seed, if there is one."""
+    if _is_hypothesis(item):
+        return "Hypothesis shrinks the arguments"
+    if item.config.getoption("usepdb", False) or item.config.getoption("trace", False):
+        return "the debugger is on"
+    return None
+
+
 def _why_not_shrunk(run: Run) -> str | None:
     """Return the reason for not running a failed test again, if there is one."""
-    config, error = run.item.config, run.watcher.error
-    if _is_hypothesis(run.item):
-        return "Hypothesis shrinks the arguments"
-    if config.getoption("usepdb", False) or config.getoption("trace", False):
-        return "the debugger is on"
+    error = run.watcher.error
+    if reason := "the debugger has quit" if is_quit(error) else _why_not_rerun(run.item):
+        return reason
     frames = frames_of(error) if isinstance(error, pytest.fail.Exception) else []  # the last is that of fail()
     if was_stopped(error) or any(frame.file.endswith("pytest_timeout.py") for frame in frames[-2:]):
         return "the test timed out"
     return None
-
-
-def _attach(report: pytest.TestReport, lines: list[str]) -> None:
-    """Append lines to the failure's own text. Sections of a report are missing in JUnit XML, and can be hidden."""
-    text = "\n".join(lines)
-    if (add_section := getattr(report.longrepr, "addsection", None)) is not None:
-        add_section("distlab", text)
-    else:
-        report.longrepr = f"{report.longreprtext}\n{text}"
-    vars(report)["distlab_command"] = lines[0]

@@ -41,9 +41,10 @@ MAX_NAME_BYTES = 100
 _HANDLER_ERRORS = (Exception, SystemExit, pytest.fail.Exception, pytest.skip.Exception)
 
 
-def save_artifacts(config: Any, test: str, watcher: Watcher, lines: list[str]) -> list[str]:
+def save_artifacts(config: Any, test: str, watcher: Watcher, lines: list[str], replay: str | None = None) -> list[str]:
     """Write the artifacts into a folder for this test, and return the report lines that point to them.
 
+    ``lines`` and the code of the plans go into ``failure.txt``. ``replay`` is the code of the failure, if it is known.
     A file that cannot be written is reported in these lines, because an error here would hide the test's failure.
     """
     if not watcher.clusters and not watcher.plans:
@@ -51,7 +52,8 @@ def save_artifacts(config: Any, test: str, watcher: Watcher, lines: list[str]) -
     folder, problems = _empty_folder(config, _folder_name(test))
     if folder is None:
         return problems
-    files: dict[str, Callable[[Path], object]] = {"failure.txt": partial(written, "\n".join(lines) + "\n")}
+    text = "\n".join([*lines, *(plan.to_code() for plan in watcher.plans), ""])
+    files: dict[str, Callable[[Path], object]] = {"failure.txt": partial(written, text)}
     files |= {f"plan{number or ''}.json": plan.save for number, plan in enumerate(watcher.plans)}
     for number, cluster in enumerate(watcher.clusters):
         prefix = "" if len(watcher.clusters) == 1 else f"{number}-"
@@ -61,6 +63,8 @@ def save_artifacts(config: Any, test: str, watcher: Watcher, lines: list[str]) -
         files[prefix + "sequence.png"] = partial(_sequence, cluster, watcher.error)
         if not isinstance(cluster, RealTime):  # a player needs forks
             files[prefix + "player.html"] = partial(_view, cluster)
+    if replay is not None:
+        files["replay.py"] = lambda path: write_whole(path, replay.encode())
     steps = watcher.error.counterexample if isinstance(watcher.error, PropertyViolation) else None
     if steps is not None and steps._is_cluster:
         files["counterexample.html"] = partial(_diagram, steps)

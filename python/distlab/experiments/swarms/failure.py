@@ -6,6 +6,8 @@ import math
 import os
 import re
 import time
+from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
@@ -16,6 +18,7 @@ from ..._parallel._progress import progress_bar
 from ..._support import _deferred
 from ..._support._expect import FLAG, expect
 from ..._usercode.changes import Versions, changed_since
+from ..._usercode.hidden_runs import current_log, hidden_runs, shown_run
 from ..._usercode.tracebacks import clipped, frames_of, node_notes
 from ..._usercode.watchdog import was_stopped
 from ...checkers._trace_gaps import LEVELS
@@ -28,7 +31,7 @@ from ...errors import ConsistencyViolation, InvariantViolation
 from ...errors.runs import property_title
 from ...units import Duration
 from ..stories.host_diagnostics import Section, diagnostics, host_of
-from ..stories.host_reports import FOUND_BY, is_hosts
+from ..stories.host_reports import FOUND_BY, is_hosts, without_output
 from .fault_run import violated
 from .replay_code import replay_of
 from .run import Make, Outcome, Run, _not_pickled
@@ -140,12 +143,12 @@ class Failure(Savable):
         limit = math.inf if time_limit is None else units.seconds(units.positive(time_limit, "time_limit"))
         if self._stopped is not None:
             return self  # each attempt would take the handler's whole time limit, or end this process
-        with progress_bar(progress, None, "run") as done:
+        with hidden_runs(), progress_bar(progress, None, "run") as done:
             shrinker = EndShrinker(self.run, self.seed, self.plan, self.broken, time.monotonic() + limit, done)
-            shrinker.shrink(faults_only=faults_only, is_random=self.strategy == "random")
+            shrinker.shrink(faults_only=faults_only, is_random=self.strategy in ("random", ""))
 
         def result() -> Failure:
-            with repetition(lambda: self.run.make(self.seed)) as cluster:
+            with hidden_runs(), repetition(lambda: self.run.make(self.seed)) as cluster:
                 found = shrinker.run(self.seed, cluster, shrinker.plan)
                 if found.error is None or violated(found.error) != self.broken:
                     return self
@@ -189,13 +192,15 @@ class Failure(Savable):
         if self._stopped is not None or self.run.make is _not_pickled:
             remark = "The steps are not shown, since the run cannot be repeated here."
             return Story(self._headline, (), (), remark=remark, diagnostics=self._diagnostics or ()), None
-        remark = f"{FOUND_BY} {self.strategy!r}."
+        remark = f"{FOUND_BY} {self.strategy!r}." if self.strategy else "Found with the given plan."
         if self._diagnostics is not None:
             remark += "" if self.is_shrunk else " shrink() finds the faults and variations that matter."
             limit = None if max_steps is None else count
-            story, excerpt = story_of_hosts(self, limit, remark)
+            with hidden_runs():
+                story, excerpt = story_of_hosts(self, limit, remark)
             return replace(story, diagnostics=story.diagnostics or self._diagnostics or ()), excerpt
-        return story_of(self, count, remark, is_default=max_steps is None)
+        with hidden_runs():
+            return story_of(self, count, remark, is_default=max_steps is None)
 
     def _not_repeated(self, outcome: str = "did not fail again") -> str:
         """Return the remark for a repetition that had another outcome, with the likely reason."""
@@ -213,22 +218,27 @@ class Failure(Savable):
         image = _deferred.failure_plots.image_html(excerpt) if excerpt is not None and self.is_shrunk else ""
         return _deferred.widgets.story_html(story, image)
 
-    def _shrunk_exception(self) -> Exception:
+    def _shrunk_exception(self, seconds: float = SHRINK_SECONDS) -> Exception:
         """Return the exception of the shrunk run, with its replay code in the message or in a note."""
-        shrunk, error = self, self._stopped
+        shrunk, error, log = self, self._stopped, current_log()
         repeats = error is None and self.run.make is not _not_pickled
+        muted: Callable[[], AbstractContextManager[None]] = nullcontext if log is None else without_output
         if repeats:
-            shrunk = self.shrink(time_limit=SHRINK_SECONDS)
-            with repetition(lambda: self.run.make(self.seed)) as cluster:
+            with hidden_runs(), muted():
+                shrunk = self.shrink(time_limit=seconds)
+            with shown_run(), repetition(lambda: self.run.make(self.seed)) as cluster:
                 error = shrunk.run(self.seed, cluster, shrunk.plan).error
         has_story = repeats and error is not None
+        remark = self._not_repeated() if repeats and error is None else ""
         if error is None:
             error = InvariantViolation(self.broken, self.detail, self.seed, time=self.time, plan=self.plan)
-            if repeats:
-                error.add_note(self._not_repeated())
-        story = shrunk.story() if has_story else Story("", (), (), diagnostics=self._diagnostics or ())
+        story = Story(self._headline, (), (), remark=remark, diagnostics=self._diagnostics or ())
+        with hidden_runs(), muted():
+            story = shrunk.story() if has_story else story
         if (note := "\n".join(story._lines())) and note not in getattr(error, "__notes__", ()):
             error.add_note(note)
+        if log is not None:
+            log.told = error, shrunk, story
         vars(error)["_distlab_has_story"] = has_story
         if isinstance(error, InvariantViolation | ConsistencyViolation):
             error.replay = shrunk.replay

@@ -12,6 +12,7 @@ from typing import Any, TypeVar
 
 from ... import units
 from ..._core import FaultRun, nanoseconds
+from ..._usercode.hidden_runs import hidden_runs
 from ..._usercode.quitting import ending_on_quit
 from ...checkers.history import History
 from ...cluster import Cluster
@@ -140,13 +141,19 @@ def endure(
     chosen, eventually = checked_strategies(strategies), checked_eventually(eventually)
     if given is not None and chosen is not None:
         raise ParameterError("strategies", strategies, "no strategies together with a plan")
-    _, faults, adversary, _ = attempt(cluster, healed, within, beyond, chosen) if given is None else Attempt("", given)
+    drawn = attempt(cluster, healed, within, beyond, chosen) if given is None else Attempt("", given)
+    faults, adversary = drawn.plan, drawn.adversary
     # An explicit plan is never vacuous for being empty: shrinking and replays can end with an empty plan.
     expects_faults = given is None and wants_faults(within, beyond) and not faults
     faults._warn_of_unused_variations(cluster)
     applied, coverage = planned(faults), dict[str, int]()
     schedule = applied.schedule if applied is given else None
-    with warning_if_stale(cluster, schedule), explaining(cluster), Doubts() as doubts:
+    with (
+        warning_if_stale(cluster, schedule),
+        hidden_runs(cluster, drawn.strategy),
+        explaining(cluster),
+        Doubts() as doubts,
+    ):
         adversary = adversary if applied is faults else None
         run_and_check(cluster, applied, healed, invariants, coverage.update, adversary=adversary, eventually=eventually)
     if unproven := sorted(doubts.outages.union(text for text, is_made in doubts.checked.items() if not is_made)):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import os
+import sys
 import warnings
 from collections import Counter
 from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
@@ -19,6 +20,7 @@ from ..._parallel._executors import checked
 from ..._parallel._runner import UNLIMITED, Runner
 from ..._support import _deferred
 from ..._support._expect import CALLABLE, FLAG, INTEGER, LIST, MAPPING, NONE, expect
+from ..._usercode.hidden_runs import current_log, hidden_runs
 from ...checkers.records import table
 from ...cluster import Cluster
 from ...cluster.invariants import Invariants, selection
@@ -112,6 +114,9 @@ class Swarm(Savable):
     @property
     def ok(self) -> bool | None:
         """Whether no run failed, and all of ``sometimes`` happened. None after Ctrl+C, or if a checker gave up."""
+        if self.failures and (log := current_log()) is not None:  # the caller may be about to fail an assertion
+            caller = sys._getframe(1)
+            log.not_ok = caller.f_code.co_filename, caller.f_lineno, self.failures[0]
         if self.failures or (self.missing and self.stopped != "interrupted"):
             return False
         return None if self.unknown or self.stopped == "interrupted" else True
@@ -130,6 +135,7 @@ class Swarm(Savable):
         KeyboardInterrupt
             If Ctrl+C ended the swarm before it found a failure.
         """
+        __tracebackhide__ = True  # for pytest
         if self.failures:
             raise self.failures[0]._shrunk_exception()
         if self.stopped == "interrupted":
@@ -378,7 +384,7 @@ def _search(
         placements.append(Placement(search, runner, may_end_early=max_failures is not None))
         return placements[-1].tallies() if executor is None else _on_executor(search, runner, executor)
 
-    with runner:
+    with hidden_runs(), runner:
         source = tallies(settings)
         while (tally := next(source, None)) is not None:
             total.add(tally)

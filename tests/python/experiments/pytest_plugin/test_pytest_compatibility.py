@@ -142,7 +142,7 @@ def test_a_hang_while_shrinking_does_not_let_the_timeout_end_the_process(pyteste
     pytester.makepyfile(WAITS.format(waits_while=True))
     result = run("--timeout=1.5", "--timeout-method=thread", plugins=["timeout"])
     result.assert_outcomes(failed=1)
-    result.stdout.fnmatch_lines(["minimal failing fault plan*", "*crash*n0*", "*crash*n1*"])
+    result.stdout.fnmatch_lines(["minimal failing fault plan*", "*n0 crashes", "*n1 crashes"])
 
 
 @pytest.mark.slow
@@ -186,7 +186,7 @@ def test_reruns_repeat_the_seed_that_failed(pytester, run):
     assert result.parseoutcomes().items() >= {"passed": 2, "failed": 1, "rerun": 3}.items()
     (attempts,) = printed(result, "attempts")
     result.stdout.fnmatch_lines([f"minimal failing fault plan, found in {int(attempts) - 3} runs:"])
-    assert str(result.stdout).count("dl.Plan(") == 1 and printed(result, "module") == ["ends"]
+    assert str(result.stdout).count("in plan.json") == 1 and printed(result, "module") == ["ends"]
 
 
 def test_a_failure_that_only_mentions_a_timeout_is_shrunk(pytester, run):

@@ -5,6 +5,7 @@ import tomllib
 
 import pytest
 
+import distlab as dl
 from support.inner_pytest import PLUGIN, replay_of, runner
 from support.paths import ROOT
 
@@ -78,7 +79,7 @@ def test_a_failure_prints_its_command_and_saves_artifacts(pytester, run):
     result = run("--dl-artifacts=kept")
     result.assert_outcomes(failed=1)
     result.stdout.fnmatch_lines(["*InvariantViolation*", "reproduce: pytest test_a_failure*::test_raft --dl-seed=0x*"])
-    result.stdout.fnmatch_lines(["minimal failing fault plan, found in * runs:", "dl.Plan(*"])
+    result.stdout.fnmatch_lines(["minimal failing fault plan, found in * runs:", "* fault*, in plan.json"])
     (folder,) = (pytester.path / "kept").iterdir()
     names = {"failure.txt", "history.jsonl", "plan.json", "player.html", "replay.py", "sequence.png", "trace.jsonl"}
     assert {it.name for it in folder.iterdir()} == names
@@ -102,7 +103,7 @@ def test_the_artifacts_of_a_system_leave_out_the_originals_of_its_parts(pytester
         assert site.run(until="9s") and load.counts()["ok"] == len(load)
     """)
     result = run("--dl-artifacts=kept")
-    result.stdout.fnmatch_lines(["minimal failing fault plan, found in * runs:", "*crash*web.*"])
+    result.stdout.fnmatch_lines(["minimal failing fault plan, found in * runs:", "* s  web.* crashes"])
     names = {"failure.txt", "history.jsonl", "plan.json", "player.html", "replay.py", "sequence.png", "trace.jsonl"}
     assert {path.name for path in pytester.path.glob("kept/*/*")} == names  # not numbered
     assert "db.n0" in next(pytester.path.glob("kept/*/player.html")).read_text(encoding="utf-8")
@@ -222,9 +223,9 @@ def test_a_failure_of_endure_is_shrunk_and_reported(pytester, run):
     result = run("--dl-artifacts=kept")
     result.assert_outcomes(failed=1)
     text = str(result.stdout)
-    least = text[text.index("dl.Plan(") : text.index("artifacts kept in")]
-    assert 3 < least.count("\n") <= 12 and "fault_run.py" not in text
+    assert "<-- the violation" in text and "fault_run.py" not in text
     (folder,) = (pytester.path / "kept").iterdir()
+    assert len(dl.Plan.load(folder / "plan.json").episodes) <= 5
     script = pytester.runpython(folder / "replay.py")
     assert script.ret == 1 and "InvariantViolation" in str(script.stderr)
 

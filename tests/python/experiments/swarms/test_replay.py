@@ -245,7 +245,7 @@ def test_the_guide_ends_with_a_shrunk_failure_in_pytest_and_a_replay_that_fails(
     )
     result = pytester.runpytest_subprocess("-p", "no:xdist", "--dl-artifacts=kept")
     result.assert_outcomes(failed=1)
-    result.stdout.fnmatch_lines(["*not linearizable*", "reproduce: pytest*", "dl.Plan(*"])
+    result.stdout.fnmatch_lines(["not linearizable*", "*data: {*} -> {}", "reproduce: pytest*"])
     (folder,) = (pytester.path / "kept").iterdir()
     assert len(dl.Plan.load(folder / "plan.json").episodes) <= 3
     assert "ConsistencyViolation: not linearizable" in str(pytester.runpython(folder / "replay.py").stderr)
