@@ -12,6 +12,8 @@ from typing import Any, TypeVar
 
 from ... import units
 from ..._core import FaultRun, nanoseconds
+from ..._usercode.hidden_runs import hidden_runs
+from ..._usercode.quitting import ending_on_quit
 from ...checkers.history import History
 from ...cluster import Cluster
 from ...cluster.faults.event_schedule import EventSchedule, from_adversary
@@ -40,6 +42,7 @@ from ..stories.host_reports import explaining, is_hosts
 from .evidence import Evidence
 from .random_plans import known_names
 from .recovery import require_own_service, require_reported, require_service
+from .stale_plans import warning_if_stale
 from .strategies import Attempt, attempt, checked_strategies, has_independent_requests, has_lasting_faults
 
 __all__ = ["endure"]
@@ -110,7 +113,8 @@ def endure(
     -----
     VacuousWarning
         If the run tested nothing: it had no fault, no request, or no request that succeeded. Also if the check of
-        liveness was inconclusive.
+        liveness was inconclusive, or if many steps of the plan's schedule were impossible, as after a kind of message
+        is renamed.
 
     Examples
     --------
@@ -137,12 +141,19 @@ def endure(
     chosen, eventually = checked_strategies(strategies), checked_eventually(eventually)
     if given is not None and chosen is not None:
         raise ParameterError("strategies", strategies, "no strategies together with a plan")
-    _, faults, adversary, _ = attempt(cluster, healed, within, beyond, chosen) if given is None else Attempt("", given)
+    drawn = attempt(cluster, healed, within, beyond, chosen) if given is None else Attempt("", given)
+    faults, adversary = drawn.plan, drawn.adversary
     # An explicit plan is never vacuous for being empty: shrinking and replays can end with an empty plan.
     expects_faults = given is None and wants_faults(within, beyond) and not faults
     faults._warn_of_unused_variations(cluster)
     applied, coverage = planned(faults), dict[str, int]()
-    with explaining(cluster), Doubts() as doubts:
+    schedule = applied.schedule if applied is given else None
+    with (
+        warning_if_stale(cluster, schedule),
+        hidden_runs(cluster, drawn.strategy),
+        explaining(cluster),
+        Doubts() as doubts,
+    ):
         adversary = adversary if applied is faults else None
         run_and_check(cluster, applied, healed, invariants, coverage.update, adversary=adversary, eventually=eventually)
     if unproven := sorted(doubts.outages.union(text for text, is_made in doubts.checked.items() if not is_made)):
@@ -215,7 +226,7 @@ def run_and_check(
     options |= {"eventually": eventually} if eventually else {}
     keep_origin(cluster)
     try:
-        with cluster._written("endure", (plan,), options, again):
+        with ending_on_quit(), cluster._written("endure", (plan,), options, again):
             criteria = prepare(cluster, healed, invariants, plan)
             run_plan(cluster, plan, criteria, seen, stop_ns, cancelled, adversary, eventually)
     finally:

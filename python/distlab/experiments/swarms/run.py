@@ -12,6 +12,8 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from ... import units
+from ..._usercode.changes import Versions, versions_of
+from ..._usercode.quitting import raise_if_quit
 from ...checkers.broadcast import BroadcastReport, BroadcastVerdict
 from ...checkers.verdict import Verdict
 from ...cluster import Cluster
@@ -82,6 +84,7 @@ class Run:
                 result = self.check(cluster)
                 raise_if_failed(result)
         except Exception as error:
+            raise_if_quit(error)
             is_argument = isinstance(error, ParameterError | TypeError | UnknownNode)
             is_set_up = not seen or str(getattr(error, "parameter", "")).startswith(
                 ("tolerance.", "invariants[", "check()", "eventually[")
@@ -90,7 +93,14 @@ class Run:
             if (is_argument and is_set_up) or isinstance(error, VacuousWarning):
                 raise
             return Outcome(self, seed, cluster, plan, seen[0] if seen else {}, error, result, unchecked, doubts)
+        finally:
+            for _, unhandled in cluster._unhandled_errors():  # a host outlives the exceptions of its programs
+                raise_if_quit(unhandled)
         return Outcome(self, seed, cluster, plan, seen[0], None, doubts=doubts)
+
+    def versions(self) -> Versions:
+        """Return the present versions of the user's functions that a run may call."""
+        return versions_of(self.make, self.check, self.invariants, self.eventually)
 
     def picklable(self) -> Run:
         """Return this run or, if its functions cannot be pickled, a stub that raises an error when it is repeated."""
@@ -151,6 +161,7 @@ class Checkpoints:
             if self._run.check is not None and stop_ns is None:
                 raise_if_failed(self._run.check(cluster))
         except Exception as error:
+            raise_if_quit(error)
             return error, cluster.now
         return None, cluster.now
 
@@ -166,6 +177,7 @@ class Checkpoints:
         try:
             checkpoint._run(target, False)
         except Exception as error:
+            raise_if_quit(error)
             self._end = error, checkpoint.now
             return None
         self._checkpoints.append(checkpoint)
