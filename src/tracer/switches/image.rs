@@ -93,7 +93,7 @@ impl Image {
         self.modules.iter().any(|Module { binary, bias, .. }| {
             let mut functions = binary.lock_functions.iter();
             functions
-                .any(|(code, name)| code.start.wrapping_add(*bias) == address && name.starts_with("sem_"))
+                .any(|(code, name)| code.contains(&address.wrapping_sub(*bias)) && name.starts_with("sem_"))
         })
     }
 
@@ -101,7 +101,11 @@ impl Image {
         self.language == Some("Go")
     }
 
-    /// Returns `true` if a condition variable at `address` is that of Python's global interpreter lock.
+    pub fn is_python(&self) -> bool {
+        self.language == Some("Python")
+    }
+
+    /// Returns `true` if a mutex or condition variable at `address` is that of Python's global interpreter lock.
     pub fn is_interpreter_lock(&self, address: u64) -> bool {
         self.modules.iter().any(|module| module.binary.language == Some("Python") && module.contains(address))
     }

@@ -106,8 +106,11 @@ struct Stop {
     waits_until: Option<Time>,
     /// Whether the site is a function of semaphores, of which Python makes its locks.
     is_at_semaphore: bool,
-    /// Whether the site is an access of Rust code that is known not to be atomic.
+    /// Whether the stop is an access of Rust code that is known not to be atomic, or Python's own locking.
     is_minor: bool,
+    /// For a lock of Python, the number of the thread's visits, and otherwise 0. All those locks have one location,
+    /// but threads that run the same code reach the same line at the same visit.
+    visit: u64,
 }
 
 #[derive(Default)]
@@ -146,6 +149,8 @@ pub struct Explorer {
     images: BTreeMap<Pid, Image>,
     /// The thread that has just stopped, if another may take over.
     last: Option<Pid>,
+    /// The thread that has taken over at a semaphore, until it has requested Python's interpreter lock.
+    requester: Option<Pid>,
     /// The key of the thread that last started one.
     last_parent: u64,
     /// The work of the current thread since it took over.
@@ -172,6 +177,7 @@ impl Explorer {
             threads: BTreeMap::from([(root, ThreadRecord::new(seed, 1, 0))]),
             images: BTreeMap::new(),
             last: None,
+            requester: None,
             last_parent: 0,
             slice_used: 0,
             stalled: 0,

@@ -2,7 +2,7 @@
 use distlab_sim::Time;
 use nix::unistd::Pid;
 
-use super::super::clock::{MICROSECOND, MILLISECOND};
+use super::super::clock::{MICROSECOND, MILLISECOND, NEVER};
 use super::super::scheduler::{State, Thread, Tracer, URGENT};
 use super::strategy::Occasion;
 use super::{Explorer, Operation, Stop, Switch, SwitchId, SwitchKind};
@@ -16,6 +16,7 @@ const SWITCH_INTERVAL: Time = 5 * MILLISECOND;
 
 impl Explorer {
     pub(super) fn next_thread(&mut self, tracer: &mut Tracer) -> Option<(Pid, Pid)> {
+        self.request_interpreter_lock(tracer);
         loop {
             let ready = || tracer.threads.iter().filter(|thread| thread.can_run());
             let Some(first) = ready().min_by_key(|thread| thread.ticket) else {
@@ -43,6 +44,18 @@ impl Explorer {
         }
     }
 
+    /// Ends the switch interval of a thread that has taken over, only to wait for Python's interpreter lock.
+    /// Otherwise the preempted thread would continue as if there had been no switch.
+    fn request_interpreter_lock(&mut self, tracer: &mut Tracer) -> Option<()> {
+        let id = self.requester.filter(|&id| self.last == Some(id))?;
+        let thread = tracer.thread(id).ok().filter(|thread| thread.deadline != NEVER)?;
+        let State::Futex(futex) = thread.state else { return None };
+        self.images.get(&thread.process).filter(|image| image.is_interpreter_lock(futex.address))?;
+        self.requester = None;
+        tracer.enqueue(id);
+        tracer.thread(id).ok().map(|thread| thread.ticket = URGENT)
+    }
+
     /// Returns the thread that runs instead of `default` after the stop of thread `last`, if one does.
     fn switch(&mut self, tracer: &mut Tracer, last: Pid, default: Pid) -> Option<Pid> {
         let stop = self.threads.get(&last)?.stop;
@@ -68,6 +81,7 @@ impl Explorer {
         };
         let chosen = others[index.checked_sub(1)?];
         let id = chosen.id;
+        self.requester = (running.is_some() && stop.is_at_semaphore && chosen.can_run()).then_some(id);
         if !chosen.can_run() {
             let stall = self.stall(tracer, &stop, chosen)?;
             self.stalled += stall.max(MICROSECOND);

@@ -174,7 +174,12 @@ impl Code<'_> {
             lines[0].1 = Some(Site::Atomic);
         }
         if let Some((_, name)) = self.lock_functions.iter().find(|(code, _)| code.start == function[0].ip()) {
-            lines[0].1 = Some(Site::Lock);
+            // A loop may begin within the bytes of the jump, as in glibc's `sem_trywait`. Its start is then the site.
+            let is_covered =
+                |target: &u64| (1..JUMP_BYTES as u64).contains(&target.wrapping_sub(function[0].ip()));
+            let start = function.iter().map(Instruction::near_branch_target).find(is_covered);
+            let site = function.iter().position(|instruction| Some(instruction.ip()) == start).unwrap_or(0);
+            lines[site].1 = Some(Site::Lock);
             if *name != "pthread_spin_lock" {
                 return lines;
             }

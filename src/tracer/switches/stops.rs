@@ -9,6 +9,7 @@ use super::super::clock::{MICROSECOND, MILLISECOND, SECOND};
 use super::super::scheduler::{State, Tracer};
 use super::super::tracee::{Call, Result, write_memory};
 use super::countdown::{Countdown, updated_memory};
+use super::image::Image;
 use super::sites::Site;
 use super::trampolines::{COUNTERS, Moved, read_counters, write_counters};
 use super::{Explorer, Operation, Stop, ThreadRecord, hash};
@@ -82,6 +83,7 @@ impl Explorer {
         let Some(WaitStatus::PtraceEvent(_, _, event)) = status else { return Ok(false) };
         (thread.stop.operation, thread.stop.location) =
             (Operation::Call(call.number()), call.number() as u64);
+        thread.stop.is_minor = call.number() == libc::SYS_futex && image.is_some_and(Image::is_python);
         let starts_thread =
             call.number() == libc::SYS_clone && call.arguments()[0] as i32 & libc::CLONE_THREAD != 0;
         match (call.number(), image) {
@@ -132,7 +134,8 @@ impl Explorer {
         let has_known_atomics = image.has_known_atomics(call.registers.rip);
         let depth = if has_known_atomics && id != call.process { call.registers.rsp & 0xfff } else { 0 };
         thread.stop = Stop {
-            is_minor: has_known_atomics && !site.synchronizes(),
+            is_minor: (has_known_atomics && !site.synchronizes())
+                || (site == Site::Lock && image.is_interpreter_lock(call.registers.rdi)),
             operation: Operation::Site(site),
             location: hash([address, caller].map(|address| image.file_address(address))) ^ depth,
             is_at_semaphore: site == Site::Lock && image.is_semaphore(address),
@@ -197,6 +200,9 @@ impl Explorer {
         let visits = record.visits.entry(record.stop.location).or_default();
         *visits += 1;
         record.stop.point = hash([record.key, record.stop.location, *visits]);
+        if record.stop.is_at_semaphore && self.images.get(&process).is_some_and(Image::is_python) {
+            record.stop.visit = *visits;
+        }
         record.stop.waits_until = waiting
             .map(|thread| thread.deadline)
             .filter(|&deadline| tracer.clock.until(deadline) > MILLISECOND / 2);

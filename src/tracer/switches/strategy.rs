@@ -133,7 +133,7 @@ impl Strategy {
                 *visits += 1;
                 self.rng.below(period + *visits) == 0
             }
-            Order::Locations => hash([self.seed, stop.location]).is_multiple_of(period),
+            Order::Locations => hash([self.seed, stop.location ^ stop.visit]).is_multiple_of(period),
         }
     }
 

@@ -41,6 +41,22 @@ threads = [threading.Thread(target=add) for _ in range(2)]
 assert total == 6
 """
 
+# CPython releases its lock at the call of `work`. Up to 3.13, it cannot between two `with` statements.
+PYTHON_LOCK_ORDER = """
+import sys, threading
+a, b = threading.Lock(), threading.Lock()
+def work():
+    pass
+def transfer(first, second):
+    with first:
+        work()
+        with second:
+            pass
+threads = [threading.Thread(target=transfer, args=locks) for locks in ((a, b), (a, b) if sys.argv[1:] else (b, a))]
+[thread.start() for thread in threads]
+[thread.join() for thread in threads]
+"""
+
 
 @pytest.fixture(scope="module")
 def build(tmp_path_factory):
@@ -232,6 +248,13 @@ def test_python_threads_switch_at_locks():
     first_failure([sys.executable, "-S", "-c", PYTHON])
     result = dl.run_command([sys.executable, "-S", "-c", PYTHON, "fixed"], scaled(5, 100))
     assert result and "Python bytecode" in str(result)
+
+
+@thorough
+@pytest.mark.skipif(sys.version_info >= (3, 13), reason="its locks are no semaphores")
+def test_python_threads_that_take_locks_in_opposite_orders_deadlock():
+    assert "deadlock" in first_failure([sys.executable, "-S", "-c", PYTHON_LOCK_ORDER]).message
+    assert dl.run_command([sys.executable, "-S", "-c", PYTHON_LOCK_ORDER, "fixed"], scaled(5, 100))
 
 
 @thorough
