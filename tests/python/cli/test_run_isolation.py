@@ -139,6 +139,22 @@ def test_a_failed_seed_does_not_meet_its_own_folder_with_a_random_name():
     assert shell("mkdir mr-tmp-$$; rmdir mr-tmp-$$", 2) and not os.listdir()
 
 
+@pytest.mark.parametrize("seeds", [1, 2])
+def test_a_failed_seed_does_not_meet_its_random_folder_inside_a_shared_one(seeds):
+    script = "mkdir -p shared/runs; mkdir shared/runs/mr-tmp-$$ || exit; {}"
+    for _ in range(2):
+        assert [run.output for run in shell(script.format("echo bug; false"), seeds, jobs=1).failures] == [
+            "bug\n"
+        ] * seeds
+    assert shell(script.format("rmdir shared/runs/mr-tmp-$$"), seeds, jobs=1)
+
+
+def test_a_random_folder_inside_a_shared_one_is_not_hidden_once_the_user_has_changed_it():
+    assert not shell("mkdir -p shared/x7q9z; false")
+    Path("shared/x7q9z/notes").touch()
+    assert shell("! mkdir shared/x7q9z && test -e shared/x7q9z/notes")
+
+
 def test_the_report_names_a_shared_file_that_a_failed_seed_has_left(tmp_path):
     assert f"has left {tmp_path}/lock" in str(shell("mkdir lock; false", 2, jobs=1))
 

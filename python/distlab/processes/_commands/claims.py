@@ -142,6 +142,10 @@ class Claims:
     def _touch(self, kind: str, path: Path) -> None:
         ledger = self._ledger
         for top, entry in ledger.covering(path):
+            inner = (name for name in (path, *path.parents) if top in name.parents and _may_be_random(name.name))
+            if entry.seed == self._seed and any(map(_mode, inner)):
+                self._split(top, entry)
+        for top, entry in ledger.covering(path):
             self._meet(top, entry, creates=kind in _EXCLUSIVE and top == path)
         if self._claim_of(path):
             return
@@ -150,14 +154,32 @@ class Claims:
                 if entry.command == self._scope.command and child not in self._held:
                     self._meet(child, entry, creates=False)
         elif _may_change(kind, path):
-            for top, _ in ledger.covering(path):
-                ledger.forget(top)  # runs share it from now on
+            for top, entry in ledger.covering(path):
+                for shared in (top, *filter(path.is_relative_to, self._split(top, entry))):
+                    ledger.forget(shared)  # runs share it from now on
             for child, entry in ledger.below(path, "**/*"):
                 if claim := self._held.pop(child, None):
                     self._release(child, claim, failed=False, undo=False)
                 elif ledger.is_running(entry.owner):
                     raise Collision(child, entry.owner)
             self._hold(path)
+
+    def _split(self, folder: Path, entry: Entry) -> list[Path]:
+        """Replace the entry of a shared folder by entries for the random names in it, and return their paths.
+
+        Their seed draws those names again, so it must not meet them, as if the folder had existed before its run.
+        """
+        if entry.owner or self._is_temporary(folder) or _may_be_random(folder.name):
+            return []
+        self._ledger.forget(folder)
+        found: list[Path] = []
+        is_intact = stat.S_ISDIR(_mode(folder)) and entry.state == _state(folder)
+        for parent, folders, files in os.walk(folder) if is_intact else ():
+            found += [Path(parent, name) for name in folders + files if _may_be_random(name)]
+            folders[:] = [name for name in folders if not _may_be_random(name)]
+        for path in found:
+            self._ledger.write(path, entry._replace(state=_state(path)))
+        return found
 
     def _meet(self, path: Path, entry: Entry, *, creates: bool) -> None:
         """Handle the entry of another run."""
