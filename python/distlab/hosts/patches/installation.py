@@ -26,6 +26,7 @@ from .process import (
     exit_handlers,
     imports,
     log_records,
+    main_module,
     own_process,
     process_state,
     processes,
@@ -72,6 +73,7 @@ _PATCHES = [
     thread_locals,
     executors,
     imports,
+    main_module,
     stuck,
     libraries,
 ]

@@ -24,8 +24,8 @@ class PrivateModules:
         self.waiting: dict[HostThread | None, ImportLock] = {}  # None stands for the host's own loop
 
     def __contains__(self, name: object) -> bool:
-        """Return whether ``name`` is that of a private package or of one of its modules."""
-        return isinstance(name, str) and name.partition(".")[0] in self.packages
+        """Return whether ``name`` is that of a private package, of one of its modules, or one that runpy has set."""
+        return isinstance(name, str) and (name.partition(".")[0] in self.packages or name in self.loaded)
 
     def lock(self, name: str) -> ImportLock:
         """Return the lock of a private module."""

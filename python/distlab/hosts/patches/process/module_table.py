@@ -60,7 +60,7 @@ def _on_all(method: Callable[..., Any]) -> Callable[..., Any]:
 
     def combined(table: Any, /) -> Any:
         incarnation = state.incarnation
-        if incarnation is None or not incarnation.modules.packages:
+        if incarnation is None or not (incarnation.modules.packages or incarnation.modules.loaded):
             return method(table)
         shared = {name: it for name, it in list(dict.items(table)) if name not in incarnation.modules}
         return method(shared | incarnation.modules.loaded)
