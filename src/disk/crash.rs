@@ -100,7 +100,7 @@ impl Disk {
     fn undo(&mut self, change: &NameChange) -> io::Result<()> {
         let path = &change.path;
         match &change.naming {
-            Naming::Create | Naming::Link(_) => permitted(path, || fs::remove_file(path))?,
+            Naming::Create | Naming::Import | Naming::Link(_) => permitted(path, || fs::remove_file(path))?,
             Naming::Mkdir => fs::remove_dir(path)?,
             Naming::Rename(source) if source.symlink_metadata().is_ok() => Err(io::ErrorKind::AlreadyExists)?,
             Naming::Rename(source) => fs::rename(path, source)?,
@@ -185,6 +185,7 @@ impl Disk {
             Naming::Mkdir => format!("the creation of the directory {name}"),
             Naming::Link(_) => format!("the link {name}"),
             Naming::Rename(source) => format!("the rename of {} to {name}", self.files.shown(source)),
+            Naming::Import => format!("the move of a file to {name}"),
             Naming::Exchange(other) => format!("the exchange of {} and {name}", self.files.shown(other)),
             Naming::Remove => format!("the removal of {name}"),
         };

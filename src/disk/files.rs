@@ -48,6 +48,8 @@ pub struct File {
     pub creation: u64,
     pub last_change: u64,
     pub is_changed_by_python: bool,
+    /// The size up to which the file can grow without free space, because of `fallocate`.
+    pub reserved: u64,
     pub seal: Option<Seal>,
     /// Whether code whose calls cannot be seen has created or written it.
     pub is_foreign: bool,

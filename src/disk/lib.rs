@@ -110,6 +110,8 @@ pub enum Naming {
     Link(PathBuf),
     /// Moves the object at this path to the name.
     Rename(PathBuf),
+    /// Moves a regular file from outside the disk to the name. A crash that undoes this loses the file.
+    Import,
     /// Swaps the name with this one.
     Exchange(PathBuf),
     /// Removes the name.
@@ -120,7 +122,7 @@ impl Naming {
     fn source(&self) -> Option<&Path> {
         match self {
             Self::Link(source) | Self::Rename(source) | Self::Exchange(source) => Some(source),
-            Self::Create | Self::Mkdir | Self::Remove => None,
+            Self::Create | Self::Mkdir | Self::Import | Self::Remove => None,
         }
     }
 }

@@ -40,6 +40,23 @@ impl Disk {
         Some(())
     }
 
+    /// Follows a file that Python has written outside the disk, and has moved to `path`. Only its first `durable`
+    /// bytes are synced.
+    pub fn adopt(&mut self, path: &Path, durable: u64) -> io::Result<()> {
+        let Some(id) = self.files.track_path(path) else { return Ok(()) };
+        let (size, stamp) = (fs::metadata(path)?.len(), self.stamp());
+        let file = self.changing(id, path);
+        file.is_foreign = false;
+        file.contents.before_change(
+            path,
+            durable.min(size),
+            &Change::Append(size.saturating_sub(durable)),
+            stamp,
+        )?;
+        self.seal(path);
+        Ok(())
+    }
+
     /// Returns `true` if the changes of a file must be announced.
     pub fn tracks(&self, file: Identity) -> bool {
         self.files.ids.contains_key(&file)
@@ -67,7 +84,13 @@ impl Disk {
         let is_resize = matches!(change, Change::Resize(_));
         let stamp = self.admit(if is_resize { "truncate" } else { "write" }, &name)?;
         let errors = if range.is_empty() { Probability::NEVER } else { self.conditions.write_errors };
-        self.inject(stamp, new_size > size && !is_resize, errors)?;
+        let reserved = self.files.get(id).reserved;
+        self.inject(stamp, new_size > size.max(reserved) && !is_resize, errors)?;
+        self.files.get(id).reserved = match *change {
+            Change::Allocate(end) => reserved.max(end),
+            Change::Resize(new) if new <= size => 0, // a truncation frees all blocks beyond the end
+            _ => reserved,
+        };
         self.growth += self.changing(id, path).contents.before_change(path, size, change, stamp)?;
         Ok(())
     }
@@ -113,6 +136,7 @@ impl Disk {
             Naming::Mkdir => ("mkdir", old.is_none()),
             Naming::Link(_) => ("link", old.is_none()),
             Naming::Rename(source) | Naming::Exchange(source) => ("rename", !is_same(source)),
+            Naming::Import => ("rename", true),
             Naming::Remove => ("remove", old.is_some()),
         };
         let (is_inside, moves) = (self.contains(&path), source.filter(|_| kind == "rename"));
@@ -121,7 +145,7 @@ impl Disk {
             return Ok(());
         }
         let stamp = self.admit(kind, &path)?;
-        self.inject(stamp, old.is_none() && moves.is_none(), Probability::NEVER)?;
+        self.inject(stamp, old.is_none() && kind != "rename", Probability::NEVER)?;
         let mut is_kept = is_inside != is_source_inside;
         for path in source.into_iter().chain([path.as_path()]) {
             if let Some(id) = self.files.track_path(path) {

@@ -69,6 +69,7 @@ class HostDisk:
         self.files: dict[Inode, str] = {}  # the last known names of all that the running incarnation has opened
         self.losses: list[tuple[int, list[tuple[str, str]]]] = []  # the time of each crash, with files and their losses
         self.foreign_files: set[str] = set()  # those that crashes have spared, because C code has written them
+        self.outside: dict[Inode, int] = {}  # the number of synced bytes of each real file that the host writes
         self._last_loop_sync = (0, 0)  # its number, and the incarnation's time at its end
         self._granted_sync = 0  # the last that counts as durable although the simulator has not completed it
         self._mapped: set[Inode] = set()
@@ -170,15 +171,34 @@ class HostDisk:
         old = stat_or_none(path) if kind in ("rename", "remove") and self.contains(path) else None
         if old and not stat.S_ISDIR(old.st_mode) and incarnation.now_ns > incarnation.kernel.sync_progress()[2]:
             self.native.skip_number()
-        _announce(incarnation, self.native.before_naming, kind, path, source)
+        arrives = kind in ("rename", "link") and not self.contains(source) and self.contains(path)
+        arrives &= not incarnation.threading.has_native_locks  # SQLite may have synced the file unseen
+        is_import = arrives and kind == "rename" and (new := stat_or_none(source)) and inode_of(new) in self.outside
+        _announce(incarnation, self.native.before_naming, "import" if is_import else kind, path, source)
         result = call()
         self.native.after_naming(incarnation.now_ns)
+        if arrives:
+            self._adopt(incarnation, path)
         if old is not None and old.st_nlink == 1:
             self.files.pop(inode_of(old), None)
             self._mapped.discard(inode_of(old))
         if kind == "rename" and (moved := stat_or_none(path)) is not None and inode_of(moved) in self.files:
             self.files[inode_of(moved)] = path
         return result
+
+    def on_outside_open(self, descriptor: int, *, is_synchronous: bool = False) -> None:
+        """Record that the host has opened a file outside the folder for writing. It may move that here later."""
+        if stat.S_ISREG((status := os.fstat(descriptor)).st_mode):
+            synced = min(status.st_size, self.outside.get(inode_of(status), NEVER))
+            self.outside[inode_of(status)] = NEVER if is_synchronous else synced
+
+    def _adopt(self, incarnation: Incarnation, path: str) -> None:
+        """Let crashes lose the unsynced bytes of a file that has come from outside, or of those in such a folder."""
+        for name, status in [(path, os.lstat(path)), *(() if _is_link(path) else _walk(path))]:
+            if (synced := self.outside.pop(inode_of(status), None)) is not None and stat.S_ISREG(status.st_mode):
+                self.files[inode_of(status)] = name
+                self.native.adopt(incarnation.now_ns, name, synced)
+                self.touch(incarnation, name)
 
     def sync(self, incarnation: Incarnation, inode: Inode | None, start: int = 0, end: int | None = None) -> None:
         """Inside the host, sync a directory, a range of a file, or with None the whole disk, and wait for that."""
@@ -189,6 +209,8 @@ class HostDisk:
         except OSError:
             sleep(FAILED_SYNC_SECONDS)
             raise
+        if inode is None:
+            self.outside = dict.fromkeys(self.outside, NEVER)
         for _ in self._mapped if inode is None else self._mapped & {inode}:
             self.native.skip_number()
         kernel, is_loop = incarnation.kernel, running.thread is None
@@ -212,7 +234,7 @@ class HostDisk:
 
     def crash(self, crash: Crash, surviving: int, draw: Callable[[], int]) -> None:
         """Apply a crash. ``surviving`` is the number of the last sync on the engine's disk; ``draw`` returns a seed."""
-        self._waiters, self.files, self._mapped = {}, {}, set()
+        self._waiters, self.files, self._mapped, self.outside = {}, {}, set(), {}
         (last_sync, synced_ns), self._last_loop_sync = self._last_loop_sync, (0, 0)
         losses: list[tuple[str, str]] = []
         self.losses.append((crash.time_ns, losses))

@@ -97,10 +97,15 @@ impl FileSystem {
             "mkdir" => Naming::Mkdir,
             "link" => Naming::Link(source),
             "rename" => Naming::Rename(source),
+            "import" => Naming::Import,
             "remove" => Naming::Remove,
             _ => return Err(PyValueError::new_err(format!("no change of a name is called {kind:?}"))),
         };
         self.0.lock_at(time_ns).before_naming(naming, path).map_err(os_error)
+    }
+
+    fn adopt(&self, time_ns: Time, path: PathBuf, durable: u64) -> io::Result<()> {
+        self.0.lock_at(time_ns).adopt(&path, durable)
     }
 
     fn after_naming(&self, time_ns: Time) {

@@ -145,6 +145,8 @@ def _open(
     if incarnation.ended or not disk.contains(name):
         descriptor = real(path, flags, mode, dir_fd=dir_fd)
         revoked.discard(descriptor)
+        if flags & _WRITING and disk.exists:
+            disk.on_outside_open(descriptor, is_synchronous=bool(flags & _SYNCHRONOUS))
         if flags & _WRITING and dir_fd is None:
             _warn_of_real_file(incarnation, path, descriptor)
         return descriptor
@@ -373,10 +375,13 @@ def _fsync(real: Callable[..., None], incarnation: Incarnation, /, fd: Any) -> N
     if descriptor in incarnation.descriptors:
         raise OSError(errno.EINVAL, os.strerror(errno.EINVAL))
     status = os.fstat(descriptor)
-    if stat.S_ISREG(status.st_mode) or stat.S_ISDIR(status.st_mode):
-        incarnation.host.disk.sync(incarnation, inode_of(status))
-    else:
-        real(descriptor)
+    is_path_only = sys.platform == "linux" and fcntl.fcntl(descriptor, fcntl.F_GETFL) & os.O_PATH
+    if is_path_only or not (stat.S_ISREG(status.st_mode) or stat.S_ISDIR(status.st_mode)):
+        real(descriptor)  # which reports the error
+        return
+    (disk := incarnation.host.disk).sync(incarnation, inode_of(status))
+    if inode_of(status) in disk.outside:
+        disk.outside[inode_of(status)] = max(status.st_size, disk.outside[inode_of(status)])
 
 
 def _control(real: Callable[..., Any], incarnation: Incarnation, fd: Any, command: int, /, *arguments: Any) -> Any:

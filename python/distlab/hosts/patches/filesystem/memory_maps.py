@@ -31,6 +31,8 @@ def install() -> None:
         status, disk = stat_or_none(given.get("fileno", -1)), incarnation.host.disk
         if WINDOWS:
             disk.handles.add_mapping(given.get("fileno", -1), self)
+        if status is not None:
+            disk.outside.pop(inode_of(status), None)  # the syncs of that mapping are not recorded
         if status is not None and inode_of(status) in disk.files and _writes_through(given):
             with outside_hosts():
                 _files[self] = inode_of(status), given.get("offset", 0)
@@ -43,7 +45,7 @@ def install() -> None:
             return
         if arguments or options or self.closed:
             real_flush(self, *arguments, **options)  # checks the arguments
-        if not incarnation.ended:
+        if not incarnation.ended and (WINDOWS or arguments[1:] != (0,)):  # only Windows takes 0 for the whole rest
             (inode, offset), (start, size, *_) = _files[self], (*arguments, 0, 0)
             end = start + size if size > 0 else len(self)
             incarnation.host.disk.sync(incarnation, inode, offset + start, offset + end)
