@@ -777,7 +777,9 @@ class FileSystem:
     def map(self, time_ns: int, path: str) -> None:
         """Find the changes of a file by comparison from now on."""
     def before_naming(self, time_ns: int, kind: str, path: str, source: str) -> None:
-        """Announce a "create", "mkdir" or "remove" of a name, or a "link" or "rename" of ``source`` to it."""
+        """Announce a "create", "mkdir", "import" or "remove" of a name, or a "link" or "rename" of ``source`` to it."""
+    def adopt(self, time_ns: int, path: str, durable: int) -> None:
+        """Follow a file that has come from outside the disk. Only its first ``durable`` bytes are synced."""
     def after_naming(self, time_ns: int) -> None:
         """Log that change, which has succeeded."""
     def sync(self, time_ns: int, path: str | None, start: int, end: int | None) -> int:
@@ -859,6 +861,8 @@ class Machine:
         that programs only probe, such as IPv6), "uncontrolled" (the run may not repeat) and "shared file" (a write
         outside of ``root``). Each of the last four occurs once for each text and incarnation.
         """
+    def threads(self) -> list[tuple[str, str, str, list[tuple[str, int]]]]:
+        """Return each thread's name, what it waits for, its lock function or "", and the addresses of its stack."""
     def stop(self) -> None:
         """Kill and reap all processes. Files and events stay. In a forked child, this has no effect on them."""
     def forget_files(self) -> None:

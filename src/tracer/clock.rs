@@ -37,6 +37,14 @@ fn doubled(times: u64) -> Time {
     (MICROSECOND + 1) << times.min(16)
 }
 
+/// Returns `true` if the clock with this POSIX id shows the date, and so can jump.
+pub fn is_wall_clock(clock: i32) -> bool {
+    matches!(
+        clock,
+        libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE | libc::CLOCK_REALTIME_ALARM | libc::CLOCK_TAI
+    )
+}
+
 #[derive(Default)]
 pub struct Clock {
     /// The program's time, which is slightly ahead of the world's after it was charged.
@@ -67,18 +75,16 @@ impl Clock {
         Self { now, offset, wall_origin: REALTIME_ORIGIN + offset, ..Self::default() }
     }
 
-    /// Makes the wall clock read `unix_time` at `time`.
-    pub fn set_wall_clock(&mut self, time: Time, unix_time: Time) {
-        self.wall_origin = unix_time.saturating_sub(time);
+    /// Makes the wall clock read `unix_time` at `time`, and returns the nanoseconds by which it jumps ahead.
+    pub fn set_wall_clock(&mut self, time: Time, unix_time: Time) -> i64 {
+        let old = std::mem::replace(&mut self.wall_origin, unix_time.saturating_sub(time));
+        self.wall_origin.wrapping_sub(old) as i64
     }
 
     /// Returns the value of the clock with the POSIX id `clock`.
     pub fn read(&self, clock: i32) -> Time {
         match clock {
-            libc::CLOCK_REALTIME
-            | libc::CLOCK_REALTIME_COARSE
-            | libc::CLOCK_REALTIME_ALARM
-            | libc::CLOCK_TAI => self.now.saturating_add(self.wall_origin),
+            _ if is_wall_clock(clock) => self.now.saturating_add(self.wall_origin),
             ..0 | libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID => self.used,
             _ => self.now.saturating_add(MONOTONIC_ORIGIN + self.offset),
         }

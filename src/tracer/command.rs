@@ -117,10 +117,8 @@ impl TracedCommand {
         let list = |tracer: &mut Tracer| {
             let Tracer { threads, ids, .. } = tracer;
             let line = |thread: &Thread| {
-                let name = std::fs::read(format!("/proc/{}/comm", thread.id)).unwrap_or_default();
                 let [id, process] = [thread.id, thread.process].map(|real| ids.virtual_id(real));
-                let name = String::from_utf8_lossy(name.trim_ascii_end());
-                format!("thread {id} of process {process} ({name}) {}", activity(thread))
+                format!("thread {id} of process {process} ({}) {}", name_of(thread), activity(thread))
             };
             threads.iter().map(line).collect()
         };
@@ -164,7 +162,13 @@ impl Tracer {
     }
 }
 
-fn activity(thread: &Thread) -> String {
+pub fn name_of(thread: &Thread) -> String {
+    let name = std::fs::read(format!("/proc/{}/comm", thread.id)).unwrap_or_default();
+    String::from_utf8_lossy(name.trim_ascii_end()).into()
+}
+
+/// Returns the predicate of a sentence that says what a thread waits for.
+pub fn activity(thread: &Thread) -> String {
     let text = match thread.state {
         _ if thread.is_stopped => return "was stopped by SIGSTOP".into(),
         _ if thread.spins => return "spins without a system call".into(),

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use distlab_sim::Time;
+use nix::errno::Errno;
 use nix::libc::*;
 
 use super::clock::{REALTIME_ORIGIN, SECOND};
@@ -24,6 +25,9 @@ const VOLATILE_FILES: [&str; 4] =
 
 /// The numbers of blocks and of inodes of every file system. Half of them are free.
 const CAPACITY: u64 = 1 << 26;
+
+/// The valid flags of `sync_file_range`. Without them, it only checks its arguments.
+const SYNC_FILE_RANGE_FLAGS: u64 = 0b111;
 
 /// The virtual times at which files were last changed. All programs of a launcher share them.
 #[derive(Clone, Default)]
@@ -175,9 +179,34 @@ impl Tracer {
 
     /// Handles a sync. A killed program keeps the page cache, so flushing it would only cost real time.
     pub fn sync(&mut self, call: &Call) -> Result<()> {
+        let result = self.check_sync(call)?;
         let end = self.clock.after(self.choices.sync_duration());
         self.park(call.thread, State::OnDisk, end);
-        call.finish(0)
+        call.finish(result)
+    }
+
+    /// Lets the kernel check the arguments of a sync, in a call that writes nothing. Returns the result that follows
+    /// the sync, or the error that prevents it.
+    pub fn check_sync(&mut self, call: &Call) -> Result<i64> {
+        let [first, _, third, fourth, ..] = call.arguments();
+        let probe = match call.number() {
+            SYS_sync => return Ok(0),
+            SYS_msync if third as i32 & (MS_SYNC | MS_ASYNC) == MS_SYNC => {
+                call.with_argument(2, third ^ (MS_SYNC | MS_ASYNC) as u64)
+            }
+            SYS_msync => *call,
+            SYS_sync_file_range => call.with_argument(3, fourth & !SYNC_FILE_RANGE_FLAGS),
+            _ => call.replaced(SYS_sync_file_range, &[first, 0, 0, 0]),
+        };
+        let result = self.execute(&probe)?;
+        match (call.number(), Errno::from_raw(-result as i32)) {
+            (SYS_fsync | SYS_fdatasync, Errno::ESPIPE) => Err(Errno::EINVAL.into()),
+            (SYS_msync, Errno::ENOMEM) => Ok(result), // Linux syncs the part of the range that is mapped
+            (SYS_msync | SYS_sync_file_range, errno) | (_, errno @ Errno::EBADF) if result < 0 => {
+                Err(errno.into())
+            }
+            _ => Ok(0),
+        }
     }
 
     /// Handles `utimensat`.

@@ -56,14 +56,14 @@ impl Tracer {
             _ if !address.is_multiple_of(4) || bitset == 0 => call.fail(Errno::EINVAL),
             libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET if !holds(value)? => call.fail(Errno::EAGAIN),
             libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET => {
-                let is_realtime = flags & libc::FUTEX_CLOCK_REALTIME != 0;
+                let is_realtime = has_bitset && flags & libc::FUTEX_CLOCK_REALTIME != 0;
                 let clock = if is_realtime { libc::CLOCK_REALTIME } else { libc::CLOCK_MONOTONIC };
                 let deadline = match timeout {
                     0 => NEVER,
                     _ if has_bitset => self.clock.when(clock, call.read_time(timeout, Timespec)?),
                     _ => self.clock.after(call.read_time(timeout, Timespec)?),
                 };
-                self.park_with_timeout(call, State::Futex(futex), deadline)?;
+                self.park_until(call, State::Futex(futex), clock, deadline)?;
                 call.fail(Errno::ETIMEDOUT) // a wake-up replaces this result
             }
             libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET => {
@@ -117,7 +117,7 @@ impl Tracer {
         };
         let has_expired = deadline <= self.clock.now;
         call.write(address, &(word | FUTEX_WAITERS).to_le_bytes())?;
-        self.park_with_timeout(call, State::Futex(Futex { is_lock: true, ..futex }), deadline)?;
+        self.park_until(call, State::Futex(Futex { is_lock: true, ..futex }), clock, deadline)?;
         if has_expired { call.fail(Errno::ETIMEDOUT) } else { call.rewind() }
     }
 

@@ -71,6 +71,8 @@ pub struct Thread {
     pub state: State,
     /// The end of the wait or of a ready thread's pause, or `NEVER`.
     pub deadline: Time,
+    /// Whether the deadline is a time of the wall clock, and so moves when that jumps.
+    pub follows_wall_clock: bool,
     /// The position in the queue of ready threads or of a futex. The lowest is first.
     pub ticket: u64,
     /// Whether its process is between a `SIGSTOP` and a `SIGCONT`.
@@ -109,6 +111,7 @@ impl Thread {
             process,
             state: State::Ready,
             deadline: NEVER,
+            follows_wall_clock: false,
             ticket: URGENT,
             is_stopped: false,
             has_yielded: false,
@@ -331,7 +334,7 @@ impl Tracer {
         let ticket = self.last_ticket;
         if let Ok(thread) = self.thread(id) {
             (thread.state, thread.deadline, thread.ticket) = (state, deadline, ticket);
-            thread.awaited_socket = None;
+            (thread.awaited_socket, thread.follows_wall_clock) = (None, false);
         }
     }
 

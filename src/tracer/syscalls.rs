@@ -6,7 +6,6 @@ use nix::libc::*;
 
 use super::blocking::Timeout::{Milliseconds, Pointer};
 use super::clock::{MILLISECOND, SECOND};
-use super::descriptors::Kind;
 use super::passed::{self, HARMLESS};
 use super::scheduler::Tracer;
 use super::timers::valid_clock;
@@ -147,11 +146,6 @@ impl Tracer {
             SYS_rename | SYS_renameat | SYS_renameat2 | SYS_unlink | SYS_unlinkat | SYS_mkdir
             | SYS_mkdirat | SYS_rmdir | SYS_link | SYS_linkat | SYS_symlink | SYS_symlinkat | SYS_mknod
             | SYS_mknodat => self.on_name_changed(call).and_then(|()| self.pass_with_real_paths(call)),
-            SYS_fsync | SYS_fdatasync
-                if matches!(self.kind(call, 0), Kind::Channel(_)) && !call.descriptor_path(0).is_dir() =>
-            {
-                Ok(()) // the kernel reports the error
-            }
             SYS_fsync | SYS_fdatasync | SYS_sync | SYS_syncfs | SYS_sync_file_range | SYS_msync => {
                 self.sync(call)
             }

@@ -16,7 +16,7 @@ use crate::supervisor::PySupervisor;
 type Report = (&'static str, String, Time, Vec<u8>, Vec<String>);
 
 /// The files and addresses of a stack.
-type Frames = Vec<(OsString, u64)>;
+pub type Frames = Vec<(OsString, u64)>;
 
 /// A command, with what it has reported so far.
 #[pyclass(module = "distlab._core", name = "TracedCommand")]
@@ -30,7 +30,7 @@ pub struct PyTracedCommand {
     unexplored: Vec<String>,
 }
 
-fn frames(place: &Place) -> Frames {
+pub fn frames(place: &Place) -> Frames {
     place.frames.iter().map(|(file, address)| (file.into(), *address)).collect()
 }
 

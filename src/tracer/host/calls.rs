@@ -55,7 +55,7 @@ impl Host {
             SYS_rmdir | SYS_link | SYS_linkat => self.change_name(tracer, call),
             SYS_statfs | SYS_fstatfs if self.disk.lock().is_full() => self.statfs_if_full(tracer, call),
             SYS_fsync | SYS_fdatasync | SYS_sync | SYS_syncfs | SYS_msync => self.sync(tracer, call),
-            SYS_sync_file_range => call.finish(0), // it makes nothing durable
+            SYS_sync_file_range => call.finish(tracer.check_sync(call)?), // it makes nothing durable
             SYS_openat2 => call.fail(Errno::ENOSYS),
             SYS_splice => call.fail(Errno::EINVAL), // Go falls back to reads only after this error
             SYS_tee if self.is_output(tracer, call, 1) => call.fail(Errno::EINVAL),

@@ -231,19 +231,21 @@ impl Host {
 
     pub(super) fn sync(&mut self, tracer: &mut Tracer, call: &Call) -> Result<()> {
         let [start, length, flags, ..] = call.arguments();
+        let result = tracer.check_sync(call)?;
+        tracer.mute_watches(call)?; // the check has ended that, and the disk is about to read the file
         let targets = match call.number() {
             SYS_sync | SYS_syncfs => vec![SyncTarget::All],
-            SYS_msync if flags as i32 & MS_SYNC == 0 => return Ok(()),
+            SYS_msync if flags as i32 & MS_SYNC == 0 || length == 0 => return call.finish(result),
             SYS_msync => self.files_mapped_at(call, start..start.saturating_add(length)),
             _ => match tracer.kind(call, 0) {
                 Kind::File(file) => vec![SyncTarget::File(file, WHOLE_FILE)],
                 _ if call.descriptor_path(0).is_dir() => {
                     vec![SyncTarget::Directory(call.descriptor_path(0).read_link().unwrap_or_default())]
                 }
-                _ => return Ok(()), // the kernel reports the error
+                _ => return call.finish(result), // a block device
             },
         };
-        self.await_sync(tracer, call, &targets).and_then(|()| call.finish(0))
+        self.await_sync(tracer, call, &targets).and_then(|()| call.finish(result))
     }
 
     /// Returns the parts of files that `range` maps. The path of a mapping may have been deleted, and on an

@@ -34,11 +34,13 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::unistd::Pid;
 
 use super::affinity::PinnedCaller;
+use super::command::{activity, name_of};
 use super::descriptors::Identity;
 use super::files::FileTimes;
 use super::handle::Handle;
 use super::paths::Mounts;
-use super::scheduler::Tracer;
+use super::scheduler::{State, Thread, Tracer};
+use super::switches::Place;
 use super::tracee::{Error, Result};
 use crate::program::{Failure, Launch};
 use events::Events;
@@ -130,7 +132,7 @@ impl Host {
 
     fn turn(&mut self, tracer: &mut Tracer) -> std::result::Result<Option<Time>, Failure> {
         let Moment { now, unix_time, acknowledged, .. } = self.moment;
-        tracer.clock.set_wall_clock(now, unix_time);
+        tracer.set_wall_clock(now, unix_time);
         tracer.grant = None;
         self.disk
             .lock()
@@ -148,7 +150,7 @@ impl Host {
         for action in &tracer.notices.actions {
             self.report_once(tracer.clock.now, EventKind::Uncontrolled, action);
         }
-        next
+        Ok(next?.into_iter().chain(tracer.next_jump_check()).min())
     }
 
     /// Passes on all that has happened since a thread last ran.
@@ -304,6 +306,16 @@ impl Machine {
     /// Removes and returns the events up to a time of the cluster.
     pub fn take_events(&mut self, until: Time) -> Vec<Event> {
         self.host().events.take(until)
+    }
+
+    /// Returns the name of each thread, what it waits for, and its position. This does not affect the run.
+    pub fn threads(&self) -> Vec<(String, String, Place)> {
+        let list = |tracer: &mut Tracer| {
+            let describe = |thread: &Thread| (name_of(thread), activity(thread), Place::of_thread(thread));
+            tracer.threads.iter().filter(|thread| thread.state != State::Exited).map(describe).collect()
+        };
+        let handle = self.tracer.as_ref().filter(|_| Pid::this() == self.owner);
+        handle.and_then(|handle| handle.call(list, &mut || false).ok()).unwrap_or_default()
     }
 
     /// Returns the writes to sockets.

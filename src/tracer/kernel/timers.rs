@@ -15,7 +15,7 @@ use nix::unistd::Pid;
 
 use super::super::blocking::Interrupted;
 use super::super::buffers::Buffers;
-use super::super::clock::{Clock, MICROSECOND, NEVER, SECOND};
+use super::super::clock::{Clock, HORIZON, MICROSECOND, NEVER, SECOND, is_wall_clock};
 use super::super::descriptors::{Identity, Kind, identity_of, poll_now};
 use super::super::scheduler::Tracer;
 use super::super::signals::{bit, signal_sets};
@@ -42,6 +42,8 @@ struct Event {
 pub struct Timer {
     /// The time at which the tracer must fire it, or `NEVER`.
     pub deadline: Time,
+    /// Whether it was set to a time of the wall clock.
+    pub follows_wall_clock: bool,
     name: Name,
     clock: i32,
     /// The next expiration, in CPU time for a clock of that, or `NEVER`.
@@ -59,8 +61,27 @@ pub struct Timer {
 
 impl Timer {
     fn new(name: Name, clock: i32) -> Self {
-        let (interval, expirations, overruns, pipe, event) = Default::default();
-        Self { deadline: NEVER, name, clock, expiry: NEVER, interval, expirations, overruns, pipe, event }
+        let (follows_wall_clock, interval, expirations, overruns, pipe, event) = Default::default();
+        let (deadline, expiry) = (NEVER, NEVER);
+        Self {
+            deadline,
+            follows_wall_clock,
+            name,
+            clock,
+            expiry,
+            interval,
+            expirations,
+            overruns,
+            pipe,
+            event,
+        }
+    }
+
+    /// Moves the expiration, if it is a time of the wall clock, which has jumped ahead by `jump` nanoseconds.
+    pub fn on_clock_jump(&mut self, jump: i64) {
+        if self.follows_wall_clock && self.expiry < HORIZON {
+            self.set_expiry(self.expiry.saturating_add_signed(-jump));
+        }
     }
 
     /// Returns `true` if the timer ends with `process`.
@@ -279,7 +300,9 @@ impl Tracer {
         let (old_interval, remaining) = (timer.interval, timer.remaining(&self.clock));
         if new != 0 {
             let (interval, value) = (call.read_time(new, format)?, call.read_time(new + 16, format)?);
-            let origin = if flags as i32 & TIMER_ABSTIME == 0 { 0 } else { self.clock.read(timer.clock) };
+            let is_absolute = flags as i32 & TIMER_ABSTIME != 0;
+            let origin = if is_absolute { self.clock.read(timer.clock) } else { 0 };
+            timer.follows_wall_clock = is_absolute && is_wall_clock(timer.clock);
             let expiry = timer.now(&self.clock).saturating_add(value).saturating_sub(origin);
             let has_token = timer.pipe.is_some() && std::mem::take(&mut timer.expirations) > 0;
             timer.interval = if value == 0 && timer.pipe.is_none() { 0 } else { interval };

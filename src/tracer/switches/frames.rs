@@ -8,6 +8,7 @@ use gimli::{
 };
 use nix::libc::SYS_clone;
 
+use super::super::scheduler::Thread;
 use super::super::tracee::Call;
 use super::binary::{Module, Section};
 
@@ -24,6 +25,12 @@ pub struct Place {
 }
 
 impl Place {
+    /// Returns the position of a thread whose code is not patched. Its operation is a lock function, or empty.
+    pub(crate) fn of_thread(thread: &Thread) -> Self {
+        let unwind = |stop| Self::of(stop, &Module::all(thread.id), String::new());
+        Call::of(thread.id, thread.process).map(unwind).unwrap_or_default()
+    }
+
     /// Unwinds the stack of a stopped thread. A lock function on it replaces `operation`.
     pub(super) fn of(mut stop: Call, modules: &[Module], operation: String) -> Self {
         let mut place = Self { operation, frames: Vec::new() };

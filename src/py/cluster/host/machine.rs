@@ -14,6 +14,7 @@ use pyo3::prelude::*;
 
 use super::{Commands, FileSystem, Kernel};
 use crate::actor::Actor;
+use crate::traced::{Frames, frames};
 
 /// The number of polls, 10 ms apart, after which Ctrl+C kills a command. A shorter turn ends first, so that the
 /// cluster can continue.
@@ -108,6 +109,14 @@ impl PyMachine {
     fn take_events(&self, until_ns: Time) -> Vec<(Time, u32, &'static str, Vec<u8>)> {
         let events = self.machine.lock().take_events(until_ns);
         events.into_iter().map(|event| (event.time, event.job, event.kind.name(), event.data)).collect()
+    }
+
+    fn threads(&self) -> Vec<(String, String, String, Frames)> {
+        let threads = self.machine.try_lock().map(|machine| machine.threads()).unwrap_or_default();
+        threads
+            .into_iter()
+            .map(|(name, activity, place)| (name, activity, place.operation.clone(), frames(&place)))
+            .collect()
     }
 
     fn stop(&self) {

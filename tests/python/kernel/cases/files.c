@@ -42,6 +42,18 @@ CASE(a_watcher_of_a_folder_sees_only_the_reads_of_programs) {
         note("%x %.*s", event->mask, event->len, event->name);
 }
 
+CASE(syncs_check_their_arguments) {
+    int file = source_file(), folder = open(".", O_RDONLY);
+    char *memory = mmap(0, 8192, PROT_READ, MAP_SHARED, file, 0);
+    SHOW(msync(memory + 100, 1, MS_SYNC)), SHOW(msync(memory, 1, MS_SYNC | MS_ASYNC)), SHOW(msync(memory, 1, 64));
+    SHOW(msync(memory, 0, MS_SYNC)), SHOW(msync(memory, 1, MS_ASYNC)), SHOW(msync(memory, 8192, MS_SYNC));
+    munmap(memory + 4096, 4096), SHOW(msync(memory, 8192, MS_SYNC));
+    pipe(ends), SHOW(fsync(ends[0])), SHOW(fsync(99)), SHOW(fdatasync(open("/dev/null", O_WRONLY)));
+    SHOW(fsync(open(".", O_PATH))), SHOW(fsync(folder)), SHOW(fdatasync(file)), SHOW(syncfs(99));
+    SHOW(sync_file_range(file, 0, 0, 8)), SHOW(sync_file_range(file, -1, 0, 2)), SHOW(sync_file_range(99, 0, 0, 2));
+    SHOW(sync_file_range(ends[0], 0, 0, 2)), SHOW(sync_file_range(file, 0, 0, 7));
+}
+
 CASE(sendfile_copies_to_files_sockets_and_pipes) {
     int source = source_file();
     off_t offset = 5;
