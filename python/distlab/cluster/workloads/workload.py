@@ -138,10 +138,10 @@ def _weights(mix: Mapping[str, float], kinds: Mapping[str, str]) -> dict[str, fl
     if not isinstance(mix, Mapping):
         raise ParameterTypeError("mix", mix, f"a mapping of {', '.join(kinds)} to {allowed}")
     known, weight = tuple(kinds), "a weight, 0 or more"
-    weights = {
-        kinds[units.choice(kind, "mix", known)]: units.number(it, f"mix[{kind!r}]", weight, least=0)
-        for kind, it in mix.items()
-    }
+    weights: dict[str, float] = {}
+    for kind, share in mix.items():
+        name = kinds[units.choice("update" if kind == "write" and "update" in kinds else kind, "mix", known)]
+        weights[name] = weights.get(name, 0) + units.number(share, f"mix[{kind!r}]", weight, least=0)
     if not 0 < sum(weights.values()) < float("inf"):
         raise ParameterError("mix", mix, allowed)
     return weights
@@ -272,7 +272,7 @@ class Workload(Setting):
         update, insert, scan, read_modify_write, transfer``, and of operations that only some state machines have:
         ``append, add, count`` (reads a counter), ``acquire, release, holder, enqueue, dequeue, peek, command``.
         A key-value store may also have ``cas`` (compare-and-set) and ``delete``. A ``cas`` expects a value that was
-        recently sent to its key; if there is none, a write is sent in its place.
+        recently sent to its key; if there is none, a write is sent in its place. ``write`` means ``update``.
     first_value : int
         The first value that is written. Each further write adds one, so that a read shows which write it saw.
     width : int or (int, int)
