@@ -154,19 +154,19 @@ def check_function(function: Any, arguments: Sequence[Any], parameter: str, allo
         raise ParameterTypeError(parameter, function, allowed, problem) from None
 
 
-def checked_packages(private: Any) -> tuple[str, ...]:
-    """Return the names of the private packages."""
+def checked_packages(packages: Any, parameter: str) -> tuple[str, ...]:
+    """Return the names of top-level packages."""
     allowed = "a list of names of packages, such as ['myapp']"
-    names = units.members(private, "private", allowed)
+    names = units.members(packages, parameter, allowed)
     for name in names:
-        if not units.name(name, "private", allowed).isidentifier():
-            raise ParameterError("private", name, "names of top-level packages or modules, without dots")
+        if not units.name(name, parameter, allowed).isidentifier():
+            raise ParameterError(parameter, name, "names of top-level packages or modules, without dots")
         if name in sys.stdlib_module_names or name in ("distlab", "__main__"):
-            raise ParameterError("private", name, "packages other than distlab, __main__ and the standard library")
+            raise ParameterError(parameter, name, "packages other than distlab, __main__ and the standard library")
         if name not in sys.modules and find_spec(name) is None:
             invalidate_caches()
             if find_spec(name) is None:
-                raise ParameterError("private", name, "names of packages that can be imported")
+                raise ParameterError(parameter, name, "names of packages that can be imported")
     return tuple(names)
 
 

@@ -51,6 +51,7 @@ from .replaying import LoggedWorld, WorldLog, refuse_lies
 from .scheduler.process import between_turns
 from .scheduler.resolver import dotted
 from .serving import split_request
+from .stacks import stacks_text
 
 __all__ = ["Hosts"]
 
@@ -113,6 +114,9 @@ class Hosts(Cluster):
     variations : bool or sequence of str
         The behaviour of real machines that this cluster shows from the start, also in a plain run: True for all, or
         names as for :class:`Tolerance`. Swarms add their own, and shrinking removes only those.
+    switch_in : sequence of str
+        The installed packages in which the variation ``"thread_switches"`` preempts threads as in your own code. If
+        one keeps a cache in a global, name it in ``private`` too, or its runs do not repeat.
     **options
         As for :class:`Cluster`.
 
@@ -150,12 +154,14 @@ class Hosts(Cluster):
         private: Sequence[str] = (),
         handler_time_limit: Duration | None = "5s",
         variations: bool | Sequence[str] = False,
+        switch_in: Sequence[str] = (),
         **options: Unpack[ClusterOptions],
     ) -> None:
         self._servers = checks.checked_names(programs)
         self._variations = variation_names(variations)
         with between_turns():
-            self._folder, packages = os.getcwd(), checks.checked_packages(private)
+            self._folder, packages = os.getcwd(), checks.checked_packages(private, "private")
+            switched = checks.checked_packages(switch_in, "switch_in")
             disks = checked_files(files, volumes, programs, self._folder)
             parsed = {
                 name: checks.checked_program(program, name, disks.get(name, disks[None]), self._folder)
@@ -165,10 +171,11 @@ class Hosts(Cluster):
         ips = checks.checked_addresses(addresses, self._servers)
         limit = None if handler_time_limit is None else _seconds(handler_time_limit, "handler_time_limit")
         self._new_site = partial(PatchedSite, served_by, _seconds(timeout, "timeout"), packages, limit, disks, ips)
-        self._new_site = partial(self._new_site, units.choice(file_system, "file_system", ("linux", "posix")))
+        self._new_site = partial(self._new_site, units.choice(file_system, "file_system", ("linux", "posix")), switched)
         if (made := self._journal.made) is not None:  # the caller may change its mapping later
             given = {name: it for name, it in made[1].items() if name != "programs"}
             given |= {"variations": self._variations} if self._variations else {}
+            given |= {"switch_in": switched} if switched else {}
             given |= {"client": list(client)} if isinstance(client, list) else {}
             copied = {name: list(value) if isinstance(value, list) else value for name, value in programs.items()}
             self._journal.made = (copied,), given | ({"private": packages} if packages else {})
@@ -254,6 +261,28 @@ class Hosts(Cluster):
         found = self._host(host)
         has_times = not isinstance(found.program, Command) if times is None else units.flag(times, "times")
         return found.output.text(self._world.now, has_times)
+
+    def stacks(self, host: str | None = None) -> str:
+        """Return the stacks at which the threads and asyncio tasks of a host wait, or by default those of all hosts.
+
+        Use it to find the cause of a hang. It also has the last three places at which a client's requests timed out.
+        Equal stacks are shown once. Waits for locks come first, then timeouts, and idle code last. Each stack has your
+        frames, and then those of the libraries that they called. A Python program that is down or closed shows its
+        state at that time. A command has frames only if it is C, C++ or Rust with debug information.
+
+        Examples
+        --------
+        >>> import threading
+        >>> import distlab as dl
+        >>> def program():
+        ...     with (lock := threading.Lock()):
+        ...         lock.acquire()
+        >>> print(dl.Hosts({"a": program}).run_for("1s").stacks())  # doctest: +ELLIPSIS
+        a: 1 thread (MainThread), since 0.0000 s:
+          File "...", line 3, in program
+            lock.acquire()
+        """
+        return stacks_text(self._site.hosts.values() if host is None else [self._host(host)])
 
     def save_disk(self, host: str, folder: str | os.PathLike[str]) -> Path:
         """Copy the files of a host into a folder, from which other hosts can start. Returns its path, for ``files``.
@@ -654,12 +683,15 @@ class Hosts(Cluster):
     def close(self) -> None:
         """Free the threads, processes and files of all hosts, as leaving a ``with`` block or dropping the cluster does.
 
-        The history, the trace and ``errors`` can still be read, but the cluster cannot run any further.
+        The history, the trace, ``errors`` and :meth:`stacks` can still be read, but the cluster cannot run any further.
         """
+        waits = [(host, host.waits()) for host in self._site.hosts.values()]  # a test's report follows its with block
         self._close()
+        for host, final in waits:
+            host.final_waits = final
 
     def _release(self) -> None:
-        self.close()
+        self._close()
 
 
 def _seconds(duration: Duration, parameter: str) -> float:

@@ -18,7 +18,7 @@ from .commands.machine import HostMachine
 from .files.crash_points import CrashPoints
 from .files.disk import Crash, HostDisk
 from .files.initial_files import InitialFiles
-from .launching import Program, start_program
+from .launching import Program, has_assertion, start_program
 from .scheduler.current import outside_hosts, running
 from .scheduler.finalizers import finalizers
 from .scheduler.incarnation import Incarnation
@@ -27,6 +27,7 @@ from .scheduler.process import between_turns
 from .scheduler.silence import muted
 from .scheduler.unwinding import release_locals, unwind
 from .scheduler.variations import stop_watching
+from .scheduler.waits import Wait, waits_of
 from .serving import Server
 
 __all__ = ["Host", "Site"]
@@ -47,11 +48,14 @@ class Site:
         files: Mapping[str | None, InitialFiles] | None = None,
         addresses: int | Sequence[tuple[int, int]] = (),
         file_system: str = "linux",
+        switch_in: tuple[str, ...] = (),
     ) -> None:
         self.client, self.timeout, self.private = client, timeout, private
         self.time_limit = time_limit  # real seconds for one turn of a host
         self.files = files or {None: InitialFiles()}  # by host; under None for the other hosts
         self.file_system = file_system
+        self.switch_in = switch_in
+        self.unswitched_packages: set[str] = set()  # the installed ones that have run in one of several threads
         self.volumes = self.files[None].volumes
         self.addresses = Addresses.shared(addresses) if isinstance(addresses, int) else Addresses.chosen([*addresses])
         self.shares_address = isinstance(addresses, int)
@@ -82,6 +86,10 @@ class Site:
     def files_of(self, host: str) -> InitialFiles:
         """Return the files with which the disk of a host starts."""
         return self.files.get(host, self.files[None])
+
+    def has_assertions(self) -> bool:
+        """Return whether some program checks a property of its own."""
+        return any(has_assertion(host.program, host.disk.initial_files) for host in self.hosts.values())
 
     def prepare_for_scripts(self) -> None:
         """Called before a script starts, so that a subclass can install the patches that only scripts need."""
@@ -140,6 +148,7 @@ class Host:
         self.output = Output()
         self.machine: HostMachine | None = None
         self.incarnations: list[Incarnation] = []  # crashed ones are kept, so that none of their code runs
+        self.final_waits: list[Wait] = []  # those at the time when the cluster was closed
 
     def boot(self, cx: Context, kernel: Kernel, number: int) -> Incarnation:
         """Start a new incarnation, whose first turn starts the program."""
@@ -233,6 +242,14 @@ class Host:
     def report(self, error: BaseException) -> None:
         """Record an exception that no code of the program has handled."""
         self.site.errors.append((self.name, error))
+
+    def waits(self) -> list[Wait]:
+        """Return the blocked threads and tasks and the timed-out requests of the latest incarnation."""
+        if not self.incarnations:
+            return self.final_waits
+        incarnation = self.incarnations[-1]
+        timeouts = () if incarnation.client is None else incarnation.client.timeouts.values()
+        return [*waits_of(incarnation), *timeouts, *(() if self.machine is None else self.machine.waits())]
 
     def status(self) -> dict[str, Any]:
         """Return the status that the program reports. Reading it does not affect the run."""

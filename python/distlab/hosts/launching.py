@@ -2,25 +2,35 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextvars
+import dis
 import inspect
+import linecache
 from collections.abc import Awaitable, Callable
+from itertools import islice
+from types import FunctionType
 from typing import TYPE_CHECKING, Any
 
+from .._usercode.modules import is_library
 from .._usercode.tracebacks import add_node_note
+from .._usercode.walker import nested_code, walk
 from ..errors import HandlerError
 from .commands.running import Command, execute_command, start_command
+from .files.initial_files import InitialFiles
 from .python.command_line import CommandLine
 from .python.scripts import Script
 from .scheduler.current import Killed
 from .scheduler.output import LAST_LINES
 from .scheduler.threads import HostThread
+from .scheduler.waits import Worker
 
 if TYPE_CHECKING:
     from .scheduler.incarnation import Incarnation
 
-__all__ = ["Done", "Job", "Program", "describe", "launch", "start_program"]
+__all__ = ["Done", "Job", "Program", "describe", "has_assertion", "launch", "start_program"]
+
+MAX_OBJECTS = 10_000
+"""The number of objects that a program refers to, among which an assertion is looked for."""
 
 Program = Callable[..., Any] | CommandLine | Command
 
@@ -30,12 +40,13 @@ Done = Callable[[Any, BaseException | None], object]
 
 def launch(
     incarnation: Incarnation, function: Callable[..., Any], arguments: tuple[Any, ...], done: Done
-) -> Callable[[], object]:
+) -> list[Worker]:
     """Start an ``async def`` on the host's loop, or a plain function in a thread. An awaitable result is awaited.
 
-    The function has its own copy of the incarnation's context variables. Returns a function that cancels its task.
+    The function has its own copy of the incarnation's context variables. Returns a list whose last item is
+    the thread or task that runs it.
     """
-    tasks: list[asyncio.Task[None]] = []
+    workers: list[Worker] = []
 
     async def on_loop(start: Callable[[], Awaitable[Any]]) -> None:
         try:
@@ -56,16 +67,17 @@ def launch(
             done(None, error)
         else:
             if inspect.isawaitable(result):
-                tasks.append(incarnation.loop.create_task(on_loop(lambda: result), context=contextvars.copy_context()))
+                inherited = contextvars.copy_context()
+                workers.append(incarnation.loop.create_task(on_loop(lambda: result), context=inherited))
             else:
                 done(result, None)
 
     context = incarnation.context.copy()
     if inspect.iscoroutinefunction(function):
-        tasks.append(incarnation.loop.create_task(on_loop(lambda: function(*arguments)), context=context))
+        workers.append(incarnation.loop.create_task(on_loop(lambda: function(*arguments)), context=context))
     else:
-        HostThread(incarnation, lambda: context.run(in_thread))
-    return lambda: [it.cancel() for it in tasks]
+        workers.append(HostThread(incarnation, lambda: context.run(in_thread)))
+    return workers
 
 
 def start_program(incarnation: Incarnation, program: Program) -> None:
@@ -137,6 +149,24 @@ class Job:
             execute_command(incarnation, self._function, done)
         else:
             launch(incarnation, self._function, self._arguments, done)
+
+
+def has_assertion(program: Program | None, files: InitialFiles) -> bool:
+    """Return whether a script, the words of a command, or the user's functions that a program names have an assert."""
+    if isinstance(program, Command):
+        return "assert" in " ".join(program.resolved)
+    if isinstance(program, CommandLine):
+        own = files.contents.get(files.name_of(program.target)) or b""
+        return b"assert" in own or "assert" in "".join(linecache.getlines(program.target) or program.target)
+    values = (reached.value for reached in islice(walk([program]), MAX_OBJECTS))
+    functions = (value for value in values if type(value) is FunctionType and not is_library(value))
+    codes = (code for function in functions for code in nested_code(function.__code__))
+    # pytest rewrites an assert to a raise, and Python 3.14 has no instruction of its own for it.
+    return any(
+        step.opname == "LOAD_ASSERTION_ERROR" or "AssertionError" in step.argrepr
+        for code in codes
+        for step in dis.get_instructions(code)
+    )
 
 
 def describe(function: Any) -> str:

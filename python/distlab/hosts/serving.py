@@ -16,6 +16,8 @@ from .commands.command_client_protocol import check_result
 from .commands.running import Command
 from .launching import launch
 from .scheduler.current import current_incarnation
+from .scheduler.threads import HostThread
+from .scheduler.waits import Stack, Wait, Worker, stack_of_error, stack_of_request
 
 if TYPE_CHECKING:
     from .scheduler.incarnation import Incarnation
@@ -27,6 +29,9 @@ FREE_REQUESTS = 100
 
 REQUEST_NS = 1_000_000
 """The time that each further one takes. Otherwise a closed loop with a client that never waits would stop time."""
+
+MAX_TIMEOUTS = 3
+"""The number of different stacks of timed-out requests that a client keeps."""
 
 
 def split_request(request: Any) -> tuple[str, tuple[Any, ...]] | None:
@@ -68,6 +73,7 @@ class Server:
         self._responded_ns, self._in_a_row = -1, 0
         self.checks_results = isinstance(create, ManagedClient)
         self.last_error = ""  # the reason why the latest unsuccessful request ended
+        self.timeouts: dict[Stack, Wait] = {}  # the places at which requests have timed out, the most recent last
 
     def serve(self, op: int, call: Any) -> None:
         """Start serving a request."""
@@ -92,6 +98,15 @@ class Server:
                 request.start(client)
             else:
                 request.end(None, error)
+
+    def record_timeout(self, stack: Stack) -> None:
+        """Keep the stack of a request that times out now, since its task or thread may be gone before a report."""
+        if stack:
+            number = earlier.number + 1 if (earlier := self.timeouts.pop(stack, None)) else 1
+            now_ns = self.incarnation.kernel.true_time(self.incarnation.now_ns)
+            self.timeouts[stack] = Wait("request", "", stack, now_ns, number=number)
+            if len(self.timeouts) > MAX_TIMEOUTS:
+                del self.timeouts[next(iter(self.timeouts))]
 
     def delay_ns(self, began_ns: int) -> int:
         """Return the time to add to a request that began at ``began_ns`` and ends now."""
@@ -124,6 +139,7 @@ class Request:
         self._began_ns = self._incarnation.now_ns
         self._alarm = self._incarnation.at(after(self._began_ns, server.timeout), self._time_out)
         self._cancel: Callable[[], object] | None = None
+        self._workers: list[Worker] = []
         self._has_responded = False
 
     def start(self, client: Any) -> None:
@@ -134,7 +150,7 @@ class Request:
         if isinstance(client, CommandClient):
             self._cancel = client.send((name, arguments), self.end)
         elif callable(method := getattr(client, name, None)):
-            self._cancel = launch(self._incarnation, method, arguments, self.end)
+            self._workers = launch(self._incarnation, method, arguments, self.end)
         else:
             self._incarnation.fail(lacks_method(type(client), name))
 
@@ -142,6 +158,8 @@ class Request:
         """Respond with the outcome of the method, and report an exception that is not an expected failure."""
         if isinstance(error, CallFailed | OSError):  # the others are reported
             self._server.last_error = str(error) or type(error).__name__
+        if isinstance(error, TimeoutError) and not self._has_responded:
+            self._server.record_timeout(stack_of_error(error))
         if error is None:
             self._succeed(result)
         elif isinstance(error, CallFailed) and error.status not in ("fail", "info"):
@@ -171,6 +189,10 @@ class Request:
         self._respond(None, "info")
         if self._cancel is not None:
             self._cancel()
+        for worker in self._workers[-1:]:
+            self._server.record_timeout(stack_of_request(worker))
+            if not isinstance(worker, HostThread):
+                worker.cancel()
 
     def _respond(self, result: Any, outcome: Any) -> None:
         if self._has_responded:

@@ -1,4 +1,4 @@
-"""The diagnostics of a failed run of hosts: its exceptions, the hosts' last output, and its variations."""
+"""The diagnostics of a failed run of hosts: its exceptions, the hosts' stacks and last output, and its variations."""
 
 from __future__ import annotations
 
@@ -17,6 +17,7 @@ from ..._usercode.tracebacks import (
     traceback_lines,
 )
 from ...cluster.faults.plan import Plan, _describe
+from ...errors import ConsistencyViolation
 from .host_logs import Entry, entries_of, last_lines
 
 if TYPE_CHECKING:
@@ -54,6 +55,7 @@ def diagnostics(
     sections += _exceptions(unhandled, times_ns or {}, end_ns)
     logs = {name: entries_of(host.output.until(end_ns), end_ns) for name, host in site.hosts.items()}
     sections += _printed_tracebacks(logs, [*([] if error is None else [error]), *(each for _, each in unhandled)])
+    sections += _stacks(site, error)
     printing = [host for host, entries in logs.items() if any(entry.frames for entry in entries)]
     hit = [_describe(fault)[1] for at, fault in reversed(plan) if at <= units.seconds(end_ns)]
     by_relevance = dict.fromkeys([failed, *(host for host, _ in unhandled), *printing, *hit, *logs])
@@ -66,6 +68,17 @@ def diagnostics(
     if variations := plan.variations:
         sections.append(("Variations in this run", ", ".join(variations)))
     return tuple(sections)
+
+
+def _stacks(site: Site, error: BaseException | None) -> Iterator[Section]:
+    """Yield the places at which the hosts wait, unless the failure is a wrong result or code is merely idle."""
+    from ...hosts.stacks import stacks_text  # swarms of other clusters do not wait for this import
+
+    if isinstance(error, ConsistencyViolation):
+        return
+    text = stacks_text(site.hosts.values(), is_brief=True)
+    if text and not (text.startswith("idle:") and host_of(site, error)):
+        yield "Where the hosts wait", text
 
 
 def _exceptions(

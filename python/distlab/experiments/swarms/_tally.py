@@ -112,7 +112,7 @@ class Search:
         seen = {PLAIN_NAMES.get(name, name): count for name, count in outcome.seen.items()}
         seen |= {note: seen.get(note, 0) + count for note, count in metrics["notes"].items()}
         if (tried := Tried.of(cluster, strategy, metrics, lines, None if error else outcome.plan)) is not None:
-            tried.longest_ns = outcome.run.healed
+            tried.longest_ns, tried.run_lengths[outcome.run.healed] = outcome.run.healed, 1
             tried.add_doubts(cluster, outcome.seed, outcome.doubts or Doubts(), self.within)
         errors = [f"{node}: {_headline(unhandled)}" for node, unhandled in cluster._unhandled_errors()]
         return Tally(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
@@ -50,6 +51,7 @@ class Tried:
         # The nodes of each cluster or part whose default budget is 0, its hazards of DOWN, and whether it is the user's
         self.without_budget: set[tuple[tuple[str, ...], tuple[str, ...], bool]] = set()
         self.link_ends = self.longest_ns = 0  # the most of any run
+        self.run_lengths = Counter[int]()  # the number of runs by the time of their repair, in nanoseconds
         self.is_users = self.is_hosts = False
         self.may_fail = False  # whether the budgets of some run let any node be down
         self.outage_seconds: dict[tuple[str, bool], float] = {}  # the longest, by host and whether it stalled updates
@@ -58,6 +60,8 @@ class Tried:
         self.foreign_files: set[str] = set()  # those that C code in a Python host has written
         self.early_writers: set[str] = set()  # the hosts that changed files in the constructor
         self.file_systems: set[str] = set()
+        self.has_writing_commands = False
+        self.unswitched_packages: set[str] = set()
 
     @classmethod
     def of(
@@ -103,6 +107,7 @@ class Tried:
 
     def _add_hosts(self, hosts: Hosts, plan: Plan | None) -> None:
         self.file_systems = {hosts._site.file_system}
+        self.unswitched_packages = set(hosts._site.unswitched_packages)
         for name in self.failed.intersection(hosts.nodes):
             disk = hosts._site.hosts[name].disk
             self.foreign_files |= disk.foreign_files
@@ -110,6 +115,7 @@ class Tried:
                 self.early_writers.add(name)
             self.has_files |= disk.exists
             self.has_written |= disk.has_operations
+            self.has_writing_commands |= disk.has_operations and name in hosts._site.machines()
             self.has_lost |= any(lost for _, lost in disk.losses)
             _add_flags(self.file_operations, disk.native.watched_operations())
         if len(servers := [name for name in hosts.nodes if hosts._site.hosts[name].program is not None]) > 1:
@@ -154,6 +160,7 @@ class Tried:
         self.failed |= later.failed
         self.without_budget &= later.without_budget  # the size of a cluster may vary with its seed
         self.link_ends, self.longest_ns = max(self.link_ends, later.link_ends), max(self.longest_ns, later.longest_ns)
+        self.run_lengths.update(later.run_lengths)
         self.may_fail |= later.may_fail
         self.is_users |= later.is_users
         self.is_hosts |= later.is_hosts
@@ -166,6 +173,8 @@ class Tried:
             self.foreign_files |= later.foreign_files
             self.early_writers |= later.early_writers
             self.file_systems |= later.file_systems
+            self.has_writing_commands |= later.has_writing_commands
+            self.unswitched_packages |= later.unswitched_packages
 
 
 def _add_flags(flags: dict[Any, bool], later: Mapping[Any, bool]) -> None:

@@ -11,6 +11,7 @@ import numpy as np
 
 from ..._compat._saved import Savable
 from ...cluster import Cluster
+from ..stories.host_reports import is_hosts
 
 __all__ = ["Evidence"]
 
@@ -34,6 +35,8 @@ class Expectations(NamedTuple):
         has_load = tolerance.load is not None or front.tolerance.load is not None
         takes_requests = has_load or bool(tolerance.consistent or cluster._callable_nodes())
         has_property = bool(cluster._monitored or tolerance.alike or tolerance.idle) or not is_all_python
+        if is_hosts(cluster) and not (has_property or takes_requests):
+            has_property = cluster._site.has_assertions()
         return cls(bool(tolerance.hazards), takes_requests, has_property, is_all_python)
 
 

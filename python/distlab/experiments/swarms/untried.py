@@ -71,6 +71,19 @@ class Outage(NamedTuple):
         return f"{self.node} {units.number_text(self.seconds, 3)} s{stalled}"
 
 
+@savable
+class RunLengths(NamedTuple):
+    """The shortest, median and longest time of the final repair in a swarm's runs, in seconds."""
+
+    shortest: float
+    median: float
+    longest: float
+
+    def __str__(self) -> str:
+        spread = f"{self.shortest:g} to {self.longest:g} s, median " * (self.shortest < self.longest)
+        return f"{spread}{self.median:g} s (set by until=)"
+
+
 @dataclass(frozen=True)
 class Untried(Savable):
     """The things that no run of a swarm did. None stands for "not measured".
@@ -99,6 +112,11 @@ class Untried(Savable):
         For hosts with files, under power losses: whether any crash met data or names that were not synced.
     storage : list of str, or None
         For hosts with files, under crashes: the effects that no crash could have, each with its remedy.
+    run_lengths : (shortest, median, longest), or None
+        The times of the final repair, in seconds. A bug that needs more time or requests stays hidden.
+    packages : list of str, or None
+        For hosts: the installed packages that ran in one of several threads, and in which threads switched only at
+        locks, sockets and files. ``switch_in`` of :class:`distlab.Hosts` includes them.
 
     Examples
     --------
@@ -115,6 +133,8 @@ class Untried(Savable):
     file_operations: list[str] | None = None
     has_lost_data: bool | None = None
     storage: list[str] | None = None
+    run_lengths: RunLengths | None = None
+    packages: list[str] | None = None
 
     def _parts(self) -> dict[str, Any]:
         return {name: part for name, part in super()._parts().items() if part is not None or not hasattr(Untried, name)}
@@ -125,8 +145,10 @@ class Untried(Savable):
             "file operations that no crash preceded": self.file_operations,
             "crashes that met unsynced data": ["none"] if self.has_lost_data is False else None,
             "not tested on disks": self.storage,
+            "installed packages without thread switches (add them to switch_in= of Hosts)": self.packages,
         }
         return {
+            **({} if self.run_lengths is None else {"length of runs before the repair": [self.run_lengths]}),
             "timers that never fired": self.timers,
             "hazards that never struck": self.hazards,
             "nodes that never failed": self.nodes,
@@ -185,6 +207,7 @@ class Report:
         tried, longest = self._tried, self._tried.outage_seconds
         names = dict.fromkeys(name for name, _ in longest)
         missed = sorted(kind for kind, is_hit in tried.file_operations.items() if not is_hit)
+        lengths = [units.seconds(length) for length in sorted(tried.run_lengths.elements())]
         return Untried(
             timers=None if tried.is_hosts else list(self._timers),
             hazards=sorted({*self._names, *map(self._name, self._own)}),
@@ -194,6 +217,8 @@ class Report:
             file_operations=missed if tried.file_operations else None,
             has_lost_data=tried.has_lost if tried.has_files and self._has_power_losses else None,
             storage=list(self._storage()) or None,
+            run_lengths=RunLengths(lengths[0], lengths[(len(lengths) - 1) // 2], lengths[-1]) if lengths else None,
+            packages=sorted(tried.unswitched_packages) or None,
         )
 
     def _storage(self) -> Iterator[str]:
@@ -209,6 +234,8 @@ class Report:
             yield "torn writes, and lost creations, renames and removals (add the hazard 'torn_crash')"
         elif tried.has_written and "posix" not in tried.file_systems:
             yield "the loss of a synced new file whose directory is not synced (pass file_system='posix')"
+        if tried.has_writing_commands and self._has_power_losses:
+            yield "a command that replies before its other thread's sync has ended (check that it awaits each sync)"
 
     def gaps(self, strategies: Mapping[str, int], is_length_fixed: bool) -> Iterator[str]:
         """Yield the omissions that leave a pass without evidence, each with its remedy."""

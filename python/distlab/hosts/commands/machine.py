@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import itertools
 import os
+import re
 import warnings
 from collections import deque
 from typing import TYPE_CHECKING
@@ -20,6 +21,7 @@ from ..scheduler.current import outside_hosts
 from ..scheduler.output import LAST_LINES
 from ..scheduler.resolver import dotted
 from ..scheduler.variations.kernel import plain_kernel
+from ..scheduler.waits import Wait
 from .advice import loopback_warning, with_advice
 from .mounts import Mounts
 from .system_files import host_table, identity_files
@@ -159,6 +161,14 @@ class HostMachine:
         if last := list(self._host.output.lines)[-LAST_LINES:]:
             lines += ["The end of its log:", *(f"  {clipped(line.text)}" for line in last)]
         return LiveError("\n".join(lines))
+
+    def waits(self) -> list[Wait]:
+        """Return the threads of all commands. Their reasons lack addresses and deadlines, so that they can be equal."""
+        waits = []
+        for name, activity, lock_function, addresses in self.native.threads():
+            reason = f"waits in {lock_function}" if lock_function else re.sub(r" \(futex .*| until .*", "", activity)
+            waits.append(Wait("command thread", name, (), reason=reason, addresses=tuple(addresses)))
+        return waits
 
     def crash(self, time_ns: int) -> None:
         """Kill all processes, and drop the events that they produced ahead of the time of the crash."""

@@ -96,6 +96,7 @@ class HostThread:
             refuse(f"running more than {MAX_THREADS:,} threads on a host", "Use a pool, or let threads end")
         self.incarnation, self.finished, self.ident = incarnation, False, next(incarnation.threading.idents)
         self.joiners: Waiters = {}
+        self.wait: tuple[str, int | None] = "", None  # what it waits for, and since which time of the cluster
         self.main: HostThread | None = self  # None stands for the host's own loop
         self.public: Thread | None = None  # the object that the program knows this thread by
         self.locals: dict[int, ref[Any]] = {}  # the threading.local objects that it has used, by id
@@ -351,7 +352,7 @@ def wait_until(condition: Callable[[], object], queues: Iterable[Waiters], timeo
     incarnation, thread = current_incarnation(), running.thread
     end_ns = NEVER if timeout is None else after(incarnation.now_ns, timeout)
     if thread is not None:
-        return _wait_in_thread(thread, condition, list(queues), end_ns)
+        return _wait_in_thread(thread, condition, list(queues), end_ns, what)
     if not _run_threads_until(incarnation, condition, incarnation.now_ns):
         advice = "It would stop the whole host. Await it, or move it to a thread with asyncio.to_thread"
         refuse(f"{what} that blocks the event loop", advice)
@@ -372,7 +373,7 @@ def sleep(seconds: float) -> None:
             let_others_run(incarnation)
             incarnation.read_clock()
     elif seconds > 0:
-        _wait_in_thread(thread, bool, [], after(incarnation.now_ns, seconds))
+        _wait_in_thread(thread, bool, [], after(incarnation.now_ns, seconds), "a sleep")
     else:
         thread.pause()
         if (switches := incarnation.variations.thread_switches) is not None:
@@ -392,8 +393,11 @@ def let_others_run(incarnation: Incarnation) -> None:
     incarnation.readings = readings
 
 
-def _wait_in_thread(thread: HostThread, condition: Callable[[], object], queues: list[Waiters], end_ns: int) -> bool:
+def _wait_in_thread(
+    thread: HostThread, condition: Callable[[], object], queues: list[Waiters], end_ns: int, what: str
+) -> bool:
     incarnation = thread.incarnation
+    thread.wait = what, incarnation.kernel.true_time(incarnation.now_ns)
     alarm = incarnation.at(end_ns, thread.wake) if end_ns < NEVER else None
     try:
         while incarnation.now_ns < end_ns:
@@ -406,6 +410,7 @@ def _wait_in_thread(thread: HostThread, condition: Callable[[], object], queues:
                 return True
         return False
     finally:
+        thread.wait = "", None
         if alarm is not None:
             alarm.action = None
         for queue in queues:

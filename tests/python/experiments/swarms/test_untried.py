@@ -232,6 +232,23 @@ def test_what_was_not_measured_is_none():
     assert swarm(check=lambda _: False, max_failures=1).untried is None
 
 
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
+def test_a_pass_says_how_long_its_runs_were():
+    class Idle(dl.Node):
+        def on_start(self, cx):
+            pass
+
+    def make(seed):
+        cluster = dl.Cluster.of([Idle(), Idle(), Idle()], seed=seed)
+        cluster.tolerance = dl.Tolerance(hazards=("pause",))
+        return cluster
+
+    mixed = dl.swarm(make, 30, check=lambda _: True)
+    shortest, median, longest = mixed.untried.run_lengths
+    assert shortest < median < longest == 10 and f"{shortest:g} to 10 s, median {median:g} s" in str(mixed)
+    assert "before the repair: 2 s (set by until=)" in str(dl.swarm(make, 3, until="2s", check=lambda _: True))
+
+
 def test_the_report_is_shown_as_text_and_is_pickled():
     found = swarm()
     assert "in Server.got_nothing: cx.note" in str(found) and str(found).isascii()

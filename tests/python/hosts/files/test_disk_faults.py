@@ -134,7 +134,6 @@ def store(hazards, retries):
 
 
 @pytest.mark.thorough
-@pytest.mark.filterwarnings("ignore:the swarm is vacuous")  # the program has the assertion
 def test_a_swarm_finds_a_retried_sync_and_passes_a_program_that_stops():
     hazards = ("crash", "disk_error", "disk_full")
     failure = dl.swarm(store(hazards, retries=True), runs=40, until="5s").failures[0].shrink()

@@ -18,7 +18,7 @@ from typing import Any
 from ...._usercode.modules import is_installed
 from ..current import callers, outside_hosts, running
 
-__all__ = ["calling_frame", "is_atomic", "is_atomic_function", "is_users_code", "users_files"]
+__all__ = ["calling_frame", "is_atomic", "is_atomic_function", "is_users_code", "package_of", "packages", "users_files"]
 
 MAX_CACHED = 20_000
 """Number of functions whose kind is cached. Each incarnation has new ones in its private modules."""
@@ -42,6 +42,9 @@ _atomic_codes: dict[int, tuple[bool, CodeType]] = {}  # by the id of the code, w
 users_files: dict[str, bool] = {}
 """Whether each source file seen so far is the user's own."""
 
+packages: dict[str, str] = {}
+"""The installed package of each other source file seen so far, or "" for distlab and the standard library."""
+
 
 def is_users_code(frame: FrameType) -> bool:
     """Return whether a frame runs neither distlab, nor the standard library, nor an installed package."""
@@ -59,6 +62,18 @@ def is_users_code(frame: FrameType) -> bool:
         with outside_hosts():
             users_files[file] = not file.startswith(_OWN_FOLDER) and not is_installed(file)
     return users_files[file]
+
+
+def package_of(frame: FrameType) -> str:
+    """Return the installed package whose code a frame runs, or "" if there is none. It must not be the user's code."""
+    file = frame.f_code.co_filename
+    if file.startswith("<") and not file.startswith("<frozen "):  # generated code of any module
+        return ""
+    if file not in packages:
+        name = str(frame.f_globals.get("__package__") or frame.f_globals.get("__name__")).partition(".")[0]
+        is_own = file.startswith(("<", _OWN_FOLDER)) or name in sys.stdlib_module_names
+        packages[file] = "" if is_own else name
+    return packages[file]
 
 
 def is_atomic_function(frame: FrameType) -> bool:

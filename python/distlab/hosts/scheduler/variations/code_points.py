@@ -1,4 +1,4 @@
-"""Reports the points in the user's own code at which CPython could switch threads.
+"""Reports the points at which CPython could switch threads, in the user's code and the packages of ``switch_in``.
 
 These are the start of a function, the back edge of a loop, and the return of a call into C or a library. CPython never
 switches in ``counter += 1``, or on the return from a Python function.
@@ -20,7 +20,7 @@ from typing import Any
 from weakref import WeakValueDictionary
 
 from ..current import callers, outside_hosts, refuse, running
-from .callers import is_atomic_function, is_users_code, users_files
+from .callers import is_atomic_function, is_users_code, package_of, packages, users_files
 
 __all__ = ["stop_watching", "watch_thread"]
 
@@ -47,7 +47,15 @@ def _instructions(code: CodeType) -> dict[int, int]:
 
 
 def _is_watched(frame: FrameType) -> bool:
-    return is_users_code(frame) and not is_atomic_function(frame)
+    """Return whether the running thread may be preempted in a frame. Record an installed package where it may not."""
+    if is_users_code(frame):
+        return not is_atomic_function(frame)
+    if not (package := package_of(frame)) or (thread := running.thread) is None or running.collecting:
+        return False
+    site = thread.incarnation.host.site
+    if package not in site.switch_in and len(thread.incarnation.threads) > 1:
+        site.unswitched_packages.add(package)
+    return package in site.switch_in and not is_atomic_function(frame)
 
 
 def _reach_point(code: CodeType) -> None:
@@ -126,17 +134,22 @@ class _Monitor:
             self._codes[id(code)] = code
 
     def _start(self, code: CodeType, offset: int) -> object:
+        # An installed package stays enabled, since another thread or cluster may have to watch or record it.
         if (thread := running.thread) is None or not thread.points_left or thread.incarnation.ended:
-            return None if users_files.get(code.co_filename) or is_users_code(sys._getframe(1)) else self._api.DISABLE
+            if users_files.get(code.co_filename) or packages.get(code.co_filename):
+                return None
+            return None if is_users_code(frame := sys._getframe(1)) or package_of(frame) else self._api.DISABLE
         if not _is_watched(sys._getframe(1)):
-            return self._api.DISABLE
+            return None if packages.get(code.co_filename) else self._api.DISABLE
         self._instrument(code)
         _on_start(code)
         return None
 
     def _instruction(self, code: CodeType, offset: int) -> object:
-        if running.collecting or running.incarnation is None:
+        if running.collecting or (incarnation := running.incarnation) is None:
             return None
+        if (package := packages.get(code.co_filename)) and package not in incarnation.host.site.switch_in:
+            return None  # another cluster has instrumented it
         if (thread := running.thread) is None or not thread.points_left:
             # The code goes on at full speed. Another thread that is in it instruments it again when it continues.
             self._api.set_local_events(self._tool, self._codes.pop(id(code), code), 0)
@@ -178,7 +191,7 @@ class _ThreadTracer:
             if (present := sys.gettrace()) is not self:  # coverage.py installs itself again at each call
                 self.outer = present
                 sys.settrace(self)
-        if users_files.get(frame.f_code.co_filename) is False:  # most calls, so it is tested without another one
+        if packages.get(frame.f_code.co_filename) == "":  # most calls, so it is tested without another one
             return local
         if not _is_watched(frame) or (thread := running.thread) is None:
             return local
