@@ -59,7 +59,7 @@ class RunLog:
         """Remember the captured output of the block. It is left in place, since the test may read it, or pass."""
         starts, was_marking = [], self._is_marking
         handlers = sys.modules["logging"].root.handlers if "logging" in sys.modules else []
-        logs = [("log", getattr(handler, "stream", None)) for handler in handlers]
+        logs: list[tuple[str, Any]] = [("log", getattr(handler, "stream", None)) for handler in handlers]
         for name, stream in [] if was_marking else [("stdout", sys.stdout), ("stderr", sys.stderr), *logs]:
             with suppress(Exception):  # it may be any object
                 starts += [(name, stream, stream.tell())] if stream.readable() else []

@@ -197,13 +197,13 @@ class Story(Savable):
     def __len__(self) -> int:
         return len(self.steps)
 
-    def _lines(self) -> list[str]:
-        """Return the text below the title."""
-        lines = [self.remark] if self.remark else []
+    def _lines(self, *, steps_first: bool = False) -> list[str]:
+        """Return the text below the title. By default the diagnostics come before the steps."""
+        lines, sections = [self.remark] if self.remark else [], list[str]()
         for heading, text in self.diagnostics:
-            lines += ["", f"{heading}:", *(f"  {line}" for line in text.split("\n"))]
-        if self.diagnostics and self.steps:
-            lines += ["", "Steps:"]
+            sections += ["", f"{heading}:", *(f"  {line}" for line in text.split("\n"))]
+        if sections and self.steps and not steps_first:
+            lines, sections = [*lines, *sections, "", "Steps:"], []
         if self.earlier:
             lines.append(f"  ... {self.earlier:,} earlier steps")
         for step in self.steps:
@@ -214,7 +214,7 @@ class Story(Savable):
             details = [f"{name}: {before} -> {after}" for name, before, after in step.changes]
             details += step._other_effects()
             lines += [" " * 21 + detail for detail in (*details, *(f"replies {reply}" for reply in step.replies))]
-        return [*lines, *self.ending]
+        return [*lines, *self.ending, *sections]
 
     def __str__(self) -> str:
         return "\n".join([self.title, *self._lines()])

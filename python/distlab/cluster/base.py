@@ -173,6 +173,9 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, GoingLive)
             raise ParameterError("node", name, f"a region with {'a node or a client' if clients else 'a server'}")
         return members
 
+    def _region_of(self, node: str) -> str | None:
+        return None if (site := self._site_of(node)) is None else self._regions.region_names[site]
+
     def _site_of(self, node: str) -> int | None:
         """Return the index of a node's region."""
         sites = self._regions.node_regions or {}
@@ -667,7 +670,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, GoingLive)
             The maximum number of faults of each kind. By default there are no faults.
         calls : mapping of str to list
             The requests for each node, as for :meth:`call`. Each is invoked at any time after the previous one in its
-            list has completed.
+            list has completed, or has been interrupted by a crash while syncs take time.
         timing : {"asynchronous", "synchronous"}
             Whether a timer may expire while messages are in flight, or only when all have arrived, as with timeouts
             that are longer than any message delay.

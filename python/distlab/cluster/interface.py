@@ -105,6 +105,14 @@ class ReaderInterface:
     def _region_members(self, name: Any, *, clients: bool) -> list[str] | None:
         """Return the nodes in the region of this name; None if there is none, or a node or a role has the name."""
 
+    @abstractmethod
+    def _region_of(self, node: str) -> str | None:
+        """Return the name of a node's region, or None if the network has none."""
+
+    @abstractmethod
+    def _warn_once(self, subject: str, warn: Callable[[str], None], message: str) -> None:
+        """Issue a warning, unless this cluster has issued one about the subject."""
+
     @property
     def _spec(self) -> str | type | None:
         """The default sequential specification for checking the history; None to infer it from the operations."""

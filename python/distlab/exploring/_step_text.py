@@ -42,12 +42,16 @@ class StepText:
         self._in_python = in_python
         self._old_wording = old_wording
 
-    def rows(self, steps: Sequence[Any], replies: Sequence[tuple[int, str, Any, Any]]) -> list[list[Any]]:
+    def rows(
+        self, steps: Sequence[Any], replies: Sequence[tuple[int, str, Any, Any]], lost_writes: Mapping[int, int]
+    ) -> list[list[Any]]:
         """Return each step with its number, followed by the replies that it caused, which have no number."""
         rows: list[list[Any]] = []
         for number in range(len(steps) + 1):
             if number:
                 rows.append([number, self._step(steps[number - 1])])
+                if lost := lost_writes.get(number):
+                    rows[-1][1] += f", and loses its last {f'{lost} writes' if lost > 1 else 'write'} (not synced)"
             rows += [
                 ["", f"{node} replies {self._data(node, reply)} to {self._data(node, call)}"]
                 for step, node, call, reply in replies

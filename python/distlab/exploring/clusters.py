@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from itertools import islice
-from typing import Any, NamedTuple
+from typing import Any
 
 from .. import units
 from .._compat._aliases import renamed
@@ -80,7 +81,8 @@ def demanded_model(cluster: Explorable) -> str | None:
     return getattr(vars(cluster).get("tolerance"), "consistent", None) if cluster._world.python_nodes() else None
 
 
-class ConsistentHistory(NamedTuple):
+@dataclass(frozen=True)
+class ConsistentHistory:
     """The property that a history satisfies a consistency model."""
 
     model: str

@@ -9,6 +9,7 @@ import json
 import os
 import sys
 import zlib
+from bisect import bisect_right
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -30,6 +31,9 @@ from .specification import Spec
 from .specs import BuiltIn
 
 __all__ = ["Counterexample"]
+
+_LOST_WRITES = "unsynced writes lost"
+"""The label of the trace's remark on a crash."""
 
 _COLUMN_TYPES = {"time_ns": "i8", "kind": "u1", "node": "i4", "peer": "i4", "label": "u4", "id": "u8", "cause": "u8"}
 _KIND = "counterexample"
@@ -208,10 +212,18 @@ class Counterexample:
     def _rows(self) -> tuple[list[list[Any]], list[list[str]]]:
         """Return the steps of a cluster with their replies, and its state after the last one, as rows of text."""
         if self.replies is None:
-            return StepText((), old_wording=True).rows(self.actions, ()), []
+            return StepText((), old_wording=True).rows(self.actions, (), {}), []
         text = StepText(self.system._world.python_nodes().keys())
         last = self.lasso if self.closes and self.lasso is not None else -1
-        return text.rows(self.actions, self.replies), text.state(self.states[last]) if self.states else []
+        rows = text.rows(self.actions, self.replies, self._lost_writes())
+        return rows, text.state(self.states[last]) if self.states else []
+
+    def _lost_writes(self) -> dict[int, int]:
+        """Return the number of unsynced writes that each step loses, if any."""
+        if self._recording is None or _LOST_WRITES not in (raw := self._recording[0])["labels"]:
+            return {}
+        rows = np.flatnonzero(np.asarray(raw["label"]) == list(raw["labels"]).index(_LOST_WRITES)).tolist()
+        return {bisect_right(self._recording[1], row + raw["dropped"]): int(raw["id"][row]) for row in rows}
 
     @property
     def _is_cluster(self) -> bool:

@@ -648,7 +648,7 @@ def _of_cluster(
     built_in, own = cluster._split_invariants(invariants)
     native_setup = setup(cluster, budget, not cluster._is_all_python and built_in, groups, given)
     if (model := demanded_model(cluster)) in PREFIX_CLOSED and native_setup["history"]:
-        own, model = own | {model: ConsistentHistory(model)}, None
+        own, model = {**own, model: ConsistentHistory(model)}, None
     base = cluster.fork()
     base._check_each_step({})  # the exploration checks them, as properties
     taken = {name for name, _, _ in claims}

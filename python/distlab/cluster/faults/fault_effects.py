@@ -85,7 +85,6 @@ class FaultEffects(ClusterInterface):
     _warned: frozenset[str] = frozenset()  # the subjects of the warnings that a cluster and its copies issue only once
 
     def _warn_once(self, subject: str, warn: Callable[[str], None], message: str) -> None:
-        """Issue a warning, unless this cluster has issued one about the subject."""
         if subject not in self._warned and not QUIET.get():
             self._warned |= {subject}
             warn(message)

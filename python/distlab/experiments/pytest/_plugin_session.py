@@ -170,7 +170,7 @@ class SeededTests:
                 story = report_lines(best.watcher.clusters, error, may_repeat=_why_not_shrunk(run) is None)
                 saved = save_artifacts(config, name_from(config.rootpath, item), best.watcher, [*lines, *story])
             if story and error is not None and endured is not None and endured[0] is error:
-                prepend(first, [headline(error), *story])
+                prepend(first, [headline(endured[0]), *story])
             else:
                 lines += story
             lines += saved

@@ -93,7 +93,8 @@ class Explanation:
             return
         assert log.told is not None
         raised, failure, story = log.told
-        text, has_steps, self.is_done = [str(story)], vars(raised)["_distlab_has_story"], True
+        text = [story.title, *story._lines(steps_first=True)]
+        has_steps, self.is_done = vars(raised)["_distlab_has_story"], True
         if asserted:
             text += stack_lines(frames_of(raised))
             cast("Any", report.longrepr).reprcrash.message = story.title

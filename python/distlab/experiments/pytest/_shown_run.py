@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 from ..._usercode.hidden_runs import RunLog, Skip, hidden_runs
 from ..._usercode.watchdog import was_stopped
@@ -41,7 +41,7 @@ def repeat(log: RunLog, *, has_stopped_at_start: bool) -> Failure | None:
     def make(_seed: int) -> Cluster:
         # The test's own cluster has shown the output of the nodes' first start.
         with log.marking_output(), log.skipping(Skip.SEARCH) if has_stopped_at_start else nullcontext():
-            return record.before(call)
+            return cast("Cluster", record.before(call))
 
     run = Run(make, _ns(options["until"]), None, options.get("invariants", True), options.get("eventually"))
     with repetition(lambda: make(cluster.seed)) as copy:

@@ -14,6 +14,9 @@ from ...errors.vacuous import quietly
 
 __all__ = ["before_faults", "has_default_heals", "keep_origin", "wait"]
 
+GRACE, GRACE_EVENTS = 86_400 * units.SECOND, 5_000
+"""The longest wait for a lease that outlasts the default ``heals``, and the events that it may always take."""
+
 
 def has_default_heals(cluster: Cluster) -> bool:
     """Return whether the recovery deadline is the default one, which may be too short for the nodes' timers."""

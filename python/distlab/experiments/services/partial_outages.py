@@ -1,24 +1,27 @@
 """Finds a client or a replica that was served before the faults, and never is again, although others are.
 
+The same holds for one kind of request, such as the writes of a client whose reads still work.
+
 A node may refuse for a good reason: it has become a follower, or its timeout is too short. So the check fails only if,
 in a control run without faults, every node serves every request of a kind.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from itertools import chain, islice
+from typing import Any
 
 from ... import units
 from ...cluster import Cluster
 from ...errors import SerializationError
-from .clients import Rerun, Sent, latest_workloads, sent_since
-from .control import before_faults, has_default_heals, wait
+from .clients import UNCONDITIONAL, Rerun, Sent, latest_workloads, sent_since
+from .control import GRACE, GRACE_EVENTS, before_faults, has_default_heals, wait
 from .doubts import Doubts
 from .own_requests import declared
-from .probing import CONDITIONAL, CONTROL_ROUNDS, GRACE, GRACE_EVENTS, MIN_SUCCESSES, NOT_COPIED, ROUNDS, Probes
+from .probing import CONDITIONAL, CONTROL_ROUNDS, MIN_SUCCESSES, NOT_COPIED, ROUNDS, Probes
 
 __all__ = ["require_every_node"]
 
@@ -27,19 +30,36 @@ def require_every_node(cluster: Cluster, healed: int, rerun: Rerun) -> None:
     """Raise an error if the requests of some node have stopped succeeding for good. ``healed`` is the last repair."""
     parts = cluster._named_parts()
     for name, part in (parts or {"": cluster}).items():
-        if not (nodes := _suspects(part, healed)) or not Doubts.current().may_probe:
-            continue
         entry = name if part._world.workloads() else next(iter(parts), "")  # a backend gets its requests from the front
-        if (workloads := latest_workloads(parts.get(entry, cluster))) or declared(cluster):
-            _Outage(Probes(healed, rerun, entry if workloads else "", workloads), name).check(cluster, nodes)
+        for kind, nodes in _suspects_by_kind(part, healed) if Doubts.current().may_probe else ():
+            if (workloads := latest_workloads(parts.get(entry, cluster))) or declared(cluster):
+                _Outage(Probes(healed, rerun, entry if workloads else "", workloads), name, kind).check(cluster, nodes)
 
 
-def _suspects(cluster: Cluster, healed: int) -> list[str]:
+def _suspects_by_kind(cluster: Cluster, healed: int) -> Iterator[tuple[str, list[str]]]:
+    """Yield the nodes that seem to serve nothing, with an empty kind, and then those that fail one kind of request."""
+    ops = cluster._world.outcomes()
+    if nodes := _suspects(cluster, ops, healed):
+        yield "", nodes
+        ops = cluster._world.outcomes()  # the check of hosts has sent requests
+    if not ops["outcome"].any():
+        return
+    history, names = cluster._world.history(0), cluster._world.names
+    kinds = {kind: history["kind"] == index for index, kind in enumerate(history["kinds"]) if kind in UNCONDITIONAL}
+    for kind, is_kind in kinds.items():
+        own = {column: ops[column][is_kind] for column in ("node", "outcome", "called_ns")}
+        last = dict(zip(own["node"].tolist(), own["outcome"].tolist(), strict=True))
+        failing = {names[node] for node, outcome in last.items() if outcome}.difference(nodes)
+        if failing and (stopped := [node for node in _suspects(cluster, own, healed) if node in failing]):
+            yield kind, stopped
+
+
+def _suspects(cluster: Cluster, ops: Mapping[str, Any], healed: int) -> list[str]:
     """Return the nodes without a success since the repair that have once worked at the same time as another.
 
     Where only a leader serves, two nodes seldom do, which spares such systems most control runs.
     """
-    world, ops = cluster._world, cluster._world.outcomes()
+    world = cluster._world
     nodes, is_ok, is_later = ops["node"], ops["outcome"] == 0, ops["called_ns"] >= healed
     is_pair = is_ok[:-1] & is_ok[1:] & (nodes[:-1] != nodes[1:])
     working = set(nodes[is_ok & is_later].tolist())
@@ -57,6 +77,7 @@ class _Outage:
 
     probes: Probes
     part: str
+    kind: str  # of the requests that count; empty for all
 
     def check(self, cluster: Cluster, nodes: list[str]) -> None:
         """Probe a fork, or hosts themselves, until the nodes have served a request or the recovery time has passed."""
@@ -81,9 +102,10 @@ class _Outage:
                 probed._run(max(begin_ns + number * heals // (ROUNDS - 1), probed._world.now), False)
         node = next((node for node in nodes if _is_proven(node, sent, control, MIN_SUCCESSES)), None)
         name, within = f"{self.part}.{node or nodes[0]}".lstrip("."), f"within {units.seconds(heals):g} s"
+        kind = self.kind and f"{self.kind!r} "
         if node is None or not vars(cluster.tolerance).get("always_responds", True):
             cause = "; some fail without faults too, as if a timeout is too short" * _is_flaky(nodes[0], control)
-            doubts.outages.add(f"no request of {name} succeeded after the repair{cause}")
+            doubts.outages.add(f"no {kind}request of {name} succeeded after the repair{cause}")
         elif is_copied and has_default_heals(cluster) and self._recovers_later(probed, node):
             doubts.outages.add(f"{name} was served again, but not {within} (set Tolerance(heals=...))")
         else:
@@ -92,12 +114,13 @@ class _Outage:
             count = sum(op.node == node for op in sent)
             raise cluster._violation(
                 "serves again",
-                f"{name} worked before the faults, but none of its {count} requests succeeded {within} of the last "
-                "repair, unlike those of other nodes, and unlike in a run without faults",
+                f"{name} worked before the faults, but none of its {count} {kind}requests succeeded {within} of the "
+                "last repair, unlike those of other nodes, and unlike in a run without faults",
             )
 
     def _sent(self, cluster: Cluster, since_ns: int) -> list[Sent]:
-        return sent_since(cluster._named_parts().get(self.part, cluster), since_ns)
+        sent = sent_since(cluster._named_parts().get(self.part, cluster), since_ns)
+        return [op for op in sent if self.kind in ("", op.kind)]
 
     def _control(self, cluster: Cluster, nodes: list[str]) -> list[Sent]:
         """Return the probes of a run without faults; none if that run cannot be made."""

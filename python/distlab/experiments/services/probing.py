@@ -19,7 +19,7 @@ from ... import units
 from ...cluster import Cluster
 from ...errors import SerializationError
 from ..services.clients import UNCONDITIONAL, Rerun, Sent, do_recorded, repeat, sent_since
-from ..services.control import before_faults, has_default_heals, wait
+from ..services.control import GRACE, GRACE_EVENTS, before_faults, has_default_heals, wait
 from ..services.doubts import Doubts
 from ..services.own_requests import constant_requests, declared, generated_probes
 
@@ -30,9 +30,6 @@ ROUNDS = 17
 
 CONTROL_ROUNDS = 8
 """The number of rounds after which a control run ends, if it has enough probes of each kind."""
-
-GRACE, GRACE_EVENTS = 86_400 * units.SECOND, 5_000
-"""The longest wait for a lease that outlasts the default ``heals``, and the events that it may always take."""
 
 TOO_FEW = "no request was left to check liveness after the repair (generate more: the last quarter is kept for that)"
 

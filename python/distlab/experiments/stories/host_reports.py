@@ -69,7 +69,7 @@ def report_lines(clusters: Iterable[Cluster], error: BaseException | None, *, ma
     for hosts in filter(is_hosts, clusters):
         try:
             story = _observed_story(hosts, error) if may_repeat and hosts._world.events <= MAX_EVENTS else None
-            if text := (_recorded_story(hosts, error) if story is None else story)._lines():
+            if text := (_recorded_story(hosts, error) if story is None else story)._lines(steps_first=True):
                 lines += [f"story of the hosts with seed {hosts.seed}:", *text, ""]
         except Exception as problem:  # it must not hide the test's failure
             lines.append(f"no story of the hosts: {type(problem).__name__}: {problem}")

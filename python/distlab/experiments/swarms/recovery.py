@@ -13,7 +13,7 @@ from ...cluster import Cluster
 from ...cluster.nodes.inspection import facts_of
 from ...errors import ParameterError
 from ..services.clients import UNCONDITIONAL, Rerun, latest_workloads, repeat, sent_since
-from ..services.control import before_faults
+from ..services.control import GRACE, GRACE_EVENTS, before_faults, has_default_heals, wait
 from ..services.doubts import Doubts
 from ..services.own_requests import declared, kind_of
 
@@ -21,6 +21,9 @@ __all__ = ["require_own_service", "require_reported", "require_service"]
 
 MANY = 8
 """The number of requests that do not all fail by chance, or by going to followers."""
+
+FLAKY_SHARE = 0.2
+"""The share of requests that time out in a run without faults from which an outage may be due to the timeout."""
 
 PROBED_SHARE = 0.25
 """The share of seeds that may probe all listed requests beside a workload. Rightful refusals cost a control run."""
@@ -162,11 +165,11 @@ def _probe(cluster: Cluster, healed: int, drain: Callable[[Cluster], None], reru
             return
         if world.now >= deadline:
             detail = f"none of {len(later)} requests after the last repair succeeded"
-            raise cluster._violation("serves again", detail + _cause_without_faults(cluster, rerun))
+            raise cluster._violation("serves again", detail + _innocent_cause(cluster, rerun, workloads))
 
 
-def _cause_without_faults(cluster: Cluster, rerun: Rerun) -> str:
-    """Return a remark for the report of an outage, if the cluster does not serve without faults either."""
+def _innocent_cause(cluster: Cluster, rerun: Rerun, workloads: list[dict[str, Any]]) -> str:
+    """Return a remark for the report of an outage, if requests fail without faults too, or succeed much later."""
     if Doubts.current().is_repetition and not cluster._swarm.writes_replays:  # a candidate of shrinking
         return ""
     with suppress(Exception), before_faults(cluster._whole) as control:
@@ -174,4 +177,17 @@ def _cause_without_faults(cluster: Cluster, rerun: Rerun) -> str:
         outcomes = control._named_parts().get(cluster._part_name, control)._world.outcomes()["outcome"]
         if len(outcomes) >= MANY and outcomes.all():
             return ". Nor does any succeed in a run without faults, as with a timeout that is too short"
+        if len(outcomes) >= MANY and (share := np.mean(~np.isin(outcomes, (0, 1)))) >= FLAKY_SHARE:
+            return f". Without faults, {share:.0%} get no response either, as with a timeout that is too short"
+    if has_default_heals(cluster._whole) and not cluster._traits.forks_by_replay:
+        with suppress(Exception):  # the outage is the first failure
+            whole = cluster._whole.fork()
+            later, most = whole._named_parts().get(cluster._part_name, whole), whole._world.events + GRACE_EVENTS
+            wait(whole, lambda: whole._world.events > most, whole._world.now + GRACE)
+            since_ns = whole._world.now
+            for workload in workloads:
+                repeat(later, workload)
+            wait(whole, lambda: whole._world.events > most + GRACE_EVENTS, since_ns + GRACE)
+            if any(op.is_ok for op in sent_since(later, since_ns)):
+                return ". Later ones do: if so slow a recovery is correct, set Tolerance(heals=...)"
     return ""

@@ -148,9 +148,7 @@ class JoinedPool(_Base):
         return super()._server(name, planned, parameter)
 
     def _region_of_server(self, server: str) -> str | None:
-        system = self._system
-        site = system._site_of(f"{self._part_name}.{server}") if system._sites else None
-        return None if site is None else system._regions.region_names[site]
+        return self._system._region_of(f"{self._part_name}.{server}") if self._system._sites else None
 
     def hit_rate(self, start: units.Duration | None = None, end: units.Duration | None = None) -> float:
         """Return the fraction of cache lookups from ``start`` and before ``end`` that were hits; nan without any."""

@@ -175,8 +175,7 @@ class PoolChanges(_Base):
 
     def _region_of_server(self, server: str) -> str | None:
         """Return the name of a server's region, or None if the network has none."""
-        site = self._site_of(server)
-        return None if site is None else self._regions.region_names[site]
+        return self._region_of(server)
 
     def _new_weight(self, server: str, value: Any) -> float:
         """Validate a new weight of a server."""

@@ -5,7 +5,7 @@ use super::checker::Checker;
 use super::hash::digest;
 use super::kinds::Kind;
 use super::local::{Local, Phase};
-use super::state::{ANSWERED, CUT, NOT_INVOKED, OPEN, Spent, ends, left};
+use super::state::{CUT, INTERRUPTED, NOT_INVOKED, OPEN, Spent, ends, left};
 use super::tables::{NodeEvent, hash_at};
 use super::{Failure, Messages, Starts, Timing, WorldModel};
 
@@ -198,7 +198,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
     fn add_calls(&self, words: &[u32], actions: Actions<'_>) -> Result<(), Failure<J::Error>> {
         for script in &self.scripts {
             let asked = |op: &usize| words[self.layout.op(*op)];
-            let Some(op) = script.ops.clone().find(|op| asked(op) < ANSWERED) else { continue };
+            let Some(op) = script.ops.clone().find(|op| asked(op) < INTERRUPTED) else { continue };
             if asked(&op) == OPEN || self.phase(words, script.node) != Phase::Up {
                 continue;
             }

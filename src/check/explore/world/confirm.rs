@@ -10,7 +10,7 @@ use distlab_sim::{Error, Invariants, Monitor, Protocol, Violation, World};
 use super::checker::Checker;
 use super::local::Local;
 use super::replay::{Replay, ReplayError};
-use super::state::{ANSWERED, Draft, MONITOR, NODES, NOT_INVOKED, OPEN, State};
+use super::state::{ANSWERED, Draft, INTERRUPTED, MONITOR, NODES, NOT_INVOKED, OPEN, State};
 use super::{Failure, Messages, WorldModel};
 use crate::explore::{Claim, Counterexample, Model};
 
@@ -176,8 +176,9 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         for (index, invocation) in self.ops.iter().enumerate() {
             let word = &mut words[self.layout.op(index)];
             if *word != NOT_INVOKED {
+                let unanswered = if *word == INTERRUPTED { INTERRUPTED } else { OPEN };
                 let reply = world.op(invocation.id).and_then(|op| op.reply());
-                *word = reply.map_or(OPEN, |reply| ANSWERED + self.tables.reply(reply.clone()));
+                *word = reply.map_or(unanswered, |reply| ANSWERED + self.tables.reply(reply.clone()));
             }
         }
         for (from, to, msg) in snapshot.messages {

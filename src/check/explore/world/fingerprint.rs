@@ -5,7 +5,7 @@ use distlab_sim::Protocol;
 
 use super::checker::Checker;
 use super::hash::spread;
-use super::state::{ANSWERED, BROKEN, CUT, MONITOR, NODES, NOT_INVOKED};
+use super::state::{ANSWERED, BROKEN, CUT, MONITOR, NODES, NOT_INVOKED, OPEN};
 use super::tables::hash_at;
 use super::{Failure, WorldModel};
 
@@ -84,7 +84,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
             let reply_hash = match word.checked_sub(ANSWERED) {
                 Some(reply) => self.renamed_reply(reply)?[which],
                 None if word == NOT_INVOKED => continue,
-                None => [0; 2],
+                None => [u64::from(word - OPEN); 2],
             };
             let position = renaming.ops[op] as u64;
             sum = sum.wrapping_add(hash_at(&reply_hash, lane, REPLIES | position));
@@ -112,7 +112,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         }
         let reply_hash = match word.checked_sub(ANSWERED) {
             Some(reply) => self.tables.replies.get(reply).hash,
-            None => [0; 2],
+            None => [u64::from(word - OPEN); 2],
         };
         let hash = hash_at(&reply_hash, lane, REPLIES | op as u64);
         if !self.setup.history {

@@ -3,7 +3,7 @@ use distlab_sim::{NodeId, Protocol, StepKind};
 
 use super::actions::{Action, Event, sent_by};
 use super::checker::Checker;
-use super::state::{ANSWERED, CUT, Draft, NODES, OPEN, Spent, State, ends, left, link, spend};
+use super::state::{ANSWERED, CUT, Draft, INTERRUPTED, NODES, OPEN, Spent, State, ends, left, link, spend};
 use super::tables::Outcome;
 use super::{Messages, Timing, WorldModel};
 
@@ -48,6 +48,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
             Event::Crash { node, lost } => {
                 spend(draft, Spent::Crash);
                 self.drop_on_crash(draft, node, lost);
+                self.interrupt_calls(draft, node);
                 self.step(draft, node, action, Some(StepKind::Crash));
                 self.notify_watchers(draft, node);
                 self.forget_unreachable(draft);
@@ -89,7 +90,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         let mut completed = Vec::new();
         for &(op, reply) in &outcome.replies {
             let at = self.layout.op(op as usize);
-            if draft[at] == OPEN {
+            if matches!(draft[at], OPEN | INTERRUPTED) {
                 draft[at] = ANSWERED + reply;
                 if self.reads_responses(draft) {
                     completed.push((&self.ops[op as usize].call, &self.tables.replies.get(reply).value));
@@ -112,6 +113,21 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
             (draft[at + 1], draft[at + 2]) = (set as u32, (set >> 32) as u32);
         }
         draft[self.layout.op(op)] = OPEN;
+    }
+
+    /// Lets the client of a crashing node go on to its next call. Otherwise no call would read what a crash
+    /// between two syncs has left, since the call that wrote is never answered.
+    fn interrupt_calls(&self, draft: &mut Draft, node: NodeId) {
+        if !self.tables.node(draft[NODES + node.index()]).local.syncs_stepwise {
+            return;
+        }
+        for script in self.scripts.iter().filter(|script| script.node == node) {
+            for at in (script.ops.start..script.ops.end - 1).map(|op| self.layout.op(op)) {
+                if draft[at] == OPEN {
+                    draft[at] = INTERRUPTED;
+                }
+            }
+        }
     }
 
     /// Puts a message in flight, or drops it if its link is cut or its receiver is permanently down.

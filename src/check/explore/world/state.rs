@@ -65,7 +65,9 @@ pub(super) fn budget(counts: [Option<u32>; 7]) -> [u32; CUT] {
 pub(super) const NOT_INVOKED: u32 = 0;
 /// The status of an operation in progress. A completed operation has `ANSWERED` plus the id of its response.
 pub(super) const OPEN: u32 = 1;
-pub(super) const ANSWERED: u32 = 2;
+/// The status of an operation that was in progress when its node crashed, and that its client no longer waits for.
+pub(super) const INTERRUPTED: u32 = 2;
+pub(super) const ANSWERED: u32 = 3;
 
 /// The offsets of the parts of a state.
 #[derive(Clone, Copy, Debug)]

@@ -188,3 +188,34 @@ def test_quitting_in_the_shown_run_ends_the_session(pytester, run, form):
     result = run(test, debugger="print('stop once', file=stops); pytest.exit('Quitting debugger')")
     assert result.ret == pytest.ExitCode.INTERRUPTED and stops(pytester) == ["once"]
     assert "passed" not in result.parseoutcomes()
+
+
+HUNG_HOSTS = """
+import asyncio, distlab as dl
+
+async def serve():
+    print(*range(20), sep="\\n")
+    await (await asyncio.start_server(lambda reader, writer: writer.close(), port=80)).serve_forever()
+
+class Client:
+    lock = None
+
+    async def write(self, key, value):
+        self.lock = self.lock or asyncio.Lock()
+        await self.lock.acquire()
+        (await asyncio.open_connection("server", 80))[1].close()
+        self.lock.release()
+
+def test_it():
+    hosts = dl.Hosts({"server": serve}, client=Client, timeout="1s")
+    hosts.tolerance = dl.Tolerance(("crash",), most_down=1, load={"clients": 1, "reads": 0, "think": "1s"}, heals="2s")
+    dl.endure(hosts, dl.Plan().at("0.5s").crash("server", duration="1s").plan)
+"""
+
+
+@pytest.mark.thorough
+def test_the_steps_of_hosts_come_before_their_stacks_and_output(pytester, monkeypatch):
+    monkeypatch.setattr(_deferred.failure_plots, "can_draw", lambda: False)
+    pytester.makepyfile(test_it=HUNG_HOSTS)
+    opening, rest = story_of(runner(pytester, monkeypatch)())
+    assert len(opening) <= 8 and "await self.lock.acquire()" in rest

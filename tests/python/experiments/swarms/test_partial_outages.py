@@ -225,3 +225,40 @@ def test_a_client_that_never_reconnects_fails_but_one_that_fails_without_faults_
         clients(keeps_connection=["c0"])
     with pytest.warns(dl.VacuousWarning, match="no request of c0 .* timeout is too short"):
         clients(hasty=["c0"])
+
+
+class ReadOnlyAtFirst(Replica):
+    def on_call(self, cx, op, call):
+        cx.reply(op, outcome="ok" if self.is_ready or call[0] == "read" else "fail")
+
+
+def test_a_replica_that_still_reads_but_never_writes_again_fails():
+    def make(warm_up):
+        cluster = dl.Cluster.of([ReadOnlyAtFirst(warm_up) for _ in range(3)])
+        cluster.tolerance = dl.Tolerance(("crash",), load={"rate": 30})
+        return cluster
+
+    assert dl.endure(make("5s"), CRASH).history
+    with pytest.raises(dl.InvariantViolation, match=r"n1 worked before the faults, but none of its \d+ 'write' req"):
+        dl.endure(make(None), CRASH)
+
+
+@pytest.mark.parametrize("warm_up", ["1min", None])
+def test_a_total_outage_that_ends_after_the_default_deadline_names_the_option(warm_up):
+    cluster = dl.Cluster.of([Replica(warm_up)])
+    cluster.tolerance = dl.Tolerance(("crash",), most_down=1, load={"rate": 30})
+    with pytest.raises(dl.InvariantViolation, match="requests after the last repair succeeded") as raised:
+        dl.endure(cluster, dl.Plan().at("1s").crash("n0", duration="0.1s").plan)
+    assert ("set Tolerance(heals=...)" in str(raised.value)) is bool(warm_up)
+
+
+class Hasty(Replica):
+    def on_call(self, cx, op, call):
+        cx.reply(op, outcome="ok" if self.is_ready and op % 4 == 0 else "info")
+
+
+def test_a_timeout_that_most_requests_miss_is_named():
+    cluster = dl.Cluster.of([Hasty(None)])
+    cluster.tolerance = dl.Tolerance(("crash",), most_down=1, load={"rate": 30})
+    with pytest.raises(dl.InvariantViolation, match=r"Without faults, 7\d% get no response either"):
+        dl.endure(cluster, dl.Plan().at("1s").crash("n0", duration="0.1s").plan)

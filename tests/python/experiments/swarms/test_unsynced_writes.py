@@ -205,3 +205,35 @@ def test_model_checking_adds_no_state_for_nodes_that_write_once_and_first():
 def test_model_checking_says_that_it_has_not_checked_consistency():
     with pytest.warns(dl.VacuousWarning, match="did not check the fault model's consistent='linearizable'"):
         assert store(Store).explore(calls=CALLS, always=lambda view: True).ok
+
+
+class Compacting(dl.Node):
+    """Moves its log into a snapshot before each append."""
+
+    def __init__(self, order):
+        self.order = order
+
+    def on_start(self, cx):
+        self.files = cx.disk or {"snapshot": {}, "log": {}}
+
+    def on_call(self, cx, op, call):
+        data = self.files["snapshot"] | self.files["log"]
+        if call[0] == "read":
+            return cx.reply(op, data.get(call[1]))
+        for name in self.order:
+            self.files[name] = data if name == "snapshot" else {}
+            cx.write(self.files)
+        self.files["log"] = {call[1]: call[2]}
+        cx.write(self.files)
+        cx.reply(op)
+
+
+def test_model_checking_goes_on_with_the_calls_after_one_that_a_crash_has_interrupted():
+    def search(*order):
+        calls = {"n0": [("write", "x", 1), ("write", "y", 2), ("read", "x")]}
+        return store(lambda: Compacting(order)).explore(calls=calls, faults=dl.Budget(crashes=1), history=True)
+
+    assert search("snapshot", "log").ok
+    found = search("log", "snapshot").violation
+    assert "n0 crashes, and loses its last 2 writes (not synced)" in str(found)
+    assert found.replay().history.check("linearizable").ok is False
