@@ -15,7 +15,7 @@ from ..._usercode.hidden_runs import RunLog, Skip
 from ..._usercode.quitting import is_quit
 from ..._usercode.tracebacks import frames_of, headline, stack_lines
 from ...cluster.faults.watching import watching
-from ..stories.host_reports import is_hosts
+from ..stories.host_reports import is_hosts, steps_first
 from ._plugin_seeds import name_from
 from ._shown_run import can_repeat, repeat, show, watcher_of
 from .artifacts import save_artifacts
@@ -93,7 +93,7 @@ class Explanation:
             return
         assert log.told is not None
         raised, failure, story = log.told
-        text = [story.title, *story._lines(steps_first=True)]
+        text = steps_first(story)
         has_steps, self.is_done = vars(raised)["_distlab_has_story"], True
         if asserted:
             text += stack_lines(frames_of(raised))

@@ -76,6 +76,11 @@ def report_lines(clusters: Iterable[Cluster], error: BaseException | None, *, ma
     return lines
 
 
+def steps_first(story: Story) -> list[str]:
+    """Return the lines of a story for the top of a report, where long stacks would push its steps off the screen."""
+    return [story.title, *story._lines(steps_first=True)]
+
+
 def _end_ns(hosts: Hosts, error: BaseException | None) -> int:
     is_own = isinstance(error, ConsistencyViolation) and error.seed == hosts.seed
     return _ns(cast("ConsistencyViolation", error).verdict._time(hosts.now)) if is_own else hosts._world.now

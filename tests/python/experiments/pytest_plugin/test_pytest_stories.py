@@ -215,7 +215,6 @@ def test_it():
 
 @pytest.mark.thorough
 def test_the_steps_of_hosts_come_before_their_stacks_and_output(pytester, monkeypatch):
-    monkeypatch.setattr(_deferred.failure_plots, "can_draw", lambda: False)
     pytester.makepyfile(test_it=HUNG_HOSTS)
-    opening, rest = story_of(runner(pytester, monkeypatch)())
+    opening, rest = story_of(runner(pytester, monkeypatch)(apart=True))
     assert len(opening) <= 8 and "await self.lock.acquire()" in rest

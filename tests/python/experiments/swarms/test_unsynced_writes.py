@@ -219,7 +219,8 @@ class Compacting(dl.Node):
     def on_call(self, cx, op, call):
         data = self.files["snapshot"] | self.files["log"]
         if call[0] == "read":
-            return cx.reply(op, data.get(call[1]))
+            cx.reply(op, data.get(call[1]))
+            return
         for name in self.order:
             self.files[name] = data if name == "snapshot" else {}
             cx.write(self.files)
