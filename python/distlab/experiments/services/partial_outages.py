@@ -149,9 +149,13 @@ class _Outage:
 
 
 def _reliable_kinds(node: str, control: list[Sent]) -> Iterator[str]:
-    """Yield the kinds of requests that never fail at any node of a control run, and often succeed at this one."""
+    """Yield the kinds of requests that never fail in a control run, and succeed at this node and at another.
+
+    Success at this node alone proves nothing: it may be the leader, and the others may have got no such request.
+    """
     for kind in {op.kind for op in control}.difference(CONDITIONAL, (op.kind for op in control if not op.is_ok)):
-        if sum(op.kind == kind and op.node == node for op in control) >= MIN_SUCCESSES:
+        served = [op.node for op in control if op.kind == kind]
+        if MIN_SUCCESSES <= served.count(node) < len(served):
             yield kind
 
 

@@ -11,6 +11,7 @@ from ...cluster.faults.groups import kinds_of, only_on_request, present_groups
 from ...cluster.faults.injection import Hazard
 from ...cluster.faults.plan import Plan
 from ...cluster.faults.tolerance import CRASHES
+from ...cluster.faults.variations import OF_DISKS, allowed_variations
 from ..services.doubts import Doubts, unchecked_guarantee
 from ..stories.host_reports import is_hosts
 from ._lines import Lines, merged
@@ -62,6 +63,7 @@ class Tried:
         self.file_systems: set[str] = set()
         self.has_writing_commands = False
         self.unswitched_packages: set[str] = set()
+        self.excluded_variations: set[str] = set()  # those of the disks of nodes in Python
 
     @classmethod
     def of(
@@ -91,6 +93,8 @@ class Tried:
                 tried.missed_roles[role] = tried.missed_roles.get(role, 0) + 1
         if is_hosts(cluster):
             tried._add_hosts(cluster, plan)
+        elif objects:
+            tried.excluded_variations = set(OF_DISKS).difference(allowed_variations(tolerance, OF_DISKS))
         tried.struck = _struck(cluster, activity["struck"], strategy, metrics)
         if any(isinstance(hazard, Hazard) for hazard in tolerance.hazards):
             for own, has_targets, has_struck in own_hazards(cluster, plan, tried.struck, activity):
@@ -163,6 +167,7 @@ class Tried:
         self.run_lengths.update(later.run_lengths)
         self.may_fail |= later.may_fail
         self.is_users |= later.is_users
+        self.excluded_variations |= later.excluded_variations
         self.is_hosts |= later.is_hosts
         if later.is_hosts:
             self._add_outages(later.outage_seconds)

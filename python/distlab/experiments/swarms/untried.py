@@ -111,7 +111,7 @@ class Untried(Savable):
     has_lost_data : bool or None
         For hosts with files, under power losses: whether any crash met data or names that were not synced.
     storage : list of str, or None
-        For hosts with files, under crashes: the effects that no crash could have, each with its remedy.
+        Under crashes: the effects on disks and files that no crash could have, each with its remedy.
     run_lengths : (shortest, median, longest), or None
         The times of the final repair, in seconds. A bug that needs more time or requests stays hidden.
     packages : list of str, or None
@@ -225,6 +225,8 @@ class Report:
         tried = self._tried
         if tried.struck.isdisjoint(CRASHES):
             return
+        if tried.excluded_variations:
+            yield f"{' and '.join(sorted(tried.excluded_variations))} (add them to the fault model's variations=)"
         if files := sorted(tried.foreign_files):
             names = ", ".join(files[:MAX_SHOWN]) + ", ..." * (len(files) > MAX_SHOWN)
             yield f"any loss in {names}, which C code writes (run the program as a command)"

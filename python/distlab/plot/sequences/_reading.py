@@ -15,7 +15,7 @@ from numpy.typing import NDArray
 
 from ... import units
 from ._run import Run
-from ._scene import Arrow, Call, Step
+from ._scene import LOST_WRITE, Arrow, Call, Step
 
 MAX_EARLIER = 10
 """The maximum number of operations that are drawn although they began before the rows."""
@@ -98,6 +98,7 @@ class _Reader:
         self._inputs: dict[int, Step] = {}  # the step at which each input has arrived, by the id of its event
         self._calls: dict[tuple[str, int], Call] = {}
         self._noted: set[tuple[int, str]] = set()
+        self._writers: dict[str, list[Step | None]] = {}  # the step of each write, by node
         self._recorded: dict[int, Step] = {}
         self._creators: list[tuple[int, int, Step]] = []  # the ids that each step has created, from and to
         self._open: tuple[int, Step] | None = None  # the end of the rows of the latest record, and its step
@@ -176,8 +177,19 @@ class _Reader:
         elif row.kind in _OUTAGES or (row.kind == "fault" and not self.run.has_faults):
             if self.run.lane_of(row.node) == row.node and row.label != "recover":
                 self._new(row.time, row.node, row.kind, row.label).text = row.label.replace("_", " ")
+        elif row.kind == "write":
+            self._writers.setdefault(row.node, []).append(handler)
+        elif row.kind == "remark" and row.label.startswith("unsynced writes "):
+            self._lose_writes(row)
         elif row.kind in ("send", "reply", "note", "remark"):
             self._output(row, handler or self._guessed_handler(row))
+
+    def _lose_writes(self, row: Row) -> None:
+        """Mark a crash with the number of its lost writes, and the steps that made them."""
+        if row.label.endswith("lost"):
+            self._guessed_handler(row).notes.append(f"loses {row.id} unsynced write{'s' * (row.id > 1)}")
+            for step in filter(None, self._writers.pop(row.node, [])[-row.id :]):
+                step.notes.append(LOST_WRITE)
 
     def _guessed_handler(self, row: Row) -> Step:
         last, named = self._last.get(self.run.lane_of(row.node)), self._inputs.get(row.cause)

@@ -11,6 +11,9 @@ from ...cluster.words import Label, Tone
 
 DOWN, PAUSED = "down", "paused"
 
+LOST_WRITE = "a write that the crash loses"
+"""The note of a step, once for each such write."""
+
 
 class Band(NamedTuple):
     """A state on a lifeline. An empty text means none."""

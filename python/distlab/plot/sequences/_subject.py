@@ -7,7 +7,7 @@ from collections.abc import Collection, Hashable, Iterable, Iterator
 from dataclasses import replace
 from itertools import chain, pairwise
 
-from ._scene import DOWN, PAUSED, Arrow, Call, Fold, Scene, Step
+from ._scene import DOWN, LOST_WRITE, PAUSED, Arrow, Call, Fold, Scene, Step
 
 MAX_EPISODES = 8
 """The maximum number of episodes in a sequence that repeats."""
@@ -129,9 +129,9 @@ def _is_response(arrow: Arrow) -> bool:
 
 
 def _conditions(steps: list[Step], lanes: Collection[str]) -> Iterator[Step]:
-    """Yield the faults, restarts and changes of state that concern some lifelines."""
+    """Yield the faults, restarts, lost writes and changes of state that concern some lifelines."""
     for step in steps:
-        is_change = step.kind in _FAULTS or step.kind == "start" or step.role or step.state
+        is_change = step.kind in (*_FAULTS, "start") or step.role or step.state or LOST_WRITE in step.notes
         if is_change and (step.lane in lanes or not step.lane or step.cut_off is not None):
             yield step
 

@@ -262,3 +262,44 @@ def test_a_timeout_that_most_requests_miss_is_named():
     cluster.tolerance = dl.Tolerance(("crash",), most_down=1, load={"rate": 30})
     with pytest.raises(dl.InvariantViolation, match=r"Without faults, 7\d% get no response either"):
         dl.endure(cluster, dl.Plan().at("1s").crash("n0", duration="0.1s").plan)
+
+
+class Arbiter(dl.Node):
+    """Makes the other node the leader after it has missed some of the leader's heartbeats."""
+
+    def on_start(self, cx):
+        self.leader, self.misses = cx.disk or "a", 0
+
+    def on_message(self, cx, sender, msg):
+        self.misses = 0 if sender == self.leader else self.misses + 1
+        if self.misses > 5:
+            self.leader, self.misses = sender, 0
+            cx.write(sender)
+        cx.send(sender, self.leader)
+
+
+class Member(dl.Node):
+    is_leader = False
+
+    def on_start(self, cx):
+        self.on_timer(cx, "heartbeat")
+
+    def on_timer(self, cx, name):
+        cx.send("arbiter", "heartbeat")
+        cx.arm("heartbeat", "100ms")
+
+    def on_message(self, cx, sender, msg):
+        self.is_leader = msg == cx.id
+
+    def on_call(self, cx, op, call):
+        cx.reply(op, outcome="ok" if self.is_leader else "fail")
+
+
+def test_a_former_leader_behind_a_pool_may_refuse_although_the_control_run_sends_it_all_reads():
+    def site(seed):
+        store = dl.Cluster.of({"arbiter": Arbiter(), "a": Member(), "b": Member()})
+        store.tolerance = dl.Tolerance(("crash", "partition"), most_down=1, load={"rate": 30})
+        return dl.System({"web": dl.LoadBalancer(2, workers=4, backend="db"), "db": store}, seed=seed)
+
+    for seed in (10, 36, 57):  # those in which the faults leave the turns of the pool's clients in step
+        assert dl.endure(site(seed), strategies=["triggered"]).history

@@ -238,3 +238,29 @@ def test_model_checking_goes_on_with_the_calls_after_one_that_a_crash_has_interr
     found = search("log", "snapshot").violation
     assert "n0 crashes, and loses its last 2 writes (not synced)" in str(found)
     assert found.replay().history.check("linearizable").ok is False
+
+
+def test_a_pass_names_the_variations_that_the_fault_model_excludes():
+    found = dl.swarm(lambda seed: store(RepliesAtOnce, seed, variations=False), 8)
+    assert found.ok and "partial_writes and slow_syncs (add them" in str(found)
+    assert dl.swarm(lambda seed: store(Store, seed), 8).untried.storage is None
+
+
+class Flushing(Store):
+    """Rewrites its disk in the background, and empties it first."""
+
+    def write(self, cx, op):
+        super().write(cx, op)
+        cx.arm("flush", "10ms")
+
+    def on_timer(self, cx, name):
+        cx.write({})
+        cx.write(self.data)
+
+
+def test_the_diagram_of_a_failure_has_the_step_whose_write_is_lost():
+    plt = pytest.importorskip("matplotlib.pyplot")
+    ax = dl.plot.sequence(dl.swarm(lambda seed: store(Flushing, seed), 300, max_failures=1).failures[0].shrink())
+    texts = " ".join(text.get_text() for text in ax.texts).replace("\n", " ")
+    plt.close(ax.figure)
+    assert "flush timer" in texts and "a write that the crash loses" in texts and "loses 1 unsynced write" in texts
