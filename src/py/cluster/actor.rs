@@ -658,6 +658,10 @@ impl Monitor<Actor> for ActorMonitor {
         self.memories.iter().any(Memory::reads_replies)
     }
 
+    fn expects_atomic_handlers(&self) -> bool {
+        self.memories.iter().any(Memory::expects_atomic_handlers)
+    }
+
     fn check_responses(&mut self, view: &View<'_, Actor>, node: NodeId, completed: &[(&Call, &Reply)]) {
         for memory in self.memories.iter_mut().filter(|memory| memory.reads_replies() && !fault::is_pending())
         {

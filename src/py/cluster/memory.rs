@@ -139,6 +139,11 @@ impl Memory {
         self.property.kind == "replies"
     }
 
+    /// Returns `true` for a user's property of states. The built-in ones allow for lost writes.
+    pub fn expects_atomic_handlers(&self) -> bool {
+        self.property.kind == "python"
+    }
+
     /// Checks a step of `node`. An exception is deferred to the end of the event.
     pub fn check(
         &mut self,

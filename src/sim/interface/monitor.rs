@@ -87,6 +87,11 @@ pub trait Monitor<P: Protocol>: Data + Default {
     fn reads_responses(&self) -> bool {
         false
     }
+    /// Returns `true` if it remembers states of nodes, and does not expect a crash to undo a handler that it has seen.
+    #[doc(hidden)]
+    fn expects_atomic_handlers(&self) -> bool {
+        false
+    }
     /// Observes the operations that `node` has completed: after each step, and when its disk releases responses.
     #[doc(hidden)]
     fn check_responses(&mut self, _view: &View<'_, P>, _node: NodeId, _completed: &[(&P::Call, &P::Reply)]) {}

@@ -73,7 +73,7 @@ pub struct SyncStatus {
 }
 
 /// A position in a disk's sequence of writes: the number of writes made up to some point.
-pub(super) type WriteCount = u64;
+pub(crate) type WriteCount = u64;
 
 /// The sync state of one node's disk. The contents are stored separately, so that handlers can borrow them.
 /// As in `Node`, the field order is fixed for cache locality.
@@ -293,6 +293,12 @@ impl<P: Protocol> Disk<P> {
     /// Returns the number of writes that are not durable.
     pub(crate) fn volatile(&self) -> usize {
         self.undo.len()
+    }
+
+    /// Returns the number of writes so far, and whether only the variations let a crash interrupt the latest handler.
+    pub(crate) fn latest_handler(&self, model: &DiskModel) -> (WriteCount, bool) {
+        let can_interrupt = self.variations.as_ref().is_some_and(|varied| varied.can_interrupt(self.written));
+        (self.written, can_interrupt && model.fsync && self.is_instant_unvaried(model))
     }
 
     /// Makes durable the writes that the disk's variations let survive a power loss.

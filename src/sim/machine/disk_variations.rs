@@ -3,6 +3,9 @@
 //! A handler is *atomic* if it writes at most once, and all its outputs wait for that write. No other node can tell
 //! the loss of such a write from a crash just before the handler. An invariant that has seen the node's memory could,
 //! and would raise a false alarm. So a power loss only undoes the writes from the first handler that is not atomic.
+//!
+//! The loss of writes that follow another write or an output of their handler stands for a crash within that handler.
+//! An invariant with memory must then forget the handler's end, which it can only do before any other step.
 use distlab_data::{Deserialize, Serialize};
 
 use super::disk::WriteCount;
@@ -22,8 +25,12 @@ pub(crate) struct DiskVariations {
     pub is_stepwise: bool,
     /// The number of the latest handler with a write or an output, and the number of writes before that handler.
     handler: (u64, WriteCount),
-    /// The writes of the handlers that were not atomic: the counts before the first and after the last.
-    exposed: (WriteCount, WriteCount),
+    /// The writes that an output has overtaken: the counts before the first and after the last.
+    overtaken: (WriteCount, WriteCount),
+    /// The same for the writes of the handlers that a crash could interrupt.
+    split: (WriteCount, WriteCount),
+    /// The number of writes of the handlers that a crash can no longer interrupt.
+    pub finished: WriteCount,
 }
 
 impl DiskVariations {
@@ -43,22 +50,22 @@ impl DiskVariations {
             self.handler = (handler, written);
         }
         if overtakes {
-            self.expose(synced, (synced, written));
+            extend(&mut self.overtaken, synced, (synced, written));
         }
     }
 
     /// Notes a write of a handler, which has made the count `written`.
     pub fn note_write(&mut self, handler: u64, (synced, written): (WriteCount, WriteCount)) {
         if self.handler.0 == handler {
-            self.expose(self.handler.1, (synced, written));
+            extend(&mut self.split, self.handler.1, (synced, written));
         } else {
             self.handler = (handler, written - 1);
         }
     }
 
-    fn expose(&mut self, from: WriteCount, (synced, written): (WriteCount, WriteCount)) {
-        let (first, last) = self.exposed;
-        self.exposed = (if last > synced { first.min(from) } else { from }, written);
+    /// Returns `true` if a crash could interrupt the latest handler, after which the count is `written`.
+    pub fn can_interrupt(&self, written: WriteCount) -> bool {
+        !self.is_stepwise && self.split.1 == written && written > self.finished.max(self.overtaken.1)
     }
 
     /// Returns the count up to which writes survive a power loss. Those up to `durable` do in any case. With
@@ -68,14 +75,25 @@ impl DiskVariations {
         (durable, written): (WriteCount, WriteCount),
         spares_atomic: bool,
     ) -> WriteCount {
-        let least = match self.exposed {
-            _ if !spares_atomic || self.is_stepwise => durable,
-            (first, last) if last > durable => first.max(durable),
-            _ => written,
+        let kept = |(first, last): (WriteCount, WriteCount), safe| {
+            if last > safe { first.max(safe) } else { written }
+        };
+        let least = match spares_atomic && !self.is_stepwise {
+            true => kept(self.overtaken, durable).min(kept(self.split, durable.max(self.finished))),
+            false => durable,
         };
         match &mut self.prefixes {
             Some(rng) if least < written => least + rng.below(written - least + 1),
             _ => least,
         }
     }
+}
+
+/// Extends a range of writes to those after `from`, and drops its earlier ones if they are all synced.
+fn extend(
+    range: &mut (WriteCount, WriteCount),
+    from: WriteCount,
+    (synced, written): (WriteCount, WriteCount),
+) {
+    *range = (if range.1 > synced { range.0.min(from) } else { from }, written);
 }

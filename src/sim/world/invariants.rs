@@ -5,6 +5,7 @@ use distlab_data::{Deserialize, Serialize};
 
 use super::{Core, World};
 use crate::error::{Error, Violation};
+use crate::machine::disk::WriteCount;
 use crate::machine::node::Node;
 use crate::recorders::history::Op;
 use crate::{Broken, Monitor, NodeId, NodeView, OpId, Protocol, Step, StepKind, Storage, Time, View};
@@ -30,6 +31,10 @@ pub(super) struct Watch<P: Protocol> {
     which: Invariants,
     #[serde(skip, default = "Vec::new")]
     report: Vec<Broken>,
+    /// The node of the latest step and its number of writes. If a crash could interrupt that step, also the monitor
+    /// from before it.
+    #[serde(skip, default = "Option::default")]
+    latest: Option<(NodeId, WriteCount, Option<P::Monitor>)>,
 }
 
 impl<P: Protocol> World<P> {
@@ -52,7 +57,8 @@ impl<P: Protocol> World<P> {
         self.core.collecting = true;
         self.core.completed = None;
         let of_parts = vec![P::Monitor::default(); self.parts().len()];
-        self.watch = Some(Watch { monitor: P::Monitor::default(), of_parts, which, report: Vec::new() });
+        self.watch =
+            Some(Watch { monitor: P::Monitor::default(), of_parts, which, report: Vec::new(), latest: None });
         (0..self.nodes.len() as u32).try_for_each(|id| self.check_invariants(NodeId(id), StepKind::Edited))
     }
 
@@ -127,11 +133,33 @@ impl<P: Protocol> World<P> {
         );
     }
 
+    /// Makes the monitor forget the previous step if this one is a crash within it, and otherwise finishes that step.
+    fn settle_previous_step(&mut self, node: NodeId, kind: StepKind) {
+        let Some(watch) = self.watch.as_mut().filter(|watch| watch.monitor.expects_atomic_handlers()) else {
+            return;
+        };
+        if let Some((previous, written, before)) = watch.latest.take() {
+            if let Some(variations) = &mut self.nodes[previous.index()].machine.disk.variations {
+                variations.finished = written;
+            }
+            let has_lost_writes =
+                (previous, kind) == (node, StepKind::Crash) && !self.core.collected.is_empty();
+            if let Some(before) = before.filter(|_| has_lost_writes) {
+                watch.monitor = before;
+            }
+        }
+        let (written, can_interrupt) =
+            self.nodes[node.index()].machine.disk.latest_handler(self.core.disk_of(node));
+        let before = (can_interrupt && kind == StepKind::Handler).then(|| watch.monitor.clone());
+        watch.latest = Some((node, written, before));
+    }
+
     /// Checks the invariants after a step of `node`.
     pub(super) fn check_invariants(&mut self, node: NodeId, kind: StepKind) -> Result<(), Error> {
         if self.core.completed.is_some() {
             self.check_responses(node);
         }
+        self.settle_previous_step(node, kind);
         let Some(watch) = &mut self.watch else { return Ok(()) };
         let nodes = &self.nodes;
         let (len, now) = (nodes.len() as u32, self.core.now);

@@ -3,14 +3,14 @@
 The same holds for one kind of request, such as the writes of a client whose reads still work.
 
 A node may refuse for a good reason: it has become a follower, or its timeout is too short. So the check fails only if,
-in a control run without faults, every node serves every request of a kind.
+in a control run without faults, every node serves every request of a kind, and this one has the same role.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import chain, islice
 from typing import Any
 
@@ -24,6 +24,8 @@ from .own_requests import declared
 from .probing import CONDITIONAL, CONTROL_ROUNDS, MIN_SUCCESSES, NOT_COPIED, ROUNDS, Probes
 
 __all__ = ["require_every_node"]
+
+REFUSALS = ". If it refuses rightly, such as when fenced, let its status() report another role"
 
 
 def require_every_node(cluster: Cluster, healed: int, rerun: Rerun) -> None:
@@ -78,6 +80,7 @@ class _Outage:
     probes: Probes
     part: str
     kind: str  # of the requests that count; empty for all
+    roles: dict[str, str] = field(default_factory=dict)  # those in which nodes serve the control run
 
     def check(self, cluster: Cluster, nodes: list[str]) -> None:
         """Probe a fork, or hosts themselves, until the nodes have served a request or the recovery time has passed."""
@@ -106,6 +109,8 @@ class _Outage:
         if node is None or not vars(cluster.tolerance).get("always_responds", True):
             cause = "; some fail without faults too, as if a timeout is too short" * _is_flaky(nodes[0], control)
             doubts.outages.add(f"no {kind}request of {name} succeeded after the repair{cause}")
+        elif (role := self._role(probed, node)) != self.roles[node]:
+            doubts.outages.add(f"no {kind}request of {name} succeeded after the repair, in its new role {role!r}")
         elif is_copied and has_default_heals(cluster) and self._recovers_later(probed, node):
             doubts.outages.add(f"{name} was served again, but not {within} (set Tolerance(heals=...))")
         else:
@@ -115,12 +120,18 @@ class _Outage:
             raise cluster._violation(
                 "serves again",
                 f"{name} worked before the faults, but none of its {count} {kind}requests succeeded {within} of the "
-                "last repair, unlike those of other nodes, and unlike in a run without faults",
+                "last repair, unlike those of other nodes, and unlike in a run without faults"
+                + REFUSALS
+                * (is_copied and all(op.is_refused for op in sent if op.node == node)),
             )
 
     def _sent(self, cluster: Cluster, since_ns: int) -> list[Sent]:
         sent = sent_since(cluster._named_parts().get(self.part, cluster), since_ns)
         return [op for op in sent if self.kind in ("", op.kind)]
+
+    def _role(self, cluster: Cluster, node: str) -> str:
+        world = cluster._named_parts().get(self.part, cluster)._world
+        return str(world.status(node).get("role")) if world.is_up(node) else ""
 
     def _control(self, cluster: Cluster, nodes: list[str]) -> list[Sent]:
         """Return the probes of a run without faults; none if that run cannot be made."""
@@ -134,6 +145,7 @@ class _Outage:
                     sent = self._sent(control, begin_ns)
                     if all(sum(op.node == node for op in sent) >= 2 * MIN_SUCCESSES for node in nodes):
                         break
+            self.roles.update((node, self._role(control, node)) for node in nodes)
             return sent
         Doubts.current().outages.add("a node served no request after the repair, and the control run raised an error")
         return []
@@ -153,8 +165,10 @@ def _reliable_kinds(node: str, control: list[Sent]) -> Iterator[str]:
 
     Success at this node alone proves nothing: it may be the leader, and the others may have got no such request.
     """
-    for kind in {op.kind for op in control}.difference(CONDITIONAL, (op.kind for op in control if not op.is_ok)):
-        served = [op.node for op in control if op.kind == kind]
+    kinds = {op.kind for op in control}.difference(CONDITIONAL, (op.kind for op in control if not op.is_ok))
+    is_flawless = all(op.is_ok for op in control)  # a pool's turns may give each node one kind only
+    for kind in kinds:
+        served = [op.node for op in control if op.kind == kind or is_flawless]
         if MIN_SUCCESSES <= served.count(node) < len(served):
             yield kind
 

@@ -303,3 +303,24 @@ def test_a_former_leader_behind_a_pool_may_refuse_although_the_control_run_sends
 
     for seed in (10, 36, 57):  # those in which the faults leave the turns of the pool's clients in step
         assert dl.endure(site(seed), strategies=["triggered"]).history
+
+
+class Fenced(Replica):
+    def status(self):
+        return {"role": "active" if self.is_ready else "fenced"}
+
+
+def test_a_replica_that_refuses_in_a_new_role_only_warns():
+    cluster = dl.Cluster.of([Fenced(None) for _ in range(3)])
+    cluster.tolerance = dl.Tolerance(("crash",), load={"rate": 30})
+    with pytest.warns(dl.VacuousWarning, match="no request of n1 succeeded after the repair, in its new role 'fenced'"):
+        dl.endure(cluster, CRASH)
+    with pytest.raises(dl.InvariantViolation, match=r"let its status\(\) report another role"):
+        dl.endure(replicas(None), CRASH)
+
+
+def test_one_of_two_replicas_behind_a_pool_fails_although_each_gets_one_kind_of_probe():
+    store = dl.Cluster.of([Replica(None), Replica(None)])
+    site = dl.System({"web": dl.LoadBalancer(2, workers=20, backend="db"), "db": store}, seed=2)
+    with pytest.raises(dl.InvariantViolation, match=r"db\.n0 worked before the faults"):
+        dl.endure(site, dl.Plan().at("1s").crash("db.n0", duration="0.1s").plan)

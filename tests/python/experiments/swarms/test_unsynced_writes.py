@@ -264,3 +264,49 @@ def test_the_diagram_of_a_failure_has_the_step_whose_write_is_lost():
     texts = " ".join(text.get_text() for text in ax.texts).replace("\n", " ")
     plt.close(ax.figure)
     assert "flush timer" in texts and "a write that the crash loses" in texts and "loses 1 unsynced write" in texts
+
+
+class Journal(dl.Node):
+    """Appends an entry and then commits it, and responds once both writes are durable."""
+
+    def on_start(self, cx):
+        self.entries, self.committed = cx.disk or (0, 0)
+
+    def on_call(self, cx, op, call):
+        self.entries += 1
+        cx.write((self.entries, self.committed))
+        self.committed = self.entries
+        cx.write((self.entries, self.committed))
+        cx.reply(op)
+
+    @dl.invariant
+    def commits_stay(view, memory):  # noqa: N805
+        if view.up(view.changed):
+            assert view.node(view.changed).committed >= memory.get(view.changed, 0)
+            memory[view.changed] = view.node(view.changed).committed
+        return True
+
+
+class Rewriting(Journal):
+    """Erases its journal before it writes the new one."""
+
+    def on_call(self, cx, op, call):
+        cx.write((0, 0))
+        super().on_call(cx, op, call)
+
+
+def journals(node, seed=0):
+    cluster = dl.Cluster.of([node(), node()], seed=seed)
+    cluster.tolerance = dl.Tolerance(("crash",), most_down=2, load={"rate": 200})
+    return cluster
+
+
+def test_an_invariant_with_memory_forgets_a_handler_that_a_crash_interrupts():
+    assert dl.swarm(lambda seed: journals(Journal, seed), 60, until="1s").ok
+    failure = dl.swarm(lambda seed: journals(Rewriting, seed), 200, until="1s", max_failures=1).failures[0]
+    assert failure.shrink().broken == "commits_stay"
+
+
+def test_model_checking_warns_about_an_invariant_that_remembers_an_interrupted_handler():
+    with pytest.warns(dl.AssumptionWarning, match="commits_stay hold only if no crash undoes a handler"):
+        assert journals(Journal).explore(calls=CALLS, faults=dl.Budget(crashes=1)).ok
