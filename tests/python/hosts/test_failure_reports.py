@@ -171,7 +171,7 @@ def test_the_report_of_a_test_has_the_cause(pytester, monkeypatch, request, run,
     )
     result = runner(pytester, monkeypatch)(apart=True)
     result.stdout.fnmatch_lines(
-        ["story of the hosts*", "*in answer", "Last output of store:", "*store receives b'*", "*store raises KeyError*"]
+        ["story of the hosts*", "*store receives b'*", "*store raises KeyError*", "*in answer", "Last output of store:"]
     )
 
 

@@ -172,6 +172,8 @@ def _innocent_cause(cluster: Cluster, rerun: Rerun, workloads: list[dict[str, An
     """Return a remark for the report of an outage, if requests fail without faults too, or succeed much later."""
     if Doubts.current().is_repetition and not cluster._swarm.writes_replays:  # a candidate of shrinking
         return ""
+    if cluster._whole._unhandled_errors():  # the story has a likelier cause, so the programs need not run again
+        return ""
     with suppress(Exception), before_faults(cluster._whole) as control:
         rerun(control, lambda *_: True)
         outcomes = control._named_parts().get(cluster._part_name, control)._world.outcomes()["outcome"]
