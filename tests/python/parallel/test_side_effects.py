@@ -208,7 +208,7 @@ def test_the_remark_is_not_compared_or_saved(lab):
     found = lab.swarm(program, check=lambda cluster: seen.append(cluster.seed))
     assert seen == list(range(RUNS)) and "changes 'seen'" in str(found) and "one core" in found._repr_html_()
     loaded = pickle.loads(pickle.dumps(found))
-    assert loaded == found and str(loaded) == repr(found)
+    assert loaded == found and "one core" not in str(loaded) and str(loaded).startswith(repr(found))
 
 
 def test_a_small_swarm_starts_no_worker_and_has_no_remark(lab):

@@ -526,7 +526,9 @@ class PoolSettings(Savable):
         None, _count(1, MAX_WORKERS), rules.WORKERS_ARE_CORES, rules.A_CORE_FOR_EACH, rules.IDLE_CORES, reads_clock=True
     )
     growth: Growth = _option((), _growth, parameter="work", is_shown=False)
-    crash_when_full: float | None = _option(None, _seconds, rules.NEEDS_CAPACITY)
+    crash_when_full: float | None = _option(
+        None, _seconds, rules.NEEDS_CAPACITY, rules.BALANCER_SENDS_TOO_FEW, rules.RED_BELOW_CAPACITY
+    )
     propagate: tuple[str, ...] = ()
     stores: tuple[str, ...] = field(default=(), repr=False)
 

@@ -137,11 +137,11 @@ def test_the_last_second_is_exact_in_a_run_of_any_length(is_joined):
         assert found == pytest.approx(busy_by_visits(web, start, end), abs=1e-6), (start, end)
 
 
-def test_a_window_counts_an_added_server_from_its_start_and_refuses_the_future():
+def test_a_window_counts_a_server_as_idle_before_it_was_added_and_refuses_the_future():
     cluster = pool(work="9s").at("1s").add_server().run(until="1s").run_for("1ms")
     cluster.request()
     cluster.request()
-    assert cluster.run(until="3s").utilization(0, 2) == pytest.approx({"s0": 0.5, "s1": 1}, abs=0.002)
+    assert cluster.run(until="3s").utilization(0, 2) == pytest.approx({"s0": 0.5, "s1": 0.5}, abs=0.002)
     for window, parameter in (((2, 4), "end"), ((3, None), "start"), ((2, 1), "end")):
         with pytest.raises(dl.ParameterError) as raised:
             cluster.utilization(*window)

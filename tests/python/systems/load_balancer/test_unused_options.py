@@ -54,6 +54,8 @@ WARNED = [  # the option, its value, and the options that leave it without effec
     ("capacity", 2, QUEUE),
     ("capacity", {"s0": 4}, QUEUE | {"balancers": 2}),
     ("capacity", 7, {"red": (1, 4)}),
+    ("crash_when_full", "9ms", QUEUE | {"capacity": 2}),
+    ("crash_when_full", "9ms", {"capacity": 7, "red": (1, 4)}),
     ("backlog", 5, QUEUE | {"red": (1, 4)}),
     ("workers", 9, NO_ROOM),
     ("cores", 2, {}),
@@ -84,8 +86,10 @@ WARNED = [  # the option, its value, and the options that leave it without effec
 @pytest.mark.parametrize(("name", "value", "others"), WARNED, ids=str)
 def test_an_option_that_warns_changes_no_request(name, value, others):
     has_faults = name == "slow_start"
-    found, (text,) = caught(lambda: requests(others | {name: value}, has_faults=has_faults))
-    assert text.startswith(f"{name}=") and are_same(found, requests(others, has_faults=has_faults))
+    found, texts = caught(lambda: requests(others | {name: value}, has_faults=has_faults))
+    usual, before = caught(lambda: requests(others, has_faults=has_faults))
+    (text,) = [text for text in texts if text not in before]
+    assert text.startswith(f"{name}=") and are_same(found, usual) and len(before) == (name == "crash_when_full")
 
 
 def test_every_warning_of_every_option_has_a_case():
@@ -102,6 +106,7 @@ VALUES = {
     "workers": [1, 3],
     "discipline": ["lifo", SHARING],
     "capacity": [1, 2, 4],
+    "crash_when_full": ["10ms"],
     "policy": ["random", "least-connections", "two-choices", "peak-ewma", "hash", "queue", "queue"],
     "weights": [[1, 3, 1]],
     "choices": [1, 3],
@@ -141,6 +146,7 @@ NEEDS = {  # the options without which one is refused, or meets no failure
     "hit_work": {"cache": 20},
     **{name: {"cache": 20, "backend": "db"} for name in ("ttl", "coalesce")},
     **{name: {"errors": 0.3} for name in ("ejection", "breaker", "redispatch")},
+    "crash_when_full": {"capacity": 2},
     "drop_expired": {"timeout": "12ms"},
     "cancel_hedges": {"retry": VALUES["retry"][0]},
 }
