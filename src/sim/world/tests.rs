@@ -298,8 +298,8 @@ fn a_sync_queues_behind_disk_work() {
     let disk = DiskModel { speed: Some(100_000_000), sync, ..DiskModel::default() };
     let mut own = crate::machine::disk::Disk::<Carrier>::new(crate::Rng::from(1));
     assert_eq!(own.work(1_000_000, &disk, 0, 1), 10 * MS);
-    own.wrote(0, &disk);
-    assert_eq!(own.begin_sync(&disk, MS, 2), Some(14 * MS));
+    own.wrote(0, &disk, 1);
+    assert_eq!(own.begin_sync(&disk, MS, 2, None), Some(14 * MS));
     assert_eq!(own.work(1_000_000, &disk, MS, 3), 25 * MS);
 }
 
