@@ -154,10 +154,10 @@ def check_function(function: Any, arguments: Sequence[Any], parameter: str, allo
         raise ParameterTypeError(parameter, function, allowed, problem) from None
 
 
-def checked_packages(packages: Any, parameter: str) -> tuple[str, ...]:
+def checked_packages(private: Any, parameter: str = "private") -> tuple[str, ...]:
     """Return the names of top-level packages."""
     allowed = "a list of names of packages, such as ['myapp']"
-    names = units.members(packages, parameter, allowed)
+    names = units.members(private, parameter, allowed)
     for name in names:
         if not units.name(name, parameter, allowed).isidentifier():
             raise ParameterError(parameter, name, "names of top-level packages or modules, without dots")

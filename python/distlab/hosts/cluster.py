@@ -160,7 +160,7 @@ class Hosts(Cluster):
         self._servers = checks.checked_names(programs)
         self._variations = variation_names(variations)
         with between_turns():
-            self._folder, packages = os.getcwd(), checks.checked_packages(private, "private")
+            self._folder, packages = os.getcwd(), checks.checked_packages(private)
             switched = checks.checked_packages(switch_in, "switch_in")
             disks = checked_files(files, volumes, programs, self._folder)
             parsed = {

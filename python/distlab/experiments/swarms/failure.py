@@ -197,7 +197,8 @@ class Failure(Savable):
             remark += "" if self.is_shrunk else " shrink() finds the faults and variations that matter."
             limit = None if max_steps is None else count
             with hidden_runs():
-                story, excerpt = story_of_hosts(self, limit, remark)
+                failed = self.run, self.seed, self.plan, self._headline, self.broken, _ns(self.time)
+                story, excerpt = story_of_hosts(*failed, limit, remark, not_repeated=self._not_repeated)
             return replace(story, diagnostics=story.diagnostics or self._diagnostics or ()), excerpt
         with hidden_runs():
             return story_of(self, count, remark, is_default=max_steps is None)

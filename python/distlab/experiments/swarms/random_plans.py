@@ -129,7 +129,9 @@ def hurried(hazards: Sequence[Hazard], length_ns: int) -> list[Hazard]:
     return [replace(hazard, every=every) if has_free_rate(hazard) else hazard for hazard in hazards]
 
 
-def random_variations(cluster: Cluster, strategy: str, hazards: Iterable[str | Hazard]) -> dict[str, int]:
+def random_variations(
+    cluster: Cluster, strategy: str = "random", hazards: Iterable[str | Hazard] = ()
+) -> dict[str, int]:
     """Return some variations that the fault model allows, with their seeds. Switching one off changes no other."""
     allowed = variations_of(cluster)
     if allowed == OF_DISKS and all(kinds_of(hazard).isdisjoint(CRASHES) for hazard in hazards):

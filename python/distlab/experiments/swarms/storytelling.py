@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, NamedTuple
@@ -13,7 +13,7 @@ from ..._usercode.quitting import raise_if_quit
 from ..._usercode.tracebacks import node_notes
 from ...checkers._trace_gaps import Gap
 from ...checkers.story import Story, with_none
-from ...cluster.faults.plan import _ns
+from ...cluster.faults.plan import Plan, _ns
 from ...cluster.replay.repeating import repetition
 from ...errors import ConsistencyViolation, DistlabError
 from ...errors.vacuous import quietly
@@ -28,7 +28,7 @@ from ..stories.selection import Clues, carry_clock_jumps, needed_steps, select, 
 from ..stories.story_steps import Step, fault_step, numbered
 from ..stories.system_steps import call_steps, failed_part, is_system, local_numbers, part_of, stuck_part
 from .fault_run import repair_time, violated
-from .run import RECOVERY_CHECKS, Outcome, raise_if_failed
+from .run import RECOVERY_CHECKS, Outcome, Run, raise_if_failed
 from .shrinking import _origin_of
 
 if TYPE_CHECKING:
@@ -52,17 +52,27 @@ _FAULT = 2
 """The kind of a timeline's entries that are faults."""
 
 
-def story_of_hosts(failure: Failure, max_steps: int | None, remark: str) -> tuple[Story, Excerpt | None]:
-    """Repeat a failed run of hosts, and observe all of it. Return its story and its excerpt."""
-    run, seed, plan, title, end_ns = failure.run, failure.seed, failure.plan, failure._headline, _ns(failure.time)
+def story_of_hosts(
+    run: Run,
+    seed: int,
+    plan: Plan,
+    title: str,
+    broken: str,
+    end_ns: int,
+    max_steps: int | None,
+    remark: str,
+    *,
+    not_repeated: Callable[[str], str] = "The run {}: the code under test is not deterministic.".format,
+) -> tuple[Story, Excerpt | None]:
+    """Repeat a run of hosts that failed at ``end_ns``, and observe all of it. Return its story and its excerpt."""
     with without_output(), repetition(lambda: run.make(seed), traced=True) as hosts:
         assert is_hosts(hosts)
         hosts._swarm.after_step = observer = HostObserver(hosts._world, hosts._site, end_ns)
         outcome = run(seed, hosts, plan)
-        if outcome.error is None or violated(outcome.error) != failure.broken:
-            return Story(title, (), (), remark=failure._not_repeated()), None
+        if outcome.error is None or violated(outcome.error) != broken:
+            return Story(title, (), (), remark=not_repeated("did not fail again")), None
         if _ns(outcome.time) != end_ns:
-            return Story(title, (), (), remark=failure._not_repeated("failed again at another time")), None
+            return Story(title, (), (), remark=not_repeated("failed again at another time")), None
         with suppress(DistlabError):
             observer()  # a step that raises an exception has not been observed
         story = host_story(

@@ -42,9 +42,9 @@ def test_a_tolerance_switches_variations_off_one_by_one():
     drawn = set()
     for seed in range(10):
         with dl.Hosts({"a": None}, seed=seed) as hosts:
-            drawn.add(names := frozenset(random_variations(hosts, "random", ())))
+            drawn.add(names := frozenset(random_variations(hosts)))
             hosts.tolerance = dl.Tolerance(variations=["loop_lag", "short_writes"])
-            assert set(random_variations(hosts, "random", ())) == names & {"loop_lag", "short_writes"}
+            assert set(random_variations(hosts)) == names & {"loop_lag", "short_writes"}
     assert len(drawn) > 3 and len(frozenset.union(*drawn)) == 5
 
 
