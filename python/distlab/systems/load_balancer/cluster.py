@@ -339,11 +339,8 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
             settings, self._scale, None if machine is None else machine_data(machine), self._callees
         )
         with naming_work():
-            super().__init__(
-                server_nodes(settings, names, self._callees, self._region_of_server)
-                | dict.fromkeys(settings.balancers, balancer),
-                **options,
-            )
+            members = server_nodes(settings, names, self._callees, self._region_of_server)
+            super().__init__(members | dict.fromkeys(settings.balancers, balancer), **options)
         self._hop = hop_latency(options.get("network"), options.get("service"))
         self._balancer_service = balancer_service(options.get("service"), settings.balancers)
         self._has_default_hit_work = cache is not None and hit_work is None
