@@ -12,7 +12,7 @@ from ...errors.vacuous import warn_vacuous
 
 __all__ = ["warning_if_stale"]
 
-_COUNTERS = ("sent", "delivered", "unheard", "timers", "replies")
+_COUNTERS = ("sent", "delivered", "unheard", "cut", "timers", "replies")
 
 
 @contextmanager
@@ -40,7 +40,7 @@ def warning_if_stale(cluster: Cluster, schedule: EventSchedule | None) -> Iterat
 def _problem(schedule: EventSchedule, counts: Mapping[str, int]) -> str | None:
     """Describe the steps without effect if they are too many. A fix usually makes only the last few impossible."""
     steps = Counter(kind for at, step in schedule.steps if at < schedule.until for kind in step)
-    arrived = counts["delivered"] + counts["unheard"]
+    arrived = counts["delivered"] + counts["unheard"] + counts["cut"]  # a fault of the plan may stop a delivery
     missed = max(steps["deliver"] - arrived, 0)
     unused = missed + max(steps["fire"] - counts["timers"], 0)
     # A renamed kind leaves the earlier phases of a protocol intact. Its messages are left over, and requests get stuck.
