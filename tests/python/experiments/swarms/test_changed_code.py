@@ -62,7 +62,7 @@ def test_a_plan_warns_after_a_kind_of_message_is_renamed(shrunk, renamed):
 def test_a_minority_of_missed_deliveries_counts_only_if_no_request_completes(delivered, replies, warns):
     call, deliver = {"call": {"node": "a", "call": 1}}, {"deliver": {"from": "a", "to": "b", "kind": "x", "sent": 0}}
     schedule = dl.EventSchedule([(0, call), *[(1, deliver)] * 20], until=2, controls=["messages"])
-    counts = {"sent": 30, "delivered": delivered, "unheard": 0, "timers": 0, "replies": replies}
+    counts = {"sent": 30, "delivered": delivered, "unheard": 0, "cut": 0, "timers": 0, "replies": replies}
     assert bool(stale_plans._problem(schedule, counts)) == warns
 
 
