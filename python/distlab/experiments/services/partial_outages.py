@@ -25,7 +25,10 @@ from .probing import CONDITIONAL, CONTROL_ROUNDS, MIN_SUCCESSES, NOT_COPIED, ROU
 
 __all__ = ["require_every_node"]
 
-REFUSALS = ". If it refuses rightly, such as when fenced, let its status() report another role"
+REFUSALS = (
+    ". If it refuses rightly, such as when fenced, let its status() report another role, "
+    "or set Tolerance(always_responds=False)"
+)
 
 
 def require_every_node(cluster: Cluster, healed: int, rerun: Rerun) -> None:
@@ -49,7 +52,7 @@ def _suspects_by_kind(cluster: Cluster, healed: int) -> Iterator[tuple[str, list
     history, names = cluster._world.history(0), cluster._world.names
     kinds = {kind: history["kind"] == index for index, kind in enumerate(history["kinds"]) if kind in UNCONDITIONAL}
     for kind, is_kind in kinds.items():
-        own = {column: ops[column][is_kind] for column in ("node", "outcome", "called_ns")}
+        own = {column: ops[column][is_kind] for column in ("node", "outcome", "called_ns", "replied_ns")}
         last = dict(zip(own["node"].tolist(), own["outcome"].tolist(), strict=True))
         failing = {names[node] for node, outcome in last.items() if outcome}.difference(nodes)
         if failing and (stopped := [node for node in _suspects(cluster, own, healed) if node in failing]):
@@ -57,15 +60,19 @@ def _suspects_by_kind(cluster: Cluster, healed: int) -> Iterator[tuple[str, list
 
 
 def _suspects(cluster: Cluster, ops: Mapping[str, Any], healed: int) -> list[str]:
-    """Return the nodes without a success since the repair that have once worked at the same time as another.
+    """Return the nodes without a success since the repair, unless it seems that only a leader serves.
 
-    Where only a leader serves, two nodes seldom do, which spares such systems most control runs.
+    It seems so if a request has failed before the first fault, and the node has never worked at the same time as
+    another. That spares such systems most control runs.
     """
     world = cluster._world
     nodes, is_ok, is_later = ops["node"], ops["outcome"] == 0, ops["called_ns"] >= healed
     is_pair = is_ok[:-1] & is_ok[1:] & (nodes[:-1] != nodes[1:])
     working = set(nodes[is_ok & is_later].tolist())
     stopped = set(nodes[:-1][is_pair].tolist()).union(nodes[1:][is_pair].tolist()) - working
+    first_fault = min((time_ns for time_ns, _ in world.fault_log() or ()), default=0)
+    if not (~is_ok & (ops["replied_ns"] >= 0) & (ops["replied_ns"] < first_fault)).any():
+        stopped = set(nodes.tolist()) - working
     if not (working and stopped):
         return []
     names, asked = world.names, set(nodes[is_later].tolist())
@@ -117,12 +124,13 @@ class _Outage:
             if is_copied:
                 next(self.probes._rounds(cluster, 0))  # for the story
             count = sum(op.node == node for op in sent)
+            has_worked = any(op.is_ok and op.node == node for op in self._sent(probed, 0))
             raise cluster._violation(
                 "serves again",
-                f"{name} worked before the faults, but none of its {count} {kind}requests succeeded {within} of the "
-                "last repair, unlike those of other nodes, and unlike in a run without faults"
-                + REFUSALS
-                * (is_copied and all(op.is_refused for op in sent if op.node == node)),
+                f"{name} {'worked before the' if has_worked else 'works without'} faults, but none of its {count} "
+                f"{kind}requests succeeded {within} of the last repair, unlike those of other nodes"
+                + ", and unlike in a run without faults" * has_worked
+                + REFUSALS * (is_copied and all(op.is_refused for op in sent if op.node == node)),
             )
 
     def _sent(self, cluster: Cluster, since_ns: int) -> list[Sent]:

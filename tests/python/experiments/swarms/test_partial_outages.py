@@ -1,5 +1,6 @@
 """Any hazard can last, and a client or replica that never works again is a failure."""
 
+import contextlib
 import socket
 import threading
 import warnings
@@ -128,7 +129,7 @@ CRASH = dl.Plan().at("1s").crash("n1", duration="0.1s").plan
 
 def test_a_replica_that_never_serves_again_fails():
     failure = dl.swarm(lambda seed: replicas(None, seed), max_failures=1).failures[0].shrink()
-    assert failure.broken == "serves again" and "worked before the faults, but none of its" in failure.detail
+    assert failure.broken == "serves again" and "faults, but none of its" in failure.detail
     assert len(failure.plan.episodes) == 1
     assert dl.swarm(lambda seed: replicas("3s", seed), 20).ok
 
@@ -324,3 +325,13 @@ def test_one_of_two_replicas_behind_a_pool_fails_although_each_gets_one_kind_of_
     site = dl.System({"web": dl.LoadBalancer(2, workers=20, backend="db"), "db": store}, seed=2)
     with pytest.raises(dl.InvariantViolation, match=r"db\.n0 worked before the faults"):
         dl.endure(site, dl.Plan().at("1s").crash("db.n0", duration="0.1s").plan)
+
+
+@pytest.mark.parametrize("crash", ["1ms", "30ms", "60ms"])
+@pytest.mark.parametrize("warm_up", ["2s", None])
+def test_a_replica_fails_also_if_it_had_served_little_or_nothing_before_the_fault(crash, warm_up):
+    store = dl.Cluster.of([Replica(warm_up), Replica(warm_up)])
+    site = dl.System({"web": dl.LoadBalancer(2, workers=20, backend="db"), "db": store})
+    expected = pytest.raises(dl.InvariantViolation, match=r"db\.n1 work.* faults, but none of its")
+    with contextlib.nullcontext() if warm_up else expected:
+        dl.endure(site, dl.Plan().at(crash).crash("db.n1", duration="0.1s").plan)
