@@ -107,7 +107,7 @@ crates: ## package the Rust crates in ./target/package, and build each from its 
 	CARGO_PROFILE_DEV_OPT_LEVEL=0 CARGO_PROFILE_DEV_DEBUG=false CARGO_INCREMENTAL=0 \
 	  cargo package --locked --allow-dirty --no-metadata --workspace --exclude distlab-benches --exclude distlab-union-tests
 
-wheel: $(BIN)/maturin ## build a portable Linux wheel in ./dist
+wheel: $(BIN)/maturin ## build a portable wheel in ./dist, with profile-guided optimization
 	.ci/wheel
 
 bench: $(CORE) .venv/extra-dev servers wheel ## run all benchmarks; those in Python measure the wheel

@@ -5,7 +5,6 @@ For nginx it then compares the CPU time with that of polars.
 """
 
 import random
-import resource
 import statistics
 import sys
 import tempfile
@@ -97,6 +96,8 @@ def test_nginx_beside_polars(benchmark, tmp_path):
 
 
 if __name__ == "__main__":
+    import resource
+
     with tempfile.TemporaryDirectory() as folder:
         write_log(log := Path(folder, "access.log"), sys.argv[2] if sys.argv[2:] else "nginx", int(sys.argv[1]))
         began = time.process_time()

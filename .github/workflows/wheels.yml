@@ -18,27 +18,23 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - { name: linux-x86_64, runner: ubuntu-24.04, target: x86_64 }
-          - { name: linux-aarch64, runner: ubuntu-24.04-arm, target: aarch64 }
-          - { name: macos-x86_64, runner: macos-15-intel, target: x86_64 }
-          - { name: macos-aarch64, runner: macos-15, target: aarch64 }
-          - { name: windows-x86_64, runner: windows-2025, target: x64 }
+          - { name: linux-x86_64, runner: ubuntu-24.04 }
+          - { name: linux-aarch64, runner: ubuntu-24.04-arm }
+          - { name: macos-x86_64, runner: macos-15-intel }
+          - { name: macos-aarch64, runner: macos-15 }
+          - { name: windows-x86_64, runner: windows-2025 }
     steps:
       - uses: actions/checkout@v6
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
-      - name: Collect the licenses of the compiled dependencies
-        run: python .ci/licenses
-      - name: Build
-        uses: PyO3/maturin-action@v1
-        with:
-          target: ${{ matrix.target }}
-          manylinux: auto
-          args: --locked --profile wheel --out dist
-      - name: Test with numpy alone
+      - name: Install the build tools
+        run: |
+          rustup component add llvm-tools
+          python -m pip install "maturin>=1.16,<2"
+      - name: Build with profile-guided optimization, and test with numpy alone
         shell: bash
-        run: python .ci/try-wheel dist/*.whl --max-mb 20
+        run: .ci/wheel
       - uses: actions/upload-artifact@v6
         with:
           name: wheel-${{ matrix.name }}

@@ -1,5 +1,6 @@
 """Tests that the build compiles nothing twice, and that the crates can be packaged."""
 
+import os
 import re
 import shutil
 import subprocess
@@ -40,3 +41,10 @@ def test_each_crate_has_a_version_and_includes_no_file_from_outside():
         for name in re.findall(r'include_\w+!\((?:concat!\()?"(.*?)"', source.read_text("utf-8"))
     ]
     assert included and [path for folder, path in included if not path.is_relative_to(folder)] == []
+
+
+@pytest.mark.skipif(not shutil.which("sh"), reason="needs a POSIX shell")
+def test_a_wheel_is_not_built_without_the_tool_for_its_profile(tmp_path):
+    environment = os.environ | {"LLVM_PROFDATA": str(tmp_path / "missing"), "WITHOUT_PGO": ""}
+    done = subprocess.run(["sh", ROOT / ".ci/wheel"], env=environment, capture_output=True, text=True, check=False)
+    assert done.returncode == 1 and "rustup component add llvm-tools" in done.stderr and "WITHOUT_PGO=1" in done.stderr

@@ -1,0 +1,40 @@
+"""Pools with timeouts, joined systems, and swarms of every kind of store. They also train the build of the wheel."""
+
+import pytest
+
+import distlab as dl
+
+REQUESTS = 100_000
+
+
+def with_retries():
+    return dl.LoadBalancer(10, policy="least-connections", timeout="100ms", retry=dl.Retry(), seed=1)
+
+
+def three_tiers():
+    web, app = (dl.LoadBalancer(4, work="1ms", workers=50, backend=backend) for backend in ("app", "db"))
+    return dl.System({"web": web, "app": app, "db": dl.LoadBalancer(4, work="2ms")}, seed=1)
+
+
+def cached_store():
+    web = dl.LoadBalancer(4, work="1ms", workers=50, backend="cache")
+    cache = dl.LoadBalancer(3, work="1ms", hit_work="0.1ms", workers=50, policy="hash", cache=300, backend="db")
+    return dl.System({"web": web, "cache": cache, "db": dl.Raft(5)}, seed=1)
+
+
+@pytest.mark.parametrize("make", [with_retries, three_tiers, cached_store])
+def test_requests(benchmark, rate, make):
+    def run():
+        site = make()
+        load = site.workload(rate=700, keys=dl.Zipf(2_000), limit=REQUESTS)
+        site.run(until=REQUESTS / 600)
+        return load.summary()
+
+    assert benchmark.pedantic(run, rounds=3).availability > 0.99
+    rate(REQUESTS)
+
+
+@pytest.mark.parametrize("system", [dl.Raft, dl.Paxos, dl.Dynamo, dl.Spanner, dl.TwoPhaseCommit, dl.LoadBalancer])
+def test_swarm(benchmark, rate, system):
+    assert benchmark.pedantic(dl.swarm, (lambda seed: system(seed=seed), 40), rounds=3).ok
+    rate(40)
