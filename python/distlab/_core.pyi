@@ -633,6 +633,14 @@ class World:
     def outcomes(self, start: int = 0, part: int | None = None) -> OutcomeColumns:
         """Return the times and outcomes of the operations from index ``start`` on. This is faster than ``history``."""
 
+    def select_outcomes(
+        self, window: tuple[int, int | None], nodes: Sequence[int] | None = None, part: int | None = None
+    ) -> dict[str, Any]:
+        """Like ``outcomes``, for the operations in progress during a window of nanoseconds, at these nodes or any.
+
+        It adds their ``number``, and in a part the columns of ``origins``. Its cost follows the size of the window.
+        """
+
     def request_kinds(self) -> list[tuple[str, int, int]]:
         """Return each kind of request, with the numbers of its requests and successes."""
 
@@ -1397,6 +1405,11 @@ def in_order(values: list[Any]) -> list[Any]:
 
 def audit_codec(world: World, until_ns: int) -> dict[tuple[str, str], int]:
     """Test the codec of live clusters on a fork of a world. Return the largest size in bytes of each kind of value."""
+
+def run_plain_pool(
+    world: World, is_cancelled: Callable[[], bool]
+) -> tuple[NDArray[np.uint64], NDArray[np.uint64]] | None:
+    """Return the times of the requests and responses that a new world would have; None unless it is a plain pool."""
 
 def machine_class(kind: str) -> type | None:
     """Return the class of state machines to which :func:`state_machine` gave this name."""

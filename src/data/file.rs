@@ -123,6 +123,12 @@ pub fn is_saved(bytes: &[u8]) -> bool {
 /// Returns [`OpenError`] if the file is not distlab's, is corrupt, has a newer format, or holds another kind
 /// of object.
 pub fn open(kind: &str, bytes: &[u8]) -> Result<Vec<u8>, OpenError> {
+    open_within(kind, bytes, &mut |_| true)
+}
+
+/// Like [`open`], but fails unless `has_room` accepts the size of the body.
+#[doc(hidden)]
+pub fn open_within(kind: &str, bytes: &[u8], has_room: crate::HasRoom<'_>) -> Result<Vec<u8>, OpenError> {
     let damaged = || OpenError::Damaged(kind.to_owned());
     if !is_saved(bytes) {
         return Err(OpenError::Foreign(kind.to_owned()));
@@ -149,8 +155,11 @@ pub fn open(kind: &str, bytes: &[u8]) -> Result<Vec<u8>, OpenError> {
         return Err(damaged());
     }
     // Limit the initial allocation, because the stored length cannot be trusted.
-    let mut body =
-        Vec::with_capacity(usize::try_from(length).map_err(|_| damaged())?.min(64 * packed.len() + 1024));
+    let capacity = usize::try_from(length).map_err(|_| damaged())?.min(64 * packed.len() + 1024);
+    if !has_room(capacity) {
+        return Err(damaged());
+    }
+    let mut body = Vec::with_capacity(capacity);
     let unpacked = zstd::stream::read::Decoder::new(packed).map_err(|_| damaged())?;
     unpacked.take(length + 1).read_to_end(&mut body).map_err(|_| damaged())?;
     if body.len() as u64 == length { Ok(body) } else { Err(damaged()) }

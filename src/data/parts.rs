@@ -8,7 +8,7 @@ pub enum Selection {
     Whole,
     /// The named fields, each with its own selection. On a list, this applies to every item.
     Fields(Vec<(String, Self)>),
-    /// A slice of a list. As in Python, negative indices count from the end.
+    /// A slice of a list, or of the entries of a map. As in Python, negative indices count from the end.
     Items {
         /// The index of the first item.
         from: isize,

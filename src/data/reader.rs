@@ -3,13 +3,16 @@ use std::borrow::Cow;
 
 use serde::de::{self, DeserializeSeed, Deserializer, Visitor};
 
-use super::Error;
-use super::shared;
 use super::source::{Expected, Item, Shared, Source};
+use super::{Error, HasRoom, shared};
 
 /// The maximum nesting depth. It is far above that of any real state, and low enough to prevent a stack
 /// overflow.
 const MAX_DEPTH: usize = 400;
+
+/// The number of items between two checks of the free memory, and the size that those assume for an item.
+const ITEMS_PER_CHECK: usize = 1 << 18;
+const BYTES_PER_ITEM: usize = 64;
 
 /// Deserializes values from a [`Source`].
 ///
@@ -24,6 +27,9 @@ pub struct Reader<'a, 's> {
     /// The shared (`Arc`) values, indexed by order of first occurrence in the body. `None` if a value has not
     /// been completely read.
     shared: Vec<Option<shared::Erased>>,
+    has_room: Option<&'s mut (dyn FnMut(usize) -> bool + 's)>,
+    /// Number of items, entries and fields so far.
+    count: usize,
 }
 
 /// A container that is being read.
@@ -44,8 +50,20 @@ enum Open {
 }
 
 impl<'a, 's> Reader<'a, 's> {
-    pub fn new(source: &'s mut dyn Source<'a>) -> Self {
-        Self { source, open: Vec::new(), name: Cow::Borrowed(""), shared: Vec::new() }
+    pub fn new(source: &'s mut dyn Source<'a>, has_room: Option<HasRoom<'s>>) -> Self {
+        Self { source, open: Vec::new(), name: Cow::Borrowed(""), shared: Vec::new(), has_room, count: 0 }
+    }
+
+    /// Fails unless the items until the next check fit into memory, and the open lists can double their capacity.
+    #[cold]
+    fn check_room(&mut self) -> Result<(), Error> {
+        let growth = |open: &Open| match *open {
+            Open::Items { length, left } | Open::Entries { length, left } => left.min(length - left),
+            _ => 0,
+        };
+        let items = ITEMS_PER_CHECK + self.open.iter().map(growth).sum::<usize>();
+        let has_room = self.has_room.as_mut().is_none_or(|has_room| has_room(items * BYTES_PER_ITEM));
+        if has_room { Ok(()) } else { Err(Error::new("there is not enough memory")) }
     }
 
     /// Pushes a container on the stack. Fails at the maximum depth.
@@ -97,6 +115,10 @@ impl<'a, 's> Reader<'a, 's> {
     /// Like `has_more`, but also pops the container when it has no more items.
     #[inline(never)]
     fn advance(&mut self) -> Result<bool, Error> {
+        self.count += 1;
+        if self.count.is_multiple_of(ITEMS_PER_CHECK) {
+            self.check_room()?;
+        }
         let more = self.has_more()?;
         if !more {
             self.open.pop();

@@ -86,6 +86,7 @@ pub use world::{
 // The details for pictures and the parts of joined worlds, which only the built-in protocols and the bindings use.
 #[doc(hidden)]
 pub use {
+    recorders::history::OpRef,
     recorders::payloads::Payloads,
     recorders::states::{StateRecorder, States, TracedState},
     recorders::steps::{Steps, TracedStep, Trigger},

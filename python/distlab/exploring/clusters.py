@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import islice
 from typing import Any
@@ -98,17 +98,13 @@ def with_slow_syncs(
     cluster: Explorable,
     options: Mapping[str, Any],
     settings: Mapping[str, Any],
-    search: Callable[[Mapping[str, Any], Collection[str]], dict[str, Any]],
-    remembering: Collection[str],
-    skipped: set[str],
+    search: Callable[[Mapping[str, Any]], dict[str, Any]],
 ) -> dict[str, Any]:
     """Search, and search again with syncs that take time if the first search shows that crashes could tell.
 
     A node that writes once in a handler, before all that it sends, cannot. So its states are not multiplied.
-    ``search`` takes the settings, and the properties to skip. Those of ``remembering`` may have seen a handler that a
-    crash undoes, so if they fail in the second search, they are added to ``skipped``.
     """
-    began, found = time.monotonic(), search(settings, ())
+    began, found = time.monotonic(), search(settings)
     allowed = vars(getattr(cluster, "tolerance", cluster)).get("variations", _OF_DISKS)
     if not (found["depends_on_syncs"] and options["faults"]["crashes"] != 0 and "slow_syncs" in allowed):
         return found
@@ -116,12 +112,8 @@ def with_slow_syncs(
         return found
     is_stepwise = "partial_writes" in allowed
     cluster._world.vary_disks(1, None, is_stepwise)
-    while True:
-        left = settings["seconds"] and max(settings["seconds"] - (time.monotonic() - began), 1e-9)
-        found = search({**settings, "seconds": left}, skipped)
-        if not (doubtful := {each["property"] for each in found["counterexamples"]}.intersection(remembering)):
-            break
-        skipped |= doubtful
+    left = settings["seconds"] and max(settings["seconds"] - (time.monotonic() - began), 1e-9)
+    found = search({**settings, "seconds": left})
     for steps in (each["actions"] for each in found["counterexamples"]):
         # A replay on the user's own cluster needs the same disks, so the steps say so.
         for fields in islice((fields for step in steps if isinstance(step, dict) for fields in step.values()), 1):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence, Set
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import contextmanager
 from dataclasses import dataclass, field, fields, replace
 from typing import Any, NamedTuple, cast
@@ -21,7 +21,6 @@ from ..checkers.records import table
 from ..distributions import plain_numbers
 from ..errors import BudgetExceeded, ParameterError, ParameterTypeError, PropertyViolation
 from ..errors._tla import is_tla
-from ..errors.assumption import warn_assumption
 from ..errors.vacuous import quietly, warn_vacuous
 from .clusters import PREFIX_CLOSED, ConsistentHistory, demanded_model, setup, with_slow_syncs
 from .counterexample import Counterexample
@@ -632,10 +631,6 @@ def _bar(shown: bool) -> Iterator[Callable[[int, int, int, int, int], object] | 
         yield report
 
 
-def _holds(_view: Any) -> bool:
-    return True
-
-
 def _of_cluster(
     cluster: Explorable,
     settings: dict[str, Any],
@@ -665,22 +660,14 @@ def _of_cluster(
         claims = [*((name, "always", it) for name, it in parts.items()), *(it for it in claims if it[1] != "always")]
     predicates = {name: predicate for name, _, predicate in claims}
     more = {"predicates": predicates, "calls": native_setup["calls"], "options": again}
-    skipped: set[str] = set()
 
     def search(report: Any) -> dict[str, Any]:
-        def run(own: Mapping[str, Any], without: Collection[str]) -> dict[str, Any]:
-            kept = [(name, claim, _holds if name in without else it) for name, claim, it in claims]
-            return base._world.explore(native_setup, kept, own, report)
+        def run(own: Mapping[str, Any]) -> dict[str, Any]:
+            return base._world.explore(native_setup, claims, own, report)
 
-        of_states = {name for name, it in predicates.items() if getattr(it, "kind", None) == "python"}
-        return with_slow_syncs(base, native_setup, settings, run, of_states, skipped)
+        return with_slow_syncs(base, native_setup, settings, run)
 
     found = _explored(base, search, settings, progress, **more)
-    if found.ok is not False and skipped:
-        warn_assumption(
-            f"the invariants {', '.join(sorted(skipped))} hold only if no crash undoes a handler that they have seen. "
-            "That is a bug if its effects were visible to others: check responses (replies, or history=True)"
-        )
     if found.ok is not False and model and not found.vacuous:
         warn_vacuous(
             f"explore did not check the fault model's consistent={model!r}. "

@@ -223,7 +223,7 @@ impl FaultRun {
                 world.apply(&Fault::Resume { node })?;
             }
         }
-        self.ops_before_repair = Some(world.history().ops().len());
+        self.ops_before_repair = Some(world.history().len());
         self.next_check = self.criteria.quiet.max(world.now());
         Ok(())
     }
@@ -237,7 +237,7 @@ impl FaultRun {
         if changed || world.now() >= deadline {
             // An endless workload always has a request in flight. At the deadline, recent requests do not count.
             let overdue = if world.now() >= deadline { quiet.midpoint(deadline) } else { Time::MAX };
-            let ops = world.history().ops().iter_from(ops_before_repair);
+            let ops = world.history().iter_from(ops_before_repair);
             let open = ops.filter(|op| op.answer.is_none() && op.called_at <= overdue);
             self.broken = match if self.requires_responses { open.count() } else { 0 } {
                 0 => idle.iter().find_map(|it| not_idle(world, it)).or_else(|| divergence(world, alike)),

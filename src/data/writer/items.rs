@@ -30,8 +30,10 @@ pub(super) struct List<'p> {
     /// The length that was written in the header.
     announced: usize,
     written_items: usize,
-    /// In a list, the index of the next item. In a map, the offset of the last key in the body.
+    /// The index of the next item or entry.
     position: usize,
+    /// In a map, the offset of the last key in the body, or `None` if its entry is left out.
+    key: Option<usize>,
     wanted: Range<usize>,
     /// The selected parts of the enclosing value.
     outer: &'p Selection,
@@ -66,7 +68,7 @@ impl<'p> Writer<'p> {
         let announced = length.unwrap_or(0).min(wanted.len());
         self.begin(token, announced);
         self.parts = of_each;
-        self.lists.push(List { start, announced, written_items: 0, position: 0, wanted, outer });
+        self.lists.push(List { start, announced, written_items: 0, position: 0, key: None, wanted, outer });
         Ok(())
     }
 
@@ -77,6 +79,7 @@ impl<'p> Writer<'p> {
             announced: 0,
             written_items: 0,
             position: 0,
+            key: None,
             wanted: 0..0,
             outer: self.parts,
         });
@@ -91,19 +94,26 @@ impl<'p> Writer<'p> {
         is_wanted
     }
 
-    /// Starts a map key, which is always written whole. Returns the previous selection.
-    fn begin_key(&mut self) -> &'p Selection {
-        if let Some(map) = self.lists.last_mut() {
-            map.position = self.body.len();
-            map.written_items += 1;
-        }
-        std::mem::replace(&mut self.parts, &WHOLE)
+    /// Starts a map key, which is always written whole. Returns the previous selection, or `None` if a slice leaves
+    /// the entry out.
+    #[inline(never)]
+    fn begin_key(&mut self) -> Option<&'p Selection> {
+        let key = self.wants_item().then_some(self.body.len());
+        self.lists.last_mut()?.key = key;
+        key.map(|_| std::mem::replace(&mut self.parts, &WHOLE))
     }
 
-    /// Like [`enter`](Self::enter), for the value of the last map key.
+    /// Returns `true` if the value of the last key of a counted map is selected, and then enters it.
+    #[inline(never)]
+    fn wants_value(&mut self) -> bool {
+        let key = self.lists.last().and_then(|map| map.key);
+        key.is_some_and(|key| self.parts.is_whole() || self.enter_entry(key))
+    }
+
+    /// Like [`enter`](Self::enter), for the value of the map key at `offset`.
     #[cold]
-    fn enter_entry(&mut self) -> bool {
-        let key = &self.body[self.lists.last().map_or(0, |it| it.position)..];
+    fn enter_entry(&mut self, offset: usize) -> bool {
+        let key = &self.body[offset..];
         let name = match Tokens::new(key, self.names.known()).token() {
             Ok(Token::Text(text)) => text.to_owned(),
             _ => String::new(),
@@ -157,7 +167,9 @@ impl ser::SerializeMap for Items<'_, '_> {
     type Error = Error;
     #[inline]
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<(), Error> {
-        let outer = if self.is_counted { self.writer.begin_key() } else { &WHOLE };
+        let Some(outer) = (if self.is_counted { self.writer.begin_key() } else { Some(&WHOLE) }) else {
+            return Ok(());
+        };
         let written = self.writer.value(key);
         self.writer.parts = outer;
         written
@@ -165,7 +177,7 @@ impl ser::SerializeMap for Items<'_, '_> {
     #[inline]
     fn serialize_value<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), Error> {
         let outer = self.writer.parts;
-        if !outer.is_whole() && !self.writer.enter_entry() {
+        if self.is_counted && !self.writer.wants_value() {
             return Ok(());
         }
         let written = self.writer.value(value);

@@ -106,7 +106,7 @@ impl Router {
                 "a JSON object of at most 127 levels, with a type other than \"init\"",
             );
         }
-        let msg_id = TOPOLOGY_ID + 1 + world.history().ops().len() as u64;
+        let msg_id = TOPOLOGY_ID + 1 + world.history().len() as u64;
         request["msg_id"] = msg_id.into();
         // The text is extended, not encoded again, which would round large integers. Its last character is `}`.
         let fields = body[..body.trim_end().len() - 1].replace(['\r', '\n'], " ");

@@ -89,6 +89,11 @@ pub struct Classes {
 }
 
 impl Classes {
+    /// Returns the distribution of the costs, if there is one, provided that all requests are of one class.
+    pub(super) fn only_cost(&self) -> Option<Option<RandomDuration>> {
+        self.by_key.is_empty().then(|| self.all.first().and_then(|(cost, _)| cost.clone()))
+    }
+
     /// Returns the key that the tries of a request carry, after drawing its cost.
     pub(super) fn draw(&self, cx: &mut Context<'_>, key: Option<Arc<str>>) -> Option<Arc<str>> {
         if self.all.is_empty() && !key.as_deref().is_some_and(|key| key.starts_with('\0')) {

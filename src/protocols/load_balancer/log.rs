@@ -23,23 +23,30 @@ impl Log {
     pub fn push(&mut self, row: [u64; 4]) {
         let start = self.open.len();
         self.open.extend_from_slice(&[0; 33]);
-        let (bytes, mut end, mut sizes) = (&mut self.open[start..], 1, 0);
-        for (column, previous) in self.previous.iter().enumerate() {
-            let difference = row[column].wrapping_sub(*previous).cast_signed();
-            let zigzag = (difference << 1 ^ difference >> 63).cast_unsigned();
-            let log_size =
-                u8::from(zigzag >> 8 > 0) + u8::from(zigzag >> 16 > 0) + u8::from(zigzag >> 32 > 0);
-            bytes[end..end + 8].copy_from_slice(&zigzag.to_le_bytes());
-            sizes |= log_size << (2 * column);
-            end += 1 << log_size;
-        }
-        (bytes[0], self.previous) = (sizes, row);
+        let bytes: &mut [u8; 33] = self.open.last_chunk_mut().expect("the row has room");
+        let (mut end, previous) = (1, std::mem::replace(&mut self.previous, row));
+        // Written out, since release builds unroll no loops.
+        bytes[0] = append(bytes, &mut end, row[0], previous[0])
+            | append(bytes, &mut end, row[1], previous[1]) << 2
+            | append(bytes, &mut end, row[2], previous[2]) << 4
+            | append(bytes, &mut end, row[3], previous[3]) << 6;
         self.open.truncate(start + end);
         if self.open.len() >= BLOCK_BYTES {
             self.closed.push(self.open.as_slice().into());
             self.open.clear();
         }
     }
+}
+
+/// Writes the difference of two numbers at `end`, and advances that. Returns the logarithm of its size.
+#[inline(always)]
+fn append(bytes: &mut [u8; 33], end: &mut usize, number: u64, previous: u64) -> u8 {
+    let difference = number.wrapping_sub(previous).cast_signed();
+    let zigzag = (difference << 1 ^ difference >> 63).cast_unsigned();
+    let log_size = [0, 1, 2, 2, 3, 3, 3, 3][(zigzag | 1).ilog2() as usize / 8];
+    bytes[*end..*end + 8].copy_from_slice(&zigzag.to_le_bytes());
+    *end += 1 << log_size;
+    log_size
 }
 
 impl From<Vec<u64>> for Log {

@@ -58,6 +58,7 @@ mod invariants;
 mod log;
 mod message;
 mod placed;
+pub(crate) mod plain;
 mod queue;
 mod seen;
 mod server;

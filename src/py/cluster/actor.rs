@@ -19,9 +19,9 @@ use distlab_py_convert::fault;
 use distlab_py_convert::plain::Plain;
 use distlab_sim::joining::{CallResult, Carriers, Envelope, kv_request_list, request_list};
 use distlab_sim::{
-    Broken, Cx, Effect, Json, KvRequest, Monitor, NodeId, NodeView, OpId, Operation, Outcome, Part, Protocol,
-    Reading, Request, RoleChanges, StateRecorder, Status, Step, StepKind, Storage, TimeEstimate, Value, View,
-    Whole, lie,
+    Broken, Cx, Effect, Fingerprint, Json, KvRequest, Monitor, NodeId, NodeView, OpId, Operation, Outcome,
+    Part, Protocol, Reading, Request, RoleChanges, StateRecorder, Status, Step, StepKind, Storage,
+    TimeEstimate, Value, View, Whole, lie,
 };
 use pyo3::prelude::*;
 
@@ -35,7 +35,7 @@ use super::node::{Answer, PyNode};
 /// Defines an enum with one variant for built-in protocols and one for Python nodes, plus optional extra
 /// variants.
 macro_rules! either {
-    ($(#[$meta:meta])* $Name:ident { $($(#[$own:meta])* $Own:ident,)* } $builtin:ty, $python:ty $(, $recorder:ty, $Host:ident($host:ty))? $(; $External:ident $(($external:ty))? $(, $Joined:ident($joined:ty))*)?) => {
+    ($(#[$meta:meta])* $Name:ident { $($(#[$own:meta])* $Own:ident,)* } $builtin:ty, $python:ty $(, $recorder:ty, $Host:ident($host:ty))? $(; $External:ident $(($external:ty))? $(, $Joined:ident($(#[$attribute:meta])* $joined:ty))*)?) => {
         $(#[$meta])*
         #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         #[serde(rename_all = "snake_case")]
@@ -55,7 +55,7 @@ macro_rules! either {
             $(/// Belongs to a program in another process.
             $External $(($external))?,
             $(/// Belongs to a joined world: see `bodies.rs`.
-            $Joined($joined),)*)?
+            $Joined($(#[$attribute])* $joined),)*)?
         }
     };
 }
@@ -63,7 +63,7 @@ macro_rules! either {
 either! { /** A node. */ Actor {} AnyNode, PyNode, Snapshot<Actor>, Host(HostNode); External }
 either! { /** A message. */ Msg {} AnyMsg, Plain, snapshot::Msg<Actor>, Packet(Packet); External(router::Line), Envelope(Envelope), WithBody(Box<(AnyMsg, bodies::Body)>) }
 either! { /** A timer. */ Timer {} AnyTimer, Plain }
-either! { /** A client request. */ Call {} CompactCall, Plain; External(router::Request), WithBody(Relayed) }
+either! { /** A client request. */ Call {} CompactCall, Plain; External(router::Request), WithBody(#[serde(with = "bodies::interned")] Relayed) }
 either! { /** A response. */ Reply { /** The request does not belong to the node's protocol. */ Foreign, } CompactReply, Answer; External(router::Response), WithBody(Arc<(CompactReply, Value)>) }
 either! { /** A disk. */ #[derive(Default)] Disk { /** Not yet initialized. */ #[default] Blank, } AnyDisk, Whole<Plain> }
 either! { /** A write to a disk. */ Write {} AnyWrite, Plain }
@@ -285,6 +285,7 @@ impl Protocol for Actor {
     type Disk = Disk;
     type Monitor = ActorMonitor;
     const TRACES_DETAILS: bool = true;
+    const PACKS_HISTORY: bool = true;
     const CARRIERS: Option<Carriers<Self>> = Some(bodies::CARRIERS);
 
     fn format(&self) -> Disk {
@@ -462,12 +463,12 @@ impl Protocol for Actor {
             _ => None,
         }
     }
-    #[inline]
+    #[inline(always)] // it runs after each event
     fn role_changes(&self) -> RoleChanges {
         match self {
             Self::Builtin(node) => node.role_changes(),
             Self::Python(node) => node.role_changes(),
-            Self::Snapshot(node) => node.role_changes(),
+            Self::Snapshot(node) => role_changes_of(node),
             Self::Host(_) => RoleChanges::Anytime,
             Self::External => RoleChanges::AtStart,
         }
@@ -590,6 +591,24 @@ impl Protocol for Actor {
             Msg::External(line) => Some(line.text.len() as u64),
         }
     }
+    #[inline(always)]
+    fn sharing_hash_of_call(call: &Call) -> Option<u64> {
+        match call {
+            Call::Builtin(call) => call.sharing_hash(),
+            Call::WithBody(relayed) => Some(relayed.sharing_hash()),
+            Call::Python(call) => Some(Fingerprint::of(call)),
+            Call::External(_) => None,
+        }
+    }
+    #[inline]
+    fn sharing_hash_of_reply(reply: &Reply) -> Option<u64> {
+        match reply {
+            Reply::Builtin(reply) => reply.sharing_hash(),
+            Reply::WithBody(both) => Some(both.0.sharing_hash()? ^ Fingerprint::of(&both.1)),
+            Reply::Python(reply) => Some(Fingerprint::of(reply)),
+            Reply::Foreign | Reply::External(_) => None,
+        }
+    }
     fn outcome(reply: &Reply) -> Outcome {
         match reply {
             Reply::Builtin(reply) => reply.outcome(),
@@ -599,6 +618,12 @@ impl Protocol for Actor {
             Reply::Foreign => Outcome::Fail,
         }
     }
+}
+
+/// Ends the recursion of [`Actor::role_changes`], which could otherwise not be inlined.
+#[inline(never)]
+fn role_changes_of(recorder: &Snapshot<Actor>) -> RoleChanges {
+    recorder.role_changes()
 }
 
 /// Converts a message between a built-in node and a Python node. A conversion error stops the run.
@@ -615,6 +640,9 @@ pub struct ActorMonitor {
     builtin: BuiltinMonitor,
     /// These hold functions, so the Python package saves them.
     pub memories: Vec<Memory>,
+    /// In the model checker, if a crash could interrupt the latest handler: its node, the number of its writes, and the
+    /// memories from before it.
+    interruptible: Option<(NodeId, usize, Vec<Memory>)>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -628,7 +656,7 @@ impl Serialize for ActorMonitor {
 
 impl<'de> Deserialize<'de> for ActorMonitor {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Ok(Self { builtin: BuiltinMonitor::deserialize(deserializer)?, memories: Vec::new() })
+        Ok(Self { builtin: BuiltinMonitor::deserialize(deserializer)?, ..Self::default() })
     }
 }
 
@@ -660,6 +688,27 @@ impl Monitor<Actor> for ActorMonitor {
 
     fn expects_atomic_handlers(&self) -> bool {
         self.memories.iter().any(Memory::expects_atomic_handlers)
+    }
+
+    fn forget_states(&mut self, earlier: Self) {
+        for (memory, earlier) in self.memories.iter_mut().zip(earlier.memories) {
+            if memory.expects_atomic_handlers() {
+                *memory = earlier;
+            }
+        }
+    }
+
+    /// A crash that undoes more than the latest step equals an earlier crash, which the search visits too. So the
+    /// properties that remember states are not checked after it.
+    fn before_step(&mut self, node: NodeId, kind: StepKind, writes: usize) {
+        match (self.interruptible.take(), kind) {
+            _ if writes == 0 => {}
+            (_, StepKind::Handler) => self.interruptible = Some((node, writes, self.memories.clone())),
+            (Some((latest, written, memories)), _) if latest == node && writes <= written => {
+                self.forget_states(Self { memories, ..Self::default() });
+            }
+            _ => self.memories.retain(|memory| !memory.expects_atomic_handlers()),
+        }
     }
 
     fn check_responses(&mut self, view: &View<'_, Actor>, node: NodeId, completed: &[(&Call, &Reply)]) {

@@ -68,3 +68,41 @@ pub fn describe(request: &Value, reply: Option<&Reply>) -> Operation {
     let kind = known.map_or_else(|| Label::Owned(kind.into()), Label::Borrowed);
     Operation { kind, key: key.clone(), argument, result, ..Operation::default() }
 }
+
+/// A serde adapter that lets equal calls share their memory. In a run, the tiers of a system share each request.
+pub mod interned {
+    #![expect(clippy::disallowed_types, reason = "the set is never iterated")]
+    use std::cell::RefCell;
+    use std::collections::HashSet;
+
+    use distlab_data::Deserialize;
+    use distlab_protocols::Relayed;
+    pub use distlab_sim::basic::Write;
+    use serde::Deserializer;
+
+    thread_local! { static KNOWN: RefCell<Option<HashSet<Relayed>>> = const { RefCell::new(None) } }
+
+    /// Runs `load`, and interns the calls that it deserializes.
+    pub fn during<R>(load: impl FnOnce() -> R) -> R {
+        let outer = KNOWN.replace(Some(HashSet::new()));
+        let loaded = load();
+        KNOWN.set(outer);
+        loaded
+    }
+
+    /// A call that was deserialized and interned.
+    pub struct Read<T>(pub T);
+
+    impl<'de> Deserialize<'de> for Read<Relayed> {
+        fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+            let call = Relayed::deserialize(deserializer)?;
+            Ok(Self(KNOWN.with_borrow_mut(|known| {
+                let Some(known) = known else { return call };
+                known.get(&call).cloned().unwrap_or_else(|| {
+                    known.insert(call.clone());
+                    call
+                })
+            })))
+        }
+    }
+}

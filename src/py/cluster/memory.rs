@@ -16,7 +16,7 @@ use distlab_sim::{Broken, NodeId, Outcome, Protocol, View};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 
-use crate::actor::{Actor, Call, Reply};
+use crate::actor::{Actor, ActorMonitor, Call, Reply};
 use crate::context::HandlerEnv;
 use crate::owner::Owned;
 use crate::reports::{Reader, Seen};
@@ -93,6 +93,21 @@ impl Clone for UserMemory {
 }
 
 impl Memory {
+    /// Returns a memory for each property: the one that it has in `monitor`, the one in `saved`, or an empty one.
+    pub fn of_all(
+        monitor: Option<&ActorMonitor>,
+        properties: Vec<Object<'_>>,
+        saved: Option<&Bound<'_, PyDict>>,
+    ) -> PyResult<Vec<Self>> {
+        let earlier = monitor.map_or(&[][..], |monitor| &monitor.memories);
+        let memory = |property: Object<'_>| {
+            let bytes = saved.map(|saved| saved.get_item(property.get_item("name")?)).transpose()?.flatten();
+            let bytes: Option<Vec<u8>> = bytes.map(|bytes| bytes.extract()).transpose()?;
+            Self::new(&property, earlier, bytes.as_deref())
+        };
+        properties.into_iter().map(memory).collect()
+    }
+
     /// Creates the memory of a property: a copy of the one among `earlier` with the same name and function, the one
     /// that was `saved`, or an empty one.
     pub fn new(description: &Object<'_>, earlier: &[Self], saved: Option<&[u8]>) -> PyResult<Self> {

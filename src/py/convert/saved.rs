@@ -7,6 +7,9 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::errors::class::{SaveFileError, SerializationError};
+use super::room;
+
+const LOADING: &str = "loading this file";
 
 /// Serializes a value to the contents of a file. `kind` is a single word that names the kind of object.
 pub fn save<T: Serialize + ?Sized>(kind: &str, value: &T) -> PyResult<Vec<u8>> {
@@ -37,7 +40,13 @@ pub fn load<T: DeserializeOwned>(kind: &str, saved: &[u8]) -> PyResult<T> {
 pub fn load_new<T: DeserializeOwned>(kind: &str, saved: &[u8]) -> PyResult<T> {
     let refused = |error: file::OpenError| SaveFileError::new_err(error.to_string());
     let body = body(kind, saved)?;
-    match (distlab_data::read_known(&body), file::later_version(saved)) {
+    let mut room = Ok(());
+    let read = distlab_data::read_within(&body, &mut |bytes| {
+        room = room::require(bytes, LOADING);
+        room.is_ok()
+    });
+    room?;
+    match (read, file::later_version(saved)) {
         (Err(_) | Ok((_, false)), Some(version)) => {
             Err(refused(file::OpenError::Unknown(version.to_owned())))
         }
@@ -47,7 +56,12 @@ pub fn load_new<T: DeserializeOwned>(kind: &str, saved: &[u8]) -> PyResult<T> {
 
 /// Returns the decompressed body of the output of [`save`].
 pub fn body(kind: &str, saved: &[u8]) -> PyResult<Vec<u8>> {
-    file::open(kind, saved).map_err(|error| SaveFileError::new_err(error.to_string()))
+    let mut room = Ok(());
+    let body = file::open_within(kind, saved, &mut |bytes| {
+        room = room::require(bytes.saturating_mul(2), LOADING); // the body, and the texts that are copied from it
+        room.is_ok()
+    });
+    room.and(body.map_err(|error| SaveFileError::new_err(error.to_string())))
 }
 
 /// Deserializes a value from the decompressed body of a file.

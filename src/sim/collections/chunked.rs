@@ -2,7 +2,8 @@
 use std::hash::{Hash, Hasher};
 
 use distlab_data::{Deserialize, Serialize};
-use serde::Serializer;
+use serde::de::{SeqAccess, Visitor};
+use serde::{Deserializer, Serializer};
 use triomphe::Arc;
 
 /// The number of items per allocation. A clone increments one reference count per chunk, and the first write
@@ -11,8 +12,7 @@ const CHUNK: usize = 256;
 
 /// A list stored in chunks, all of which are full except the last. Clones share a chunk until one of them
 /// modifies it.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
-#[serde(from = "Vec<T>", bound(deserialize = "T: Clone + Deserialize<'de>"))]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Chunked<T> {
     chunks: Vec<Arc<Vec<T>>>,
     len: usize,
@@ -98,6 +98,12 @@ impl<T: Clone> Chunked<T> {
             None => self.iter_from(index).cloned().collect::<Vec<_>>().into(),
         }
     }
+    /// Passes each item to `take`. Only those that a clone shares are cloned.
+    pub(crate) fn consume(self, mut take: impl FnMut(T)) {
+        for chunk in self.chunks {
+            Arc::unwrap_or_clone(chunk).into_iter().for_each(&mut take);
+        }
+    }
     /// Iterates over all items.
     pub fn iter(&self) -> impl Iterator<Item = &T> {
         self.chunks.iter().flat_map(|chunk| chunk.iter())
@@ -135,6 +141,33 @@ impl<T: Clone + Serialize> Serialize for Chunked<T> {
         let mut list = serializer.serialize_seq(Some(self.len()))?;
         self.iter().try_for_each(|item| list.serialize_element(item))?;
         list.end()
+    }
+}
+
+/// Reads the items straight into their chunks, since a copy would double the memory of a long list.
+impl<'de, T: Clone + Deserialize<'de>> Deserialize<'de> for Chunked<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let mut list = Self::new();
+        deserializer.deserialize_seq(EachItem(&mut |item| list.push(item)))?;
+        Ok(list)
+    }
+}
+
+/// A visitor of a sequence, which passes each item to a function.
+pub(crate) struct EachItem<'a, T>(pub &'a mut dyn FnMut(T));
+
+impl<'de, T: Deserialize<'de>> Visitor<'de> for EachItem<'_, T> {
+    type Value = ();
+
+    fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("a sequence")
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<(), A::Error> {
+        while let Some(item) = items.next_element()? {
+            (self.0)(item);
+        }
+        Ok(())
     }
 }
 

@@ -92,6 +92,13 @@ pub trait Monitor<P: Protocol>: Data + Default {
     fn expects_atomic_handlers(&self) -> bool {
         false
     }
+    /// Forgets the states that it has seen since it was `earlier`.
+    #[doc(hidden)]
+    fn forget_states(&mut self, _earlier: Self) {}
+    /// Precedes each check in the model checker, if the monitor expects atomic handlers. `writes` is the number of
+    /// writes of a handler that a crash may undo, or of those that a crash has undone and no output had overtaken.
+    #[doc(hidden)]
+    fn before_step(&mut self, _node: NodeId, _kind: StepKind, _writes: usize) {}
     /// Observes the operations that `node` has completed: after each step, and when its disk releases responses.
     #[doc(hidden)]
     fn check_responses(&mut self, _view: &View<'_, P>, _node: NodeId, _completed: &[(&P::Call, &P::Reply)]) {}

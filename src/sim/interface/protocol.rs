@@ -145,6 +145,19 @@ pub trait Protocol: Data {
     /// Whether the trace uses `traced_message` and `trace_state`. Otherwise their recorders are not compiled.
     #[doc(hidden)]
     const TRACES_DETAILS: bool = false;
+    /// Whether a long history is stored in compact blocks. [`History::ops`](crate::History::ops) then has to copy it.
+    #[doc(hidden)]
+    const PACKS_HISTORY: bool = false;
+    /// Returns a cheap hash of a call if an equal one can take its place in a history, as it holds no ghost state.
+    #[doc(hidden)]
+    fn sharing_hash_of_call(_call: &Self::Call) -> Option<u64> {
+        None
+    }
+    /// Like [`sharing_hash_of_call`](Self::sharing_hash_of_call), for a response.
+    #[doc(hidden)]
+    fn sharing_hash_of_reply(_reply: &Self::Reply) -> Option<u64> {
+        None
+    }
     /// Records the part of the state that plots show. It is called after every event, unless it has recorded
     /// nothing at the node's start. It must be cheap, and call no user-supplied code.
     #[doc(hidden)]

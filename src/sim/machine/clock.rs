@@ -23,7 +23,7 @@ pub struct Clock {
 
 impl Clock {
     /// Returns the clock's reading at world time `now`.
-    #[inline]
+    #[inline(always)]
     pub fn reading(&self, now: Time) -> Reading {
         self.counter_at(now).saturating_add(self.offset)
     }
@@ -36,7 +36,7 @@ impl Clock {
     }
 
     /// Returns the value of the counter at world time `now`.
-    #[inline]
+    #[inline(always)]
     pub fn counter_at(&self, now: Time) -> i64 {
         let passed = now.saturating_sub(self.since);
         if self.frozen {

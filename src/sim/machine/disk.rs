@@ -183,6 +183,12 @@ impl<P: Protocol> Disk<P> {
         self.outbox.is_empty() && self.written == self.synced
     }
 
+    /// Returns `true` if each write is durable at once, whatever a handler does.
+    pub(crate) fn is_calm(&self, model: &DiskModel) -> bool {
+        (self.is_settled() && self.durable() && self.needs_no_undo(model))
+            && (self.variations.is_none() && model.speed.is_none() && !self.full)
+    }
+
     /// Registers a write that `inverse` undoes. `handler` is the number of the event that has made it.
     pub(crate) fn wrote(&mut self, inverse: <P::Disk as Storage>::Write, model: &DiskModel, handler: u64) {
         if self.needs_no_undo(model) {
@@ -298,12 +304,17 @@ impl<P: Protocol> Disk<P> {
     /// Returns the number of writes so far, and whether only the variations let a crash interrupt the latest handler.
     pub(crate) fn latest_handler(&self, model: &DiskModel) -> (WriteCount, bool) {
         let can_interrupt = self.variations.as_ref().is_some_and(|varied| varied.can_interrupt(self.written));
-        (self.written, can_interrupt && model.fsync && self.is_instant_unvaried(model))
+        (self.written, can_interrupt && self.is_only_varied(model))
+    }
+
+    /// Returns `true` if a crash could lose no write without the variations.
+    pub(crate) fn is_only_varied(&self, model: &DiskModel) -> bool {
+        self.variations.is_some() && model.fsync && self.is_instant_unvaried(model)
     }
 
     /// Makes durable the writes that the disk's variations let survive a power loss.
     pub(crate) fn keep_prefix(&mut self, model: &DiskModel) {
-        let spares_atomic = model.fsync && self.is_instant_unvaried(model);
+        let spares_atomic = self.is_only_varied(model);
         if let (Some(variations), Some((first, _))) = (&mut self.variations, self.undo.front()) {
             let surviving = variations.surviving((first - 1, self.written), spares_atomic);
             self.discarded = self.discarded.filter(|_| surviving < *first);

@@ -65,7 +65,13 @@ impl DiskVariations {
 
     /// Returns `true` if a crash could interrupt the latest handler, after which the count is `written`.
     pub fn can_interrupt(&self, written: WriteCount) -> bool {
-        !self.is_stepwise && self.split.1 == written && written > self.finished.max(self.overtaken.1)
+        self.is_stepwise || self.split.1 == written && written > self.finished.max(self.overtaken.1)
+    }
+
+    /// Returns `true` if a crash has lost some of the `written` writes, and no output had overtaken those. Without
+    /// stepwise syncs, [`can_interrupt`](Self::can_interrupt) has tested the latter.
+    pub fn is_unseen_loss(&self, written: WriteCount, lost: WriteCount) -> bool {
+        lost > 0 && (!self.is_stepwise || self.overtaken.1 + lost <= written)
     }
 
     /// Returns the count up to which writes survive a power loss. Those up to `durable` do in any case. With

@@ -2,9 +2,13 @@
 //! its deadline. When its old entry is popped from the event queue, the entry is queued again for the new
 //! deadline.
 use std::cmp::Ordering;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
+use std::hash::Hash;
 
 use distlab_data::{Deserialize, Serialize};
+use indexmap::IndexMap;
+use indexmap::map::Entry;
+use rustc_hash::FxBuildHasher;
 use serde::Serializer;
 
 use super::backlog::NewTimes;
@@ -30,28 +34,28 @@ struct Slot<T> {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(from = "VecDeque<Slot<T>>")]
 struct Slots<T> {
-    /// Sorted by name.
+    /// Sorted by name. It is empty while `hashed` is not.
     list: VecDeque<Slot<T>>,
-    /// Slots whose insertion into `list` would have moved more than [`MAX_MOVED`] others.
-    overflow: BTreeMap<T, Slot<T>>,
+    /// Takes all slots when `list` is full, as with a timeout for each request. That saves a tenth of such a run.
+    hashed: IndexMap<T, Slot<T>, FxBuildHasher>,
 }
 
-/// The maximum number of slots that arming a timer moves.
-const MAX_MOVED: usize = 32;
+/// The maximum number of slots that are searched by comparing names.
+const MAX_LISTED: usize = 32;
 
 impl<T> From<VecDeque<Slot<T>>> for Slots<T> {
     fn from(list: VecDeque<Slot<T>>) -> Self {
-        Self { list, overflow: BTreeMap::new() }
+        Self { list, hashed: IndexMap::default() }
     }
 }
 
-impl<T: Ord + Serialize> Serialize for Slots<T> {
+impl<T: Ord + Hash + Serialize> Serialize for Slots<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         self.iter().collect::<Vec<_>>().serialize(serializer)
     }
 }
 
-impl<T: Ord> Slots<T> {
+impl<T: Ord + Hash> Slots<T> {
     fn find(&self, name: &T) -> Result<usize, usize> {
         // Probe the last slot first: names are often increasing numbers, and the newest is looked up most.
         let (mut low, mut high) = (0, self.list.len());
@@ -68,30 +72,27 @@ impl<T: Ord> Slots<T> {
     }
 
     fn get(&self, name: &T) -> Option<&Slot<T>> {
-        self.find(name).map_or_else(|_| self.overflow.get(name), |index| self.list.get(index))
+        self.find(name).map_or_else(|_| self.hashed.get(name), |index| self.list.get(index))
     }
 
     fn get_mut(&mut self, name: &T) -> Option<&mut Slot<T>> {
         match self.find(name) {
             Ok(index) => self.list.get_mut(index),
-            Err(_) => self.overflow.get_mut(name),
+            Err(_) => self.hashed.get_mut(name),
         }
     }
 
     /// Returns all slots in the order of their names.
     fn iter(&self) -> impl Iterator<Item = &Slot<T>> {
-        let (mut list, mut overflow) = (self.list.iter().peekable(), self.overflow.values().peekable());
-        std::iter::from_fn(move || {
-            overflow
-                .next_if(|it| list.peek().is_none_or(|first| it.name < first.name))
-                .or_else(|| list.next())
-        })
+        let mut hashed: Vec<_> = self.hashed.values().collect();
+        hashed.sort_unstable_by_key(|slot| &slot.name);
+        self.list.iter().chain(hashed)
     }
 }
 
 /// All timers of a node, sorted by name.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(bound(serialize = "T: Ord + Serialize", deserialize = "T: Deserialize<'de>"))]
+#[serde(bound(serialize = "T: Ord + Hash + Serialize", deserialize = "T: Deserialize<'de>"))]
 pub struct Timers<T> {
     slots: Slots<T>,
     idle: usize,
@@ -124,21 +125,25 @@ pub enum Due {
     Stale,
 }
 
-impl<T: Ord + Clone> Timers<T> {
+impl<T: Ord + Hash + Clone> Timers<T> {
     /// Arms a timer. Returns `true` if the caller must add an entry at `(at, number)` to the event queue.
     pub fn arm(&mut self, name: T, due: i64, span: (i64, i64), at: Time, number: u64) -> bool {
         let found = self.slots.find(&name);
-        let Slots { list, overflow } = &mut self.slots;
+        let Slots { list, hashed } = &mut self.slots;
         let new = |name| Slot { name, due: None, span, at, number, queued: None };
         let (slot, is_new) = match found {
             Ok(index) => (&mut list[index], false),
-            Err(index) if index.min(list.len() - index) <= MAX_MOVED && !overflow.contains_key(&name) => {
+            Err(index) if list.len() < MAX_LISTED && hashed.is_empty() => {
                 list.insert(index, new(name));
                 (&mut list[index], true)
             }
             Err(_) => {
-                let is_new = !overflow.contains_key(&name);
-                (overflow.entry(name).or_insert_with_key(|name| new(name.clone())), is_new)
+                while let Some(slot) = list.pop_front() {
+                    hashed.insert(slot.name.clone(), slot);
+                }
+                let entry = hashed.entry(name);
+                let is_new = matches!(entry, Entry::Vacant(_));
+                (entry.or_insert_with_key(|name| new(name.clone())), is_new)
             }
         };
         self.idle -= usize::from(!is_new && slot.due.is_none());
@@ -172,10 +177,7 @@ impl<T: Ord + Clone> Timers<T> {
 
     /// Handles a timer entry that was popped from the event queue at `(at, number)`.
     pub fn on_entry_popped(&mut self, name: &T, at: Time, number: u64) -> Due {
-        // When names are increasing numbers, the first slot is usually the next to expire.
-        let is_first = self.slots.list.front().is_some_and(|it| it.name == *name);
-        let found = if is_first { self.slots.list.front_mut() } else { self.slots.get_mut(name) };
-        let Some(slot) = found else { return Due::Stale };
+        let Some(slot) = self.slots.get_mut(name) else { return Due::Stale };
         if slot.queued != Some((at, number)) {
             return Due::Stale;
         }
@@ -204,7 +206,8 @@ impl<T: Ord + Clone> Timers<T> {
 
     /// Returns the timer that the node's clock reaches first, with its deadline as a value of the counter.
     pub(crate) fn next_due(&self) -> Option<(&T, i64)> {
-        let armed = self.slots.iter().filter(|slot| slot.due.is_some() && slot.span != WHEN_DONE);
+        let slots = self.slots.list.iter().chain(self.slots.hashed.values());
+        let armed = slots.filter(|slot| slot.due.is_some() && slot.span != WHEN_DONE);
         let first = armed.min_by_key(|slot| (slot.due, slot.number))?;
         Some((&first.name, first.due?))
     }
@@ -234,7 +237,7 @@ impl<T: Ord + Clone> Timers<T> {
     /// queue.
     pub fn reclock(&mut self, now: Time, time_of: impl Fn(i64) -> Option<Time>) -> Vec<(T, Time, u64)> {
         let mut needed = Vec::new();
-        for slot in self.slots.list.iter_mut().chain(self.slots.overflow.values_mut()) {
+        for slot in self.slots.list.iter_mut().chain(self.slots.hashed.values_mut()) {
             let Some(due) = slot.due.filter(|_| slot.span != WHEN_DONE) else { continue };
             slot.at = time_of(due).map_or(Time::MAX, |at| at.max(now));
             if slot.needs_entry() {
@@ -248,7 +251,7 @@ impl<T: Ord + Clone> Timers<T> {
     /// Moves the timers of tasks to their new ends. Returns the entries of the event queue that must come earlier.
     pub(crate) fn reschedule_work(&mut self, ends: &NewTimes) -> NewTimes {
         let mut moved = NewTimes::new();
-        for slot in self.slots.list.iter_mut().chain(self.slots.overflow.values_mut()) {
+        for slot in self.slots.list.iter_mut().chain(self.slots.hashed.values_mut()) {
             let Some(&end) = ends.get(&slot.number) else { continue };
             slot.at = end;
             if let Some((at, entry)) = slot.queued.as_mut().filter(|(at, _)| *at > end) {
@@ -262,19 +265,21 @@ impl<T: Ord + Clone> Timers<T> {
     /// Drops idle slots periodically, so that names that are used only once do not accumulate. A slot is kept
     /// while it has an entry in the event queue. The cost is amortized constant, because the next sweep waits
     /// until the number of slots has doubled.
+    #[inline]
     fn sweep(&mut self) {
-        let Slots { list, overflow } = &mut self.slots;
-        let is_used = |it: &Slot<T>| it.due.is_some() || it.queued.is_some();
-        while list.len() > SWEEP && list.front().is_some_and(|it| !is_used(it)) {
-            list.pop_front();
-            self.idle -= 1;
-        }
         if self.idle > self.sweep_at {
-            list.retain(is_used);
-            overflow.retain(|_, it| is_used(it));
-            self.idle = list.iter().chain(overflow.values()).filter(|it| it.due.is_none()).count();
-            self.sweep_at = SWEEP.max(2 * (list.len() + overflow.len()));
+            self.drop_unused();
         }
+    }
+
+    #[cold]
+    fn drop_unused(&mut self) {
+        let Slots { list, hashed } = &mut self.slots;
+        let is_used = |it: &Slot<T>| it.due.is_some() || it.queued.is_some();
+        list.retain(is_used);
+        hashed.retain(|_, it| is_used(it));
+        self.idle = list.iter().chain(hashed.values()).filter(|it| it.due.is_none()).count();
+        self.sweep_at = SWEEP.max(2 * (list.len() + hashed.len()));
     }
 }
 

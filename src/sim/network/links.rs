@@ -272,6 +272,27 @@ impl Links {
         }
     }
 
+    /// Returns `true` if each message arrives once, after a delay that depends only on its link.
+    pub(crate) fn is_calm(&self) -> bool {
+        let network = &self.network;
+        (self.cut.is_empty() && self.fronts.is_empty() && self.told.is_empty())
+            && [network.loss, network.duplicate] == [Probability::NEVER; 2]
+            && !(network.fifo || network.needs_sizes())
+    }
+
+    /// Draws the delay of a message between two machines while the links are [calm](Self::is_calm).
+    #[inline]
+    pub(crate) fn calm_delay(&mut self, from: NodeId, to: NodeId) -> Time {
+        let latency = match &self.network.latency {
+            crate::Distribution::Constant(latency) => *latency,
+            random => {
+                let link = self.used.entry((from, to)).or_insert_with(|| Link::new(self.seed, from, to));
+                random.sample(&mut link.rng)
+            }
+        };
+        self.network.places.as_ref().map_or(latency, |places| latency.saturating_add(places.delay(from, to)))
+    }
+
     /// Appends scripted outcomes for the next messages from `from` to `to`.
     pub(crate) fn script_fates(
         &mut self,

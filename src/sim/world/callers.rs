@@ -34,10 +34,10 @@ impl<P: Protocol> Core<P> {
 
     /// Returns the operations of `kind` at a node that have no response, and are not about to be delivered.
     pub(super) fn unanswered_calls(&mut self, id: NodeId, current: u32, kind: &'static str) -> Vec<OpId> {
-        let (ops, first) = (self.history.ops(), self.first_unanswered.get(&(id, kind)).copied().unwrap_or(0));
+        let (ops, first) = (&self.history, self.first_unanswered.get(&(id, kind)).copied().unwrap_or(0));
         let mut found = Vec::new();
         for (index, op) in (first..).zip(ops.iter_from(first)) {
-            if op.node == id && op.answer.is_none() && label(&op.call) == kind {
+            if op.node == id && op.answer.is_none() && label(op.call) == kind {
                 found.push(OpId(index as u64));
             }
         }
@@ -64,8 +64,9 @@ impl<P: Protocol> Core<P> {
 
     /// Queues the call of an operation again, if it was made at this node and has no response.
     pub(super) fn repeat_call(&mut self, id: NodeId, incarnation: u32, op: OpId) {
-        if let Some(pending) = self.history.op(op).filter(|op| op.node == id && op.answer.is_none()) {
-            self.queue_delayed(id, incarnation, Input::Call(op, pending.call.clone()));
+        if let Some(pending) = self.history.get(op).filter(|op| op.node == id && op.answer.is_none()) {
+            let call = pending.call.clone();
+            self.queue_delayed(id, incarnation, Input::Call(op, call));
         }
     }
 }

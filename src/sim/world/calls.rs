@@ -17,7 +17,7 @@ use crate::interface::joining::{CallContext, CallResult, Calls, Carriers, Envelo
 use crate::machine::node::Machine;
 use crate::network::transfer::Transfer;
 use crate::{
-    Cx, Error, Fault, Input, NO_LOAD, NodeId, Op, OpId, Order, Outcome, Protocol, RowKind, Time, Value,
+    Cx, Error, Fault, Input, NO_LOAD, NodeId, Op, OpId, OpRef, Order, Outcome, Protocol, RowKind, Time, Value,
 };
 
 /// A call whose result has not reached its caller.
@@ -107,12 +107,8 @@ impl<P: Protocol> Calls for Port<'_, P> {
             OpenCall { caller, callee, tag, parent, is_delivered: false, is_abandoned: false, context };
         joined.open.insert(id, call);
         if self.admit_effect() {
-            self.machine.disk.note_output(self.core.metrics.events, Order::AfterWrites);
-            self.send_ordered(
-                Order::AfterWrites,
-                callee,
-                (carriers::<P>().seal)(Envelope::Call { id, request }),
-            );
+            let msg = (carriers::<P>().seal)(Envelope::Call { id, request });
+            self.send_output(Order::AfterWrites, callee, msg);
             if let Some(timeout) = timeout {
                 self.core.queue.push(self.core.now.saturating_add(timeout), Event::CallTimeout(id));
             }
@@ -157,10 +153,10 @@ impl<P: Protocol> Port<'_, P> {
         let (id, joined) = (self.id, self.joined());
         let to = joined.peer(id, local);
         if matches!(joined.handling.attached, Value::Null) {
-            return self.send_ordered(order, to, msg);
+            return self.send_output(order, to, msg);
         }
         let body = std::mem::take(&mut joined.handling.attached);
-        self.send_ordered(order, to, (carriers::<P>().message_with)(msg, body));
+        self.send_output(order, to, (carriers::<P>().message_with)(msg, body));
     }
 
     /// Returns `reply` with the body that the handler has attached.
@@ -173,15 +169,15 @@ impl<P: Protocol> Port<'_, P> {
     }
 
     /// Calls the handler for an input of the world, with the ids of the node's part. Returns whether one was called.
-    #[inline(never)]
+    #[inline(always)] // most callers of `dispatch_as` know the kind of input
     pub(super) fn handle_in_part(
         &mut self,
         (state, disk): (&mut P, &mut P::Disk),
+        now: crate::Reading,
         writes: Option<&Cell<u64>>,
         input: Input<P>,
     ) -> Result<bool, Error> {
-        let (node, now) = (self.id, self.machine.clock.reading(self.core.now));
-        let joined = self.joined();
+        let (node, joined) = (self.id, self.joined());
         (joined.handling.op, joined.handling.attached) = (None, Value::Null);
         let Member { part, local, .. } = joined.members[node.index()];
         // Each arm calls its handler, because building a translated input would copy the message.
@@ -230,7 +226,7 @@ impl<P: Protocol> Port<'_, P> {
     }
 
     /// Makes the request of a call an operation of this part. Returns `None` for a duplicate.
-    #[inline(always)]
+    #[inline(never)]
     fn accept_call(
         &mut self,
         state: &P,
@@ -267,7 +263,7 @@ impl<P: Protocol> Core<P> {
         let now = self.now;
         let Some(joined) = self.joined_mut() else { return };
         let (count, part) = (joined.members.len() as u32, joined.part_of_mut(node));
-        let Some(Op { call, answer: Some((_, reply)), .. }) = part.history.answer(op, now, reply) else {
+        let Some(OpRef { call, answer: Some((_, reply)), .. }) = part.history.answer(op, now, reply) else {
             return;
         };
         if let Some(metrics) = &mut part.metrics {

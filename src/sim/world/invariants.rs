@@ -7,7 +7,7 @@ use super::{Core, World};
 use crate::error::{Error, Violation};
 use crate::machine::disk::WriteCount;
 use crate::machine::node::Node;
-use crate::recorders::history::Op;
+use crate::recorders::history::OpRef;
 use crate::{Broken, Monitor, NodeId, NodeView, OpId, Protocol, Step, StepKind, Storage, Time, View};
 
 /// Selects the invariants to check.
@@ -125,7 +125,7 @@ impl<P: Protocol> World<P> {
         let (nodes, now) = (&self.nodes, self.core.now);
         let get = &|id: NodeId| nodes.get(id.index()).map(|node| node_view(node, now));
         let ops = ops.iter().filter_map(|op| self.core.op_at(node, *op));
-        let completed: Vec<_> = ops.filter_map(|op| Some((&op.call, op.reply()?))).collect();
+        let completed: Vec<_> = ops.filter_map(|op| Some((op.call, op.reply()?))).collect();
         watch.monitor.check_responses(
             &View { len: nodes.len() as u32, now: Some(now), get },
             node,
@@ -138,14 +138,14 @@ impl<P: Protocol> World<P> {
         let Some(watch) = self.watch.as_mut().filter(|watch| watch.monitor.expects_atomic_handlers()) else {
             return;
         };
-        if let Some((previous, written, before)) = watch.latest.take() {
-            if let Some(variations) = &mut self.nodes[previous.index()].machine.disk.variations {
-                variations.finished = written;
-            }
-            let has_lost_writes =
-                (previous, kind) == (node, StepKind::Crash) && !self.core.collected.is_empty();
-            if let Some(before) = before.filter(|_| has_lost_writes) {
-                watch.monitor = before;
+        if let Some((previous, written, before)) = watch.latest.take()
+            && let Some(variations) = &mut self.nodes[previous.index()].machine.disk.variations
+        {
+            variations.finished = written;
+            let lost =
+                if (previous, kind) == (node, StepKind::Crash) { self.core.collected.len() } else { 0 };
+            if let Some(before) = before.filter(|_| variations.is_unseen_loss(written, lost as WriteCount)) {
+                watch.monitor.forget_states(before);
             }
         }
         let (written, can_interrupt) =
@@ -201,8 +201,8 @@ impl<P: Protocol> World<P> {
 
 impl<P: Protocol> Core<P> {
     /// Returns the operation that `node` knows by this id. Each part of a joined world numbers its own.
-    fn op_at(&self, node: NodeId, op: OpId) -> Option<&Op<P>> {
-        self.joined().map_or(&self.history, |joined| &joined.part_of(node).history).op(op)
+    fn op_at(&self, node: NodeId, op: OpId) -> Option<OpRef<'_, P>> {
+        self.joined().map_or(&self.history, |joined| &joined.part_of(node).history).get(op)
     }
 
     /// Notes for the monitor that `node` is about to respond to `op`, unless that has a response already.

@@ -89,7 +89,7 @@ impl<P: Protocol> World<P> {
             }
             Event::Sync { node, .. } => (*node, PendingKind::Sync),
             Event::Start { node } => (*node, PendingKind::Start),
-            Event::Call { node, op } => (*node, PendingKind::Call(&self.core.history.op(*op)?.call)),
+            Event::Call { node, op } => (*node, PendingKind::Call(self.core.history.get(*op)?.call)),
             Event::Next { client, .. } => (*client, PendingKind::Load),
             Event::Notice { node, incarnation, .. } if !self.is_current(*node, *incarnation) => return None,
             Event::Notice { node, of, .. } => (*node, PendingKind::Notice(*of)),
@@ -255,7 +255,7 @@ impl<P: Protocol> World<P> {
         self.cancel_timer(id, &timer);
         let count = self.nodes.len() as u32;
         let machine = &mut self.nodes[id.index()].machine;
-        Port { id, core: &mut self.core, machine, count, effects: 0 }.set_timer(timer, span);
+        Port { id, core: &mut self.core, machine, count, effects: 0, is_calm: false }.set_timer(timer, span);
         Ok(())
     }
 
@@ -417,7 +417,8 @@ impl<P: Protocol> World<P> {
         let count = self.nodes.len() as u32;
         let node = &mut self.nodes[id.index()];
         if node.is_up() {
-            Port { id, core: &mut self.core, machine: &mut node.machine, count, effects: 0 }.settle();
+            Port { id, core: &mut self.core, machine: &mut node.machine, count, effects: 0, is_calm: false }
+                .settle();
             self.check_released_responses(id);
         }
     }

@@ -6,6 +6,7 @@ mod activity;
 mod background;
 mod callers;
 mod calls;
+mod calm;
 mod details;
 mod expired;
 mod external;

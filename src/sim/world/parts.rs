@@ -144,8 +144,8 @@ impl<P: Protocol> Core<P> {
     /// Adds an operation of the world's history to that of its part.
     #[inline(never)]
     pub(super) fn invoke_in_part(&mut self, id: OpId) {
-        let (Some(joined), Some(op)) = (&mut self.joined, self.history.op(id)) else { return };
-        let local = joined.invoke(op.clone(), Origin::Outside(id));
+        let (Some(joined), Some(op)) = (&mut self.joined, self.history.get(id)) else { return };
+        let local = joined.invoke(op.to_op(), Origin::Outside(id));
         joined.local_ops.push(local);
     }
 

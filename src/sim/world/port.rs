@@ -27,6 +27,8 @@ pub(super) struct Port<'a, P: Protocol> {
     pub(super) count: u32,
     /// The number of effects that the handler has emitted so far.
     pub(super) effects: u64,
+    /// Whether the world is [calm](super::calm).
+    pub(super) is_calm: bool,
 }
 
 impl<P: Protocol> Backend<P> for Port<'_, P> {
@@ -59,11 +61,10 @@ impl<P: Protocol> Backend<P> for Port<'_, P> {
     }
 
     fn send(&mut self, to: NodeId, msg: P::Msg, order: Order) {
-        self.machine.disk.note_output(self.core.metrics.events, order);
         match () {
             () if !self.admit_effect() => {}
             () if self.core.joined().is_some() => self.send_in_part(to, msg, order),
-            () => self.send_ordered(order, to, msg),
+            () => self.send_output(order, to, msg),
         }
     }
 
@@ -261,7 +262,17 @@ impl<P: Protocol> Port<'_, P> {
         self.effects <= self.core.limits.effects
     }
 
+    /// Sends a message of the running handler, and tells the disk of it.
     #[inline(always)] // a call would copy the message
+    pub(super) fn send_output(&mut self, order: Order, to: NodeId, msg: P::Msg) {
+        if self.is_calm && to != self.id && to.0 < self.count {
+            return self.core.send_calm(self.id, to, msg);
+        }
+        self.machine.disk.note_output(self.core.metrics.events, order);
+        self.send_ordered(order, to, msg);
+    }
+
+    #[inline(always)]
     pub(super) fn send_ordered(&mut self, order: Order, to: NodeId, msg: P::Msg) {
         let now = self.core.now;
         let first = match order {
@@ -312,6 +323,21 @@ impl<P: Protocol> Port<'_, P> {
                 metrics.notes.insert(what.clone(), 1);
             }
         });
+    }
+
+    /// Counts the writes that the handler has not emitted, and releases its outputs. Returns the number of its effects.
+    #[inline(always)] // a part of `dispatch`
+    pub(super) fn end_handler<const CALM: bool>(&mut self, writes: u64, has_step: bool) -> u64 {
+        if writes > 0 {
+            self.core.count(self.id, |metrics| metrics.writes += writes);
+        }
+        if has_step {
+            self.core.end_step();
+        }
+        if !CALM {
+            self.settle();
+        }
+        self.effects + writes
     }
 
     /// Releases the messages and replies whose writes are durable, and starts a sync if one is needed. Called
@@ -391,12 +417,15 @@ impl<P: Protocol> Core<P> {
     /// Counts a sent message. Returns its kind if the trace or the metrics need it.
     #[inline(always)] // a part of `transmit`, which a build for size would otherwise call
     pub(super) fn count_sent(&mut self, from: NodeId, msg: &P::Msg) -> &'static str {
-        self.count(from, |metrics| metrics.sent += 1);
         self.node_load.usage(from, self.now).sent += 1;
-        let kind = if self.trace.full() || self.links.network.count_kinds { label(msg) } else { "" };
-        if self.links.network.count_kinds {
-            self.count(from, |metrics| metrics.kinds.count(kind));
-        }
+        let counts_kinds = self.links.network.count_kinds;
+        let kind = if counts_kinds || self.trace.full() { label(msg) } else { "" };
+        self.count(from, |metrics| {
+            metrics.sent += 1;
+            if counts_kinds {
+                metrics.kinds.count(kind);
+            }
+        });
         kind
     }
 

@@ -144,6 +144,15 @@ impl<T> Queue<T> {
         number
     }
 
+    /// Adds an event at time `at`, and returns its vacant slot, which the caller must fill. Unlike with
+    /// [`push`](Self::push), a message is then copied only once.
+    #[inline(always)]
+    pub(crate) fn reserve(&mut self, at: Time) -> &mut Option<T> {
+        let number = self.number();
+        let slot = self.allocate(at, number);
+        &mut self.slab[slot]
+    }
+
     /// Adds `event` at time `at` with a sequence number that was allocated earlier.
     #[inline(always)] // the event is then built in its slot
     pub fn push_numbered(&mut self, at: Time, number: u64, event: T) {
@@ -153,12 +162,9 @@ impl<T> Queue<T> {
     }
 
     /// Adds a key, and returns the index of its vacant slot.
+    #[inline(never)]
     fn allocate(&mut self, at: Time, number: u64) -> usize {
-        let slot = self.free.pop().unwrap_or_else(|| {
-            assert!(self.slab.len() < MAX_PENDING, "at most {MAX_PENDING} events can be pending");
-            self.slab.push(None);
-            (self.slab.len() - 1) as u32
-        });
+        let slot = self.free.pop().unwrap_or_else(|| self.add_slot());
         let key = key(at, number, slot);
         self.len += 1;
         if key > self.limit {
@@ -166,10 +172,22 @@ impl<T> Queue<T> {
         } else {
             self.front.add(key);
             if self.front.keys().len() > MAX_FRONT {
-                self.redistribute(self.keys().collect());
+                self.spill_front();
             }
         }
         slot as usize
+    }
+
+    #[cold]
+    fn add_slot(&mut self) -> u32 {
+        assert!(self.slab.len() < MAX_PENDING, "at most {MAX_PENDING} events can be pending");
+        self.slab.push(None);
+        (self.slab.len() - 1) as u32
+    }
+
+    #[cold]
+    fn spill_front(&mut self) {
+        self.redistribute(self.keys().collect());
     }
 
     /// Returns the time of the earliest event.
@@ -346,7 +364,7 @@ impl Front {
         &self.keys[self.popped..]
     }
 
-    #[inline]
+    #[inline(always)] // a part of `allocate`
     fn add(&mut self, key: Key) {
         let keys = &self.keys[self.popped..];
         if keys.last().is_none_or(|last| *last < key) {
@@ -402,6 +420,7 @@ impl Front {
         self.keys.sort_unstable();
     }
 
+    #[inline(never)]
     fn compact(&mut self) {
         self.keys.drain(..self.popped);
         self.popped = 0;

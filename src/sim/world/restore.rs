@@ -121,7 +121,7 @@ impl<P: Protocol> World<P> {
             machine.processor.backlog.clear();
             let id = NodeId(index as u32);
             *self.core.node_load.levels(id, self.core.now) = Levels::default();
-            let mut port = Port { id, core: &mut self.core, machine, count, effects: 0 };
+            let mut port = Port { id, core: &mut self.core, machine, count, effects: 0, is_calm: false };
             timers.into_iter().for_each(|(timer, span)| port.set_timer(timer, span));
             self.record_state(id);
         }

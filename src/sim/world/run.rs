@@ -2,6 +2,7 @@
 use std::cell::Cell;
 use std::hash::Hash;
 
+use super::calm::ends_calm;
 use super::port::{Port, size_of_message};
 use super::transit::Route;
 use super::{Core, Event, World};
@@ -12,7 +13,16 @@ use crate::recorders::states::Handled;
 use crate::recorders::timeline::RoleChanges;
 use crate::recorders::trace::{NO_NODE, RowKind};
 use crate::values::label::label;
-use crate::{Cx, Input, Label, NodeId, OpId, Protocol, StepKind, Time};
+use crate::{Clock, Cx, Input, Label, NodeId, OpId, Protocol, StepKind, Time};
+
+/// The arguments of [`World::run_while`].
+struct Run<'a, P: Protocol> {
+    deadline: Time,
+    /// Number of events that may still be executed.
+    left: u64,
+    events: &'a mut u64,
+    proceed: &'a mut dyn FnMut(&World<P>) -> bool,
+}
 
 impl<P: Protocol> World<P> {
     /// Executes the next event, advancing time to it. Returns `false` if there is none, or if only
@@ -42,7 +52,8 @@ impl<P: Protocol> World<P> {
     /// See [`step`](Self::step).
     pub fn run_until(&mut self, deadline: Time) -> Result<u64, Error> {
         let mut events = 0;
-        while self.run_some(deadline, u64::MAX, &mut events)? {}
+        // After a fault, only a new call finds that the world is calm again.
+        while self.run_some(deadline, 1 << 16, &mut events)? {}
         Ok(events)
     }
 
@@ -68,22 +79,39 @@ impl<P: Protocol> World<P> {
         mut proceed: impl FnMut(&Self) -> bool,
     ) -> Result<bool, Error> {
         self.ensure_runnable()?;
-        let mut left = max_events;
-        while self.core.queue.next_at().is_some_and(|at| at <= deadline) {
-            if deadline == Time::MAX && self.only_background_remains() {
-                break;
-            }
-            let (at, number, event) = self.core.queue.pop().expect("there is a next event");
-            if self.execute(at, number, event)? {
-                *events += 1;
-                left -= 1;
-                if left == 0 || !proceed(self) {
-                    return Ok(true);
-                }
-            }
+        let mut run = Run { deadline, left: max_events, events, proceed: &mut proceed };
+        let is_calm = max_events > self.nodes.len() as u64 && self.is_calm();
+        if (is_calm && self.run_events::<true>(&mut run)?) || self.run_events::<false>(&mut run)? {
+            return Ok(true);
         }
         if deadline < Time::MAX {
             self.core.now = self.core.now.max(deadline); // without a deadline, time stays at the last event
+        }
+        Ok(false)
+    }
+
+    /// Executes events until the deadline, and with `CALM` only while the world stays [calm](super::calm). Returns
+    /// `true` if the caller has stopped it.
+    #[inline(never)]
+    fn run_events<const CALM: bool>(&mut self, run: &mut Run<'_, P>) -> Result<bool, Error> {
+        while self.core.queue.next_at().is_some_and(|at| at <= run.deadline) {
+            if (run.deadline == Time::MAX && self.only_background_remains())
+                || (CALM && self.core.queue.peek().is_some_and(ends_calm))
+            {
+                break;
+            }
+            let (at, number, event) = self.core.queue.pop().expect("there is a next event");
+            let is_step = match CALM {
+                true => self.execute_as::<true>(at, number, event)?,
+                false => self.execute(at, number, event)?,
+            };
+            if is_step {
+                *run.events += 1;
+                run.left -= 1;
+                if run.left == 0 || !(run.proceed)(self) {
+                    return Ok(true);
+                }
+            }
         }
         Ok(false)
     }
@@ -98,7 +126,18 @@ impl<P: Protocol> World<P> {
 
     /// Executes one event. Returns `false` if it does not count as a step, such as a stale timer entry or an
     /// intermediate hop of a message.
+    #[inline(never)]
     pub(super) fn execute(&mut self, at: Time, number: u64, event: Event<P>) -> Result<bool, Error> {
+        self.execute_as::<false>(at, number, event)
+    }
+
+    #[inline(always)] // a call would copy the event
+    fn execute_as<const CALM: bool>(
+        &mut self,
+        at: Time,
+        number: u64,
+        event: Event<P>,
+    ) -> Result<bool, Error> {
         if at > self.core.now {
             self.core.now = at;
             self.at_this_instant = 0;
@@ -106,11 +145,15 @@ impl<P: Protocol> World<P> {
         self.core.cause = number;
         self.core.lasted = 0;
         match event {
+            Event::Arrive { from, to, msg, .. } if CALM && self.nodes[to.index()].is_up() => {
+                self.core.count_delivered(to);
+                self.dispatch_in::<CALM>(to, Input::Message(from, msg))?;
+            }
             Event::Arrive { from, to, msg, lasted } => self.arrive((from, to), from, msg, number, lasted)?,
             Event::Transit { from, to, msg, transit } => {
                 return self.in_transit(number, (from, to), msg, transit);
             }
-            Event::Timer { node, timer } => return self.timer(at, number, node, timer),
+            Event::Timer { node, timer } => return self.timer::<CALM>(at, number, node, timer),
             Event::Loopback { node, incarnation, msg } => {
                 if self.is_current(node, incarnation) {
                     self.dispatch(node, Input::Message(node, msg))?;
@@ -144,10 +187,16 @@ impl<P: Protocol> World<P> {
                 self.core.cause = 0;
                 return Ok(false);
             }
-            Event::Local { from, to, msg } => self.dispatch(to, Input::Message(from, msg))?,
+            Event::Local { from, to, msg } => self.dispatch_in::<CALM>(to, Input::Message(from, msg))?,
             Event::CallTimeout(id) => return self.time_out_call(id),
             Event::Step(step) => return self.take_step(*step),
-            Event::Next { load, client } => self.next_request(load, client)?,
+            Event::Next { load, client } => match self.next_request(load, client) {
+                Some((op, call)) if CALM && self.nodes[client.index()].is_up() => {
+                    self.dispatch_in::<CALM>(client, Input::Call(op, call))?;
+                }
+                Some((op, call)) => self.deliver_call(client, op, call)?,
+                None => {}
+            },
             Event::Wander { node, turn } => self.wander(node, turn),
             Event::Notice { node, incarnation, of, life } => {
                 if self.is_current(node, incarnation) {
@@ -165,7 +214,7 @@ impl<P: Protocol> World<P> {
         node.takes_inputs() && node.machine.incarnation == incarnation
     }
 
-    #[inline(always)] // a call would copy the message
+    #[inline] // a call would copy the message
     pub(super) fn arrive(
         &mut self,
         (sender, to): Route,
@@ -198,10 +247,9 @@ impl<P: Protocol> World<P> {
             }
             return Ok(());
         }
-        self.core.count(to, |metrics| metrics.delivered += 1);
-        let usage = self.core.node_load.usage(to, self.core.now);
-        usage.received += 1;
+        self.core.count_delivered(to);
         if self.core.links.network.needs_sizes() {
+            let usage = self.core.node_load.usage(to, self.core.now);
             usage.bytes_received = usage.bytes_received.saturating_add(size_of_message::<P>(&msg));
         }
         if self.core.trace.full() && !self.nodes[to.index()].machine.remote {
@@ -210,14 +258,21 @@ impl<P: Protocol> World<P> {
         self.serve(to, Input::Message(sender, msg), lasted)
     }
 
-    fn timer(&mut self, at: Time, number: u64, node: NodeId, timer: P::Timer) -> Result<bool, Error> {
+    #[inline(always)] // a part of `execute`
+    fn timer<const CALM: bool>(
+        &mut self,
+        at: Time,
+        number: u64,
+        node: NodeId,
+        timer: P::Timer,
+    ) -> Result<bool, Error> {
         match self.nodes[node.index()].machine.timers.on_entry_popped(&timer, at, number) {
             Due::Stale => Ok(false),
             Due::Later(at, number) => {
                 self.core.queue.push_numbered(at, number, Event::Timer { node, timer });
                 Ok(false)
             }
-            Due::Now => self.dispatch(node, Input::Timer(timer)).map(|()| true),
+            Due::Now => self.dispatch_in::<CALM>(node, Input::Timer(timer)).map(|()| true),
         }
     }
 
@@ -231,7 +286,7 @@ impl<P: Protocol> World<P> {
         let count = self.nodes.len() as u32;
         let machine = &mut self.nodes[id.index()].machine;
         machine.disk.end_sync();
-        Port { id, core: &mut self.core, machine, count, effects: 0 }.settle();
+        Port { id, core: &mut self.core, machine, count, effects: 0, is_calm: false }.settle();
         self.check_released_responses(id);
         Ok(())
     }
@@ -293,7 +348,7 @@ impl<P: Protocol> World<P> {
     }
 
     pub(super) fn on_call_event(&mut self, node: NodeId, op: OpId) -> Result<(), Error> {
-        let call = self.core.history.op(op).expect("the operation is in the history").call.clone();
+        let call = self.core.history.get(op).expect("the operation is in the history").call.clone();
         self.deliver_call(node, op, call)
     }
 
@@ -308,57 +363,61 @@ impl<P: Protocol> World<P> {
     }
 
     /// Calls the handler for `input`. The input is dropped if the node is down, and queued if it is paused.
-    /// Every call of an input handler goes through this function.
+    #[inline(never)]
     pub(super) fn dispatch(&mut self, id: NodeId, input: Input<P>) -> Result<(), Error> {
-        let count = self.nodes.len() as u32;
+        self.dispatch_as::<false>(id, input)
+    }
+
+    /// Like [`dispatch`](Self::dispatch). In a calm world it is inlined, so that no test of the input's kind remains.
+    #[inline(always)]
+    fn dispatch_in<const CALM: bool>(&mut self, id: NodeId, input: Input<P>) -> Result<(), Error> {
+        if CALM { self.dispatch_as::<true>(id, input) } else { self.dispatch(id, input) }
+    }
+
+    /// Every call of an input handler goes through this function.
+    #[inline(always)]
+    fn dispatch_as<const CALM: bool>(&mut self, id: NodeId, input: Input<P>) -> Result<(), Error> {
+        let (count, kind, starts) = (self.nodes.len() as u32, kind_of(&input), matches!(input, Input::Start));
         let node = &mut self.nodes[id.index()];
-        if node.machine.paused && !node.machine.remote && node.takes_inputs() {
+        if !CALM && node.machine.paused && !node.machine.remote && node.takes_inputs() {
             self.hold_until_resume(id, input);
             return Ok(());
         }
         let Some(state) = &mut node.state else { return Ok(()) };
         let (resumed_at, backlog) = node.machine.resumed;
-        if self.core.now == resumed_at
-            && (1..backlog).contains(&self.core.cause)
-            && !matches!(input, Input::Start)
-        {
+        let overtakes = !CALM && self.core.now == resumed_at && (1..backlog).contains(&self.core.cause);
+        if overtakes && !starts {
             // It is due at the instant of the resume, and must not overtake the inputs that the pause held.
             self.core.requeue(id, node.machine.incarnation, input);
             return Ok(());
         }
-        let step = self.core.records_steps().then(|| self.core.begin_step(id, &input));
+        let step = (!CALM && self.core.records_steps()).then(|| self.core.begin_step(id, &input));
         self.core.count(id, |metrics| metrics.events += 1);
         self.last_node = Some(id);
-        self.core.count_input(id, &input);
+        self.core.count_input::<CALM>(id, &input);
         let mut both = HasherPair(self.fingerprint, node.fingerprint);
-        (self.core.now, id, &input).hash(&mut both);
+        (self.core.now, id).hash(&mut both);
+        hash_input(&input, &mut both);
         HasherPair(self.fingerprint, node.fingerprint) = both;
-        if node.machine.external {
-            let kind = kind_of(&input);
+        if !CALM && node.machine.external {
             self.hand_off(id, input);
             return self.check_limits(id, 0, kind);
         }
-        let now = node.machine.clock.reading(self.core.now);
-        let (rows, starts) = (self.core.trace.recorded(), matches!(input, Input::Start));
-        let earlier_writes = self.core.metrics.writes;
-        let mut port = Port { id, core: &mut self.core, machine: &mut node.machine, count, effects: 0 };
-        let kind = kind_of(&input);
+        let now = if CALM { Clock::default() } else { node.machine.clock }.reading(self.core.now);
+        let (rows, earlier_writes) = (self.core.trace.recorded(), self.core.metrics.writes);
+        let (core, machine) = (&mut self.core, &mut node.machine);
+        let mut port = Port { id, core, machine, count, effects: 0, is_calm: CALM };
         let writes = Cell::new(0);
-        let counted = port.needs_no_undo().then_some(&writes);
+        let counted = (CALM || port.needs_no_undo()).then_some(&writes);
         if const { P::CARRIERS.is_some() } && port.core.joined.is_some() {
-            if !port.handle_in_part((state, &mut node.content), counted, input)? {
+            if !port.handle_in_part((state, &mut node.content), now, counted, input)? {
                 return self.check_limits(id, 0, kind); // a monitor would read the node's previous step again
             }
         } else {
             let cx = &mut Cx::new(id, now, &mut node.content, &mut port).count_writes(counted);
             call_handler(state, cx, input);
         }
-        let effects = port.effects + writes.get();
-        port.core.count(id, |metrics| metrics.writes += writes.get());
-        if step.is_some() {
-            port.core.end_step();
-        }
-        port.settle();
+        let effects = port.end_handler::<CALM>(writes.get(), step.is_some());
         match state.role_changes() {
             RoleChanges::AtStart if !starts => {}
             RoleChanges::WithNotes if !starts && self.core.trace.recorded() == rows => {}
@@ -377,7 +436,7 @@ impl<P: Protocol> World<P> {
         if self.core.watchers.has_new() {
             self.notify_new_watchers();
         }
-        if self.watch.is_some() { self.check_invariants(id, StepKind::Handler) } else { Ok(()) }
+        if !CALM && self.watch.is_some() { self.check_invariants(id, StepKind::Handler) } else { Ok(()) }
     }
 
     #[cold]
@@ -395,7 +454,7 @@ impl<P: Protocol> World<P> {
     }
 
     /// Returns an error if the world has exceeded one of its resource limits.
-    #[inline]
+    #[inline(always)]
     fn check_limits(&mut self, id: NodeId, effects: u64, kind: &'static str) -> Result<(), Error> {
         self.at_this_instant += 1;
         let limits = self.core.limits;
@@ -429,12 +488,19 @@ impl<P: Protocol> World<P> {
 }
 
 impl<P: Protocol> Core<P> {
+    #[inline(always)]
+    fn count_delivered(&mut self, to: NodeId) {
+        self.count(to, |metrics| metrics.delivered += 1);
+        self.node_load.usage(to, self.now).received += 1;
+    }
+
     /// Counts an input that a node is about to handle. A timer is counted and traced only now, because it can be
     /// cancelled while it waits.
     #[inline(always)] // a part of `dispatch`, which a build for size would otherwise call
-    fn count_input(&mut self, node: NodeId, input: &Input<P>) {
+    fn count_input<const CALM: bool>(&mut self, node: NodeId, input: &Input<P>) {
         match input {
             Input::Call(..) => self.node_load.count_call(node, self.now),
+            Input::Timer(_) if CALM => self.count(node, |metrics| metrics.timers += 1),
             Input::Timer(timer) => {
                 if let Some(activity) = &mut self.activity {
                     activity.count_fired(node, timer);
@@ -444,7 +510,7 @@ impl<P: Protocol> Core<P> {
             }
             _ => {}
         }
-        if let Some(inputs) = &mut self.inputs {
+        if !CALM && let Some(inputs) = &mut self.inputs {
             inputs.push((node, self.cause, input.clone()));
         }
     }
@@ -461,6 +527,23 @@ fn call_handler<P: Protocol>(state: &mut P, cx: &mut Cx<'_, P>, input: Input<P>)
     }
 }
 
+/// Does what the derived `Hash` does. Inlined, it tests no kind that its caller knows.
+#[inline(always)]
+fn hash_input<P: Protocol>(input: &Input<P>, hasher: &mut HasherPair) {
+    std::mem::discriminant(input).hash(hasher);
+    match input {
+        Input::Start => {}
+        Input::Message(from, msg) => {
+            from.hash(hasher);
+            msg.hash(hasher);
+        }
+        Input::Timer(timer) => timer.hash(hasher),
+        Input::Call(op, call) => (op, call).hash(hasher),
+        Input::Down(node, incarnation) => (node, incarnation).hash(hasher),
+    }
+}
+
+#[inline(always)]
 fn kind_of<P: Protocol>(input: &Input<P>) -> &'static str {
     match input {
         Input::Start => "start",

@@ -1,7 +1,7 @@
 //! Gives the disks of nodes the [variations](crate::machine::disk_variations) of a search.
 use super::{Core, World};
 use crate::recorders::trace::{NO_NODE, RowKind};
-use crate::{NodeId, Protocol, Purpose, Rng, Time};
+use crate::{Monitor, NodeId, Protocol, Purpose, Rng, Time};
 
 impl<P: Protocol> Core<P> {
     pub(super) fn note_timer_length(&mut self, length: Time) {
@@ -23,6 +23,12 @@ impl<P: Protocol> World<P> {
         if let (None, Some(seed)) = (&variations.prefixes, seed) {
             variations.prefixes = Some(Rng::stream(self.seed ^ seed.rotate_left(32), Purpose::Disk, id.0, 1));
         }
+    }
+
+    /// Returns `true` if the monitor must forget a handler of this node that a crash interrupts.
+    pub fn forgets_interrupted_handlers(&self, id: NodeId) -> bool {
+        self.monitor().is_some_and(Monitor::expects_atomic_handlers)
+            && self.nodes[id.index()].machine.disk.is_only_varied(self.core.disk_of(id))
     }
 
     /// Returns `true` if each sync of a node's disk covers only one write.

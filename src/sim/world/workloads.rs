@@ -103,10 +103,10 @@ impl<P: Protocol> World<P> {
         let core = &mut self.core;
         let is_active = |load: &u32| core.loads[*load as usize].waits_for_replies(client, core.now);
         let mut loads: Vec<u32> = (0..core.loads.len() as u32).filter(is_active).collect();
-        let mut index = core.history.ops().len() as u64;
+        let mut index = core.history.len() as u64;
         while index > 0 && !loads.is_empty() {
             index -= 1;
-            let op = core.history.op(OpId(index)).expect("the index is within the history");
+            let op = core.history.get(OpId(index)).expect("the index is within the history");
             let Some(position) = loads.iter().position(|&it| (it, client) == (op.load, op.node)) else {
                 continue;
             };
@@ -120,16 +120,16 @@ impl<P: Protocol> World<P> {
         }
     }
 
-    /// Submits the next request of a workload to `client`.
-    pub(super) fn next_request(&mut self, load: u32, client: NodeId) -> Result<(), Error> {
+    /// Schedules the next arrival of a workload, and invokes the request of this one if `client` accepts it.
+    #[inline] // a call would copy the request
+    pub(super) fn next_request(&mut self, load: u32, client: NodeId) -> Option<(OpId, P::Call)> {
         let now = self.core.now;
         let generator = &mut self.core.loads[load as usize];
         if let Some(Arrival { at, client }) = generator.after_arrival(now) {
             self.core.queue.push(at, Event::Next { load, client });
         }
-        let Some(call) = next_call(&self.nodes[client.index()], generator) else { return Ok(()) };
-        let op = self.core.invoke(Op::new(client, load, now, call.clone()));
-        self.deliver_call(client, op, call)
+        let call = next_call(&self.nodes[client.index()], generator)?;
+        Some((self.core.invoke(Op::new(client, load, now, call.clone())), call))
     }
 }
 

@@ -27,6 +27,9 @@ INDIRECT = {
 }
 """The methods that forward through a function of another name, with its call."""
 
+ONLY_IF_PACKED = ("sharing_hash_of_call", "sharing_hash_of_reply")
+"""They belong to ``PACKS_HISTORY``, which only the outermost protocol, ``Actor``, sets."""
+
 OLD_NAMES = {"says": "self.accepts_message(", "is_asked": "self.accepts_call("}
 
 
@@ -45,7 +48,7 @@ def not_forwarded(declared, defined, header):
         indirect = INDIRECT.get((header, name)) or OLD_NAMES.get(name, f".{name}(")
         return any(call in body for call in (f".{name}(", f"::{name}", indirect))
 
-    return [name for name in declared if not is_forwarded(name)]
+    return [name for name in declared if not is_forwarded(name) and name not in ONLY_IF_PACKED]
 
 
 @pytest.mark.parametrize(("trait", "path", "header"), FORWARDERS, ids=[header for *_, header in FORWARDERS])

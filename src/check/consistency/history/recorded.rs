@@ -28,7 +28,7 @@ impl History {
         let mut builder = Builder::default();
         let places = recorded.positions();
         let processes = recorded.processes(&places);
-        for ((op, (node, lane)), place) in recorded.ops().iter().zip(processes).zip(places) {
+        for ((op, (node, lane)), place) in recorded.iter_from(0).zip(processes).zip(places) {
             let name = if lane == 0 { format!("n{}", node.0) } else { format!("n{}/{lane}", node.0) };
             let process = builder.process(&name);
             let (it, status) = (op.describe(), op.outcome());

@@ -166,7 +166,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         for mut local in Local::all(world, &snapshot) {
             let word = &mut words[NODES + local.node.index()];
             let modeled = &self.tables.node(*word).local;
-            local.starts = modeled.starts;
+            (local.starts, local.overtaken) = (modeled.starts, modeled.overtaken);
             if local.timers.iter().map(|timer| &timer.name).eq(modeled.timers.iter().map(|timer| &timer.name))
             {
                 local.timers.clone_from(&modeled.timers);
@@ -177,7 +177,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
             let word = &mut words[self.layout.op(index)];
             if *word != NOT_INVOKED {
                 let unanswered = if *word == INTERRUPTED { INTERRUPTED } else { OPEN };
-                let reply = world.op(invocation.id).and_then(|op| op.reply());
+                let reply = world.history().get(invocation.id).and_then(|op| op.reply());
                 *word = reply.map_or(unanswered, |reply| ANSWERED + self.tables.reply(reply.clone()));
             }
         }

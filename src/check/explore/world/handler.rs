@@ -59,6 +59,7 @@ pub(super) const WRITES_LATE: u8 = 4;
 struct Recorder<'a, P: Protocol> {
     machine: Machine,
     unsynced: &'a mut Vec<<P::Disk as Storage>::Write>,
+    overtaken: &'a mut Option<u32>,
     held: &'a mut Vec<(u32, Held<P>)>,
     timers: &'a mut Vec<local::Armed<P::Timer>>,
     watches: &'a mut BTreeSet<NodeId>,
@@ -130,6 +131,7 @@ fn record<P: Protocol>(
     let mut recorder = Recorder {
         machine,
         unsynced: &mut local.unsynced,
+        overtaken: &mut local.overtaken,
         held: &mut local.held,
         timers: &mut local.timers,
         watches: &mut local.watches,
@@ -157,7 +159,10 @@ impl<P: Protocol> Recorder<'_, P> {
         self.run.disk_use |= if order == Order::AfterWrites { 0 } else { OVERTAKES };
         match order {
             Order::AfterWrites if !self.is_durable() => self.held.push((self.unsynced.len() as u32, held)),
-            _ => self.run.outputs.push(held),
+            _ => {
+                *self.overtaken = self.overtaken.and(Some(self.unsynced.len() as u32));
+                self.run.outputs.push(held);
+            }
         }
     }
 }

@@ -39,6 +39,21 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         self.watched.is_some() && self.tables.monitors.get(draft[MONITOR]).value.reads_responses()
     }
 
+    /// Lets a monitor that remembers states forget a handler that a crash interrupts. `earlier` is the id of the
+    /// node's local state before the step.
+    pub(super) fn before_check(&self, draft: &mut Draft, earlier: u32, kind: StepKind, writes: usize) {
+        let monitor = self.watched.as_ref().map(|_| &self.tables.monitors.get(draft[MONITOR]).value);
+        let Some(monitor) = monitor.filter(|monitor| monitor.expects_atomic_handlers()) else { return };
+        if self.layout.locals(draft).iter().all(|id| self.tables.node(*id).local.overtaken.is_none()) {
+            return;
+        }
+        let local = &self.tables.node(earlier).local;
+        let is_unseen = local.overtaken.is_some_and(|count| count == 0 || kind == StepKind::Handler);
+        let mut monitor = monitor.clone();
+        monitor.before_step(local.node, kind, if is_unseen { writes } else { 0 });
+        draft[MONITOR] = self.tables.monitor(monitor);
+    }
+
     /// Runs the invariant monitor after a step of `node`, and records any violations in `draft`. Without a `kind`,
     /// the node's disk has only released responses.
     pub(super) fn check_invariants(

@@ -25,6 +25,8 @@ pub(super) struct Local<P: Protocol> {
     pub syncing: u32,
     /// Whether each sync covers only one write, so that a crash can keep any prefix of them.
     pub syncs_stepwise: bool,
+    /// Number of `unsynced` writes that an output has overtaken; `None` unless the monitor needs to know.
+    pub overtaken: Option<u32>,
     /// The held-back messages and responses in order, each with the number of `unsynced` writes that it waits
     /// for.
     pub held: Vec<(u32, Held<P>)>,
@@ -65,6 +67,7 @@ impl<P: Protocol> Local<P> {
         let convert = |(node, simulated)| {
             let mut local = Self::of(node, simulated);
             (local.killed, local.syncs_stepwise) = (world.node(node).is_killed(), world.syncs_stepwise(node));
+            local.overtaken = world.forgets_interrupted_handlers(node).then_some(0);
             let watches = snapshot.watching.iter().filter(|(watcher, _)| *watcher == node);
             local.watches.extend(watches.map(|(_, of)| *of));
             let notices = snapshot.notices.iter().filter(|(watcher, ..)| *watcher == node);
@@ -108,6 +111,7 @@ impl<P: Protocol> Local<P> {
             unsynced: moment.unsynced.clone(),
             syncing: moment.syncing,
             syncs_stepwise: false,
+            overtaken: None,
             held: moment.held.clone(),
             timers: timers.collect(),
             watches: BTreeSet::new(),
@@ -143,6 +147,7 @@ impl<P: Protocol> Local<P> {
     pub fn end_sync(&mut self) -> Vec<Held<P>> {
         let durable = std::mem::take(&mut self.syncing);
         self.unsynced.drain(..durable as usize);
+        self.overtaken = self.overtaken.map(|count| count.saturating_sub(durable));
         for (waits, _) in &mut self.held {
             *waits = waits.saturating_sub(durable);
         }
@@ -160,7 +165,7 @@ impl<P: Protocol> Local<P> {
         self.watches.clear();
         self.notices.clear();
         self.held.clear();
-        self.syncing = 0;
+        (self.syncing, self.overtaken) = (0, self.overtaken.and(Some(0)));
         let disk = &mut self.disk;
         self.unsynced.drain(..).rev().map(|inverse| disk.apply(inverse)).collect()
     }

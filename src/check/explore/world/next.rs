@@ -82,7 +82,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         outcome: &Outcome<P>,
         kind: Option<StepKind>,
     ) {
-        draft[NODES + node.index()] = outcome.local;
+        let earlier = std::mem::replace(&mut draft[NODES + node.index()], outcome.local);
         self.notify_new_watcher(draft, node, &outcome.watched);
         for &(to, msg) in &outcome.sends {
             self.send(draft, node, to, msg);
@@ -100,6 +100,9 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         // The operating system of a killed process can respond, but that is no step of the node.
         let is_killed = self.tables.node(outcome.local).local.killed;
         let kind = kind.filter(|_| !is_killed);
+        if let Some(kind) = kind {
+            self.before_check(draft, earlier, kind, outcome.writes.len());
+        }
         if kind.is_some() || !completed.is_empty() {
             self.check_invariants(draft, node, kind, &outcome.writes, &completed);
         }

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{History, NO_LOAD, NodeId, Op, OpId, Time, World};
+use distlab_sim::{History, NO_LOAD, NodeId, Op, OpId, OpRef, Time, World};
 
 use super::boots::Boots;
 use crate::codec::Codec;
@@ -131,7 +131,7 @@ impl HistoryFile {
             path: path.to_owned(),
             journal: Some(Journal::open(path, len.unwrap_or(0)).map_err(io::Error::other)?),
             clock_start: earlier.clock_start,
-            invoked: world.history().ops().len(),
+            invoked: world.history().len(),
             answered: world.history().answered(),
             pending,
             record: Vec::new(),
@@ -160,9 +160,9 @@ impl HistoryFile {
 
     fn push_events<P: Codec>(&mut self, history: &History<P>) -> Result<(), String> {
         let mut body = Vec::new();
-        while let Some(op) = history.ops().get(self.invoked) {
+        while let Some(op) = history.get(OpId(self.invoked as u64)) {
             body.clear();
-            P::encode_call(&op.call, &mut body)?;
+            P::encode_call(op.call, &mut body)?;
             let time = self.clock_start + op.called_at;
             self.push(&Entry::Invoked { node: op.node.0, time, event: op.events.0 }, &body);
             self.pending.push(OpId(self.invoked as u64));
@@ -174,7 +174,7 @@ impl HistoryFile {
                 break;
             }
             let id = self.pending[index];
-            let Some(Op { answer: Some((time, reply)), events, .. }) = history.op(id) else { continue };
+            let Some(OpRef { answer: Some((time, reply)), events, .. }) = history.get(id) else { continue };
             body.clear();
             P::encode_reply(reply, &mut body)?;
             self.push(&Entry::Answered { op: id.0, time: self.clock_start + time, event: events.1 }, &body);

@@ -16,6 +16,8 @@ use distlab_components::store::custom::Custom;
 use distlab_data::{Deserialize, Serialize};
 use distlab_hashing::ring::{HashRing, Scheme};
 use distlab_sim::{Ghost, NodeId, OpId, Reading, SortedMap, SortedSet, Span, Status, Time, Value};
+pub(super) use policy::below;
+pub(super) use pool::full_weight;
 use pool::{Backend, Trial};
 use redispatch::Redispatched;
 use smallvec::SmallVec;
@@ -43,7 +45,7 @@ type Placing = (Scheme, Vec<u32>);
 #[serde(deny_unknown_fields)]
 pub struct Balancer {
     #[serde(with = "distlab_data::shared")]
-    config: Arc<BalancerConfig>,
+    pub(super) config: Arc<BalancerConfig>,
     /// The servers, including the drained ones.
     #[serde(default)]
     backends: Vec<Backend>,

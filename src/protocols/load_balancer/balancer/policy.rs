@@ -51,9 +51,11 @@ impl Balancer {
     pub(super) fn choose(&mut self, cx: &mut Context<'_>, it: &Unassigned) -> Option<u32> {
         match self.config.policy {
             Policy::Random | Policy::RoundRobin | Policy::LeastConnections | Policy::Queue { .. } => {
-                self.chooser.next(&mut |bound| below(cx, bound))
+                self.chooser.next(&mut |bound| below(|n| cx.choose(n), bound))
             }
-            Policy::Choices(choices) => self.chooser.best_of(choices as usize, &mut |bound| below(cx, bound)),
+            Policy::Choices(choices) => {
+                self.chooser.best_of(choices as usize, &mut |bound| below(|n| cx.choose(n), bound))
+            }
             Policy::PeakEwma { decay } => self.choose_by_latency(cx, decay),
             Policy::Hash { .. } if self.config.placement.is_some() => {
                 self.choose_by_placement(cx, demand::split(it.key.as_deref()).1)
@@ -64,7 +66,7 @@ impl Balancer {
     }
 
     fn choose_by_latency(&mut self, cx: &mut Context<'_>, decay: Time) -> Option<u32> {
-        let sample = self.chooser.sample(2, &mut |bound| below(cx, bound));
+        let sample = self.chooser.sample(2, &mut |bound| below(|n| cx.choose(n), bound));
         let [one, other] = *sample else { return sample.first().copied() };
         let [(cost, weight), (other_cost, other_weight)] = [one, other].map(|server| {
             let rating = self.chooser.rating(server);
@@ -175,11 +177,12 @@ impl Balancer {
     }
 }
 
-/// Returns a uniform random number below `bound`.
-fn below(cx: &mut Context<'_>, bound: u64) -> u64 {
+/// Returns a uniform random number below `bound`, given a function like [`Cx::choose`](distlab_sim::Cx::choose).
+#[inline]
+pub(in super::super) fn below(mut choose: impl FnMut(u32) -> u32, bound: u64) -> u64 {
     match u32::try_from(bound) {
-        Ok(bound) => cx.choose(bound).into(),
+        Ok(bound) => choose(bound).into(),
         // A sum of weights is far below 2^62, so the remainder has a negligible bias.
-        Err(_) => (u64::from(cx.choose(1 << 31)) << 31 | u64::from(cx.choose(1 << 31))) % bound,
+        Err(_) => (u64::from(choose(1 << 31)) << 31 | u64::from(choose(1 << 31))) % bound,
     }
 }

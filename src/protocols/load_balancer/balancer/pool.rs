@@ -260,6 +260,11 @@ impl Balancer {
     }
 }
 
+/// Returns the weight that the chooser knows of an available server after its slow start.
+pub(in super::super) fn full_weight(member: &Member) -> u32 {
+    member.weight.min(MAX_WEIGHT) * WARM
+}
+
 /// Returns the length of a server's n-th ejection in a row.
 fn length(ejection: Ejection, n: u32) -> Time {
     let longest = ejection.max_duration.unwrap_or(ejection.duration.saturating_mul(MAX_EJECTIONS));

@@ -265,7 +265,7 @@ impl Client {
     }
 
     fn arm_backoff_without_timeout(&self, cx: &mut Context<'_>, op: OpId) {
-        if self.config.timeout.is_none() {
+        if self.config.timeout.is_none() && self.config.retry.is_some() {
             let resends = self.may_retry(op) && self.retries(Failure::Timeout);
             if resends { self.arm_backoff(cx, op) } else { self.arm_final_wait(cx, op) }
         }

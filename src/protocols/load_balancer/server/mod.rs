@@ -555,7 +555,7 @@ fn send_result(cx: &mut Context<'_>, forward: ForwardId, failure: Option<Failure
     cx.send(balancer, Msg::Finished { incarnation, id, failure });
 }
 
-fn stretched(work: Span, millionths: u64) -> Span {
+pub(super) fn stretched(work: Span, millionths: u64) -> Span {
     Span { min: scaled(work.min, millionths, 1_000_000), max: scaled(work.max, millionths, 1_000_000) }
 }
 

@@ -33,7 +33,7 @@ fn audit(mut world: World<Actor>, until_ns: Time) -> Result<Sizes, String> {
     let (mut sizes, mut counts) = (Sizes::new(), BTreeMap::new());
     check_restarts(&world, &mut sizes)?;
     while let Some(next) = world.pending().into_iter().min_by_key(|it| it.at).filter(|it| it.at <= until_ns) {
-        let op = OpId(world.history().ops().len() as u64);
+        let op = OpId(world.history().len() as u64);
         let (kind, input) = match next.kind {
             PendingKind::Message(from, msg) => (label(msg), Some(Input::Message(from, msg.clone()))),
             PendingKind::Timer(timer) => (label(timer), Some(Input::Timer(timer.clone()))),
@@ -48,7 +48,7 @@ fn audit(mut world: World<Actor>, until_ns: Time) -> Result<Sizes, String> {
         let before = sampled.and_then(|id| Some(NodeCopy::of(&world, id, world.node(id).state()?, next.at)));
         world.deliver(next.id).map_err(|error| error.to_string())?;
         let Some(before) = before else { continue };
-        let request = || world.op(op).filter(|it| it.node == before.id);
+        let request = || world.history().get(op).filter(|it| it.node == before.id);
         if let Some(input) = input.or_else(|| Some(Input::Call(op, request()?.call.clone()))) {
             let name = world.node(before.id).name();
             check_handler(before, input, &mut sizes).map_err(|error| format!("{kind} at {name}: {error}"))?;

@@ -201,10 +201,10 @@ impl Show<WorldModel<Actor, PyProperties>> for WorldPresenter<'_> {
             return Ok(None);
         };
         let (names, details) = (&self.inner.env.names, PyDict::new(py));
-        let show = |(number, op)| self.inner.show_op(py, number as u64, op, None);
+        let show = |(number, op)| self.inner.show_op(py, number as u64, &op, None);
         details.set_item(
             "operations",
-            last.history.ops().iter().enumerate().map(show).collect::<PyResult<Vec<_>>>()?,
+            last.history.iter_from(0).enumerate().map(show).collect::<PyResult<Vec<_>>>()?,
         )?;
         details.set_item("timeline", timeline(py, names, &last.trace)?)?;
         details.set_item("steps", steps(py, &last.trace, 0, u64::MAX)?)?;

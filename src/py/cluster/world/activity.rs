@@ -116,8 +116,8 @@ impl Inner {
 /// Returns each kind of request with the numbers of its requests and successes, in the order of first use.
 pub fn request_kinds(history: &History<Actor>) -> Vec<(Label, u64, u64)> {
     let mut kinds: Vec<(Label, u64, u64)> = Vec::new();
-    for op in history.ops().iter_from(0) {
-        let kind = match &op.call {
+    for op in history.iter_from(0) {
+        let kind = match op.call {
             Call::Python(call) => Cow::Borrowed(call.kind()),
             _ => op.describe().kind,
         };

@@ -3,10 +3,11 @@
 use distlab_check::consistency::history::number;
 use distlab_py_convert::bridge::{Names, to_python};
 use distlab_py_convert::plain::Plain;
+use distlab_py_convert::room;
 use distlab_py_convert::value::object;
 use distlab_sim::{
-    Change, History, NO_LOAD, NO_NODE, NodeId, NodeLoad, Op, Operation, Outcome, Protocol, Row, RowKind,
-    SortedMap, TimeEstimate, Trace, Trial, Usage, Value,
+    Change, History, NO_LOAD, NO_NODE, NodeId, NodeLoad, OpRef, Operation, Outcome, Protocol, Row, RowKind,
+    SortedMap, Time, TimeEstimate, Trace, Trial, Usage, Value,
 };
 use numpy::PyArray1;
 use pyo3::IntoPyObjectExt;
@@ -17,6 +18,10 @@ use super::engine::Inner;
 use crate::actor::{Actor, Call};
 use crate::node::split_call;
 use crate::shown;
+
+/// The bytes for each operation in the columns of [`outcomes`], and at the peak of [`history`].
+const OUTCOME_BYTES: usize = 32;
+const HISTORY_BYTES: usize = 300;
 
 /// Returns the index of a node, or -1 for no node.
 fn index(node: NodeId) -> i32 {
@@ -159,11 +164,41 @@ pub fn outcomes<'py>(
     history: &History<Actor>,
     start: usize,
 ) -> PyResult<Bound<'py, PyDict>> {
-    let count = history.ops().len().saturating_sub(start);
+    let count = history.len().saturating_sub(start);
+    room::require(OUTCOME_BYTES * count, "reading the outcomes")?;
+    outcomes_of(py, history.iter_from(start), count)
+}
+
+/// Like [`outcomes`], for a [selection](History::select) of operations. It adds their `number`, and in a part their origins.
+pub fn selected_outcomes<'py>(
+    py: Python<'py>,
+    inner: &Inner,
+    part: Option<usize>,
+    (start, end): (Time, Option<Time>),
+    nodes: Option<Vec<u32>>,
+) -> PyResult<Bound<'py, PyDict>> {
+    let (history, nodes) =
+        (inner.scope(part)?.1, nodes.map(|ids| Vec::from_iter(ids.into_iter().map(NodeId))));
+    let numbers = history.select(start..end.unwrap_or(Time::MAX), nodes.as_deref());
+    room::require(2 * OUTCOME_BYTES * numbers.len(), "reading the outcomes")?;
+    let columns = outcomes_of(py, numbers.iter().map(|number| history.at(*number)), numbers.len())?;
+    if let Some(part) = part {
+        let origins = &inner.world.parts()[part].origins;
+        super::parts::add_origins(&columns, &mut numbers.iter().filter_map(|number| origins.get(*number)))?;
+    }
+    columns.set_item("number", PyArray1::from_vec(py, numbers.into_iter().map(|it| it as i64).collect()))?;
+    Ok(columns)
+}
+
+fn outcomes_of<'py, 'a>(
+    py: Python<'py>,
+    ops: impl Iterator<Item = OpRef<'a, Actor>>,
+    count: usize,
+) -> PyResult<Bound<'py, PyDict>> {
     let (mut node, mut outcome) = (Vec::with_capacity(count), Vec::with_capacity(count));
     let [mut load, mut called, mut replied] = [(); 3].map(|()| Vec::with_capacity(count));
     // Fill all columns in one pass, because operations are large and numerous.
-    history.ops().iter_from(start).for_each(|it| {
+    ops.for_each(|it| {
         node.push(index(it.node));
         load.push(if it.load == NO_LOAD { -1 } else { i64::from(it.load) });
         called.push(it.called_at as i64);
@@ -190,9 +225,10 @@ pub fn load_columns<'py>(
     history: &History<Actor>,
     load: u32,
 ) -> PyResult<Bound<'py, PyDict>> {
+    room::require(2 * OUTCOME_BYTES * history.len(), "reading the latencies")?;
     let [mut invoked, mut completed, mut latency] = [(); 3].map(|()| Vec::new());
     let (mut status, mut kind, mut kinds) = (Vec::new(), Vec::new(), Interner { of: SortedMap::new() });
-    history.ops().iter().filter(|op| op.load == load).for_each(|op| {
+    history.iter_from(0).filter(|op| op.load == load).for_each(|op| {
         let since = |start: u64| {
             op.answer.as_ref().map_or(f64::NAN, |(at, _)| (*at as i64 - start as i64) as f64 / 1e9)
         };
@@ -219,7 +255,8 @@ pub fn history<'py>(
     history: &History<Actor>,
     start: usize,
 ) -> PyResult<Bound<'py, PyDict>> {
-    let ops = || history.ops().iter_from(start);
+    room::require(HISTORY_BYTES * history.len(), "reading the history")?;
+    let ops = || history.iter_from(start);
     let (mut processes, mut kinds) = (Interner { of: SortedMap::new() }, Interner { of: SortedMap::new() });
     let positions = history.positions();
     let process: Vec<_> =
@@ -231,7 +268,7 @@ pub fn history<'py>(
         kind.push(kinds.number(&described.kind));
         reads.push(described.reads);
         stamps.push(described.stamp.unwrap_or(i64::MIN));
-        let [its_key, its_argument, its_result] = values(py, names, op, &described)?;
+        let [its_key, its_argument, its_result] = values(py, names, &op, &described)?;
         key.push(its_key);
         argument.push(its_argument);
         result.push(its_result);
@@ -262,12 +299,12 @@ pub fn history<'py>(
 pub fn values<'py>(
     py: Python<'py>,
     names: &Names,
-    op: &Op<Actor>,
+    op: &OpRef<'_, Actor>,
     described: &Operation,
 ) -> PyResult<[Bound<'py, PyAny>; 3]> {
     let object = if matches!(op.call, Call::External(_)) { program_object } else { object };
     let key = object(py, &described.key)?;
-    let Call::Python(call) = &op.call else {
+    let Call::Python(call) = op.call else {
         return Ok([key, object(py, &described.argument)?, object(py, &described.result)?]);
     };
     // The requests and responses of Python nodes may hold values that `Value` cannot represent.

@@ -5,7 +5,7 @@ use distlab_py_convert::bridge::{self, Names, Selection, from_python};
 use distlab_py_convert::errors::class::{HandlerError, NotSimulated};
 use distlab_py_convert::errors::{bad_type, bad_value};
 use distlab_py_convert::plain::Plain;
-use distlab_sim::{Input, NodeId, Op, Outcome, Pending, PendingKind, Plan, Protocol, Time, Whole, label};
+use distlab_sim::{Input, NodeId, OpRef, Outcome, Pending, PendingKind, Plan, Protocol, Time, Whole, label};
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyString};
 
@@ -186,7 +186,7 @@ impl Inner {
         &self,
         py: Python<'py>,
         id: u64,
-        op: &Op<Actor>,
+        op: &OpRef<'_, Actor>,
         part: Option<usize>,
     ) -> PyResult<Bound<'py, PyDict>> {
         let (nodes, _) = self.scope(part)?;
@@ -200,7 +200,7 @@ impl Inner {
         shown.set_item("id", id)?;
         shown.set_item("node", nodes.get(op.node))?;
         shown.set_item("load", (op.load != distlab_sim::NO_LOAD).then_some(op.load))?;
-        shown.set_item("call", shown::call(py, names, &op.call)?)?;
+        shown.set_item("call", shown::call(py, names, op.call)?)?;
         shown.set_item("reply", op.reply().map(|it| shown::reply(py, names, it)).transpose()?)?;
         shown.set_item("outcome", outcome)?;
         let described = op.describe();

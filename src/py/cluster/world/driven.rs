@@ -76,7 +76,7 @@ pub enum Goal {
 
 impl Goal {
     fn is_reached(self, world: &World<Actor>) -> bool {
-        matches!(self, Self::Response(op) if world.op(op).is_some_and(|it| it.answer.is_some()))
+        matches!(self, Self::Response(op) if world.history().get(op).is_some_and(|it| it.answer.is_some()))
     }
 }
 

@@ -17,6 +17,7 @@ use pyo3::{PyTraverseError, PyVisit, intern};
 
 use super::driven::{Driven, Pace};
 use super::interrupt::Deferred;
+use super::room::MemoryWatch;
 use crate::actor::Actor;
 use crate::context::{HandlerEnv, in_env};
 use crate::host::HostNode;
@@ -74,6 +75,7 @@ pub struct Inner {
     pub(super) closed: bool,
     /// The driver of the external nodes, if there are any.
     pub(super) driven: Option<Driven>,
+    memory: MemoryWatch,
 }
 
 /// The target wall-clock duration of a slice (a batch of events), in nanoseconds. Cancellation and Ctrl-C are
@@ -88,6 +90,7 @@ impl Engine {
     pub fn new(world: World<Actor>, env: HandlerEnv, calls_out: bool, owner: Py<Owner>) -> Self {
         let engine = Self {
             inner: Arc::new(Mutex::new(Inner {
+                memory: MemoryWatch::new(&world),
                 world,
                 env,
                 calls_out,
@@ -263,6 +266,7 @@ impl Engine {
     ) -> PyResult<()> {
         self.notify(py)?; // raises if an invariant is already violated
         loop {
+            self.open()?.check_memory(py, 0)?;
             let more = self.enter(py, |world| slice(world, 1))?;
             py.check_signals()?;
             between()?;
@@ -280,8 +284,9 @@ impl Engine {
         mut slice: impl FnMut(&mut World<Actor>, u64) -> Slice + Send,
         mut between: impl FnMut() -> PyResult<()>,
     ) -> PyResult<()> {
-        let (mut max_events, mut started) = (256, None);
+        let (mut max_events, mut started, mut elapsed) = (256, None, 0);
         loop {
+            inner.check_memory(py, elapsed)?;
             let more = if inner.calls_out {
                 inner.enter(py, |world| slice(world, max_events))
             } else {
@@ -297,7 +302,8 @@ impl Engine {
             }
             let now = clock(py)?;
             if let Some(started) = started.replace(now) {
-                let scaled = u128::from(max_events) * SLICE_NS / u128::from((now - started).max(1));
+                elapsed = now - started;
+                let scaled = u128::from(max_events) * SLICE_NS / u128::from(elapsed.max(1));
                 max_events = u64::try_from(scaled)
                     .unwrap_or(u64::MAX)
                     .clamp(max_events / 4 + 1, max_events.saturating_mul(4));
@@ -324,6 +330,7 @@ impl Engine {
         let py = goes_on.py();
         while goes_on.call0()?.is_truthy()? {
             py.check_signals()?;
+            self.open()?.check_memory(py, 0)?;
             let more = self.enter(py, |world| run_slice(world, deadline, 1, |_| true))?;
             if !more || deferred.received() || self.status.cancelled.load(Ordering::Relaxed) {
                 return Ok(!goes_on.call0()?.is_truthy()?);
@@ -376,6 +383,10 @@ impl Stop {
 }
 
 impl Inner {
+    fn check_memory(&mut self, py: Python<'_>, elapsed_ns: u64) -> PyResult<()> {
+        self.memory.check(py, &self.world, elapsed_ns)
+    }
+
     /// Iterates over the initial and current states of the hosts.
     fn hosts(&self) -> impl Iterator<Item = &HostNode> {
         let states = self.world.nodes().iter().flat_map(|it| it.state().into_iter().chain([it.spawned()]));

@@ -9,6 +9,8 @@ mod interrupt;
 #[cfg_attr(not(unix), path = "live/unsupported.rs")]
 pub mod live;
 mod parts;
+mod pool;
+mod room;
 mod router;
 mod save;
 mod schedules;
@@ -37,6 +39,7 @@ use driven::Goal;
 pub use engine::Inner;
 use engine::{Engine, Locked};
 use parking_lot::Mutex;
+pub use pool::run_plain_pool;
 use pyo3::prelude::*;
 use pyo3::types::{PyBool, PyBytes, PyDict, PyList, PyString, PyTuple};
 pub use router::PyRouter;
@@ -60,22 +63,6 @@ impl PyWorld {
     /// Locks the world and its Python environment for exclusive access.
     pub fn inner(&self) -> PyResult<Locked<'_>> {
         self.0.open()
-    }
-
-    /// Returns a memory for each property: the one that it has in this world, the one in `saved`, or an empty one.
-    fn memories(
-        &self,
-        properties: Vec<Object<'_>>,
-        saved: Option<&Bound<'_, PyDict>>,
-    ) -> PyResult<Vec<Memory>> {
-        let inner = self.0.open()?;
-        let earlier = inner.world.monitor().map_or(&[][..], |monitor| &monitor.memories);
-        let memory = |property: Object<'_>| {
-            let bytes = saved.map(|saved| saved.get_item(property.get_item("name")?)).transpose()?.flatten();
-            let bytes: Option<Vec<u8>> = bytes.map(|bytes| bytes.extract()).transpose()?;
-            Memory::new(&property, earlier, bytes.as_deref())
-        };
-        properties.into_iter().map(memory).collect()
     }
 }
 
@@ -127,7 +114,7 @@ impl PyWorld {
     }
 
     fn op_count(&self, part: Option<usize>) -> PyResult<usize> {
-        Ok(self.0.open()?.scope(part)?.1.ops().len())
+        Ok(self.0.open()?.scope(part)?.1.len())
     }
 
     fn start_nodes(&self, py: Python<'_>) -> PyResult<()> {
@@ -265,8 +252,8 @@ impl PyWorld {
     #[pyo3(signature = (op, part = None))]
     fn op<'py>(&self, py: Python<'py>, op: u64, part: Option<usize>) -> PyResult<Bound<'py, PyDict>> {
         let inner = self.0.open()?;
-        match inner.scope(part)?.1.op(OpId(op)) {
-            Some(it) => inner.show_op(py, op, it, part),
+        match inner.scope(part)?.1.get(OpId(op)) {
+            Some(it) => inner.show_op(py, op, &it, part),
             None => Err(no_operation(py, op)),
         }
     }
@@ -453,7 +440,7 @@ impl PyWorld {
         let answered = |world: &World<Actor>| {
             let history =
                 if let Some(part) = part { &world.parts().get(part)?.history } else { world.history() };
-            history.op(OpId(op)).map(|op| op.answer.is_some())
+            history.get(OpId(op)).map(|op| op.answer.is_some())
         };
         let done = answered(&self.0.open()?.world).ok_or_else(|| no_operation(py, op))?;
         if self.0.is_driven() {
@@ -589,7 +576,7 @@ impl PyWorld {
 
     #[pyo3(signature = (invariants, properties = Vec::new()))]
     fn watch(&self, invariants: &Object<'_>, properties: Vec<Object<'_>>) -> PyResult<()> {
-        let memories = self.memories(properties, None)?;
+        let memories = Memory::of_all(self.0.open()?.world.monitor(), properties, None)?;
         let which = match invariants.cast::<PyBool>() {
             Ok(it) if it.is_true() => Some(Invariants::All),
             Ok(_) => None,
@@ -635,7 +622,7 @@ impl PyWorld {
     }
 
     fn load_memories(&self, properties: Vec<Object<'_>>, saved: &Bound<'_, PyDict>) -> PyResult<()> {
-        let memories = self.memories(properties, Some(saved))?;
+        let memories = Memory::of_all(self.0.open()?.world.monitor(), properties, Some(saved))?;
         self.0.enter(saved.py(), |world| {
             if world.monitor().is_none() {
                 world.watch(Invariants::Named(BTreeSet::new()))?;
@@ -836,6 +823,17 @@ impl PyWorld {
         part: Option<usize>,
     ) -> PyResult<Bound<'py, PyDict>> {
         columns::outcomes(py, self.0.open()?.scope(part)?.1, start)
+    }
+
+    #[pyo3(signature = (window, nodes = None, part = None))]
+    fn select_outcomes<'py>(
+        &self,
+        py: Python<'py>,
+        window: (Time, Option<Time>),
+        nodes: Option<Vec<u32>>,
+        part: Option<usize>,
+    ) -> PyResult<Bound<'py, PyDict>> {
+        columns::selected_outcomes(py, &*self.0.open()?, part, window, nodes)
     }
 
     fn load_columns<'py>(&self, py: Python<'py>, load: u32) -> PyResult<Bound<'py, PyDict>> {

@@ -1,6 +1,7 @@
 //! The parts of a joined world: their names, their histories, and the wiring of their calls.
 use distlab_data::Deserialize;
 use distlab_py_convert::bridge::{Names, to_python};
+use distlab_py_convert::room;
 use distlab_sim::joining::Origin;
 use distlab_sim::{DiskModel, Distribution, Error, History, NodeId, Time, World};
 use numpy::PyArray1;
@@ -86,15 +87,21 @@ impl Inner {
     /// Returns the columns `caller` and `parent` of a part's operations.
     pub fn origins<'py>(&self, py: Python<'py>, part: usize) -> PyResult<Bound<'py, PyDict>> {
         self.scope(Some(part))?;
-        let row = |origin: &Origin| match *origin {
-            Origin::Call { caller, parent, .. } => (i64::from(caller.0), parent.map_or(-1, |op| op.0 as i64)),
-            Origin::Outside(op) => (-1, op.0 as i64),
-            _ => (-1, -1),
-        };
-        let (caller, parent): (Vec<_>, Vec<_>) = self.world.parts()[part].origins.iter().map(row).unzip();
-        let columns = PyDict::new(py);
-        columns.set_item("caller", PyArray1::from_vec(py, caller))?;
-        columns.set_item("parent", PyArray1::from_vec(py, parent))?;
+        let (columns, origins) = (PyDict::new(py), &self.world.parts()[part].origins);
+        room::require(32 * origins.len(), "reading the callers")?;
+        add_origins(&columns, &mut origins.iter())?;
         Ok(columns)
     }
+}
+
+/// Adds the columns `caller` and `parent`.
+pub fn add_origins(columns: &Bound<'_, PyDict>, origins: &mut dyn Iterator<Item = &Origin>) -> PyResult<()> {
+    let row = |origin: &Origin| match *origin {
+        Origin::Call { caller, parent, .. } => (i64::from(caller.0), parent.map_or(-1, |op| op.0 as i64)),
+        Origin::Outside(op) => (-1, op.0 as i64),
+        _ => (-1, -1),
+    };
+    let (caller, parent): (Vec<_>, Vec<_>) = origins.map(row).unzip();
+    columns.set_item("caller", PyArray1::from_vec(columns.py(), caller))?;
+    columns.set_item("parent", PyArray1::from_vec(columns.py(), parent))
 }

@@ -7,13 +7,17 @@ use distlab_py_convert::errors::class::SaveFileError;
 use distlab_py_convert::fault;
 use distlab_py_convert::guard::guarded;
 use distlab_py_convert::plain::Plain;
-use distlab_py_convert::saved;
+use distlab_py_convert::{room, saved};
 use distlab_sim::{Fingerprint, World};
 use pyo3::prelude::*;
 
 use crate::actor::Actor;
+use crate::bodies::interned;
 
 const KIND: &str = "cluster";
+
+/// The bytes that saving needs for each operation or row of the trace.
+const SAVING_BYTES: usize = 250;
 
 /// The header of files in format 1.
 const FORMAT_1: &[u8] = b"distlab world\n0.1.0\n";
@@ -32,6 +36,7 @@ struct Opened {
 }
 
 pub fn save(world: &World<Actor>, notes: &Plain) -> PyResult<Vec<u8>> {
+    room::require(SAVING_BYTES * (super::room::operations(world) + world.trace().rows().len()), "saving")?;
     let bytes = guarded(Some(world.seed()), || saved::save(KIND, &Cluster { notes, world }))?;
     // An exception from encoding a user's object is more informative than the serialization error.
     fault::take().map_or(bytes, |fault| Err(fault.error))
@@ -44,7 +49,8 @@ pub fn load(bytes: &[u8]) -> PyResult<(World<Actor>, Plain)> {
             let body = format_1(rest).ok_or_else(|| refused(file::OpenError::Damaged(KIND.to_owned())))?;
             guarded(None, || saved::read(KIND, &body))?.map(|world| (world, Plain::default()))
         }
-        None => guarded(None, || saved::load_new(KIND, bytes))?.map(|it: Opened| (it.world, it.notes)),
+        None => interned::during(|| guarded(None, || saved::load_new(KIND, bytes)))?
+            .map(|it: Opened| (it.world, it.notes)),
     };
     fault::take().map_or(opened, |fault| Err(fault.error))
 }

@@ -164,9 +164,6 @@ impl<'py> Builder<'_, 'py> {
     }
 
     fn map(&mut self, length: usize, parts: &Selection) -> Result<Object<'py>, Error> {
-        if matches!(parts, Selection::Items { .. }) && length > 0 {
-            return Err(not_a_list());
-        }
         let dict = PyDict::new(self.py);
         for _ in 0..length {
             let key = hashable(self.value(&Selection::Whole)?)?;

@@ -145,9 +145,6 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        if matches!(&self.0, Runs::One(run) if run.is_empty()) {
-            return Err(At::default()); // many maps stay empty in simulations without faults
-        }
         self.0.search(|it| it.0.borrow().cmp(key))
     }
     /// Returns the value of `key`.

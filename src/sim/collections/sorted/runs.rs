@@ -86,7 +86,26 @@ impl<T> Runs<T> {
 
     /// Finds an item by binary search with `compare`. Returns the item and its position, or the insertion
     /// point if there is no match.
+    #[inline]
     pub fn search(&self, compare: impl Fn(&T) -> Ordering) -> Result<(At, &T), At> {
+        match self {
+            // Most maps of a node are this small. It saves 2 % of the instructions of a pool.
+            Self::One(items) if items.len() <= 4 => {
+                for (index, item) in items.iter().enumerate() {
+                    match compare(item) {
+                        Ordering::Less => {}
+                        Ordering::Equal => return Ok((At { run: 0, index }, item)),
+                        Ordering::Greater => return Err(At { run: 0, index }),
+                    }
+                }
+                Err(At { run: 0, index: items.len() })
+            }
+            _ => self.search_many(compare),
+        }
+    }
+
+    #[inline(never)]
+    fn search_many(&self, compare: impl Fn(&T) -> Ordering) -> Result<(At, &T), At> {
         let (run, items, found) = match self {
             Self::One(items) => (0, items, items.binary_search_by(compare)),
             Self::Many(many) => {

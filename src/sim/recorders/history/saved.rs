@@ -1,11 +1,13 @@
 //! Serialization of histories. Human-readable formats list the operations one by one. Saved files, in which
 //! the history is often the largest part, store columns with delta-encoded times and event numbers.
 use distlab_data::{Deserialize, Serialize};
-use serde::Serializer;
 use serde::ser::{SerializeSeq, SerializeStruct};
+use serde::{Deserializer, Serializer};
 
-use super::Op;
-use crate::{Chunked, NodeId, Protocol};
+use super::blocks::{BLOCK, Dictionary, Encoder, hash_of_reply};
+use super::{Op, OpRef};
+use crate::collections::chunked::EachItem;
+use crate::{Chunked, Data, NodeId, Protocol};
 
 /// The deserialized form, which accepts both representations.
 #[derive(Deserialize)]
@@ -36,13 +38,51 @@ struct Numbers {
 }
 
 /// The numeric columns, the requests and the responses.
-type Columns<P> = (Numbers, Vec<<P as Protocol>::Call>, Vec<Option<<P as Protocol>::Reply>>);
+type Columns<P> = (Numbers, Calls<P>, Replies<P>);
+
+struct Calls<P: Protocol>(Vec<Dictionary<P::Call>>);
+struct Replies<P: Protocol>(Vec<Dictionary<Option<P::Reply>>>);
+
+impl<'de, P: Protocol> Deserialize<'de> for Calls<P> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        dictionaries(deserializer, P::sharing_hash_of_call).map(Self)
+    }
+}
+
+impl<'de, P: Protocol> Deserialize<'de> for Replies<P> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        dictionaries(deserializer, hash_of_reply::<P>).map(Self)
+    }
+}
+
+/// Reads a column in blocks. Equal values are dropped at once: later, the process would keep their memory.
+fn dictionaries<'de, D: Deserializer<'de>, T: Data>(
+    deserializer: D,
+    hash: fn(&T) -> Option<u64>,
+) -> Result<Vec<Dictionary<T>>, D::Error> {
+    let (mut blocks, mut encoder) = (Vec::new(), Encoder::default());
+    deserializer.deserialize_seq(EachItem(&mut |value| {
+        encoder.push(value, hash);
+        if encoder.len() == BLOCK {
+            blocks.push(std::mem::take(&mut encoder).finish());
+        }
+    }))?;
+    blocks.push(encoder.finish());
+    Ok(blocks)
+}
+
+/// Iterates over the values of a column, and frees each block after its last.
+fn values<T: Clone>(blocks: Vec<Dictionary<T>>) -> impl Iterator<Item = T> {
+    blocks.into_iter().flat_map(|block| (0..block.len()).map(move |index| block.get(index).clone()))
+}
 
 impl<P: Protocol> TryFrom<History<P>> for super::History<P> {
     type Error = &'static str;
 
-    fn try_from(History { answered, events, mut ops, columns }: History<P>) -> Result<Self, &'static str> {
-        let (it, calls, replies) = columns.unwrap_or_default();
+    fn try_from(History { answered, events, ops, columns }: History<P>) -> Result<Self, &'static str> {
+        let mut history = Self { answered, events, ..Self::default() };
+        ops.consume(|op| history.push(op));
+        let Some((it, Calls(calls), Replies(replies))) = columns else { return Ok(history) };
         let lengths = [
             it.node.len(),
             it.load.len(),
@@ -51,16 +91,21 @@ impl<P: Protocol> TryFrom<History<P>> for super::History<P> {
             it.question.len(),
             it.answer.len(),
         ];
-        if lengths.into_iter().chain([replies.len()]).any(|length| length != calls.len()) {
+        let count: usize = calls.iter().map(Dictionary::len).sum();
+        if lengths
+            .into_iter()
+            .chain([replies.iter().map(Dictionary::len).sum()])
+            .any(|length| length != count)
+        {
             return Err("a history whose columns are not equally long");
         }
         let (mut called_at, mut question) = (0_u64, 0_u64);
-        for (at, (call, reply)) in calls.into_iter().zip(replies).enumerate() {
+        for (at, (call, reply)) in values(calls).zip(values(replies)).enumerate() {
             called_at = called_at.wrapping_add(it.called_at[at]);
             question = question.wrapping_add(it.question[at]);
             let (node, load) = (it.node[at], it.load[at].wrapping_sub(1));
             let answer = reply.map(|reply| (called_at.wrapping_add(it.answered_at[at]), reply));
-            ops.push(Op {
+            history.push(Op {
                 node,
                 load,
                 called_at,
@@ -69,34 +114,33 @@ impl<P: Protocol> TryFrom<History<P>> for super::History<P> {
                 events: (question, question.wrapping_add(it.answer[at])),
             });
         }
-        Ok(Self { ops, answered, events })
+        Ok(history)
     }
 }
 
 impl<P: Protocol> Serialize for super::History<P> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let (ops, human_readable) = (&self.ops, serializer.is_human_readable());
+        let human_readable = serializer.is_human_readable();
         let mut history = serializer.serialize_struct("History", if human_readable { 3 } else { 4 })?;
         history.serialize_field("answered", &self.answered)?;
         history.serialize_field("events", &self.events)?;
         if human_readable {
-            history.serialize_field("ops", ops)?;
+            history.serialize_field("ops", self.ops())?;
         } else {
-            let calls = Column(ops, |op| &op.call);
+            let (calls, replies) = (Column(self, |op| op.call), Column(self, |op| op.reply()));
             history.serialize_field("ops", &Chunked::<Op<P>>::default())?;
-            history.serialize_field("columns", &Some((numbers(ops), calls, Column(ops, Op::reply))))?;
+            history.serialize_field("columns", &Some((numbers(self), calls, replies)))?;
         }
         history.end()
     }
 }
 
-fn numbers<P: Protocol>(ops: &Chunked<Op<P>>) -> Numbers {
+fn numbers<P: Protocol>(ops: &super::History<P>) -> Numbers {
     let (mut all, mut before) = (Numbers::default(), (0, 0));
     for column in [&mut all.called_at, &mut all.answered_at, &mut all.question, &mut all.answer] {
         column.reserve(ops.len());
     }
-    ops.iter().for_each(|op| {
-        let Op { node, load, called_at, ref answer, events, .. } = *op;
+    ops.iter_from(0).for_each(|OpRef { node, load, called_at, answer, events, .. }| {
         all.node.push(node);
         all.load.push(load.wrapping_add(1));
         all.called_at.push(called_at.wrapping_sub(before.0));
@@ -109,12 +153,12 @@ fn numbers<P: Protocol>(ops: &Chunked<Op<P>>) -> Numbers {
 }
 
 /// Serializes one projected field of every operation as a sequence.
-struct Column<'a, P: Protocol, T>(&'a Chunked<Op<P>>, fn(&'a Op<P>) -> T);
+struct Column<'a, P: Protocol, T>(&'a super::History<P>, fn(OpRef<'a, P>) -> T);
 
 impl<P: Protocol, T: Serialize> Serialize for Column<'_, P, T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut list = serializer.serialize_seq(Some(self.0.len()))?;
-        self.0.iter().try_for_each(|op| list.serialize_element(&self.1(op)))?;
+        self.0.iter_from(0).try_for_each(|op| list.serialize_element(&self.1(op)))?;
         list.end()
     }
 }

@@ -307,6 +307,35 @@ def test_an_invariant_with_memory_forgets_a_handler_that_a_crash_interrupts():
     assert failure.shrink().broken == "commits_stay"
 
 
-def test_model_checking_warns_about_an_invariant_that_remembers_an_interrupted_handler():
-    with pytest.warns(dl.AssumptionWarning, match="commits_stay hold only if no crash undoes a handler"):
-        assert journals(Journal).explore(calls=CALLS, faults=dl.Budget(crashes=1)).ok
+class Hurried(Journal):
+    """Responds before its writes are durable."""
+
+    def on_call(self, cx, op, call):
+        super().on_call(cx, op, call)
+        cx.reply(op, at_once=True)
+
+
+class Replicated(Journal):
+    """Appends at the other node too, whose steps thus come between a handler and a crash."""
+
+    def on_call(self, cx, op, call):
+        cx.send("n1", "append")
+        super().on_call(cx, op, call)
+
+    def on_message(self, cx, sender, msg):
+        cx.write((self.entries + 1, self.committed))
+        self.entries = self.committed = self.entries + 1
+        cx.write((self.entries, self.committed))
+
+
+@pytest.mark.parametrize("variations", [True, ["slow_syncs"]])
+@pytest.mark.parametrize("node", [Journal, Replicated, Rewriting, Hurried])
+def test_model_checking_forgets_only_a_handler_that_no_one_has_seen(node, variations):
+    cluster = journals(node)
+    cluster.tolerance = dl.Tolerance(("crash",), most_down=2, variations=variations)
+    with warnings.catch_warnings(action="error"):
+        found = cluster.explore(calls={"n0": CALLS["n0"] * 2}, faults=dl.Budget(crashes=2))
+    assert found.coverage["sync"]
+    assert found.ok is not (node is Hurried or (node is Rewriting and variations is True))
+    if not found.ok:
+        assert found.violation.property == "commits_stay" and "crashes, and loses" in str(found.violation)
