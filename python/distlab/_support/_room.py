@@ -1,18 +1,16 @@
-"""Rejects input that cannot fit into memory, before anything is allocated for it."""
+"""Rejects input that cannot fit into memory before anything is allocated for it, and stops runs that outgrow it."""
 
 from __future__ import annotations
 
-import os
-import sys
 from collections.abc import Iterable, Sized
-from contextlib import suppress
 from itertools import islice
-from pathlib import Path
 from typing import Any, TypeVar
 
 from ..errors import OutOfMemory, ParameterError
+from ._free_memory import free_memory
+from ._free_memory import memory_limit as _memory_limit
 
-__all__ = ["MAX_YIELDED", "collected", "fits", "range_fits"]
+__all__ = ["MAX_YIELDED", "collected", "fits", "range_fits", "require", "room_to_run"]
 
 MAX_YIELDED = 20_000_000
 """The maximum number of items taken from an iterator, which may be endless. Lists and arrays may be longer."""
@@ -22,6 +20,9 @@ _ALWAYS_FITS = 1 << 26
 
 _INTEGER_BYTES = 48
 """The memory per integer in bytes: the Python object, its slot in a list, and its copy in an array."""
+
+_RESERVE = 32 << 20
+"""The bytes that stay free for small allocations, and for Python to go on."""
 
 _T = TypeVar("_T")
 
@@ -55,21 +56,30 @@ def collected(values: Iterable[_T], parameter: str) -> list[_T]:
     return found
 
 
-def _memory_limit() -> int:
-    """Return the minimum of the physical memory, the container's limit and the unused address space, in bytes."""
-    if sys.platform == "win32":
-        import ctypes
+def require(size: int, task: str) -> None:
+    """Raise ``OutOfMemory`` unless ``size`` more bytes fit. The native module cannot survive a failed allocation."""
+    if size + _RESERVE > (free := free_memory()).size:
+        raise OutOfMemory(f"memory: {task} needs about {(size + _RESERVE) / 1e6:,.0f} MB more, but {free}")
 
-        status = (ctypes.c_uint64 * 8)(64)  # MEMORYSTATUSEX, which starts with its size; ullTotalPhys is the next word
-        return int(status[1]) if ctypes.windll.kernel32.GlobalMemoryStatusEx(status) else sys.maxsize
-    import resource
 
-    page, address_space = os.sysconf("SC_PAGE_SIZE"), resource.getrlimit(resource.RLIMIT_AS)[0]
-    limits = [page * os.sysconf("SC_PHYS_PAGES"), address_space]
-    with suppress(OSError, ValueError):
-        if address_space > 0:
-            used = page * int(Path("/proc/self/statm").read_text(encoding="ascii").split()[0])
-            limits.append(max(address_space - used, 1))
-    with suppress(OSError, ValueError):
-        limits.append(int(Path("/sys/fs/cgroup/memory.max").read_text(encoding="ascii")))
-    return min(it for it in limits if it > 0)
+def room_to_run(now: float, sizes: tuple[int, int, int, int]) -> int:
+    """Return the bytes by which a run may grow until the next call. Raise ``OutOfMemory`` if it must stop.
+
+    ``sizes`` has the numbers of its requests, of its operations in all parts, of trace rows, and of pending events.
+    """
+    requests, operations, rows, pending = sizes
+    # The lists of rows and events double their capacity, and a summary copies the times of the requests.
+    free = free_memory()
+    if (spare := free.size - _RESERVE - 100 * requests - 100 * rows - 200 * pending) > 0:
+        return max(spare // 2, 1 << 22)
+    uses = [
+        (100 * operations, f"the history and logs of {requests:,} requests (end the workload sooner)"),
+        (100 * rows, f'{rows:,} rows of the trace (choose trace="summary", or lower limits={{"trace_rows": ...}})'),
+        (200 * pending, f"{pending:,} pending events"),
+    ]
+    listed = [text for size, text in sorted(uses, reverse=True) if size > 1e6]
+    raise OutOfMemory(
+        f"memory: the run was stopped at t = {now:g} s, since {free}. The memory holds "
+        + ", ".join([*listed, "the states and queues of the nodes"])
+        + ", and the other objects of this process. The cluster can still be read"
+    )

@@ -45,7 +45,7 @@ from .pickling import reduced
 from .placement import OTHERS, NodeRegions, region_names, sites_by_name
 from .replay.journal import journaled
 from .replay.repeating import TRACE_LEVEL
-from .running import LATER, PROGRAMS, opened
+from .running import LATER, PROGRAMS, opened, saved_bytes
 from .snapshot import ALGORITHMS, Snapshot, SnapshotAlgorithm, check_channels, check_size
 from .timing import Timed, initial_attributes
 from .traits import Traits
@@ -869,7 +869,7 @@ _classes: dict[str, type[Cluster]] = {}
 def _opened_with_systems(source: bytes | str | os.PathLike[str], nodes: Sequence[type]) -> tuple[World, dict[str, Any]]:
     """Open a saved cluster. If it names an unknown class, which may be a system's, import all systems and try again."""
     if isinstance(source, str | os.PathLike):  # a pipe can be read only once
-        source = units.path(source, "source").read_bytes()
+        source = saved_bytes(source)
     classes = units.listed(nodes, "nodes", "a list of classes")
     with suppress(SerializationError):
         return opened(source, classes)

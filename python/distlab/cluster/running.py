@@ -12,6 +12,8 @@ from .. import units
 from .._compat._saved import make_known
 from .._core import World, later_version
 from .._support._extras import optional
+from .._support._free_memory import release_freed_memory
+from .._support._room import require
 from ..errors import ParameterTypeError
 from ..errors._tla import advises_on_tla
 from ..mapreduce.functions import is_task_object
@@ -21,7 +23,7 @@ from .nodes.programs import give
 if TYPE_CHECKING:
     from .base import Cluster
 
-__all__ = ["opened", "progress_bar", "without_arguments"]
+__all__ = ["opened", "progress_bar", "saved_bytes", "without_arguments"]
 
 
 def without_arguments(condition: Callable[..., object], cluster: Cluster) -> Callable[[], object]:
@@ -63,6 +65,14 @@ PROGRAMS = "programs"
 """Key in a loaded cluster's attributes: the functions that were passed to ``load``, by name. It is never saved."""
 
 
+def saved_bytes(source: str | os.PathLike[str]) -> bytes:
+    """Read a file, unless it is too large for the free memory."""
+    path = units.path(source, "source")
+    if (size := path.stat().st_size) > 1 << 23:
+        require(size, "loading this file")
+    return path.read_bytes()
+
+
 @advises_on_tla
 def opened(source: bytes | str | os.PathLike[str], nodes: Sequence[type]) -> tuple[World, dict[str, Any]]:
     """Return a saved cluster's world and the attributes saved with it. Files of version 0.1.0 have no attributes."""
@@ -76,10 +86,12 @@ def opened(source: bytes | str | os.PathLike[str], nodes: Sequence[type]) -> tup
         source = bytes(source)
     elif not isinstance(source, bytes | str | os.PathLike):
         raise ParameterTypeError("source", source, "the bytes that save() returned, or the path of a file")
-    saved = source if isinstance(source, bytes) else units.path(source, "source").read_bytes()
+    saved = source if isinstance(source, bytes) else saved_bytes(source)
     make_known()
     classes = [it for it in listed if isinstance(it, type) or not (callable(it) or is_task_object(it))]
     world, notes = World.open(saved, classes)
+    if len(saved) > 1 << 20:
+        release_freed_memory()
     if notes and functions and JOBS in notes:
         notes[JOBS] = with_given_functions(notes[JOBS], functions)
     later = {} if (version := later_version(saved)) is None else {LATER: version}

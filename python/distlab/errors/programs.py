@@ -203,7 +203,8 @@ class PageFault(MemoryFault):
 class OutOfMemory(DistlabError, MemoryError):
     """There is no free frame for a page, or no free slot on the swap device for a page that must leave memory.
 
-    Also raised, before anything is allocated, for an input that needs more memory than the process can have.
+    Also raised for an input that needs more memory than the process can have, before anything is allocated, and for
+    a run that outgrows that memory. The cluster can then still be read.
 
     Attributes
     ----------
