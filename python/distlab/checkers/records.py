@@ -149,8 +149,9 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
     def _operations(self) -> Mapping[str, Any]:
         """Return the columns that plots read. Latencies given without columns count as successful."""
         latency = np.asarray(self.values)
-        plain = {"invoked": np.zeros(len(latency)), "completed": latency, "status": np.where(np.isnan(latency), 2, 0)}
         given = {} if self._columns is None else self._columns
+        plain = {"invoked": np.zeros(len(latency)), "completed": latency}
+        plain["status"] = given["status"] if "status" in given else np.where(np.isnan(latency), 2, 0)
         return plain | {name: given[name] for name in (*plain, "kind") if name in given} | {"latency": latency}
 
     def only(self, *statuses: str) -> Latency:

@@ -258,6 +258,12 @@ def summarize(
     return summary
 
 
+def may_hide_outage(outcomes: Mapping[str, Any], begin_ns: int, until_ns: int) -> bool:
+    """Return whether a time window has a stretch without a success that ``hidden_outage`` has to look at."""
+    successes = np.sort(outcomes["replied_ns"][outcomes["outcome"] == 0]).clip(begin_ns, until_ns)
+    return bool(np.diff(successes, prepend=begin_ns, append=until_ns).max() >= MIN_OUTAGE_SHARE * (until_ns - begin_ns))
+
+
 def hidden_outage(outcomes: Mapping[str, Any], begin_ns: int, until_ns: int, availability: float) -> float:
     """Return a closed loop's longest time without a success, in seconds, if its availability understates it; else 0."""
     called, replied = outcomes["called_ns"], outcomes["replied_ns"]

@@ -7,9 +7,10 @@ import random
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, fields, replace
 from numbers import Integral
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
+from numpy.typing import NDArray
 
 from ... import units
 from ..._compat._setting import Setting
@@ -26,7 +27,7 @@ from ...traffic.polyline import Floats, Polyline, binned
 from ...traffic.rates import MAX_RATE, ChangingRate, changing, frozen_rate
 from ...traffic.trace import KINDS, RequestTrace, TraceSource, trace_of
 from ...units import Duration, Rate
-from .load_summary import LoadSummary, hidden_outage, summarize
+from .load_summary import LoadSummary, hidden_outage, may_hide_outage, summarize
 
 if TYPE_CHECKING:
     from ..base import Cluster
@@ -509,6 +510,13 @@ class Load:
         warm = self._cluster._warm_time(self.number)
         return Latency(columns["latency"], columns)._as_of(self._cluster.now, self._change_times(), warm)
 
+    def _latency_of_successes(self, called_ns: NDArray[np.uint64], replied_ns: NDArray[np.uint64]) -> Latency:
+        """Return what :attr:`latency` would after a run in which all requests succeed at these times."""
+        called, replied = called_ns.view(np.int64), replied_ns.view(np.int64)
+        invoked, completed, latency = called / 1e9, replied / 1e9, (replied - called) / 1e9
+        columns = {"invoked": invoked, "completed": completed, "status": np.zeros(len(invoked), np.uint8)}
+        return Latency(latency, columns)._as_of(float(completed.max(initial=0)), self._change_times())
+
     def _change_times(self) -> tuple[float, ...] | None:
         return self._cluster._change_times(self.number)
 
@@ -541,18 +549,28 @@ class Load:
         >>> load.summary(end="2s").availability, load.summary(start="2s").unanswered
         (1.0, 100)
         """
-        data, own, now = self._cluster._world.workloads()[self.number], self._outcomes(), self._cluster._world.now
+        data, now = self._cluster._world.workloads()[self.number], self._cluster._world.now
         begin = max(data["from"], 0 if start is None else nanoseconds(start, "start"))
+        end_ns = None if end is None else nanoseconds(end, "end")
+        if end_ns is not None and end_ns <= begin:
+            raise ParameterError("end", end, f"a time after the start, {units.seconds(begin):g} s")
+        own = self._outcomes_around(data, begin, end_ns)
+        until_ns = _end_ns(data, own, now) if end_ns is None else min(end_ns, now)
         explain, warm = self._cluster._explainer(self.number), self._cluster._warm_time(self.number)
         changes, is_closed = self._change_times(), "closed" in data["arrivals"]
-        if end is not None:
-            if (end_ns := nanoseconds(end, "end")) <= begin:
-                raise ParameterError("end", end, f"a time after the start, {units.seconds(begin):g} s")
-            return summarize(own, begin, end_ns, min(end_ns, now), now, changes, explain, warm, is_closed=is_closed)
-        return summarize(own, begin, None, _end_ns(data, own, now), now, changes, explain, warm, is_closed=is_closed)
+        return summarize(own, begin, end_ns, until_ns, now, changes, explain, warm, is_closed=is_closed)
 
-    def _outcomes(self) -> dict[str, Any]:
-        raw = cast("Mapping[str, Any]", self._cluster._world.outcomes())
+    def _outcomes_around(self, data: Mapping[str, Any], begin_ns: int, end_ns: int | None) -> dict[str, Any]:
+        """Return the outcomes that the figures of a time window depend on: mostly, those in progress during it."""
+        world, is_closed = self._cluster._world, "closed" in data["arrivals"]
+        # Only all requests show when a workload has reached its limit, and what a closed loop did before an outage.
+        if (end_ns is not None and not is_closed) or (begin_ns > data["from"] and data["limit"] is None):
+            own = self._own(world.select_outcomes((begin_ns, end_ns)))
+            if not is_closed or not may_hide_outage(own, begin_ns, min(end_ns or world.now, world.now)):
+                return own
+        return self._own(world.outcomes())
+
+    def _own(self, raw: Mapping[str, Any]) -> dict[str, Any]:
         return {name: raw[name][raw["load"] == self.number] for name in ("called_ns", "replied_ns", "outcome")}
 
     @property
@@ -602,7 +620,8 @@ class Load:
         begin, until = nanoseconds(start, "start"), None if end is None else nanoseconds(end, "end")
         if until is not None and until <= begin:
             raise ParameterError("end", end, "a time after start")
-        data, raw, now = self._cluster._world.workloads()[self.number], self._outcomes(), self._cluster._world.now
+        data, now = self._cluster._world.workloads()[self.number], self._cluster._world.now
+        raw = self._outcomes_around(data, begin, until)
         called, replied = raw["called_ns"], raw["replied_ns"]
         chosen = (called >= begin) & (True if until is None else called < until)
         counted = chosen & ((replied >= 0) | (now - called > most))

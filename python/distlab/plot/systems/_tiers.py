@@ -78,14 +78,16 @@ def tiers(system: System, ax: Axes | None = None, *, parts: Any = None, window: 
     from ...systems.joined.graph import calls_of, groups_of
 
     given.check_common(ax)
+    begin, end = np.clip((0, system.now) if window is None else given.window(window), 0, system.now).tolist()
+    window_ns = max(round(begin * units.SECOND) - 1, 0), round(end * units.SECOND) + 2  # with both ends
     if parts is None:
-        groups = groups_of(system, calls_of(system))
+        groups = groups_of(system, calls_of(system, window_ns))
     else:
         groups = {name: [name] for name in _chosen(parts, "parts", system.parts)}
     columns = list(PANELS) if show is None else _chosen(show, "show", list(PANELS))
-    begin, end = np.clip((0, system.now) if window is None else given.window(window), 0, system.now).tolist()
     run = Run.of_faults(system)
-    rows = {label: _Row(system, groups[label], run) for label in list(groups)[: MAX_ROWS if parts is None else None]}
+    labels = list(groups)[: MAX_ROWS if parts is None else None]
+    rows = {label: _Row(system, groups[label], run, window_ns) for label in labels}
     run.episodes += [episode for row in rows.values() for logs in row.pools for episode in commanded_faults(logs, run)]
     columns = _useful(columns, list(rows.values()), is_chosen=show is not None)
     loads = [row.requests for row in rows.values()]
@@ -145,9 +147,9 @@ def _chosen(value: Any, parameter: str, allowed: Sequence[str]) -> list[str]:
 
 
 class _Row:
-    """The requests of one part, or of several together. Times are in seconds."""
+    """The requests of one part in a time window, or of several parts together. Times are in seconds."""
 
-    def __init__(self, system: System, names: list[str], run: Run) -> None:
+    def __init__(self, system: System, names: list[str], run: Run, window_ns: tuple[int, int]) -> None:
         from ...systems.joined.records import PoolLogs, requests_of
         from ...systems.load_balancer import LoadBalancer
 
@@ -155,7 +157,7 @@ class _Row:
         self.pools = [PoolLogs(part) for part in self.parts if isinstance(part, LoadBalancer)]
         self.servers = [ServerCounts(logs, run) for logs in self.pools]
         self.caches = [logs for logs in self.pools if logs.settings.cache]
-        each = list(map(requests_of, self.parts))
+        each = [requests_of(part, window_ns) for part in self.parts]
         ops = {name: np.concatenate([columns[name] for columns in each]) for name in each[0]}
         self.requests = Load.of_outcomes(ops, system.now)
         self.ended = np.nan_to_num(self.requests.completed, nan=np.inf)

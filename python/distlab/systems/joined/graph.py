@@ -25,13 +25,15 @@ Calls = Mapping[tuple[str, str], int | None]
 """The number of calls so far by caller and callee; None where users' code may call, and has made no call yet."""
 
 
-def calls_of(system: System) -> Calls:
-    """Return the declared calls, and those that users' code has made."""
+def calls_of(system: System, window: tuple[int, int] | None = None) -> Calls:
+    """Return the declared calls, and those that users' code has made: ever, or in a window of nanoseconds."""
     part_of = [*(node.partition(".")[0] for node in system._world.names), OUTSIDE]
     counts = Counter({(OUTSIDE, system.parts[0]): 0})
     for name in system.parts:
         counts.update({(name, backend): 0 for backend in system._backends(name)})
-        for caller, count in zip(*np.unique(system[name]._world.origins()["caller"], return_counts=True), strict=True):
+        world = system[name]._world
+        callers = (world.origins() if window is None else world.select_outcomes(window))["caller"]
+        for caller, count in zip(*np.unique(callers, return_counts=True), strict=True):
             counts[part_of[caller], name] += int(count)
     known = {caller for caller, _ in counts}
     possible = [(name, callee) for name in system.parts if name not in known for callee in system._callees[name]]

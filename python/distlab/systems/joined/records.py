@@ -15,6 +15,11 @@ from ..load_balancer.settings import OPERATOR
 
 Integers = NDArray[np.int64]
 
+Window = tuple[int, int | None]
+"""A start and an end, which it excludes; None for no end."""
+
+ALWAYS: Window = (0, None)
+
 
 class Table:
     """Rows of integers, indexed by their first column."""
@@ -31,14 +36,14 @@ class Table:
         return list(self.rows[self._order[first:last], 1:].tolist())
 
 
-def requests_of(part: Any) -> dict[str, Integers]:
-    """Return the outcome, origin and ``number`` of a part's operations, without those that configure it."""
+def requests_of(part: Any, window: Window = ALWAYS) -> dict[str, Integers]:
+    """Return the outcome, origin and ``number`` of a part's operations in a window, without those that configure it."""
     world = part._world
-    columns = world.outcomes() | world.origins()
+    columns = world.select_outcomes(window)
     is_request = np.ones(len(columns["load"]), np.bool_)
-    for number in np.flatnonzero((columns["load"] < 0) & (columns["caller"] < 0)).tolist():
-        is_request[number] = world.op(number)["kind"] not in part._traits.administration
-    return {name: column[is_request] for name, column in columns.items()} | {"number": np.flatnonzero(is_request)}
+    for row in np.flatnonzero((columns["load"] < 0) & (columns["caller"] < 0)).tolist():
+        is_request[row] = world.op(int(columns["number"][row]))["kind"] not in part._traits.administration
+    return {name: column[is_request] for name, column in columns.items()}
 
 
 class PoolLogs:
@@ -53,7 +58,7 @@ class PoolLogs:
     def commands(self) -> list[dict[str, Any]]:
         """The operations that have configured the pool or a server, in order."""
         world, nodes = self.pool._world, [self.ids[name] for name in (*self.pool.servers, OPERATOR) if name in self.ids]
-        return list(map(world.op, np.flatnonzero(np.isin(world.outcomes()["node"], nodes)).tolist()))
+        return list(map(world.op, world.select_outcomes(ALWAYS, nodes)["number"].tolist()))
 
     @cached_property
     def forwards(self) -> Table:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any
 
@@ -129,6 +129,9 @@ class PartWorld:
 
     def outcomes(self, start: int = 0) -> dict[str, Any]:
         return self._with_local_loads(self._whole.outcomes(start, self._index))
+
+    def select_outcomes(self, window: tuple[int, int | None], nodes: Sequence[int] | None = None) -> dict[str, Any]:
+        return self._with_local_loads(self._whole.select_outcomes(window, nodes, self._index))
 
     def history(self, start: int = 0) -> dict[str, Any]:
         return self._with_local_loads(self._whole.history(start, self._index))

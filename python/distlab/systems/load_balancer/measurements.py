@@ -40,6 +40,7 @@ class Measured:
     _hop: tuple[float, float] | None  # the mean and deviation of a message's delay, if they are known
     _costs: tuple[tuple[int, float, float], ...] = ()  # the number of a workload, and its `Demands.costs`
     _is_warmed = False  # whether a workload has filled the caches
+    _final_warm_time: tuple[int, object, float] | None = None  # a cache of `warm_time`, with its time and conditions
     _balancer_service: float = 0.0  # the mean time in which a balancer handles a message, in seconds
 
     def _stats(self, node: str, *names: str) -> dict[str, Any]:

@@ -1,0 +1,132 @@
+"""Long runs: calm stretches change nothing, packed histories lose nothing, and a window costs what it holds."""
+
+import numpy as np
+import pytest
+
+import distlab as dl
+from distlab.cluster.workloads.workload import Load
+
+BLOCK = 4096
+
+
+def tiers(seed=1, **options):
+    web = dl.LoadBalancer(3, work="1ms", workers=50, backend="db", timeout="200ms", retry=dl.Retry())
+    return dl.System({"web": web, "db": dl.Raft(3)}, seed=seed, **options)
+
+
+def pool(seed=1, **options):
+    return dl.LoadBalancer(3, workers=4, timeout="1s", seed=seed, **options)
+
+
+def faults(cluster):
+    first, second = [node for node in cluster.nodes if node[-2] in "sn"][:2]
+    cluster.at("0.5s").pause(first, duration="0.2s").at("1s").crash(second, duration="0.1s")
+    cluster.at("1.5s").slow(first, factor=3, extra="1ms", duration="0.2s").at("2s").isolate(second, duration="0.2s")
+    cluster.at("2.5s").omit(first, send=0.3, duration="0.2s").at("3s").skew(second, offset="50ms")
+
+
+@pytest.mark.parametrize("make", [tiers, pool, lambda **options: dl.Raft(3, **options)])
+@pytest.mark.filterwarnings("ignore::distlab.AssumptionWarning", "ignore::distlab.NoEffectWarning")
+def test_calm_stretches_leave_the_same_world_as_single_steps(make):
+    def run(advance):
+        cluster = make(seed=3)
+        cluster.workload(rate=150, until="3.5s")
+        faults(cluster)
+        advance(cluster)
+        return cluster.run(until="4s").fingerprint, cluster.metrics, cluster.save()
+
+    def in_slices(cluster):
+        for _ in range(40):
+            cluster.run_for("0.1s")
+
+    def in_steps(cluster):  # a run of one event is never calm
+        cluster._world.run_while(lambda: True, 4 * 10**9)
+
+    assert run(in_slices) == run(in_steps)
+
+
+def rows(world, start=0):
+    columns = world.history(start)
+    return {name: list(columns[name]) for name in columns if name not in ("kind", "kinds", "nodes", "process")}
+
+
+@pytest.fixture(scope="module")
+def long_pool():
+    """Return a pool whose blocks have lost requests, late responses, and more pending requests than are packed."""
+    cluster = dl.LoadBalancer(4, work="0.1ms", network=dl.Network(latency="1ms"), seed=1)
+    load = cluster.workload(rate=2_000, keys=50)
+    cluster.at("1s").pause("s0", duration="9s").at("3s").omit("c0", send=0.5, duration="5ms")
+    early = cluster.run(until="3.5s").fork()
+    assert BLOCK < len(early.history) < 2 * BLOCK
+    return cluster.run(until="14s"), load, early
+
+
+def test_a_packed_history_has_what_was_recorded(long_pool):
+    cluster, _, early = long_pool
+    before, after = rows(early._world), rows(cluster._world)
+    complete = [row for row, time in enumerate(before["replied_ns"]) if time >= 0]
+    for name in before.keys() - {"called_index", "replied_index"}:
+        assert [before[name][row] for row in complete] == [after[name][row] for row in complete], name
+    pending = np.delete(after["replied_ns"][: len(before["key"])], complete)
+    assert (pending > 10e9).sum() > 1_000 and 0 < (pending < 0).sum() < 20
+    assert sorted(filter(None, after["called_event"] + after["replied_event"])) == list(
+        range(1, cluster.metrics["calls"] + cluster.metrics["replies"] + 1)
+    )
+
+
+def test_a_loaded_long_run_goes_on_like_its_original(long_pool):
+    original = long_pool[0].fork()
+    loaded = dl.load(original.save())
+    assert loaded.run_for("3s").fingerprint == original.run_for("3s").fingerprint
+    assert rows(loaded._world) == rows(original._world)
+
+
+@pytest.mark.thorough
+def test_equal_responses_keep_their_own_ghost_state():
+    store = dl.Dynamo(3, seed=1)
+    store.workload(rate=5_000, keys=2, reads=0.99, limit=2 * BLOCK + 100)
+    early = [store.run(until="1s")._world.op(number) for number in range(BLOCK)]
+    assert [store.run(until="3s")._world.op(number) for number in range(BLOCK)] == early
+
+
+@pytest.mark.parametrize("window", [(0, 1), (2.9e9, 3.1e9), (5e9, 5.5e9), (13e9, None), (20e9, None)])
+@pytest.mark.parametrize("nodes", [None, [0], [5]])
+def test_a_selection_has_the_operations_in_progress(long_pool, window, nodes):
+    world, (start, end) = long_pool[0]._world, (time and int(time) for time in window)
+    ops = world.outcomes()
+    is_selected = (ops["called_ns"] < (end or np.inf)) & ((ops["replied_ns"] < 0) | (ops["replied_ns"] >= start))
+    expected = np.flatnonzero(is_selected & (nodes is None or np.isin(ops["node"], nodes)))
+    found = world.select_outcomes((start, end), nodes)
+    np.testing.assert_equal(found, {name: column[expected] for name, column in ops.items()} | {"number": expected})
+
+
+@pytest.mark.filterwarnings("ignore::distlab.AssumptionWarning")
+@pytest.mark.parametrize(
+    "options", [{"rate": 200}, {"rate": 200, "limit": 500}, {"clients": 3}, {"clients": 3, "limit": 900}]
+)
+def test_the_figures_of_a_window_are_those_from_all_requests(monkeypatch, options):
+    def figures():
+        windows = [(start, end) for start in (0, 0.5, 1.2, 2.9, 4.5) for end in (start + 0.4, start + 2, None)]
+        return [(repr(load.summary(*window)), str(load.within("50ms", *window))) for window in windows]
+
+    raft = dl.Raft(3, seed=1)
+    load = raft.workload(**options)
+    raft.at("1s").crash("n0", "n1", duration="1s").run(until="4s")
+    found = figures()
+    monkeypatch.setattr(Load, "_outcomes_around", lambda self, *_: self._own(self._cluster._world.outcomes()))
+    assert found == figures()
+
+
+@pytest.mark.thorough
+def test_a_window_reads_no_more_of_a_longer_run(monkeypatch):
+    plt = pytest.importorskip("matplotlib.pyplot")
+    cache = dl.LoadBalancer(2, work="1ms", hit_work=0, workers=9, cache=5, backend="db")
+    site = dl.System({"web": cache, "db": dl.LoadBalancer(2, work="1ms")}, seed=1)
+    load = site.workload(rate=1_000, keys=50)
+    site.run(until="2s")
+    assert load.summary("1s", "2s").ok
+    site.run(until="15s")
+    for name in ("outcomes", "history", "origins", "load_columns"):
+        monkeypatch.setattr(type(site._world), name, None)
+    assert load.summary("14s").requests < 1_200 and load.within("1s", "7s", "8s") == 1
+    plt.close(site.plot(window=("7s", "8s")).figure)
