@@ -228,10 +228,18 @@ class Paxos(LeaderCluster):
 
     def node_summary(self, node: str) -> NodeSummary:
         """Return the data that plots and widgets show for a server (role, ballot, promises and log) or a client."""
+        return self._summary_since(node, LogSummary())
+
+    def _summary_since(self, node: str, known: LogSummary) -> NodeSummary:
         if node not in self._servers:
             return super().node_summary(node)
-        live, disk = self._world.state(node, _SHOWN)
-        status, ballot = self.status(node), disk["paxos"]["promised"]
+        status = self.status(node)
+        first = status["snapshot_index"] + 1
+        # An applied slot keeps its command. A new leader may propose the latest ones again, in another round.
+        settled = min(known.applied, status["applied"]) - _REPROPOSED
+        kept = max(settled + 1 - first, 0) if known.first <= first else 0
+        live, disk = self._world.state(node, _shown(kept, status["last_index"] + 1 - first - kept))
+        ballot = disk["paxos"]["promised"]
         server: Any = {"chosen": {}} if live is None else live["paxos"]["server"]
         role = "" if live is None else status["role"]
         promises = server["role"]["candidate"]["promises"] if "candidate" in server.get("role", ()) else None
@@ -243,26 +251,33 @@ class Paxos(LeaderCluster):
             facts={"promised": _ballot(ballot), "leader": status["leader"], "applied": status["applied"]},
             timer="heartbeat" if role == "leader" else "election",
             votes={} if promises is None else {name: name in promises or None for name in self._servers},
-            log=_log_portrait(status, disk["paxos"]["accepted"], server["chosen"]),
+            log=_log_portrait(status, disk["paxos"]["accepted"], server["chosen"], kept),
         )
 
 
-_SHOWN = {
-    "state": {"paxos": {"server": {"role": True, "chosen": True}}},
-    "disk": {"paxos": {"promised": True, "accepted": True}},
-}
-"""The parts of a server that its portrait needs."""
+_REPROPOSED = 8
+"""The number of applied slots that the player reads again. Earlier ones keep the round in which they were chosen."""
 
 
-def _log_portrait(status: Mapping[str, Any], accepted: Mapping[int, Any], chosen: Mapping[int, Any]) -> LogSummary:
+def _shown(kept: int, slots: int) -> dict[str, Any]:
+    """Return the parts of a server that its portrait needs: so many slots after the ``kept`` applied ones."""
+    return {
+        "state": {"paxos": {"server": {"role": True, "chosen": slice(kept, None)}}},
+        "disk": {"paxos": {"promised": True, "accepted": slice(-max(slots, 1), None)}},
+    }
+
+
+def _log_portrait(
+    status: Mapping[str, Any], accepted: Mapping[int, Any], chosen: Mapping[int, Any], kept: int
+) -> LogSummary:
     """Return a server's slots, grouped by round. Gaps, and commands learned without accepting them, are in round 0."""
     first, entries = status["snapshot_index"] + 1, []
-    for slot in range(first, status["last_index"] + 1):
+    for slot in range(first + kept, status["last_index"] + 1):
         proposal = accepted.get(slot, {"ballot": {"round": 0}, "command": "gap"})
         command = chosen.get(slot, proposal["command"])
         entries.append((proposal["ballot"]["round"] if command == proposal["command"] else 0, command))
     applied = max(status["applied"], first - 1)
-    return LogSummary(entries, first, committed=applied, applied=applied, unit="round", words=words)
+    return LogSummary(entries, first, committed=applied, applied=applied, unit="round", words=words, kept=kept)
 
 
 def _ballot(ballot: Mapping[str, Any]) -> tuple[int, str] | None:
