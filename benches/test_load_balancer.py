@@ -5,7 +5,6 @@ which must agree with the known value. As a script, it shows the peak memory, an
 """
 
 import random
-import resource
 import statistics
 import time
 
@@ -100,7 +99,25 @@ def test_pool_size(benchmark, rate, policy, servers):
     benchmark.extra_info["mean latency in ms"] = round(1e3 * latency, 2)
 
 
+def compared(requests):
+    """Run the default comparison of policies, with its statistics, and return the number of its requests."""
+    found = dl.compare_policies(servers=SERVERS, requests=requests, seed=1)
+    assert found.mean["two-choices"][4] == pytest.approx(LATENCY["two-choices"], rel=0.06)
+    return requests * len(found.columns["mean"])
+
+
+def test_comparison_of_policies(benchmark, rate):
+    rate(benchmark.pedantic(compared, (50_000,), rounds=5))
+
+
+def per_cpu_second(run):
+    began = time.process_time()
+    return run() / (time.process_time() - began)
+
+
 if __name__ == "__main__":
+    import resource
+
     in_distlab("two-choices", 2_000_000)
     print(f"two million requests: peak memory {resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1e6:.2f} GB")
     for policy in LATENCY:
@@ -111,3 +128,7 @@ if __name__ == "__main__":
             rates[simulate, requests].append(requests / (time.process_time() - began))
         own, peer = map(statistics.median, rates.values())
         print(f"{policy}: {own:,.0f} requests per CPU-second, SimPy {peer:,.0f}; ratio {own / peer:.1f}")
+    peer_runs = [lambda policy=policy: in_simpy(policy, 30_000) and 30_000 for policy in LATENCY]
+    rounds = [[per_cpu_second(run) for run in (lambda: compared(50_000), *peer_runs)] for _ in range(7)]
+    own, *peers = map(statistics.median, zip(*rounds, strict=True))
+    print(f"compare_policies: {own:,.0f} requests per CPU-second; ratios {[round(own / peer, 1) for peer in peers]}")

@@ -7,7 +7,7 @@ coverage of the intervals and the rate of false remarks.
 from __future__ import annotations
 
 import math
-from functools import lru_cache
+from functools import cached_property, lru_cache
 from typing import NamedTuple
 
 import numpy as np
@@ -20,6 +20,7 @@ from ..errors.vacuous import warn_vacuous
 
 __all__ = [
     "Interval",
+    "Samples",
     "WarmUp",
     "before_outage",
     "confidence_level",
@@ -70,6 +71,51 @@ class WarmUp(NamedTuple):
     is_steady: bool
 
 
+class Samples:
+    """The finite values of a series, with what its intervals have in common. Each is computed once."""
+
+    def __init__(self, values: ArrayLike) -> None:
+        self.series = _finite(values)
+
+    @cached_property
+    def batches(self) -> int:
+        """The number of batches."""
+        return _batch_count(self.series)
+
+    @cached_property
+    def ordered(self) -> Floats:
+        """The values in ascending order."""
+        return np.sort(self.series)
+
+    @cached_property
+    def sections(self) -> list[Floats]:
+        """The values of each batch in ascending order."""
+        return [np.sort(section) for section in np.array_split(self.series, self.batches)]
+
+    @cached_property
+    def rises(self) -> Floats:
+        """The positive steps from one value to the next, in ascending order."""
+        steps = np.diff(self.series)
+        steps.sort()
+        return steps[steps.searchsorted(0, "right") :]
+
+    @cached_property
+    def correlation(self) -> float:
+        """The correlation of neighbouring values."""
+        return 1 - float(np.mean(np.diff(self.series) ** 2) / (2 * self.series.var()))
+
+    def quantile(self, q: float) -> float:
+        """Return what ``np.quantile`` does."""
+        return _quantile(self.ordered, q)
+
+
+def _quantile(ordered: Floats, q: float) -> float:
+    """Like ``np.quantile``, with the same rounding, for values in ascending order."""
+    index, share = divmod((len(ordered) - 1) * q, 1)
+    low, high = ordered[int(index)], ordered[min(int(index) + 1, len(ordered) - 1)]
+    return float(low + (high - low) * share if share < 0.5 else high - (high - low) * (1 - share))
+
+
 def warm_up(values: ArrayLike) -> WarmUp:
     """Find the warm-up of a series by the marginal standard error rule, MSER (White 1997).
 
@@ -81,7 +127,8 @@ def warm_up(values: ArrayLike) -> WarmUp:
     if len(series) < MIN_SAMPLES or series.min() == series.max():
         return WarmUp(0, True)
     half = len(series) // 2
-    cut, is_late = _mser_cut(series, half), _mser_cut(series, len(series) * 9 // 10) > half
+    cut, late_cut = _mser_cuts(series, half, len(series) * 9 // 10)
+    is_late = late_cut > half
     if (is_late and (has_trend(series) or _has_late_step(series))) or has_trend(series[cut:], reversals=1):
         return WarmUp(0, False)
     if not cut or not _start_differs(series, cut):
@@ -124,18 +171,18 @@ def confidence_level(confidence: float) -> float:
     return level
 
 
-def mean_interval(values: ArrayLike, confidence: float = 0.95, *, is_batched: bool = False) -> Interval:
+def mean_interval(values: ArrayLike | Samples, confidence: float = 0.95, *, is_batched: bool = False) -> Interval:
     """Return a confidence interval for the mean of a stationary series, by batch means; nan if it is too short.
 
     A run that missed the rare long queues has both a low mean and a low variance. So the side of the long tail is
     widened by the skewness correction of Willink (2005). Values that are means of batches may be half as many.
     """
-    series = _finite(values)
-    if len(series) < (MIN_SAMPLES // 2 if is_batched else MIN_SAMPLES):
+    samples = values if isinstance(values, Samples) else Samples(values)
+    if len(series := samples.series) < (MIN_SAMPLES // 2 if is_batched else MIN_SAMPLES):
         return Interval(doubt="there are too few samples; make the run longer")
     if series.min() == series.max():
         return Interval(float(series[0]), float(series[0]))
-    mean, batches = float(series.mean()), _batch_count(series)
+    mean, batches = float(series.mean()), samples.batches
     error = float(_batch_means(series, batches).std(ddof=1)) / math.sqrt(batches)
     below = above = t = _student_t(confidence, batches - 1)
     short = _batch_means(series, 20) - mean
@@ -144,10 +191,10 @@ def mean_interval(values: ArrayLike, confidence: float = 0.95, *, is_batched: bo
         below, above = (abs((math.cbrt(1 + 6 * skew * (side - skew)) - 1) / (2 * skew)) for side in (t, -t))
     low, high = max(mean - max(below, t) * error, float(series.min())), mean + max(above, t) * error
     # Means of batches hide the tail. Unlike a quantile, a mean depends on it even if the samples are independent.
-    return Interval(low, high) if is_batched else _with_heavy_tail(series, (low, mean, high), 7, least_weight=0.3)
+    return Interval(low, high) if is_batched else _with_heavy_tail(samples, (low, mean, high), 7, least_weight=0.3)
 
 
-def quantile_interval(values: ArrayLike, q: float, confidence: float = 0.95) -> Interval:
+def quantile_interval(values: ArrayLike | Samples, q: float, confidence: float = 0.95) -> Interval:
     """Return a confidence interval for a quantile of a stationary series; nan with under five samples beyond it.
 
     It spans two intervals, since each alone is too narrow in the tail of a queue: that of sectioning (Asmussen and
@@ -156,31 +203,31 @@ def quantile_interval(values: ArrayLike, q: float, confidence: float = 0.95) -> 
     If the tail of a correlated series comes from a few long queues, longer ones were probably missed. The upper end is
     then at least that of p90, extrapolated along an exponential tail, which a queue has in heavy traffic.
     """
-    series = _finite(values)
-    if len(series) < MIN_SAMPLES:
+    samples = values if isinstance(values, Samples) else Samples(values)
+    if len(series := samples.series) < MIN_SAMPLES:
         return Interval(doubt="there are too few samples; make the run longer")
     if round(len(series) * min(q, 1 - q), 6) < 5:
         return Interval(doubt=f"fewer than five samples are beyond q={q:g}; make the run longer, or q less extreme")
     gain = 7 if q <= 0.9 else 14  # the far tail is made of the largest jobs alone
-    return _with_heavy_tail(series, _light_tailed_quantile(series, q, confidence), gain, least_weight=0)
+    return _with_heavy_tail(samples, _light_tailed_quantile(samples, q, confidence), gain, least_weight=0)
 
 
-def _light_tailed_quantile(series: Floats, q: float, confidence: float) -> tuple[float, float, float]:
+def _light_tailed_quantile(samples: Samples, q: float, confidence: float) -> tuple[float, float, float]:
     """Return the lower end of a quantile's interval, its estimate, and the upper end."""
-    estimate, batches = float(np.quantile(series, q)), _batch_count(series)
-    sections = np.array([np.quantile(section, q) for section in np.array_split(series, batches)])
+    series, estimate, batches = samples.series, samples.quantile(q), samples.batches
+    sections = np.array([_quantile(section, q) for section in samples.sections])
     scale = _student_t(confidence, batches - 1) / math.sqrt(batches)
     margin = scale * math.sqrt(np.sum((sections - estimate) ** 2) / (batches - 1))
     share = scale * float(_batch_means((series <= estimate).astype(np.float64), batches).std(ddof=1))
-    low, high = np.quantile(series, [max(q - share, 0), min(q + share, 1)]).tolist()
-    if q > 0.9 and batches < 10 and _excursions(series, estimate) < 10:
-        median, anchor = float(np.median(series)), _light_tailed_quantile(series, 0.9, confidence)[2]
+    low, high = samples.quantile(max(q - share, 0)), samples.quantile(min(q + share, 1))
+    if q > 0.9 and batches < 10 and _excursions(series, estimate, samples.quantile(0.5)) < 10:
+        median, anchor = float(np.median(series)), _light_tailed_quantile(samples, 0.9, confidence)[2]
         high = max(high, median + (anchor - median) * math.log(0.5 / (1 - q)) / math.log(0.5 / 0.1))
-    return max(min(low, estimate - margin), float(series.min())), estimate, max(high, estimate + margin)
+    return max(min(low, estimate - margin), float(samples.ordered[0])), estimate, max(high, estimate + margin)
 
 
 def _with_heavy_tail(
-    series: Floats, light: tuple[float, float, float], gain: float, *, least_weight: float
+    samples: Samples, light: tuple[float, float, float], gain: float, *, least_weight: float
 ) -> Interval:
     """Raise the upper end of an interval if the tail is heavier than exponential, and doubt it if very much so.
 
@@ -188,17 +235,18 @@ def _with_heavy_tail(
     index is estimated as by Hill (1975). A run that missed the rare largest jobs still has the index, but its results
     are too low, the more so the more requests wait for one job. The factors are fitted to M/G/1 queues.
     """
-    (low, estimate, high), steps = light, np.diff(series)
-    jumps = np.sort(steps[steps > 1e-6 * abs(estimate)])  # without rounding errors
+    (low, estimate, high), rises = light, samples.rises
+    jumps = rises[rises.searchsorted(1e-6 * abs(estimate), "right") :]  # without rounding errors
     top = max(math.isqrt(len(jumps)), 10)
     if len(jumps) < 2 * top:
         return Interval(low, high)
     index = float(np.log(jumps[-top:] / jumps[-top - 1]).mean())
     excess = index - 1 / math.log(len(jumps) / top)  # about 0 for an exponential tail
-    correlation = 1 - float(np.mean(steps**2) / (2 * series.var()))
+    correlation = samples.correlation
     high += (high - estimate) * gain * min(max(excess - 0.05, 0), 0.3) * max(correlation, least_weight)
     squares = (jumps / jumps[-1]) ** 2
-    events = float(squares.sum() ** 2 / (squares @ squares))  # the effective number of jumps behind the variance
+    # The effective number of jumps behind the variance. A dot product would start threads that spin on all cores.
+    events = float(squares.sum() ** 2 / (squares**2).sum())
     is_few = events < min(20 if excess > 0.33 else 5, len(jumps) / 30)
     is_affected = max(correlation, least_weight) >= 0.3 and high > 1.1 * estimate
     return Interval(low, high, FEW_EVENTS if is_few and is_affected else "")
@@ -221,7 +269,8 @@ def replication_interval(
 
 def _finite(values: ArrayLike) -> Floats:
     series = np.asarray(values, np.float64)
-    return series[np.isfinite(series)]
+    is_finite = np.isfinite(series)
+    return series if series.ndim == 1 and is_finite.all() else series[is_finite]
 
 
 def _batch_means(series: Floats, batches: int) -> Floats:
@@ -241,19 +290,22 @@ def _batch_count(series: Floats) -> int:
     return 4 if correlation > 0.7 else 5 if correlation > 0.3 else 10
 
 
-def _excursions(series: Floats, level: float) -> int:
+def _excursions(series: Floats, level: float, median: float) -> int:
     """Return the number of times that a series rises from its median or below to above ``level``."""
-    is_above = series[(series > level) | (series <= np.median(series))] > level
+    is_above = series[(series > level) | (series <= median)] > level
     return int(np.count_nonzero(is_above[1:] & ~is_above[:-1]))
 
 
-def _mser_cut(series: Floats, most: int) -> int:
-    """Return the best cut of at most ``most`` samples. Batches reveal a slow drift, and single samples a sharp edge."""
+def _mser_cuts(series: Floats, *limits: int) -> list[int]:
+    """Return the best cut within each limit. Batches reveal a slow drift, and single samples a sharp edge."""
     size = max(len(series) // 200, 1)
     batches = len(series) // size
-    coarse = size * int(_marginal_errors(_batch_means(series[: batches * size], batches))[: most // size + 1].argmin())
-    fine = int(_marginal_errors(series)[: most + 1].argmin())
-    return fine if fine and (fine > coarse - size or _is_sharp(series, fine, coarse)) else coarse
+    of_batches, of_samples = _marginal_errors(_batch_means(series[: batches * size], batches)), _marginal_errors(series)
+    cuts = []
+    for most in limits:
+        coarse, fine = size * int(of_batches[: most // size + 1].argmin()), int(of_samples[: most + 1].argmin())
+        cuts.append(fine if fine and (fine > coarse - size or _is_sharp(series, fine, coarse)) else coarse)
+    return cuts
 
 
 def _is_sharp(series: Floats, fine: int, coarse: int) -> bool:

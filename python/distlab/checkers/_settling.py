@@ -75,11 +75,11 @@ def _between_changes(invoked: Floats, latency: Floats, status: NDArray[Any], cha
         return Settling(math.inf, "requests arrive faster than they are answered (overloaded, or too short)")
     last_tenth, answered = invoked[len(invoked) * 9 // 10], ~np.isnan(latency)
     requests = invoked, latency, (status != STATUS.index("ok")) | ~answered
-    invoked, latency, status = invoked[answered], latency[answered], status[answered]
-    ended = np.maximum.accumulate(invoked + latency)
+    invoked, latency, status = _rows(answered, invoked, latency, status)
+    ended = np.maximum.accumulate(invoked + latency) if changes else invoked
     early, late = [time for time in changes if time < last_tenth], [time for time in changes if time >= last_tenth]
     is_final = (invoked >= max(early, default=-math.inf)) & (ended < min(late, default=math.inf))
-    count, reason = _undisturbed(latency[is_final], status[is_final], may_recover=bool(early))
+    count, reason = _undisturbed(*_rows(is_final, latency, status), may_recover=bool(early))
     is_served = is_final & (status != STATUS.index("fail"))
     if reason and MIN_SAMPLES <= np.count_nonzero(is_served) < np.count_nonzero(is_final):
         # Refusals are fast, so a period of shedding looks like a change of latency.
@@ -97,6 +97,12 @@ def _between_changes(invoked: Floats, latency: Floats, status: NDArray[Any], cha
     return Settling(is_ambiguous=not had_settled or (bool(count) and not _have_same_mean(latency, latency[count:])))
 
 
+def _rows(mask: NDArray[np.bool_], *columns: NDArray[Any]) -> list[NDArray[Any]]:
+    """Return these rows of each column, without a copy if they are the last ones."""
+    first = len(mask) - np.count_nonzero(mask)
+    return [column[first:] if not mask[:first].any() else column[mask] for column in columns]
+
+
 def _before_outage(invoked: Floats, latency: Floats, failed: NDArray[np.bool_], start: float, change: float) -> float:
     """Return the end of the warm-up: ``start``, or an earlier time if that would cut an outage."""
     cut, end = np.searchsorted(invoked, [start, change]).tolist()
@@ -106,15 +112,15 @@ def _before_outage(invoked: Floats, latency: Floats, failed: NDArray[np.bool_], 
 
 def is_steady_from(start: float, settled: Settling, invoked: Floats, latency: Floats) -> bool:
     """Return whether a cut at a fixed time leaves the steady state of the requests that have settled in this way."""
-    kept = latency[(invoked >= start) & ~np.isnan(latency)]
+    (kept,) = _rows((invoked >= start) & ~np.isnan(latency), latency)
     if settled.reason or not len(kept) or start < MIN_WARM_UP_LATENCIES * kept.mean():
         return False
-    return _have_same_mean(kept, latency[invoked >= max(start, settled.start)])
+    return _have_same_mean(kept, *_rows(invoked >= max(start, settled.start), latency))
 
 
 def _have_same_mean(first: Floats, second: Floats) -> bool:
     """Return whether two sets of latencies have responses, and about the same mean."""
-    first, second = first[~np.isnan(first)], second[~np.isnan(second)]
+    (first,), (second,) = _rows(~np.isnan(first), first), _rows(~np.isnan(second), second)
     return bool(len(first) and len(second)) and math.isclose(first.mean(), second.mean(), rel_tol=MIN_CHANGE)
 
 

@@ -52,12 +52,16 @@ def execute(notebook, log):
     return [(indices[count], faults) for count, faults in checked if faults]
 
 
+def is_widget(data):
+    return "text/plain" not in data or data["text/plain"].startswith("IntSlider(")
+
+
 def compress_outputs(notebook):
     """Compress each image, and remove widget outputs, which need a kernel. Each widget is stored with a static image."""
     notebook.metadata.pop("widgets", None)
     for cell in notebook.cells:
         if cell.cell_type == "code":
-            cell.outputs = [it for it in cell.outputs if "data" not in it or "text/plain" in it["data"]]
+            cell.outputs = [it for it in cell.outputs if "data" not in it or not is_widget(it["data"])]
     for output in (it for cell in notebook.cells for it in cell.get("outputs", [])):
         data = output.get("data", {})
         if "image/png" in data:

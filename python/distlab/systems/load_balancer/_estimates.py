@@ -9,9 +9,9 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from ..._support._steady_state import mean_interval, quantile_interval, replication_interval
+from ..._support._steady_state import Samples, mean_interval, quantile_interval, replication_interval
 from ...checkers._settling import is_steady_from, settling
-from ...cluster.workloads.workload import Load
+from ...checkers.records import Latency
 
 Floats = NDArray[np.float64]
 
@@ -39,41 +39,37 @@ class Estimate(NamedTuple):
     steady_share: float  # the share of the runs whose measured requests are steady by the rule of Latency.steady
 
 
-def latencies(load: Load) -> Floats:
+def latencies(responses: Latency) -> Floats:
     """Return the latency of each request, or nan if it did not succeed."""
-    columns = load.columns
-    return np.where(columns["status"] == 0, np.asarray(columns["latency"]), np.nan)
+    return np.where(responses._operations()["status"] == 0, np.asarray(responses.values), np.nan)
 
 
 def statistics(latency: Floats) -> Floats:
     """Return the value of each of ``QUANTITIES``."""
-    succeeded = latency[~np.isnan(latency)]
-    if not len(succeeded):
-        return np.array([math.nan, math.nan, math.nan, 1.0 if len(latency) else math.nan])
-    return np.array([succeeded.mean(), *np.quantile(succeeded, [0.5, 0.99]), np.isnan(latency).mean()])
+    return _statistics(Samples(latency), np.isnan(latency).mean() if len(latency) else math.nan)
 
 
-def of_run(load: Load) -> Estimate:
+def _statistics(succeeded: Samples, failed: float) -> Floats:
+    if not len(succeeded.series):
+        return np.array([math.nan, math.nan, math.nan, failed])
+    return np.array([succeeded.series.mean(), succeeded.quantile(0.5), succeeded.quantile(0.99), failed])
+
+
+def of_run(responses: Latency) -> Estimate:
     """Estimate from one run, whose latencies are correlated. An interval that cannot be trusted is nan."""
-    latency = latencies(load)
-    first = int(WARM_UP * len(latency))
-    measured = latency[first:]
-    succeeded, failures = measured[~np.isnan(measured)], np.isnan(measured).astype(np.float64)
+    latency, operations = latencies(responses), responses._operations()
+    first, invoked = int(WARM_UP * len(latency)), operations["invoked"]
+    succeeded, failures = Samples(latency[first:]), np.isnan(latency[first:])
     found = [mean_interval(succeeded), *(quantile_interval(succeeded, q) for q in (0.5, 0.99)), mean_interval(failures)]
     ends = [(math.nan, math.nan) if doubt else (low, high) for low, high, doubt in found]
-    intervals = np.array([np.clip(pair, *bounds) for pair, bounds in zip(ends, BOUNDS, strict=True)])
-    responses = load.latency
-    invoked = responses._operations()["invoked"]
+    intervals = np.clip(ends, *np.hsplit(np.array(BOUNDS), 2))
     if np.isnan(responses.values).any():  # the run is over, so these were lost, and are no growing queue
-        served = {name: responses._operations()[name][~np.isnan(latency)] for name in ("invoked", "latency", "status")}
-        settled = settling(served, responses._changes, responses._warm)
-    else:
-        settled = responses._settling()
+        operations = {name: operations[name][~np.isnan(latency)] for name in ("invoked", "latency", "status")}
+    settled = settling(operations, responses._changes, responses._warm)
     is_settled = is_steady_from(invoked[first], settled, invoked, latency)
     size = math.ceil(len(latency) / MAX_SERIES)
     bins = latency[: len(latency) // size * size].reshape(-1, size)
-    values = statistics(measured)
-    values[-1] = 1 - len(succeeded) / len(measured)  # rounded as in released versions
+    values = _statistics(succeeded, 1 - len(succeeded.series) / len(failures))
     return Estimate(values, intervals, _known_mean(bins.T), float(is_settled))
 
 
@@ -107,5 +103,7 @@ def is_steady(estimate: Estimate, predicted: float, seconds: float) -> bool:
 
 def _known_mean(rows: Floats) -> Floats:
     """Return the mean of each column without its nans. Unlike ``nanmean``, it does not warn of an empty one."""
+    if not np.isnan(rows).any():
+        return np.asarray(sum(rows) / len(rows))
     with np.errstate(invalid="ignore"):
         return np.asarray(np.nansum(rows, axis=0) / np.count_nonzero(~np.isnan(rows), axis=0))

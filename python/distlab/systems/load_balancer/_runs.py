@@ -9,10 +9,12 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from ..._core import run_plain_pool
 from ..._parallel._batches import Work
 from ..._parallel._runner import HERE, Runner
 from ..._support._process import cores
 from ..._support._room import fits
+from ...checkers.records import Latency
 from ...cluster.workloads.workload import Load
 from ...distributions import Distribution, Exponential
 from .cluster import FIRST_CLIENT, LoadBalancer
@@ -24,7 +26,11 @@ MAX_REQUESTS_AT_ONCE = 4_000_000
 REQUESTS_PER_SLICE = 20_000
 """A thread gets no Ctrl+C, so it checks for cancellation after about this many requests."""
 
-Measure = Callable[[LoadBalancer, Load], Any]
+Measure = Callable[[LoadBalancer, Latency], Any]
+"""Takes a pool and the latencies of its workload. A plain pool has not run, since it needs no world."""
+
+ENGINE_OPTIONS = ("service", "disk", "check_invariants", "manual", "limits")
+"""The options of every cluster that only the engine has. ``plain.rs`` lists those of a pool and of its network."""
 
 
 class Variant(NamedTuple):
@@ -51,6 +57,7 @@ def run_all(points: Sequence[Point], seeds: Sequence[int], requests: int, measur
     each = len(seeds) or 1
     total = each * len(points)
     fits(8 * min(requests, REQUESTS_PER_SLICE) * total, "seeds", each)
+    np.empty(16 << 20, np.uint8)  # once it is freed, glibc reuses the pages of smaller arrays, which saves a fifth
     work = _Runs(points, seeds, requests, measure)
     work.jobs = min(cores(), total, MAX_REQUESTS_AT_ONCE // requests)
     is_serial = work.jobs < 2 or any(point.variant.has_users_code() for point in points)
@@ -72,7 +79,7 @@ class _Runs(Work):
     def workers(self) -> Executor:
         return ThreadPoolExecutor(self.jobs)
 
-    def part(self, runs: range) -> tuple[LoadBalancer, Load, float]:
+    def part(self, runs: range) -> tuple[LoadBalancer, Load, float, bool]:
         point, replication = divmod(runs.start, len(self._seeds) or 1)
         variant, workload, seconds = self._points[point]
         if self._seeds:
@@ -81,16 +88,19 @@ class _Runs(Work):
             workload = workload | {"clients": [FIRST_CLIENT], "cost": _cost(pool, workload)}
         else:
             pool = variant.pool.fork()
-        return pool, pool.workload(**workload), seconds
+        needs_engine = any(variant.options.get(name) is not None for name in ENGINE_OPTIONS) or "trace" in workload
+        return pool, pool.workload(**workload), seconds, needs_engine
 
     @staticmethod
     def execute(shared: Any, part: Any, _is_overdue: object) -> tuple[int, Any]:
-        (measure, slices, cancelled), (pool, load, seconds) = shared, part
+        (measure, slices, cancelled), (pool, load, seconds, needs_engine) = shared, part
+        if not needs_engine and (times := run_plain_pool(pool._world, cancelled.is_set)):
+            return 1, measure(pool, load._latency_of_successes(*times))
         for until in np.linspace(0, seconds, slices, endpoint=False)[1:].tolist():
             pool.run(until)
             if cancelled.is_set():
                 return 1, None
-        return 1, measure(pool.run(), load)
+        return 1, measure(pool.run(), load.latency)
 
     def cancel(self, _running: object) -> None:
         self._cancelled.set()

@@ -199,6 +199,10 @@ def compare_policies(
     run needs many more requests: the result names the points that were not steady. Runs use all cores, unless a policy
     or an invariant is a Python function.
 
+    A *plain* pool runs several times as fast, in a model of its own with the same latencies. It has one balancer, one
+    of the five default policies, no trace, a network with only a latency, and no other options than ``servers``,
+    ``work``, ``workers``, ``weights``, ``choices``, ``random_start``, and the disciplines ``"fifo"`` and ``"lifo"``.
+
     Parameters
     ----------
     policies : list or mapping
@@ -276,7 +280,7 @@ def _at_loads(
         for name, variant in variants.items()
         for rate in rates[name].tolist()
     ]
-    runs = iter(run_all(points, seeds, requests, lambda pool, load: (of_run(load), _busiest(pool, requests))))
+    runs = iter(run_all(points, seeds, requests, lambda pool, latency: (of_run(latency), _busiest(pool, requests))))
     found = PolicyComparison(loads, {}, {}, {}, {}, {}, requests, seed, seeds, {name: {} for name in QUANTITIES})
     found.rates.update(rates)
     for name, (_, pool) in variants.items():

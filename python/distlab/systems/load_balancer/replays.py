@@ -159,7 +159,7 @@ def replay(pools: Mapping[str, LoadBalancer], trace: RequestTrace, options: Mapp
     for name, pool in pools.items():
         load = pool.workload(trace=trace, **options)
         pool.run()
-        latency[name], tries[name] = latencies(load), len(pool.assigned()) / len(trace)
+        latency[name], tries[name] = latencies(load.latency), len(pool.assigned()) / len(trace)
     return TraceComparison(trace.times, latency, tries, units.seed(pool.seed))
 
 
@@ -169,7 +169,7 @@ def replay_variants(
     """Replay a trace on each variant, with these options of its workload."""
     fits(8 * len(trace) * len(variants) * len(seeds), "seeds", len(seeds))
     points = [Point(variant, {"trace": trace, **options}, float(trace.times[-1])) for variant in variants.values()]
-    measured = run_all(points, seeds, len(trace), lambda pool, load: (latencies(load), len(pool.assigned())))
+    measured = run_all(points, seeds, len(trace), lambda pool, latency: (latencies(latency), len(pool.assigned())))
     latency, later, tries = {}, {}, {}
     for name, runs in zip(variants, measured, strict=True):
         series, counts = zip(*runs, strict=True)
