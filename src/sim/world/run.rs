@@ -160,18 +160,7 @@ impl<P: Protocol> World<P> {
                 }
             }
             Event::Served { node, incarnation, input, in_processor } => {
-                if let Input::Timer(timer) = &*input {
-                    self.core.forget_expired(node, timer, number);
-                }
-                if self.is_current(node, incarnation) {
-                    if in_processor {
-                        self.core.node_load.leave_processor(node, self.core.now);
-                    }
-                    self.restore_transfer_time(node, number);
-                    self.dispatch(node, *input)?;
-                } else {
-                    self.core.trace.steps.take_origin(number);
-                }
+                self.served(number, (node, incarnation), *input, in_processor)?;
             }
             Event::Sync { node, boot } => self.synced(node, boot)?,
             Event::Start { node } => return self.start(node),
@@ -207,6 +196,30 @@ impl<P: Protocol> World<P> {
         }
         self.core.cause = 0;
         Ok(true)
+    }
+
+    /// Handles an input whose service time has passed.
+    #[inline(always)]
+    fn served(
+        &mut self,
+        number: u64,
+        (node, incarnation): (NodeId, u32),
+        input: Input<P>,
+        in_processor: bool,
+    ) -> Result<(), Error> {
+        if let Input::Timer(timer) = &input {
+            self.core.forget_expired(node, timer, number);
+        }
+        if self.is_current(node, incarnation) {
+            if in_processor {
+                self.core.node_load.leave_processor(node, self.core.now);
+            }
+            self.restore_transfer_time(node, number);
+            self.dispatch(node, input)?;
+        } else {
+            self.core.trace.steps.take_origin(number);
+        }
+        Ok(())
     }
 
     pub(super) fn is_current(&self, node: NodeId, incarnation: u32) -> bool {
