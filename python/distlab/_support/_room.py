@@ -62,15 +62,21 @@ def require(size: int, task: str) -> None:
         raise OutOfMemory(f"memory: {task} needs about {(size + _RESERVE) / 1e6:,.0f} MB more, but {free}")
 
 
+def _doubling(items: int, size: int) -> int:
+    """Return the bytes that a list needs when it next doubles its capacity. Only a large one grows without a copy."""
+    capacity = size << items.bit_length()
+    return capacity + min(capacity, 32 << 20)
+
+
 def room_to_run(now: float, sizes: tuple[int, int, int, int]) -> int:
     """Return the bytes by which a run may grow until the next call. Raise ``OutOfMemory`` if it must stop.
 
     ``sizes`` has the numbers of its requests, of its operations in all parts, of trace rows, and of pending events.
     """
     requests, operations, rows, pending = sizes
-    # The lists of rows and events double their capacity, and a summary copies the times of the requests.
     free = free_memory()
-    if (spare := free.size - _RESERVE - 100 * requests - 100 * rows - 200 * pending) > 0:
+    summary = 100 * requests  # it copies the times of the requests
+    if (spare := free.size - _RESERVE - summary - _doubling(rows, 160) - _doubling(pending, 160)) > 0:
         return max(spare // 2, 1 << 22)
     uses = [
         (100 * operations, f"the history and logs of {requests:,} requests (end the workload sooner)"),

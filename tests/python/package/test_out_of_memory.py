@@ -36,9 +36,11 @@ def output(code, trace="summary"):
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize(("trace", "first"), [("summary", "the history and logs of"), ("full", "rows of the trace")])
-def test_a_run_stops_under_ulimit_and_can_be_read(trace, first):
-    text = output("leave(55); refused(site.run); print(load.summary().availability > 0.99, site.now > 2)", trace)
+@pytest.mark.parametrize(("trace", "megabytes"), [("summary", 55), ("full", 55), ("full", 90), ("full", 150)])
+def test_a_run_stops_under_ulimit_and_can_be_read(trace, megabytes):
+    code = f"site.run(until=4); leave({megabytes})\n"  # the first run has seen much free memory
+    text = output(code + "refused(site.run); print(load.summary().availability > 0.99, site.now > 2)", trace)
+    first = {"summary": "the history and logs of", "full": "rows of the trace"}[trace]
     assert "ulimit -v" in text and first in text.partition("holds")[2].partition(" (")[0] and "True True" in text
 
 
