@@ -1,4 +1,4 @@
-"""Pools with timeouts, joined systems, and swarms of every kind of store. They also train the build of the wheel."""
+"""Pools with timeouts, joined systems, swarms, and most systems under a fault. They also train the wheel's build."""
 
 import pytest
 
@@ -38,3 +38,22 @@ def test_requests(benchmark, rate, make):
 def test_swarm(benchmark, rate, system):
     assert benchmark.pedantic(dl.swarm, (lambda seed: system(seed=seed), 40), rounds=3).ok
     rate(40)
+
+
+STORES = [dl.Raft, dl.Paxos, dl.Pbft, dl.Dynamo, dl.Spanner, dl.Chain, dl.PrimaryBackup, dl.ActiveReplication]
+OTHERS = [dl.TwoPhaseCommit, dl.ThreePhaseCommit, dl.Transactions, dl.Crdt, dl.Rpc, dl.LoadBalancer]
+
+
+@pytest.mark.filterwarnings("ignore::distlab.AssumptionWarning")
+@pytest.mark.parametrize("trace", ["summary", "full"])
+@pytest.mark.parametrize("system", STORES + OTHERS)
+def test_on_a_varying_network_with_a_pause(benchmark, rate, system, trace):
+    def run():
+        cluster = system(network=dl.Network(latency=dl.Exponential("1ms")), trace=trace, seed=1)
+        load = cluster.workload(rate=50, until="300s")
+        cluster.at("100s").pause(cluster.nodes[1], duration="2s").run(until="301s")
+        return load.summary()
+
+    summary = benchmark.pedantic(run, rounds=3)
+    assert summary.ok > 5_000
+    rate(summary.requests)
