@@ -6,6 +6,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from unittest import mock
@@ -287,6 +288,20 @@ def test_a_seed_that_has_changed_the_users_files_waits_and_is_not_repeated(other
     Path("log").touch()
     assert meeting(other_run, "echo >> log; cp data copy; rm data; touch busy; mv copy data", lambda: None)
     assert (Path("data").read_text(), Path("log").read_text()) == ("precious", "\n")
+
+
+def test_a_run_starts_again_if_another_has_made_its_folder_and_ended_meanwhile(other_run, tmp_path):
+    def new_run():
+        return claims.Claims(ledger.Ledger(Path()), claims.Scope(cwd=tmp_path), 1, lambda _: None)
+
+    overtaken = new_run()  # the tracer does not report that it finds no folder to remove
+    other_run.access("create", folder := tmp_path / "scratch")
+    folder.mkdir()
+    time.sleep(0.02)  # the times of files are coarse
+    other_run.release(failed=False, undo=False)
+    with pytest.raises(claims.Collision):
+        overtaken.access("create", folder)
+    new_run().access("create", folder)
 
 
 def test_two_runs_do_not_wait_for_each_other(other_run, tmp_path):

@@ -17,6 +17,7 @@ import os
 import re
 import shutil
 import stat
+import time
 import uuid
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
@@ -83,6 +84,7 @@ class Claims:
 
     def __init__(self, ledger: Ledger, scope: Scope, seed: int, wait: Callable[[Collision], None]) -> None:
         self._ledger, self._scope, self._seed, self._wait = ledger, scope, seed, wait
+        self._began_ns = time.time_ns()
         self._held: dict[Path, _Claim] = {}
         self._sockets: set[Path] = set()
         self._moved: list[Path] = []  # the run's files in the folder that the next access gives its new name
@@ -190,6 +192,8 @@ class Claims:
                 _recover(path, entry)
                 self._ledger.forget(path)
         elif not self._must_hide(path, entry, creates=creates):
+            if creates and not self._has_changed_old_files and self._ledger.was_written_since(path, self._began_ns):
+                raise Collision(path, "")  # this run may have seen that the path was free, which claims nothing
             if creates and entry.failed and _mode(path):
                 self.obstacles.add(path)
         elif entry.state == _state(path) and (aside := _move_aside(path, self._ledger.folder)):
