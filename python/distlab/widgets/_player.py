@@ -163,7 +163,7 @@ def player(
     found = Player(cluster, *settings) if past_ns is None else _player_of_past(cluster, past_ns, settings)
     if start is None and until is None and cluster.now and not cluster.manual:
         found._hint = f"This continues from {units.duration_text(cluster.now)}. Pass start=0 to see the run so far."
-        if not branches and _is_idle(cluster, found._branches[0].recording):
+        if not branches and _is_idle(cluster, found._branches[0].recording, limit):
             with suppress(ParameterError):  # the past of a loaded cluster cannot be repeated
                 return player(cluster, start=0, events=events, title=title, height=height)
     if cluster.manual:
@@ -174,13 +174,17 @@ def player(
     return found
 
 
-def _is_idle(cluster: Cluster, future: Recording) -> bool:
-    """Return whether a cluster's future has no event, or only the last timers of a built-in protocol."""
+def _is_idle(cluster: Cluster, future: Recording, limit: int) -> bool:
+    """Return whether a cluster's future has no event, or only a built-in protocol's last timers and health checks."""
     if not future.position:
         return True
+    has_plans = cluster._scheduled or any(event["kind"] == "fault" for event in cluster._world.pending(False))
+    if has_plans or future.stopped or cluster._world.python_nodes() or future.position >= limit:
+        return False
+    has_health_checks = future.next_ns is not None  # they stay pending when a run ends
+    counters = ("calls", "replies") if has_health_checks else ("calls", "replies", "sent", "delivered")
     before, after = cluster.metrics, future.cluster.metrics
-    is_silent = all(before[name] == after[name] for name in ("sent", "delivered", "calls", "replies"))
-    return is_silent and not cluster._world.python_nodes() and not future.cluster._world.pending(True)
+    return all(before[name] == after[name] for name in counters)
 
 
 def _period(cluster: Cluster, start: Any, until: Any) -> tuple[int | None, int | None]:

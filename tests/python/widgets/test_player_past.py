@@ -61,6 +61,20 @@ def test_without_start_it_continues_from_now_and_says_so():
     assert not dl.player(raft, until="0.31s").payload["hint"]
 
 
+@pytest.mark.parametrize("options", [{}, {"health_check": "100ms"}])
+def test_without_start_a_pool_shows_its_past_unless_a_request_or_a_fault_is_left(options):
+    def start(cluster, events=200):
+        return dl.player(cluster, events=events).payload["branches"][0]["start"]
+
+    pool = dl.LoadBalancer(2, work="2ms", timeout="50ms", seed=1, **options)
+    pool.workload(rate=40, until="0.2s")
+    assert start(pool.run(until="1s")) == 0
+    for schedule in (pool.fork().at("1.2s").crash("s0"), pool.fork().at("1.2s").do(repr)):
+        assert start(schedule.run(until="1s")) == 1
+    pool.workload(rate=40, limit=1)
+    assert start(pool) == start(pool, events=1) == 1
+
+
 @pytest.mark.thorough
 def test_a_longer_run_is_shown_whole_unless_events_limits_it():
     pool = dl.LoadBalancer(4, seed=1)
