@@ -52,15 +52,14 @@ def assert_checks_or_advises(cluster):
 def test_the_first_steps_work(name):
     cluster = with_defaults(name)
     if name not in WITHOUT_WORKLOAD:
-        keys = {"keys": 5} if name == "web>Dsm" else {}  # it has only the variables that it was given
-        load, said = said_by(lambda: cluster.workload(rate=40, until="0.5s", **keys))
+        load, said = said_by(lambda: cluster.workload(rate=40, until="0.5s"))
         said += said_by(lambda: cluster.run(until="2s"))[1]
         assert_converts(load)
         assert ("locked=True" in said, "submit" in said) == (name == "Dsm", name == "MapReduce")
     assert cluster.run(until="2s").metrics["sent"] or name in ("Dsm", "Register")
     assert_checks_or_advises(cluster)
     recording = dl.player(cluster, events=60)._branches[0].recording
-    assert recording.position >= min(4, cluster.metrics["events"] / 2)
+    assert recording.position >= min(8, cluster.metrics["events"] / 2)
 
 
 @pytest.mark.parametrize("name", CATALOGUE)

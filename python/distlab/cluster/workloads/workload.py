@@ -111,6 +111,9 @@ class Sequential(Keys):
         return {"sequential": {"n": units.count(self.n, "keys.n")}}
 
 
+DEFAULT_KEYS = 100
+"""The number of keys of a workload that is given none."""
+
 YCSB: Mapping[str, Mapping[str, float]] = {
     "A": {"read": 0.5, "update": 0.5},
     "B": {"read": 0.95, "update": 0.05},
@@ -430,7 +433,7 @@ class Workload(Setting):
         if isinstance(self.mix, str) and self.mix in YCSB:
             return Latest(1_000) if self.mix == "D" else Zipf(1_000)
         is_recorded = self.trace is not None and self.trace._distinct("keys")
-        return UniformKeys(max(100, self._width()["max"]) if is_recorded else 100)
+        return UniformKeys(max(DEFAULT_KEYS, self._width()["max"]) if is_recorded else DEFAULT_KEYS)
 
     def _mix(self) -> dict[str, float]:
         if self.trace is not None and self.trace._distinct("kinds"):

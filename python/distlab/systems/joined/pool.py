@@ -13,7 +13,7 @@ from ... import units
 from ..._core import nanoseconds
 from ...checkers.history import History
 from ...cluster.workload_options import Clients, WorkloadOptions, usable_by_machine, workload_method, workload_of
-from ...cluster.workloads.workload import Commands, Load, for_machine, trace_for_machine
+from ...cluster.workloads.workload import DEFAULT_KEYS, Commands, Load, for_machine, trace_for_machine
 from ...errors import ParameterError
 from ...errors.assumption import warn_assumption
 from ...traffic.trace import RequestTrace
@@ -92,6 +92,8 @@ class JoinedPool(_Base):
         """
         system, seed = self._system, f"{self.seed} {self._value_offset}"
         keys, reads, mix, limit = options["keys"], options["reads"], options["mix"], options["limit"]
+        if keys is None and options["trace"] is None and not isinstance(mix, str):
+            keys = self._declared_keys()
         if (spec := self._spec) is None and commands is not None:
             stores = system._stores_behind_code(self._part_name)
             spec = next((store._spec for store in stores if isinstance(store._spec, type)), None)
@@ -103,6 +105,24 @@ class JoinedPool(_Base):
         if is_sharded and (spanning := [kind for kind in ("scan", "count", "add", "command") if kinds.get(kind)]):
             raise ParameterError("mix", spanning[0], "requests for one key, since the backend has shards")
         return self._start_workload(clients, cost, priority, warm, options, first_value=1, **requests)
+
+    def _declared_keys(self) -> int | None:
+        """Return the number of default keys, from k0 on, that shared memories have; None if the backends take all."""
+        system = self._system
+        stores = [name for name in system._reached(self._part_name) if not system._backends(name)]
+        declared = [system[name]._initial_variables() for name in stores]
+        missing = (
+            index
+            for index in range(DEFAULT_KEYS)
+            if all(names is not None and f"k{index}" not in names for names in declared)
+        )
+        if (count := next(missing, None)) == 0:
+            problem = (
+                f"a workload uses the keys k0, k1 and so on, but {stores[0]!r} has no variable k0. Declare them in "
+                "Dsm(variables=...), or pass a trace= whose keys are its variables"
+            )
+            raise ParameterError("keys", None, "variables of the shared memory", problem)
+        return count
 
     def _pools_to_warm(self, requests: Popularity) -> list[tuple[LoadBalancer, Popularity]]:
         system, found = self._system, []

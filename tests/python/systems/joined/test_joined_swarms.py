@@ -257,6 +257,20 @@ def test_a_duplicate_result_is_no_step_of_its_caller():
     assert site.run() and load.counts()["ok"] == 300
 
 
+def test_the_default_keys_before_a_shared_memory_are_its_variables():
+    def with_variables(*names):
+        return before(dl.Dsm(2, protocol="ivy", variables={name: (f"page of {name}", 0) for name in names}))
+
+    site = with_variables("k0", "k1", "k3", "x")
+    site.workload(rate=100, limit=40)
+    assert {op.key for op in site.run_for("2s").history} == {"k0", "k1"}
+    site = with_variables("x", "y")
+    with pytest.raises(dl.ParameterError, match=r"keys: .*'db' has no variable k0.*variables="):
+        site.workload(rate=100, limit=40)
+    site.workload(trace=dl.RequestTrace([0, 1], keys=["x", "y"]))
+    assert {op.key for op in site.run_for("2s").history} == {"x", "y"}
+
+
 def test_a_call_may_overtake_the_requests_of_a_paused_shared_memory():
     site = before(dl.Dsm(2, protocol="ivy", variables={"k0": ("p", 0)}))
     site.workload(rate=100, keys=1, limit=30)
