@@ -115,7 +115,7 @@ def test_a_click_delivers_drops_and_duplicates_messages(live):
     assert driven.place == [0, 1, 1]
     driven.page.mouse.click(*token_at(driven, "n0", "n1"))
     driven.settle()
-    assert driven.page.locator("[data-group=chosen] legend").inner_text() == "request_vote"
+    assert driven.page.locator("[data-group=chosen] legend").inner_text() == "RequestVote"
     assert verbs.all_inner_texts() == ["deliver", "drop", "duplicate"]
     verbs.get_by_text("deliver").click()
     driven.relay()

@@ -103,7 +103,7 @@ TICKS = """(() => {
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_the_time_axis_repeats_no_label(browser, tmp_path):
     with opening(browser, tmp_path) as opened:
-        assert opened(dl.player(transaction().run(until="2s"))).ask(TICKS) == ["2 s"]
+        assert opened(dl.player(transaction().run(until="2s"), start="2s")).ask(TICKS) == ["2 s"]
         labels = opened(dl.player(dl.Raft(3).run(until="2s"), until=2.0004)).ask(TICKS)
         assert len(set(labels)) == len(labels) > 3
         assert opened(dl.player(dl.Raft(3), until="1s")).ask(TICKS)[::5] == ["0 s", "500 ms", "1 s"]

@@ -166,7 +166,7 @@ def test_hovering_over_a_message_shows_its_route(opened, trace):
     (x0, y0), (x1, y1) = driven.place_of(send), driven.place_of(delivery)
     driven.page.mouse.move((x0 + x1) / 2, (y0 + y1) / 2)
     said = driven.page.locator("[role=tooltip]").inner_text()
-    assert said.startswith(rows[send]["label"])
+    assert said.startswith("RequestVote\n") and said.endswith(f"kind\n{rows[send]['label']}")
     assert rows[send]["node"] in said
     assert rows[send]["peer"] in said
 
