@@ -6,7 +6,7 @@ import inspect
 import math
 import os
 import warnings
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from time import monotonic
 from typing import TYPE_CHECKING, Any
@@ -71,10 +71,17 @@ class EndlessRunWatch:
         # A running world cannot be read, so the end of its workloads is estimated now, with a wide margin.
         loads = world.workloads()
         ends = [expected_end_ns(load) for load in loads]
-        limits = [load["limit"] for load, end in zip(loads, ends, strict=True) if math.isinf(end)]
-        self._has_endless_load = None in limits
+        self._has_endless_load = any(load["limit"] is None and not load["until"] for load in loads)
         self._end_ns = 2 * max([world.now, *filter(math.isfinite, ends)]) + 10 * units.SECOND
-        self._end_events = world.events + 100 * sum(filter(None, limits))
+        self._end_events = world.events + 100 * sum(map(self._request_count, loads, ends))
+
+    @staticmethod
+    def _request_count(load: Mapping[str, Any], end_ns: float) -> float:
+        """Estimate the requests that may be served after a workload's expected end: under overload, nearly all."""
+        (arrivals,) = load["arrivals"].values()
+        if math.isinf(end_ns):
+            return float(load["limit"] or 0)
+        return float(arrivals.get("rate", 0) * (end_ns - load["from"]) / units.SECOND)
 
     def __call__(self, now_ns: int, events: int) -> None:
         if monotonic() < self._due:

@@ -190,6 +190,13 @@ def test_a_run_that_cannot_end_says_so_while_it_runs(monkeypatch, limit, reason,
         raft.run()
 
 
+@pytest.mark.parametrize("end", [{"limit": 50_000}, {"until": 1}])
+def test_a_backlog_that_will_drain_is_no_endless_run(monkeypatch, recwarn, end):
+    monkeypatch.setattr(EndlessRunWatch, "DELAY_SECONDS", 0)
+    (pool := dl.LoadBalancer(2, work="10ms")).workload(rate=50_000, **end)
+    assert pool.run().now > 200 and not recwarn
+
+
 def test_a_long_run_that_will_end_says_nothing(monkeypatch, recwarn):
     monkeypatch.setattr(EndlessRunWatch, "DELAY_SECONDS", 0.02)
     (pool := dl.LoadBalancer()).workload(rate=100, limit=50_000)
