@@ -439,10 +439,12 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, GoingLive)
         begin = max(data["from"], self._world.now)
         if data.get("until", begin + 1) <= begin:
             raise ParameterError("until", workload.until, f"a time after the start, {units.seconds(begin):g} s")
+        earlier = self._world.op_count()
         with units.called("", "workload"):
-            number = self._world.add_load(data, workload._schedule(line), workload._value_bytes())
+            load = Load(self, self._world.add_load(data, workload._schedule(line), workload._value_bytes()))
+        load._earlier = earlier
         self._loaded += 1
-        return Load(self, number)
+        return load
 
     def _arrivals_of(self, load: int) -> tuple[dict[str, Any], dict[str, Any]]:
         """Return the settings of a running workload, and its changing rate or trace, which may be empty."""

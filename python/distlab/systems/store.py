@@ -214,7 +214,7 @@ class ClientCluster(Cluster):
             raise ParameterError("value_size", options["value_size"], "None: this state machine is sent no values")
         most = min(MAX_NODES, MAX_PAIRS // max(len(self._servers), 1))
         names = self._client_nodes(limited_names(1 if clients is None else clients, "clients", most, "c"))
-        earlier = len(self._world.outcomes()["called_ns"])
+        earlier = self._world.op_count()
         keys, reads, mix, limit = options["keys"], options["reads"], options["mix"], options["limit"]
         requests = for_machine(self._spec, keys, reads, mix, commands, limit, f"{self.seed} {earlier} {names}")
         requests["trace"] = trace_for_machine(self._spec, options["trace"])

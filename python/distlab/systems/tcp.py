@@ -527,7 +527,7 @@ class Tcp(Cluster):
         This includes a connection that broke after the last step, if data may have been lost.
         """
         found: dict[str, str] = {}
-        for number in range(len(self._world.outcomes()["node"])):
+        for number in range(self._world.op_count()):
             row = self._world.op(number)
             if isinstance(row["reply"], Mapping) and isinstance(row["reply"]["tcp"], Mapping):
                 found.setdefault(row["node"], _ERRORS[row["reply"]["tcp"]["broken"]["why"]])

@@ -451,7 +451,7 @@ class Transactions(Cluster):
         check_width(options["width"])
         names = client_names(clients, len(self._servers) + KEY_ENTRIES * len(self._config["placement"]))
         self._add_clients(names)
-        earlier = len(self._world.outcomes()["called_ns"])
+        earlier = self._world.op_count()
         mixes = {"stock": {"read_modify_write": 1.0}, "bank": {"transfer": 0.9, "read": 0.1}}
         if isinstance(mix := options["mix"], str):
             mix = mixes.get(units.choice(mix, "mix", (*mixes, *YCSB)), mix)

@@ -182,3 +182,16 @@ def test_the_warm_up_of_a_cache_does_not_depend_on_earlier_summaries(cache):
         for cluster in (other, site.run_for("0.5s")):
             assert cluster._warm_time() == dl.load(cluster.save())._warm_time()
     assert 1 < site._warm_time() <= 3
+
+
+@pytest.mark.parametrize("system", [dl.Raft, dl.Spanner, dl.TwoPhaseCommit, pool])
+def test_a_later_workload_starts_and_counts_without_reading_earlier_operations(monkeypatch, system):
+    cluster, sizes = system(seed=1), []
+    cluster.workload(limit=50)
+    world = type(cluster.run_for(30)._world)
+    read = world.outcomes
+    monkeypatch.setattr(world, "outcomes", lambda *a: sizes.append(len((found := read(*a))["load"])) or found)
+    load = cluster.workload(limit=5)
+    cluster.run_for(10)
+    assert sum(load.counts().values()) == max(sizes) == 5
+    assert load.counts() == Load(cluster, 1).counts()

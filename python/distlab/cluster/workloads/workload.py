@@ -507,11 +507,9 @@ class Load:
     (True, 0)
     """
 
-    _counted = (
-        0,
-        0,
-        0,
-    )  # the number of operations that `_end_ns` has read, its own among them, and the last one's time
+    _earlier = 0  # the number of operations that are known to precede its first
+    # The number of operations that `_end_ns` has read, its own among them, and the last one's time.
+    _counted = (0, 0, 0)
 
     def __init__(self, cluster: Cluster, number: int) -> None:
         self._cluster = cluster
@@ -627,7 +625,7 @@ class Load:
     @property
     def status(self) -> Any:
         """The outcomes of its operations, as a numpy array: 0 is ok, 1 is failed, 2 is unknown or still pending."""
-        outcomes = self._cluster._world.outcomes()
+        outcomes = self._cluster._world.outcomes(self._earlier)
         return outcomes["outcome"][outcomes["load"] == self.number]
 
     def counts(self) -> dict[str, int]:

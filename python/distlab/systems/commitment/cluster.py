@@ -347,7 +347,7 @@ class AtomicCommit(Cluster):
             raise ParameterError("width", width, f"at most the number of participants ({len(self._participants)})")
         names = client_names(clients, len(self._participants))
         self._add_clients(names, width)
-        earlier = len(self._world.outcomes()["called_ns"])
+        earlier = self._world.op_count()
         mix = {"read_modify_write": 1.0} if options["mix"] is None else options["mix"]
         return self.load(workload_of(self, names, options, mix=mix, width=1, first_value=earlier + 1))
 
@@ -400,7 +400,7 @@ class AtomicCommit(Cluster):
         if op.txn is not None or not self._shares_lineage(op._cluster):
             return op.txn
         here = CommitOp(self, op.number)
-        known = op.number < len(self._world.outcomes()["called_ns"])
+        known = op.number < self._world.op_count()
         return here.txn if known and here.invoked == op.invoked else None
 
     def decisions(self, txn: str | CommitOp) -> dict[str, str | None]:

@@ -562,7 +562,7 @@ class Dsm(Cluster):
                     raise ParameterError(name, value, f"{usual}, with locked=True")
             arrivals = "fixed" if options["trace"] is None else options["arrivals"]
             return self._run_sections(workload_of(self, names, options, arrivals=arrivals, think=0.0), chosen)
-        first = len(self._world.outcomes()["called_ns"]) * _COMMANDS
+        first = self._world.op_count() * _COMMANDS
         rng = random.Random(f"workload {self.seed} {first}")
         commands, trace = accesses(options["trace"], chosen or self._add_variables(), share, _COMMANDS, first + 1, rng)
         changes = {"think": think_time(options), "mix": {"command": 1.0}, "commands": commands, "trace": trace}
@@ -580,7 +580,7 @@ class Dsm(Cluster):
         workload, rounds = in_whole_rounds(workload, self._world.now)
         machines = len(workload.clients)
         variables, locks = variables or self._add_variables(), self._add_locks()
-        first = len(self._world.outcomes()["called_ns"]) * _COMMANDS + 1
+        first = self._world.op_count() * _COMMANDS + 1
         rng = random.Random(f"workload {self.seed} {first}")
         commands = critical_sections(machines, min(rounds, _COMMANDS // machines), variables, locks, first, rng)
         return self.load(replace(workload, mix={"command": 1.0}, commands=list(commands)))

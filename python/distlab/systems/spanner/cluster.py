@@ -688,7 +688,7 @@ class Spanner(Cluster):
         servers = self._world.names[: len(self._places)]  # servers and time masters come first
         if new := new_clients(names, servers, self._world):
             self._add_clients(new)
-        earlier = len(self._world.outcomes()["called_ns"])
+        earlier = self._world.op_count()
         if isinstance(mix := options["mix"], str) and units.choice(mix, "mix", ("bank", *YCSB)) == "bank":
             mix = {"transfer": 0.9, "read": 0.1}
         return self.load(workload_of(self, names, options, mix=mix, first_value=earlier + 1))
