@@ -116,10 +116,12 @@ def _red_limit(pool: PoolSettings) -> float:
     return math.inf if pool.red is None else pool.red[1] + 1
 
 
-def _serves_one_at_a_time(pool: PoolSettings) -> bool:
-    if pool.discipline == SHARING:
-        return all(min(capacity, _most_sent(pool, workers)) == 1 for workers, capacity in _limits(pool))
-    return all(min(limits) == 1 for limits in _limits(pool))
+def _most_in_service(pool: PoolSettings) -> float:
+    """Return the most requests that a server works on at once."""
+    return max(
+        min(capacity, _most_sent(pool, workers), math.inf if pool.discipline == SHARING else workers)
+        for workers, capacity in _limits(pool)
+    )
 
 
 def _is_bound_too_high(pool: PoolSettings) -> bool:
@@ -216,8 +218,9 @@ NO_REQUEST_WAITS = Rule(
     _never_waits, "no request waits. Set capacity= above workers=, or under 'queue' a backlog= above 0"
 )
 ONE_REQUEST_AT_A_TIME = Rule(
-    _serves_one_at_a_time,
-    "a server works on one request at a time, also during its call, so no two misses meet. Raise workers=",
+    lambda pool: _most_in_service(pool) == 1,
+    "a server works on one request at a time, also during its call, so no two misses meet. Raise workers=, capacity= "
+    "or the connections of backlog=",
 )
 A_CORE_FOR_EACH = Rule(
     lambda pool: not (pool.backends or pool.logic) and {workers for workers, _ in _limits(pool)} == {pool.cores},
@@ -226,6 +229,18 @@ A_CORE_FOR_EACH = Rule(
 IDLE_CORES = Rule(
     lambda pool: all(workers < (pool.cores or 0) for workers, _ in _limits(pool)),
     "a server has more cores than workers, so some stay idle. Set workers= to the number of threads",
+)
+NO_CORE_IS_SHARED = Rule(
+    lambda pool: _most_in_service(pool) <= (pool.cores or 0) < max(workers for workers, _ in _limits(pool)),
+    "a server holds no more requests than it has cores. Raise capacity= or the connections of backlog=",
+)
+ONE_CONNECTION = Rule(
+    lambda pool: (
+        pool._has_queue
+        and pool.report_every is None
+        and all(pool._connections(workers) == 1 for workers, _ in _limits(pool))
+    ),
+    "a balancer with one connection to each server chooses only among idle ones. Raise the connections of backlog=",
 )
 ONE_CHOICE = Rule(
     lambda pool: pool.choices == 1, "with choices=1 a server is picked uniformly at random. Raise choices="

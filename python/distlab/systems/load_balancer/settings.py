@@ -470,7 +470,9 @@ class PoolSettings(Savable):
     policy: str = _option("round-robin", _policy)
     choices: int | None = _option(None, _choices, only_for("two-choices"))
     decay: float | None = _option(None, _decay, only_for("peak-ewma"), reads_clock=True)
-    bound: float | None = _option(None, _bound, rules.NOT_WITH_PLACEMENT, only_for("hash"), rules.BOUND_TOO_HIGH)
+    bound: float | None = _option(
+        None, _bound, rules.NOT_WITH_PLACEMENT, only_for("hash"), rules.BOUND_TOO_HIGH, rules.ONE_CONNECTION
+    )
     backlog: int | None = _option(None, _backlog, rules.RED_BELOW_BACKLOG, second="queue")
     balancers: tuple[str, ...] = _option((), _balancers)
     report_every: float | None = _option(
@@ -523,7 +525,13 @@ class PoolSettings(Savable):
     spares: int = 0
     redispatch: Redispatch | None = _option(None, _redispatch, rules.NOT_WITH_FANOUT, reads_clock=True)
     cores: int | None = _option(
-        None, _count(1, MAX_WORKERS), rules.WORKERS_ARE_CORES, rules.A_CORE_FOR_EACH, rules.IDLE_CORES, reads_clock=True
+        None,
+        _count(1, MAX_WORKERS),
+        rules.WORKERS_ARE_CORES,
+        rules.A_CORE_FOR_EACH,
+        rules.IDLE_CORES,
+        rules.NO_CORE_IS_SHARED,
+        reads_clock=True,
     )
     growth: Growth = _option((), _growth, parameter="work", is_shown=False)
     crash_when_full: float | None = _option(

@@ -19,6 +19,7 @@ SHARING = "processor-sharing"
 BASE = {"servers": 3, "work": dl.Exponential("5ms"), "workers": 2}
 QUEUE, NO_ROOM = {"policy": "queue"}, {"capacity": 2}
 ONE_CHOICE = {"policy": "two-choices", "choices": 1}
+ONE_CONNECTION = {"backlog": dl.Backlog(connections=1)}
 EJECTION = dl.OutlierEjection(2, "50ms")
 
 
@@ -60,6 +61,9 @@ WARNED = [  # the option, its value, and the options that leave it without effec
     ("workers", 9, NO_ROOM),
     ("cores", 2, {}),
     ("cores", 8, {}),
+    ("cores", 1, ONE_CONNECTION),
+    ("coalesce", True, ONE_CONNECTION | {"cache": 1, "hit_work": 0, "backend": "db"}),
+    ("bound", 1.1, ONE_CONNECTION | {"policy": "hash"}),
     ("discipline", SHARING, QUEUE),
     ("discipline", SHARING, QUEUE | {"backend": "db"}),
     ("discipline", SHARING, NO_ROOM),
@@ -114,7 +118,7 @@ VALUES = {
     "bound": [1.1, 9],
     "vnodes": [2],
     "placement": [dl.hashing.Modulo],
-    "backlog": [0, 3, "3ms", dl.Backlog(connections=1)],
+    "backlog": [0, 3, "4ms", dl.Backlog(connections=1)],  # longer than the wait that drop_expired allows
     "redispatch": [dl.Redispatch(2, on="error")],
     "cores": [1],
     "balancers": [2],
