@@ -108,8 +108,9 @@ def test_classes_agree_with_exhaustive_searches():
         found = [schedule.two_phase_locking, schedule.strict_two_phase_locking, schedule.rigorous]
         assert found == [can_lock(ops, pairs, kept) for kept in ("", "w", "rw")], seed
         with warnings.catch_warnings(record=True, action="always") as caught:
-            differs = schedule.history.check("serializable").ok != schedule.conflict_serializable
-        assert differs == any("Adya" in str(warning.message) for warning in caught), seed
+            holds = schedule.history.check("serializable").ok
+        differs, is_only_view = holds != schedule.conflict_serializable, not holds and bool(schedule.view_orders)
+        assert (differs or is_only_view) == any("Adya" in str(warning.message) for warning in caught), seed
         writes = [op[2:] for op in ops if op[1] == "w"]
         assert not differs or len(set(writes)) < len(writes), seed
 
