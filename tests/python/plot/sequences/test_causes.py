@@ -23,7 +23,7 @@ class Witness(dl.Node):
             if cx.choose(2):
                 cx.write({"step": step})
             for _ in range(1 + cx.choose(2)):
-                cx.send(self.peers[cx.choose(len(self.peers))], (step, budget - 1))
+                cx.send(self.peers[cx.choose(len(self.peers))], ("act", step, budget - 1))
             if not cx.choose(3):  # the same timer again, so that the last arming counts
                 self.armed_by = step, budget - 1
                 cx.arm("tick", ("1ms", "9ms"))
@@ -33,7 +33,7 @@ class Witness(dl.Node):
         cx.reply(op)
 
     def on_message(self, cx, sender, msg):
-        self.act(cx, *msg)
+        self.act(cx, *msg[1:])
 
     def on_timer(self, cx, timer):
         self.act(cx, *self.armed_by)
