@@ -2,6 +2,9 @@
 use std::collections::BTreeMap;
 
 use distlab_data::{Deserialize, Serialize};
+use indexmap::IndexMap;
+use indexmap::map::MutableKeys;
+use rustc_hash::FxBuildHasher;
 use serde::Serializer;
 
 use crate::Label;
@@ -73,10 +76,7 @@ impl Metrics {
             *self.notes.entry(note.clone()).or_default() += count;
         }
         for (kind, count) in &other.kinds.counts {
-            match self.kinds.counts.iter_mut().find(|(known, _)| known == kind) {
-                Some((_, total)) => *total += count,
-                None => self.kinds.counts.push((kind.clone(), *count)),
-            }
+            *self.kinds.counts.entry(kind.clone()).or_default() += count;
         }
     }
 }
@@ -85,7 +85,7 @@ impl Metrics {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(from = "BTreeMap<Label, u64>")]
 pub struct Kinds {
-    counts: Vec<(Label, u64)>,
+    counts: IndexMap<Label, u64, FxBuildHasher>,
     /// A cache from the hashed address of a kind's name to its last known index in `counts`.
     hints: Ghost<[[u8; 16]; 16]>,
 }
@@ -95,26 +95,25 @@ impl Kinds {
     #[inline]
     pub fn count(&mut self, kind: &'static str) {
         let hint = (kind.as_ptr().addr() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 56;
-        match self.counts.get_mut(usize::from(self.hints.as_flattened()[hint as usize])) {
+        match self.counts.get_index_mut(usize::from(self.hints.as_flattened()[hint as usize])) {
             Some((known, count)) if std::ptr::eq::<str>(&**known, kind) => *count += 1,
             _ => self.hints.as_flattened_mut()[hint as usize] = self.count_by_text(kind) as u8,
         }
     }
 
-    /// Increments the count of `kind`, found by comparing names, and returns its index.
+    /// Increments the count of `kind`, looked up by its name, and returns its index.
     #[inline(never)]
     fn count_by_text(&mut self, kind: &'static str) -> usize {
-        let at = self.counts.iter().position(|(known, _)| *known == kind).unwrap_or_else(|| {
-            self.counts.push((kind.into(), 0));
-            self.counts.len() - 1
-        });
-        self.counts[at] = (kind.into(), self.counts[at].1 + 1);
+        let Some((at, known, count)) = self.counts.get_full_mut2(kind) else {
+            return self.counts.insert_full(kind.into(), 1).0;
+        };
+        (*known, *count) = (kind.into(), *count + 1); // a hint matches only a name with this address
         at
     }
 
     /// Returns the count of `kind`.
     pub fn of(&self, kind: &str) -> u64 {
-        self.counts.iter().find(|(known, _)| *known == kind).map_or(0, |(_, count)| *count)
+        self.counts.get(kind).copied().unwrap_or(0)
     }
 }
 
@@ -126,6 +125,6 @@ impl From<BTreeMap<Label, u64>> for Kinds {
 
 impl Serialize for Kinds {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_map(self.counts.iter().map(|(kind, count)| (kind, count)))
+        serializer.collect_map(&self.counts)
     }
 }

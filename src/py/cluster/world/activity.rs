@@ -2,8 +2,10 @@
 use std::borrow::Cow;
 
 use distlab_sim::{Fault, History, Label, NodeId, Outcome, Probability, Time, label};
+use indexmap::IndexMap;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyList, PySet};
+use rustc_hash::FxBuildHasher;
 
 use super::Inner;
 use crate::actor::{Actor, Call, Timer};
@@ -115,17 +117,15 @@ impl Inner {
 
 /// Returns each kind of request with the numbers of its requests and successes, in the order of first use.
 pub fn request_kinds(history: &History<Actor>) -> Vec<(Label, u64, u64)> {
-    let mut kinds: Vec<(Label, u64, u64)> = Vec::new();
+    let mut kinds: IndexMap<Label, (u64, u64), FxBuildHasher> = IndexMap::default();
     for op in history.iter_from(0) {
         let kind = match op.call {
             Call::Python(call) => Cow::Borrowed(call.kind()),
             _ => op.describe().kind,
         };
-        let successes = u64::from(op.outcome() == Outcome::Ok);
-        match kinds.iter_mut().find(|known| known.0 == kind) {
-            Some(known) => *known = (kind, known.1 + 1, known.2 + successes),
-            None => kinds.push((kind, 1, successes)),
-        }
+        let (requests, successes) = kinds.entry(kind).or_default();
+        *requests += 1;
+        *successes += u64::from(op.outcome() == Outcome::Ok);
     }
-    kinds
+    kinds.into_iter().map(|(kind, (requests, successes))| (kind, requests, successes)).collect()
 }

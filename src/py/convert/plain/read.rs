@@ -453,14 +453,8 @@ fn short(class: &str) -> &str {
     class.rsplit([':', '.']).next().unwrap_or(class)
 }
 
-/// The maximum number of distinct message kinds. Their names are leaked, so the number must be bounded.
-/// Further kinds are all named `message`.
-const MAX_KINDS: usize = 8192;
-
-/// The number of kinds from which on names with several digits get no entry. All clusters of a process share
-/// the table, so messages that begin with an identifier, such as `txn1234`, must not fill it.
-const MAX_NUMBERED_KINDS: usize = 4096;
-
+/// The interned names of kinds, each leaked once because serde needs static variant names. All clusters of a
+/// process share the table, so a limit would make the kinds of one cluster depend on the clusters before it.
 static KINDS: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
 
 pub(super) fn kind(bytes: &[u8]) -> &'static str {
@@ -468,10 +462,6 @@ pub(super) fn kind(bytes: &[u8]) -> &'static str {
     let mut kinds = KINDS.lock();
     if let Some(known) = kinds.get(&*name) {
         return known;
-    }
-    let is_numbered = name.bytes().filter(u8::is_ascii_digit).count() > 1;
-    if kinds.len() >= if is_numbered { MAX_NUMBERED_KINDS } else { MAX_KINDS } {
-        return "message";
     }
     let label: &'static str = Box::leak(name.into_owned().into_boxed_str());
     kinds.insert(label);
