@@ -151,7 +151,10 @@ fn kinds(builder: &mut Builder, column: &Bound<'_, PyAny>, exact: bool) -> PyRes
         let kind = seen.iter().find(|(known, _)| known == name).map(|(_, kind)| *kind);
         found.push(kind.unwrap_or_else(|| {
             let kind = if exact { builder.kind_exactly(name) } else { builder.kind(name) };
-            seen.push((name.to_owned(), kind));
+            // The cache is scanned for each row, so further kinds go to the builder's hash table.
+            if seen.len() < 32 {
+                seen.push((name.to_owned(), kind));
+            }
             kind
         }));
     }
