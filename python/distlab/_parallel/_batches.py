@@ -6,7 +6,6 @@ import pickle
 import queue
 import time
 import uuid
-import warnings
 from bisect import insort
 from collections import deque
 from collections.abc import Callable, Iterator
@@ -16,8 +15,7 @@ from typing import Any, NamedTuple, Self
 
 from .._support import _hash_seed
 from .._support._process import cores
-from ..errors import ParameterError
-from ..errors.vacuous import warn_at_caller
+from ..errors import ParameterError, warn
 from . import _executors
 from ._payload import NotLoaded, has_cluster, loaded, payloads, unpickled
 from ._workers import Declined, WorkerDied, Workers, this_worker
@@ -141,7 +139,8 @@ class Batches:
         self._in_flight: dict[Future[Any], tuple[range, Any, Any]] = {}  # the runs, the executor and the payload
         self._ready: queue.SimpleQueue[Future[Any]] = queue.SimpleQueue()
         self._size, self._workers, self._counted_at = 1, 1, 0.0
-        self._staffed_at: float | None = time.monotonic()  # the last time with a worker; None after the warning
+        self._staffed_at: float = time.monotonic()  # the last time with a worker
+        self._warned: frozenset[str] = frozenset()
         self._pace = ELASTIC if _executors.is_elastic(executor) else LOCAL
         self._payloads = payloads(shared, is_prepared=_executors.is_prepared(executor))
         is_local = isinstance(executor, ThreadPoolExecutor) or self._is_forked
@@ -217,14 +216,15 @@ class Batches:
         """Count the workers. Warn once if there has long been none, since Dask keeps tasks until one joins."""
         count, self._counted_at = _executors.worker_count(self._executor), time.monotonic()
         self._workers = self._work.jobs or max(count, 1)
-        if count and self._staffed_at is not None:
+        if count:
             self._staffed_at = self._counted_at
-        elif self._staffed_at is not None and self._counted_at - self._staffed_at > NO_WORKERS_SECONDS:
-            self._staffed_at = None
-            warn_at_caller(
+        elif self._counted_at - self._staffed_at > NO_WORKERS_SECONDS:
+            warn(
+                RuntimeWarning,
                 f"the executor has had no worker for {NO_WORKERS_SECONDS:g} s, and the runs wait until one joins. Add "
                 "workers, or interrupt the wait",
-                RuntimeWarning,
+                once=(self, "no worker"),
+                is_urgent=True,
             )
 
     def _capacity(self) -> int:
@@ -314,7 +314,7 @@ class Batches:
                 "the executor is not used: runs of dl.Hosts depend on the hash seed, and its workers have another one "
                 "than this process. Start both with the same PYTHONHASHSEED"
             )
-            warnings.warn(text, RuntimeWarning, stacklevel=2)
+            warn(RuntimeWarning, text)
         self._sent = self._shared
         self._start(ThreadPoolExecutor(1))
 

@@ -14,9 +14,7 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from .. import units
-from ..errors import ParameterError
-from ..errors.assumption import warn_assumption
-from ..errors.vacuous import warn_vacuous
+from ..errors import AssumptionWarning, ParameterError, VacuousWarning, warn
 from ._platform import sort_floats
 
 __all__ = [
@@ -59,9 +57,9 @@ class Interval(NamedTuple):
     def reported(self) -> tuple[float, float]:
         """Return the two ends for a user, with a warning if there is a doubt."""
         if math.isnan(self.low):
-            warn_vacuous(f"the interval is nan: {self.doubt}")
+            warn(VacuousWarning, f"the interval is nan: {self.doubt}")
         elif self.doubt:
-            warn_assumption(self.doubt)
+            warn(AssumptionWarning, self.doubt)
         return self.low, self.high
 
 

@@ -9,15 +9,14 @@ from __future__ import annotations
 
 import ast
 import inspect
-import warnings
 from collections.abc import Callable, Iterator
 from dis import opmap
 from functools import cache
 from types import FunctionType
 from typing import Any, NamedTuple
-from weakref import WeakSet
 
 from .._support import _hash_seed
+from ..errors import is_new, merges_warnings, warn
 from . import shared_lists
 from .shared_lists import parsed
 from .walker import functions_of, nested_code
@@ -55,24 +54,20 @@ class Location(NamedTuple):
     expression: str
 
 
-_KNOWN: WeakSet[type] = WeakSet()
-
-
+@merges_warnings
 def look_at(owner: type) -> None:
     """Warn about order-dependent uses of sets and about mutated class attributes in a class, once per class."""
     shared_lists.look_at(owner)
-    if owner in _KNOWN or _hash_seed.fixed() is not None:
+    if not is_new(owner, "sets") or _hash_seed.fixed() is not None:
         return
     for place in places(owner):
-        warnings.warn_explicit(
+        warn(
+            RuntimeWarning,
             f"{place.function} iterates over {place.expression}, a set that it has just created. Strings in a set "
             "have a different order in each process, so the same seed may give a different run. Iterate over "
             "sorted(...) of it, with no key or one that has no ties, or start Python with PYTHONHASHSEED=0",
-            RuntimeWarning,
-            place.file,
-            place.line,
+            at=(place.file, place.line),
         )
-    _KNOWN.add(owner)
 
 
 def places(owner: type) -> list[Location]:

@@ -9,11 +9,10 @@ from __future__ import annotations
 import ast
 import inspect
 import linecache
-import warnings
 from collections.abc import Iterator
 from types import FunctionType
-from weakref import WeakSet
 
+from ..errors import is_new, warn
 from .syntax import function_at
 from .walker import functions_of, names_in
 
@@ -24,21 +23,17 @@ _MUTATING_METHODS = {
     *("reverse", "setdefault", "sort", "update"),
 }
 
-_KNOWN: WeakSet[type] = WeakSet()
-
 
 def look_at(owner: type) -> None:
     """Warn about each mutable class attribute that a method changes in place, once per class."""
-    if owner in _KNOWN or getattr(owner, "_copies_lists", False):
+    if getattr(owner, "_copies_lists", False) or not is_new(owner, "shared lists"):
         return
-    _KNOWN.add(owner)
     for name, (function, line) in changes(owner).items():
-        warnings.warn_explicit(
+        warn(
+            RuntimeWarning,
             f"{owner.__name__}.{function.__name__} changes self.{name}, which belongs to the class: all of its objects "
             f"share it, and it is not part of their state. Set self.{name} in __init__",
-            RuntimeWarning,
-            function.__code__.co_filename,
-            line,
+            at=(function.__code__.co_filename, line),
         )
 
 

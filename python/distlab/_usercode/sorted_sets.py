@@ -13,8 +13,7 @@ from copy import deepcopy
 from typing import TYPE_CHECKING, Any
 
 from .._core import in_order
-from ..errors import SerializationError
-from ..errors.vacuous import warn_at_caller
+from ..errors import SerializationError, warn
 
 __all__ = ["SortedFrozenSet", "SortedSet", "sorted_elements"]
 
@@ -41,10 +40,10 @@ def _by_own_ordering(items: list[Any]) -> list[Any]:
         return sorted(items)
     except TypeError:
         kinds = " and ".join(sorted({type(it).__qualname__ for it in items}))
-        warn_at_caller(
+        warn(
+            RuntimeWarning,
             f"a set of {kinds} objects is iterated over in the order of their addresses or hashes, which differs "
             "between processes, and so may the run: keep them in a list or a dict, or make them frozen dataclasses",
-            RuntimeWarning,
         )
         return items
 

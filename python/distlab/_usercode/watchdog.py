@@ -25,8 +25,7 @@ from typing import Any
 from .. import units
 from .._core import reset_watchdog, running_handlers
 from .._support._platform import HAS_THREADS
-from ..errors import LivelockError
-from ..errors.no_effect import warn_no_effect
+from ..errors import LivelockError, NoEffectWarning, warn
 from .quitting import escalated
 
 __all__ = [
@@ -83,7 +82,9 @@ def time_limit(owner: object) -> float | None:
     """Return the limit for the handlers of an object in seconds, or None if there is none."""
     limit = getattr(owner, "handler_time_limit", DEFAULT_LIMIT)
     if not HAS_THREADS and limit not in (None, DEFAULT_LIMIT):
-        warn_no_effect("handler_time_limit has no effect in a browser: restart the kernel to end a stuck handler")
+        warn(
+            NoEffectWarning, "handler_time_limit has no effect in a browser: restart the kernel to end a stuck handler"
+        )
     return None if limit is None else units.seconds(units.positive(limit, "handler_time_limit"))
 
 

@@ -15,9 +15,8 @@ import numpy as np
 
 from .. import _core
 from .._support import _deferred
-from ..errors import HistoryError, ParameterError, ParameterTypeError
-from ..errors.assumption import warn_assumption
-from ..errors.vacuous import QUIET, quietly, warn_at_caller
+from ..errors import AssumptionWarning, HistoryError, ParameterError, ParameterTypeError, warn
+from ..errors.vacuous import QUIET, quietly
 from . import _schedule_history as schedules
 from ._history_columns import COLUMNS
 from ._history_layout import Layout
@@ -130,8 +129,7 @@ def parse_columns(text: str, initial: Any) -> _core.History:
     doubts = list(layout.doubts())
     if "\t" in text and _order(layout) != _order(Layout(text, tab_size=4)):
         doubts.append("the order of the operations depends on the width of a tab, which is taken to be 8. Use spaces")
-    for doubt in doubts:
-        warn_at_caller(doubt, UserWarning)
+    warn(UserWarning, *doubts)
     return native
 
 
@@ -282,13 +280,12 @@ def annotate(verdict: Verdict, check: Callable[..., Verdict], name: str | None) 
     return [note.text for note in notes if note.is_warning]
 
 
-def warn_once(history: History, texts: Mapping[str, Sequence[str]]) -> None:
-    """Issue one warning for each text about the verdicts of some models, unless this history has caused it before."""
+def warn_of_assumptions(history: History, texts: Mapping[str, Sequence[str]]) -> None:
+    """Warn of each text about the verdicts of some models, unless this history has caused it before."""
     for text in dict.fromkeys(text for found in texts.values() for text in found):
         models = ", ".join(model for model, found in texts.items() if text in found)
-        if (message := f"the verdict on {models} rests on an assumption: {text}") not in history._warned:
-            warn_assumption(message)
-            history._warned = (*history._warned, message)
+        message = f"the verdict on {models} rests on an assumption: {text}"
+        warn(AssumptionWarning, message, once=(history, message))
 
 
 class _Default(str):
@@ -308,4 +305,4 @@ def warn_if_not_promised(verdict: Verdict) -> None:
     """Warn if the default check has failed on a system that never promised its model."""
     facts = verdict.history._facts
     if verdict.ok is False and facts.advice and verdict.model != facts.promise:
-        warn_assumption(f'check() without a model checks "{verdict.model}". {facts.advice}')
+        warn(AssumptionWarning, f'check() without a model checks "{verdict.model}". {facts.advice}')

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import warnings
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
@@ -11,8 +10,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ..errors import HistoryError, ParameterTypeError
-from ..errors.vacuous import warn_at_caller
+from ..errors import HistoryError, ParameterTypeError, warn
 
 __all__: list[str] = []
 
@@ -53,14 +51,14 @@ NO_PROCESS = "the process is missing, and all such operations are taken to be of
 def warn_of_rows(rows: Sequence[int], problem: str) -> None:
     """Warn of a problem that some rows have, with the first of them and their number."""
     if rows:
-        warn_at_caller(f"row {rows[0]}: {problem} ({len(rows)} in all)", UserWarning)
+        warn(UserWarning, f"row {rows[0]}: {problem} ({len(rows)} in all)")
 
 
 def warn_of_columns(unused: Iterable[str], known: Iterable[str]) -> None:
     """Warn of the columns that a reader ignores."""
     if names := sorted(unused):
         subject = f"column {names[0]} is" if len(names) == 1 else f"{len(names)} columns {', '.join(names)} are"
-        warn_at_caller(f"the {subject} ignored: a history has the columns {', '.join(known)}", UserWarning)
+        warn(UserWarning, f"the {subject} ignored: a history has the columns {', '.join(known)}")
 
 
 def array(column: Any) -> Any:
@@ -303,9 +301,7 @@ def _exact(given: Mapping[str, Sequence[Any]], unit: float) -> dict[str, Any]:
         columns[name], columns[f"{name}_ns"] = shown, whole
     if rounded:
         text = "times this large were rounded, because they were given as floats: operations within a few hundred "
-        warnings.warn(
-            text + "units of each other may be in the wrong order; pass them as Int64 or as objects", stacklevel=5
-        )
+        warn(UserWarning, text + "units of each other may be in the wrong order; pass them as Int64 or as objects")
     return columns
 
 
@@ -329,7 +325,7 @@ def order(columns: Mapping[str, Any], completed: Any) -> dict[str, NDArray[np.in
     known = np.concatenate([positions[0], positions[1][has_response]])
     if np.isnan(known).any() or (known < 0).any() or len(np.unique(known)) < len(known):
         text = f"{ORDER[0]} and {ORDER[1]} do not define a total order, as after concatenating two histories"
-        warnings.warn(text + ": the times are used instead", stacklevel=4)
+        warn(UserWarning, text + ": the times are used instead")
         return {}
     return {name: it.astype(np.int64) for name, it in zip(ORDER, positions, strict=True)}
 

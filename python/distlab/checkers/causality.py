@@ -15,9 +15,7 @@ from .._compat._saved import Savable
 from .._support import _deferred
 from .._support._room import within_free_memory
 from ..clocks import Relation, Vector
-from ..errors import ParameterError, ParameterTypeError, UnknownNode
-from ..errors.assumption import warn_assumption
-from ..errors.vacuous import warn_vacuous
+from ..errors import AssumptionWarning, ParameterError, ParameterTypeError, UnknownNode, VacuousWarning, warn
 from .diagram import Diagram, PerProcess
 from .records import Trace
 
@@ -183,7 +181,7 @@ class Causality(Savable):
 
     def __init__(self, trace: Trace, memory_bytes: int = BUDGET_BYTES) -> None:
         if trace.level is None and trace.gap:  # a trace of unknown origin
-            warn_assumption(f"events of different nodes appear concurrent: {trace.gap}")
+            warn(AssumptionWarning, f"events of different nodes appear concurrent: {trace.gap}")
         self._build(trace._checked("the messages that order events", "full"), memory_bytes)
 
     @classmethod
@@ -378,7 +376,7 @@ class Causality(Savable):
         vacuous = None
         if problem is None and not (self.send >= 0).any():
             vacuous = "the trace has no delivered message that could cross a cut"
-            warn_vacuous(f"the check of the cut is vacuous: {vacuous}")
+            warn(VacuousWarning, f"the check of the cut is vacuous: {vacuous}")
         return Cut(problem is None, messages, skipped, transit, problem, vacuous)
 
     def describe(self, event: int) -> str:

@@ -16,8 +16,7 @@ from .._support import _deferred
 from .._support._scanner import Scanner, plain
 from .._support._tables import Block, Explained
 from ..clocks import Relation, Vector
-from ..errors import ParameterError
-from ..errors.vacuous import warn_at_caller
+from ..errors import ParameterError, warn
 from ._diagram_text import NAME, direct_causes, read_diagram
 
 if TYPE_CHECKING:
@@ -86,10 +85,11 @@ class Diagram(Explained, Savable):
         self, text: str, *, start: PerProcess = None, step: PerProcess = None, rate: PerProcess = None
     ) -> None:
         self.processes, self.messages, self._unreceived = read_diagram(text)
+        idle = [process for process, events in self.processes.items() if not events]
+        doubts = [f"{process} has no event: a process's events go on the line of its name" for process in idle[:1]]
         if len(self.processes) > 1 and not self.messages:
-            warn_at_caller("the diagram has no message: write 'a -> d', or send(m) and recv(m)", RuntimeWarning)
-        if idle := [process for process, events in self.processes.items() if not events]:
-            warn_at_caller(f"{idle[0]} has no event: a process's events go on the line of its name", RuntimeWarning)
+            doubts.insert(0, "the diagram has no message: write 'a -> d', or send(m) and recv(m)")
+        warn(RuntimeWarning, *doubts)
         self._lanes = {event: lane for lane, events in enumerate(self.processes.values()) for event in events}
         causes = direct_causes(self.processes, self.messages)
         self._depths = dict.fromkeys(causes, 0)

@@ -16,10 +16,8 @@ from .._compat._saved import Savable, savable, written
 from .._support import _deferred
 from .._support._expect import FLAG, LIST, NONE, PATH, expect
 from .._support._room import require_after_stop
-from ..errors import HistoryError, ParameterError, ParameterTypeError
+from ..errors import AssumptionWarning, HistoryError, ParameterError, ParameterTypeError, merges_warnings, warn
 from ..errors._tla import advises_on_tla
-from ..errors.assumption import warn_assumption
-from ..errors.vacuous import warn_at_caller
 from ..frames import Columns
 from . import _history_assumptions as assumptions
 from . import _history_columns as tables
@@ -137,12 +135,13 @@ class History(Savable):
 
     _schedule: str | None = None  # the text of the schedule that this history was read from
     _untimed: assumptions.Untimed | None = None  # the layout of a typed history whose times were assumed
-    _warned: tuple[str, ...] = ()  # the warnings about assumptions so far
+    _warned: frozenset[str] = frozenset()  # the warnings about assumptions so far
     _run_record: Any = None  # the RunRecord (call journal) of the cluster that recorded this history, if known
     _past: NDArray[np.bool_] | None = None  # marks the rows that read a past snapshot
     _requested: NDArray[np.float64] | None = None  # the time of each request, if it may wait for its invocation
     _stamps: NDArray[np.int64] | None = None  # the timestamp of each row, if any were recorded
 
+    @merges_warnings
     def __init__(
         self,
         columns: Mapping[str, Any],
@@ -221,6 +220,7 @@ class History(Savable):
     # --- import -------------------------------------------------------------------------------------------
 
     @classmethod
+    @merges_warnings
     @advises_on_tla
     def parse(cls, text: str, initial: Any = None, *, times: Literal["columns", "lockstep"] | None = None) -> History:
         """Create a history from text in a short notation, with one line for each client.
@@ -309,6 +309,7 @@ class History(Savable):
         return history
 
     @classmethod
+    @merges_warnings
     def from_ops(cls, ops: Iterable[Any], initial: Any = None) -> History:
         """Create a history from operations: :class:`Operation` objects, tuples in its order, or dicts with its fields.
 
@@ -394,6 +395,7 @@ class History(Savable):
         return history
 
     @classmethod
+    @merges_warnings
     def from_columns(cls, columns: Any, initial: Any = None) -> History:
         """Create a history from columns: a mapping of arrays or lists, or a pandas or polars data frame.
 
@@ -427,6 +429,7 @@ class History(Savable):
         return cls._from_normalized(sources.of_frame(columns), initial)
 
     @classmethod
+    @merges_warnings
     def from_transactions(cls, *, initial: Any = None, **columns: Any) -> History:
         """Create a history of transactions from flat arrays: the fastest way for millions of them.
 
@@ -523,8 +526,7 @@ class History(Savable):
 
     @classmethod
     def _of_log(cls, native: _core.History, doubts: Iterable[str], initial: Any) -> History:
-        for doubt in doubts:
-            warn_at_caller(doubt, UserWarning)
+        warn(UserWarning, *doubts)
         return cls._wrap(native)._keep_initial_mapping(initial)
 
     @classmethod
@@ -863,8 +865,9 @@ class History(Savable):
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot latencies over time: :func:`distlab.plot.latency_series`. :meth:`intervals` plots the operations."""
         if self._untimed is not None or self._schedule:
-            warn_assumption(
-                "this history has no times, so its latencies mean nothing; intervals() draws its operations"
+            warn(
+                AssumptionWarning,
+                "this history has no times, so its latencies mean nothing; intervals() draws its operations",
             )
         return _deferred.plot.latency_series(self.columns, ax, **options)
 

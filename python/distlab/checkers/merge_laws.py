@@ -15,8 +15,7 @@ import numpy as np
 from .. import units
 from .._compat._saved import Savable
 from .._support._expect import CALLABLE, NONE, expect
-from ..errors import ParameterError, PropertyViolation
-from ..errors.vacuous import warn_vacuous
+from ..errors import ParameterError, PropertyViolation, VacuousWarning, warn
 
 __all__ = ["MergeLaws", "check_merge"]
 
@@ -160,7 +159,7 @@ def check_merge(
                 example = "; ".join(f"{name} = {view(it)!r}" for name, it in terms.items())
                 broken[law] = min(broken.get(law, example), example, key=len)
     if vacuous := (None if has_changed or broken else "no update changed the state, so no law was tested"):
-        warn_vacuous(vacuous)
+        warn(VacuousWarning, vacuous)
     return MergeLaws({law: broken[law] for law in LAWS if law in broken}, runs * steps, vacuous)
 
 

@@ -21,10 +21,10 @@ from .._support._expect import LIST, NONE, PATH, expect
 from .._support._room import require_after_stop
 from .._support._steady_state import MIN_CHANGE, Interval, confidence_level, mean_interval, quantile_interval
 from .._support._tables import table as table
-from ..errors import ParameterError, ParameterTypeError
-from ..errors.assumption import AssumptionWarning, warn_assumption
+from ..errors import ParameterError, ParameterTypeError, merges_warnings, warn
+from ..errors.assumption import AssumptionWarning
 from ..errors.guesses import missing_attribute
-from ..errors.vacuous import quietly, warn_at_caller
+from ..errors.vacuous import quietly
 from ..frames import Columns
 from ._history_columns import STATUS
 from ._settling import AMBIGUOUS, UNKNOWN_FAULTS, Settling, of_plain_values, settling
@@ -88,9 +88,10 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
         values, answered = np.asarray(self.values), self._answered
         found = statistic(answered if len(answered) else np.array([np.nan]))
         if self._lacks_waits and len(answered) < 0.99 * len(values):
-            warn_assumption(
+            warn(
+                AssumptionWarning,
                 f"this statistic leaves out the {self.unanswered:,} of {len(values):,} requests without a response, "
-                'since an imported history does not record their waits. Confirm with latency.only("ok", "fail")'
+                'since an imported history does not record their waits. Confirm with latency.only("ok", "fail")',
             )
         if self._now is None or self._columns is None or len(answered) == len(values):
             return found
@@ -231,7 +232,7 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
         """
         settled = self._settling()
         if settled.lacks_faults:
-            warn_assumption(UNKNOWN_FAULTS)
+            warn(AssumptionWarning, UNKNOWN_FAULTS)
         return self._steady(settled)
 
     def _steady(self, settled: Settling) -> Latency:
@@ -245,6 +246,7 @@ class Latency(Savable, NDArrayOperatorsMixin, Sequence[float]):
             own, others = ([side.mean(), *side.quantile([0.5, 0.99])] for side in (self, other))
         return not np.allclose(own, others, rtol=MIN_CHANGE, atol=0)
 
+    @merges_warnings
     def interval(self, q: float | None = None, *, confidence: float = 0.95) -> tuple[float, float]:
         """Return a confidence interval for the mean or a quantile, in seconds.
 
@@ -547,8 +549,8 @@ class Trace(Savable):
             allowed = f'trace="{level}" for the whole run, and a trace_rows limit that keeps all rows'
             raise ParameterError("trace", self.level, allowed, f"{what} are read from the trace, which {text}")
         if text := next((text for gap, text in found if gap not in accept), None):
-            # This ignores quietly(), or an invariant could hold on a partial trace in silence.
-            warn_at_caller(f"{what} may be incomplete: they are read from the trace, which {text}", AssumptionWarning)
+            with quietly(False):  # or an invariant could hold on a partial trace in silence
+                warn(AssumptionWarning, f"{what} may be incomplete: they are read from the trace, which {text}")
         return self
 
     def _checked_for(self, kind: str | None, label: str | None = None) -> Self:

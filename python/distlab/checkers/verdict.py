@@ -17,9 +17,17 @@ from .._compat._saved import Savable, savable
 from .._support import _deferred
 from .._support._expect import FLAG, INTEGER, MAPPING, NONE, TEXT, expect, instance_of
 from .._support._room import within_free_memory
-from ..errors import BudgetExceeded, ConsistencyViolation, HistoryError, ParameterError, ParameterTypeError
+from ..errors import (
+    BudgetExceeded,
+    ConsistencyViolation,
+    HistoryError,
+    ParameterError,
+    ParameterTypeError,
+    VacuousWarning,
+    warn,
+)
 from ..errors.guesses import suggests_options
-from ..errors.vacuous import quietly, warn_vacuous
+from ..errors.vacuous import quietly
 from . import _history_assumptions as assumptions
 from . import _schedule_history as schedules
 from ._run_facts import has_siblings
@@ -468,7 +476,9 @@ def check(
     if is_default and spec is None:
         assumptions.warn_if_not_promised(verdict)
     if texts := assumptions.annotate(verdict, _check, model):
-        assumptions.warn_once(history if isinstance(history, History) else verdict.history, {verdict.model: texts})
+        assumptions.warn_of_assumptions(
+            history if isinstance(history, History) else verdict.history, {verdict.model: texts}
+        )
     return verdict
 
 
@@ -580,7 +590,7 @@ def _mark_if_vacuous(verdict: Verdict, checked: History, *, own_spec: bool = Fal
     if reason is None:
         return verdict
     advice = verdict.history._facts.advice if verdict.model == "linearizable" else ""
-    warn_vacuous(f"the check of {verdict.model} is vacuous: {reason}{advice and '. '}{advice}")
+    warn(VacuousWarning, f"the check of {verdict.model} is vacuous: {reason}{advice and '. '}{advice}")
     marked = replace(verdict, vacuous=reason)
     marked._options.update(verdict._options)
     return marked
@@ -861,8 +871,8 @@ def classify(history: History | str, spec: Any = None, *, shrink: bool = False, 
                 text = f"{model} holds, but {weaker}, which it implies, does not: {verdicts[weaker].reason}"
                 raise InternalError(text, None)
     texts = {model: assumptions.annotate(verdict, _check, None) for model, verdict in verdicts.items()}
-    assumptions.warn_once(given if isinstance(given, History) else history, texts)
+    assumptions.warn_of_assumptions(given if isinstance(given, History) else history, texts)
     found = Classification(verdicts, implies)
     if found.vacuous:
-        warn_vacuous(f"the classification is vacuous: {found.vacuous}")
+        warn(VacuousWarning, f"the classification is vacuous: {found.vacuous}")
     return found

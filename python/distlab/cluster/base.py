@@ -13,6 +13,7 @@ from .. import units
 from .._compat._saved import refuse_later
 from .._core import World, nanoseconds
 from .._support import _deferred
+from .._support._explore_rules import EXPLORE_RULES
 from .._support._room import fits
 from ..checkers.records import table
 from ..errors import InvariantViolation, ParameterError, ParameterTypeError, SaveFileError, SerializationError
@@ -23,6 +24,7 @@ from ..units import Duration
 from .by_hand import ByHand
 from .faults._durations import in_nanoseconds
 from .faults.disk_errors import refuse_disk_errors
+from .faults.fault_effects import NEMESIS_RULES
 from .faults.groups import FaultGroup, is_selective, nemesis_plan, whole
 from .faults.injection import Call, FaultVerbs, Hazard
 from .faults.plan import Plan, to_core
@@ -228,6 +230,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, GoingLive)
         fits(NODE_BYTES * len(listed), "nodes", len(listed))  # before the names are made
         return Cluster({f"n{i}": node for i, node in enumerate(listed)}, **options)
 
+    @NEMESIS_RULES.document
     @explains_options({"duration": "give the time by which every fault is repaired, as in until={value}"})
     def nemesis(
         self,
@@ -294,7 +297,9 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, GoingLive)
         drawn = draw(hazards, self.seed if seed is None else units.seed(seed))
         plan = planned(drawn)
         self._plan_faults(plan)
-        self._check_nemesis([Hazard.of(it) for it in hazards], drawn, draw, has_zones=bool(groups))
+        self._check_nemesis([Hazard.of(it) for it in hazards], drawn, draw)
+        if groups:
+            NEMESIS_RULES.check([*map(Hazard.of, hazards)], "zones")
         return plan
 
     def _fault_models(self) -> list[FaultGroup]:
@@ -675,6 +680,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, GoingLive)
     def _require_explorable(self) -> None:
         """Raise an error if this kind of cluster cannot be model-checked."""
 
+    @EXPLORE_RULES.document
     def explore(self, depth: int | None = None, **options: Any) -> Exploration:
         """Model-check the cluster: visit every state reachable from the current one, in every order of events.
 
@@ -702,8 +708,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, GoingLive)
             Whether a crash may also lose any of the node's messages that have not arrived yet, as when a process
             crashes in the middle of a broadcast. By default only if ``timing`` is synchronous.
         eventual_repair : bool
-            Whether crashed nodes eventually recover and partitions eventually heal. This affects only ``eventually``
-            properties.
+            Whether crashed nodes eventually recover and partitions eventually heal.
         crashable, byzantine, partitionable : list of str, optional
             The nodes that may crash, send false messages, or be partitioned; all nodes by default.
         history : bool

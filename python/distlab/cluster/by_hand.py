@@ -8,9 +8,8 @@ from typing import Any, Self, cast
 
 from .. import units
 from .._compat._aliases import aliases
-from ..errors import ParameterError
+from ..errors import NoEffectWarning, ParameterError, warn
 from ..errors.guesses import suggests_options
-from ..errors.no_effect import warn_no_effect
 from ..units import Duration
 from .invariants import Monitored
 from .replay.journal import journaled
@@ -143,7 +142,7 @@ class ByHand(Wiring, Monitored):
             try:
                 self._check_service(0, None, label)
             except ParameterError:
-                warn_no_effect(f"label={label!r} matches no message in flight. Did you mean {close[0]!r}?")
+                warn(NoEffectWarning, f"label={label!r} matches no message in flight. Did you mean {close[0]!r}?")
 
     @journaled
     def fire(self, node: str, timer: Any) -> Self:

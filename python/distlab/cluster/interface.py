@@ -114,10 +114,6 @@ class ReaderInterface:
     def _region_of(self, node: str) -> str | None:
         """Return the name of a node's region, or None if the network has none."""
 
-    @abstractmethod
-    def _warn_once(self, subject: str, warn: Callable[[str], None], message: str) -> None:
-        """Issue a warning, unless this cluster has issued one about the subject."""
-
     @property
     def _spec(self) -> str | type | None:
         """The default sequential specification for checking the history; None to infer it from the operations."""

@@ -13,8 +13,8 @@ import numpy as np
 
 from .. import units
 from .._core import World
-from ..errors import InvariantViolation, ParameterError, ParameterTypeError
-from ..errors.vacuous import QUIET, warn_at_caller
+from ..errors import InvariantViolation, ParameterError, ParameterTypeError, warn
+from ..errors.vacuous import QUIET
 from .interface import ClusterInterface
 from .nodes.inspection import attributes_of, has_status
 from .nodes.remembering import Remembered, expanded, native_properties, takes_memory
@@ -300,7 +300,7 @@ class Monitored(ClusterInterface):
         if missing := [name for name in names if name not in known]:
             self._saved_memories = (self._world.events, memories)
             text = f"the invariants {', '.join(missing)} are functions, which are not saved: pass them to watch() again"
-            warn_at_caller(text, RuntimeWarning)
+            warn(RuntimeWarning, text)
 
 
 def describe_states(world: World) -> str:

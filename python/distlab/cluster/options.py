@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import inspect
-import re
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Literal, TypedDict
 
 from .. import units
+from .._support._rules import entries
 from ..distributions import distribution
 from ..errors import ParameterTypeError
 from .invariants import Invariants
@@ -95,13 +95,3 @@ def documented(doc: str, known: Mapping[str, str], added: Iterable[str]) -> str:
     own = entries(doc)
     texts = dict.fromkeys(known[it] for it in added if it in known and it not in own)
     return doc.replace(own["**options"], "\n".join(texts)) if "**options" in own else doc
-
-
-def entries(doc: str) -> dict[str, str]:
-    """Return the entry of each parameter in a docstring."""
-    text = doc.partition("Parameters\n----------\n")[2]
-    found: dict[str, str] = {}
-    for entry in re.split(r"\n(?=\S)", re.split(r"\n\n(?=\S)", text)[0]):
-        names = entry.partition("\n")[0].partition(" : ")[0]
-        found |= dict.fromkeys(names.split(", "), entry)
-    return found

@@ -11,7 +11,7 @@ from functools import partial
 from typing import Any, NamedTuple
 from weakref import ref
 
-from ..errors.no_effect import warn_no_effect
+from ..errors import NoEffectWarning, warn
 from ..errors.vacuous import QUIET
 from .base import Cluster
 
@@ -33,11 +33,12 @@ class _Shared:
     tolerance: object = None  # its own fault model when it was last copied
     is_settled: bool = False  # whether it has had its warning, or is known to run alone
 
-    def settle(self) -> None:
-        """End all checks."""
+    def settle(self, reason: str = "") -> None:
+        """End all checks, with a warning if there is a reason."""
         self.is_settled = True
         if (cluster := self.cluster()) is not None and isinstance(cluster._world, _UnusedWorld):
             cluster._world = cluster._world._inner
+        warn(NoEffectWarning, reason)
 
 
 class Original(NamedTuple):
@@ -71,10 +72,9 @@ class Original(NamedTuple):
         missed += ["a scheduled call"] * bool(cluster._scheduled)
         missed += ["tolerance"] * (vars(cluster).get("tolerance") is not self.shared.tolerance)
         if missed:
-            self.shared.settle()
-            warn_no_effect(
+            self.shared.settle(
                 f"{missed[0]} on the cluster that was passed as {self.name!r} has no effect on the system, which runs "
-                f"a copy. Use system[{self.name!r}]. To compare with that cluster alone, run it before the system"
+                f"a copy. Use system[{self.name!r}]. To compare with that cluster alone, run it before the system",
             )
         elif not isinstance(cluster._world, _UnusedWorld):
             vars(cluster)["_world"] = _UnusedWorld(cluster._world, self.name, self.shared)
@@ -107,9 +107,8 @@ class _UnusedWorld:
 
     def _read(self, method: str, *arguments: Any, **options: Any) -> Any:
         if not self._shared.is_settled and not QUIET.get():
-            self._shared.settle()
-            warn_no_effect(
+            self._shared.settle(
                 f"the cluster that was passed as {self._name!r} has not run, since the system runs a copy. Read the "
-                f"results from system[{self._name!r}]"
+                f"results from system[{self._name!r}]",
             )
         return getattr(self._inner, method)(*arguments, **options)

@@ -12,8 +12,7 @@ from typing import TYPE_CHECKING, Any
 from .. import units
 from .._core import World, nanoseconds
 from ..distributions import plain_numbers
-from ..errors import ParameterError, ParameterTypeError
-from ..errors.no_effect import warn_no_effect
+from ..errors import NoEffectWarning, ParameterError, ParameterTypeError, warn
 
 if TYPE_CHECKING:
     from .base import Cluster
@@ -109,7 +108,7 @@ class NodeRegions:
         clients = set(getattr(cluster, "clients", ()))
         stems = {it.rstrip(digits) for it in cluster.nodes if it not in clients}
         if typos := [it for it in missing if it.rstrip(digits) in stems]:
-            warn_no_effect(f"places: {typos[0]!r} has no effect unless you add a server with that name. Check it")
+            warn_of_place(typos[0])
 
     def warn_of_idle_clients(self, world: World) -> None:
         """Warn once if the names in ``places`` may be typos: a workload has used none of them."""
@@ -120,9 +119,10 @@ class NodeRegions:
         senders = [world.names[index] for index in sorted(set(ops["node"].tolist()))]
         unasked, self.unasked_clients = self.unasked_clients, ()
         if not any(name in (self.node_regions or ()) for name in senders):
-            warn_no_effect(
+            warn(
+                NoEffectWarning,
                 f"places: {unasked[0]!r} has had no effect: no client of that name has sent a request, and "
-                f"{senders[0]!r} is in the region of '*'. Name each client in full, as in workload([{unasked[0]!r}])"
+                f"{senders[0]!r} is in the region of '*'. Name each client in full, as in workload([{unasked[0]!r}])",
             )
 
     def spawn(self, cluster: Cluster, nodes: Mapping[str, Any]) -> None:
@@ -167,3 +167,9 @@ def _out_of_order(sites: Mapping[str, int], node: str) -> ParameterError:
         f"before at most {MAX_OTHERS:,} others"
     )
     return ParameterError("network.places", list(sites), _PLACES, problem)
+
+
+def warn_of_place(name: str, *, is_role: bool = False) -> None:
+    """Warn of a name in ``places`` that belongs to no node."""
+    cause = ", since it is a role. Name a node or a part" if is_role else " unless you add a server with that name"
+    warn(NoEffectWarning, f"places: {name!r} has no effect{cause}")

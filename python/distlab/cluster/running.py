@@ -21,9 +21,9 @@ from .._support._extras import tqdm_class
 from .._support._free_memory import release_freed_memory
 from .._support._platform import spool_folder
 from .._support._room import has_room, require
-from ..errors import ParameterTypeError
+from ..errors import ParameterTypeError, warn
 from ..errors._tla import advises_on_tla
-from ..errors.assumption import AssumptionWarning, warn_assumption
+from ..errors.assumption import AssumptionWarning
 from ..mapreduce.functions import is_task_object
 from ..mapreduce.registry import remember, with_given_functions
 from .nodes.programs import give
@@ -98,9 +98,11 @@ class EndlessRunWatch:
             return
         self._due = math.inf
         try:
-            warn_assumption(
+            warn(
+                AssumptionWarning,
                 f"run() has reached {units.seconds(now_ns):,.0f} s of simulated time, and may never end. {reason}. "
-                'Interrupt it, and give a time, as in run(until="10s")'
+                'Interrupt it, and give a time, as in run(until="10s")',
+                is_urgent=True,
             )
         except AssumptionWarning as warning:  # a filter must not make a run fail because the machine is slow
             warnings.showwarning(warning, AssumptionWarning, "distlab", 0)

@@ -11,8 +11,7 @@ from .._core import World
 from .._support import _deferred
 from .._support._room import fits
 from ..checkers.causality import Causality
-from ..errors import ParameterError, ParameterTypeError
-from ..errors.vacuous import warn_vacuous
+from ..errors import ParameterError, ParameterTypeError, VacuousWarning, warn
 from ..units import canonical
 
 if TYPE_CHECKING:
@@ -178,7 +177,7 @@ class Snapshot:
     @property
     def consistent(self) -> bool:
         if self.vacuous:
-            warn_vacuous(f"the check of the snapshot is vacuous: {self.vacuous}")
+            warn(VacuousWarning, f"the check of the snapshot is vacuous: {self.vacuous}")
         return self.problem is None
 
     @property

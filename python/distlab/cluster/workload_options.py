@@ -10,17 +10,18 @@ from typing import TYPE_CHECKING, Any, TypedDict, TypeVar, cast
 
 from .. import units
 from .._core import World, nanoseconds
-from ..distributions import distribution
-from ..errors import ParameterError
+from .._support._rules import Arguments, entries
+from ..errors import NoEffectWarning, ParameterError, warn
 from ..errors.guesses import reject_unknown
-from ..errors.no_effect import warn_no_effect
+from ..errors.vacuous import quietly
 from ..traffic.rates import ChangingRate
 from ..traffic.trace import KINDS, RequestTrace, TraceSource
 from ..units import Duration, Rate
-from .options import documented, entries
+from .options import documented
 from .replay.journal import journaled
 from .workloads.workload import (
     MACHINES,
+    WORKLOAD_RULES,
     Keys,
     Load,
     Workload,
@@ -125,7 +126,8 @@ def workload_method(
             options = default_values | options
             # Invalid values are refused before the method adds any client.
             checked = {name: options[name] for name in ("rate", "arrivals", "reads", "until", "limit", "value_size")}
-            Workload(["client"], **checked, start=_start(self, options)).to_data()
+            with quietly():
+                Workload(["client"], **checked, start=_start(self, options)).to_data()
             for name in unused:
                 if type(options[name]) is not type(default_values[name]) or options[name] != default_values[name]:
                     problem = f"a workload of {system} does not use it: leave out {name}={options[name]!r}"
@@ -140,7 +142,8 @@ def workload_method(
                 if trace._distinct("clients") and not is_given and can_add_clients:
                     arguments = () if after == 2 else arguments
                     options["clients"] = list(trace._distinct("clients"))
-            _warn_of_idle_options(options, default_values)
+            given = Arguments(options, default_values)
+            WORKLOAD_RULES.check(given, *filter(given.has, WORKLOAD_RULES.rules))
             return method(self, *arguments, **options)
 
         vars(call)["__signature__"] = signature.replace(parameters=[*own[:after], *shared, *own[after:]])
@@ -151,17 +154,6 @@ def workload_method(
         return cast("_Method", _with_frozen_arrivals(journaled(call), not_recorded, recorded, usable))
 
     return decorate
-
-
-def _warn_of_idle_options(options: Mapping[str, Any], defaults: Mapping[str, Any]) -> None:
-    """Warn about each option that was changed, although another one makes the workload ignore it."""
-    if is_closed_loop(options):
-        if options["arrivals"] != defaults["arrivals"]:
-            warn_no_effect("arrivals= has no effect in a closed loop. Set rate=, or pace the clients with think=")
-    elif options["think"] is not defaults["think"] and distribution(options["think"] or 0, "think") != {"constant": 0}:
-        warn_no_effect("think= has no effect in an open loop. Leave out rate= and trace=, so that clients wait")
-    if options["mix"] is not None and options["reads"] not in (defaults["reads"], Workload.reads):
-        warn_no_effect("reads= has no effect together with mix=. Give the share of reads in mix=, or leave that out")
 
 
 def usable_by_machine(cluster: Any, _options: Mapping[str, Any]) -> Mapping[str, Collection[str]]:
@@ -188,7 +180,10 @@ def _with_frozen_arrivals(
             trace = trace._without_unusable({**known, **(usable(self, options) if usable else {})})
             is_drawn = options.get("keys") is not None and options.get("cost") is None
             if "costs" in recorded and "costs" in trace._guessed and is_drawn:  # a pool sends costs with the keys
-                warn_no_effect("the costs of the trace have no effect with keys=. Leave out one, as with cost=None")
+                warn(
+                    NoEffectWarning,
+                    "the costs of the trace have no effect with keys=. Leave out one, as with cost=None",
+                )
                 trace = trace.without("costs")
             options["trace"] = trace
         return method(self, *arguments, **options)
@@ -217,7 +212,8 @@ def workload_of(cluster: Cluster, clients: Sequence[str], options: WorkloadOptio
         chosen["first_value"] += cluster._value_offset
     if (trace := chosen["trace"]) is not None:  # recorded columns replace the system's defaults
         chosen |= {name: None for name, column in (("keys", "keys"), ("mix", "kinds")) if trace._distinct(column)}
-    return Workload(clients, **chosen)
+    with quietly():  # the method has checked the rules, against the defaults of its system
+        return Workload(clients, **chosen)
 
 
 def calling_nodes(cluster: Cluster, clients: Clients, nodes: Sequence[str], options: WorkloadOptions) -> list[str]:

@@ -14,9 +14,8 @@ from .._support._expect import CALLABLE, FLAG, INTEGER, NONE, TEXT, expect
 from .._support._platform import search_memory
 from .._support._process import cores
 from .._support._room import fits
-from ..errors import ConcurrencyError, ParameterError, ParameterTypeError
+from ..errors import ConcurrencyError, ParameterError, ParameterTypeError, VacuousWarning, warn
 from ..errors.guesses import suggests_options
-from ..errors.vacuous import warn_vacuous
 from ..units import Duration, choice, count, exact_choice, flag, number_text, positive, seconds, size, text
 from ..units import path as path_of
 from ..units import seed as seed_of
@@ -343,7 +342,7 @@ class Goroutines:
         if bad:
             raise ConcurrencyError(bad[0], "\n".join(f"  {it}" for it in self.goroutines), bad)
         if self.vacuous:
-            warn_vacuous(f"the check of the run is vacuous: {self.vacuous}")
+            warn(VacuousWarning, f"the check of the run is vacuous: {self.vacuous}")
         return self
 
     @property

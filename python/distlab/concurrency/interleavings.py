@@ -9,8 +9,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
 from .._compat._saved import Savable, savable
 from .._support import _deferred
-from ..errors import BudgetExceeded, ConcurrencyError, ParameterError
-from ..errors.vacuous import warn_vacuous
+from ..errors import BudgetExceeded, ConcurrencyError, ParameterError, VacuousWarning, warn
 from ..units import count
 from . import findings
 from .findings import Deadlock, Leak, Race
@@ -184,7 +183,7 @@ class _Findings(Savable):
     def _reported(self) -> Self:
         """Warn if the search is vacuous, and return this result."""
         if reason := self.vacuous:
-            warn_vacuous(f"the search for concurrency bugs is vacuous: {reason}")
+            warn(VacuousWarning, f"the search for concurrency bugs is vacuous: {reason}")
         return self
 
     def raise_if_bad(self, *, races: bool = True) -> Self:

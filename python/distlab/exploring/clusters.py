@@ -11,6 +11,8 @@ from typing import Any
 from .. import units
 from .._compat._aliases import renamed
 from .._core import View
+from .._support._explore_rules import EXPLORE_RULES
+from .._support._rules import Arguments
 from ..errors import ParameterTypeError, PropertyViolation, StepImpossible
 from ..errors.guesses import reject_unknown
 from ..errors.vacuous import quietly
@@ -37,10 +39,37 @@ PREFIX_CLOSED = ("linearizable", "sequential", "causal", "serializable", "strict
 
 _OF_DISKS = ("slow_syncs", "partial_writes")
 
+_FAULTS = {
+    "crashes": ("crash", "crash", "crashable"),
+    "drops": ("drop", "drop", ""),
+    "duplicates": ("duplicate", "duplicate", ""),
+    "partitions": ("partition", "cut", "partitionable"),
+    "lies": ("lie", "lie", "liars"),
+}
+"""For each fault of a budget: its singular, the kind of its action, and the native option that names its nodes."""
+
 _CLOCKS = ("refused", "frozen")
 
 _NEW_BY_OLD = {"liars": "byzantine", "mending": "eventual_repair"}
 """The old names of options, which the native module still uses."""
+
+
+def check_rules(given: Mapping[str, Any], budget: Any, eventually: list[str]) -> None:
+    """Warn of the valid options that have no effect beside this budget and these properties."""
+    options = Arguments({**renamed(given, _NEW_BY_OLD), "faults": budget, "eventually": eventually or None}, _DEFAULTS)
+    EXPLORE_RULES.check(options, *filter(options.has, EXPLORE_RULES.rules))
+
+
+def covered_faults(options: Mapping[str, Any], coverage: Iterable[str]) -> str:
+    """Describe the faults that a search has tried, from the result of :func:`setup` and the kinds of its actions."""
+    taken, budget, found = {kind.split()[0] for kind in coverage}, options["faults"], []
+    for plural, (singular, action, targets) in _FAULTS.items():
+        if action in taken and (most := budget.get(plural, 0)) != 0:
+            count = f"any number of {plural}" if most is None else f"up to {most} {singular if most == 1 else plural}"
+            found.append(count + (f" of {'/'.join(nodes)}" if (nodes := options.get(targets)) else ""))
+    limited = ("recoveries", "timeouts") if "crash" in taken else ("timeouts",)
+    limits = [f"{name} limited to {budget[name]}" for name in limited if budget[name] is not None]
+    return ", ".join([" and ".join(found) or "no faults", *limits])
 
 
 def setup(

@@ -20,13 +20,22 @@ from .._support._extras import optional, tqdm_class
 from .._support._platform import search_memory
 from .._support._process import cores
 from .._support._room import search_guard
+from .._support._rules import Rules, needs
 from ..checkers.records import table
 from ..distributions import plain_numbers
-from ..errors import BudgetExceeded, ParameterError, ParameterTypeError, PropertyViolation
+from ..errors import BudgetExceeded, ParameterError, ParameterTypeError, PropertyViolation, VacuousWarning, warn
 from ..errors._tla import is_tla
 from ..errors.guesses import reject_unknown, suggests_options
-from ..errors.vacuous import quietly, warn_vacuous
-from .clusters import PREFIX_CLOSED, ConsistentHistory, demanded_model, setup, with_slow_syncs
+from ..errors.vacuous import quietly
+from .clusters import (
+    PREFIX_CLOSED,
+    ConsistentHistory,
+    check_rules,
+    covered_faults,
+    demanded_model,
+    setup,
+    with_slow_syncs,
+)
 from .counterexample import Counterexample
 from .explorable import Explorable, is_cluster
 from .specification import Spec, parts
@@ -213,6 +222,8 @@ class Exploration(Savable):
     vacuous : str or None
         If ``ok`` is True only because there was nothing to check, the reason: there is one state or no property, only
         faults happen, or no call ever succeeds. :func:`explore` then issues a :class:`VacuousWarning`.
+    faults : str
+        The faults that the search has tried, such as ``"up to 1 crash of n0"``. The verdict holds for no others.
     """
 
     distinct: int
@@ -233,6 +244,7 @@ class Exploration(Savable):
     graph: StateGraph | None = field(default=None)
     deadlock: bool = False
     vacuous: str | None = None
+    faults: str = "faults that were not recorded"  # in a file of version 0.6.0 or older
 
     @property
     def complete(self) -> bool:
@@ -291,7 +303,7 @@ class Exploration(Savable):
             summary = f"{self.violation.property} fails after {len(self.violation)} steps"
         size = f"{self.distinct:,} distinct states of {self.generated:,} generated, depth {self.depth}"
         end = "complete" if self.complete else f"incomplete (stopped by: {self.stopped})"
-        return f"<Exploration: {summary}; {size}; {end}>"
+        return f"<Exploration: {summary}; {size}; {end}, with {self.faults}>"
 
     def _repr_html_(self) -> str:
         rows = [[it.name, it.claim, "vacuous" if self.vacuous else it.outcome] for it in self.properties]
@@ -302,6 +314,7 @@ class Exploration(Savable):
 
 
 @suggests_options
+@Rules(walks=needs(strategy="walks"), seed=needs(strategy="walks"))
 def explore(
     system: Any,
     *,
@@ -571,6 +584,7 @@ def _explored(
     seconds = time.perf_counter() - begin
     operations = found.pop("operations", None)
     found.pop("depends_on_syncs", None)
+    found.setdefault("faults", "no faults beyond the specification's actions")
     violations = tuple(Counterexample._of(system, it, **more) for it in found.pop("counterexamples"))
     results = tuple(
         PropertyResult(name, claim, outcome, None if index is None else violations[index])
@@ -589,7 +603,7 @@ def _explored(
     reason = _vacuity(result, system, more, operations) if result.ok else None
     if reason is None:
         return result
-    warn_vacuous(f"the exploration is vacuous: {reason}")
+    warn(VacuousWarning, f"the exploration is vacuous: {reason}")
     return replace(result, vacuous=reason)
 
 
@@ -654,6 +668,7 @@ def _of_cluster(
         raise ParameterTypeError("faults", budget, "a distlab.Budget")
     built_in, own = cluster._split_invariants(invariants)
     native_setup = setup(cluster, budget, not cluster._is_all_python and built_in, groups, given)
+    check_rules(given, budget, [name for name, claim, _ in claims if claim == "eventually"])
     if (model := demanded_model(cluster)) in PREFIX_CLOSED and native_setup["history"]:
         own, model = {**own, model: ConsistentHistory(model)}, None
     base = cluster.fork()
@@ -672,12 +687,14 @@ def _of_cluster(
         def run(own: Mapping[str, Any]) -> dict[str, Any]:
             return base._world.explore(native_setup, claims, own, report)
 
-        return with_slow_syncs(base, native_setup, settings, run)
+        found = with_slow_syncs(base, native_setup, settings, run)
+        return found | {"faults": covered_faults(native_setup, (kind for kind, taken, _ in found["coverage"] if taken))}
 
     found = _explored(base, search, settings, progress, **more)
     if found.ok is not False and model and not found.vacuous:
-        warn_vacuous(
+        warn(
+            VacuousWarning,
             f"explore did not check the fault model's consistent={model!r}. "
-            + ("Pass history=True" if model in PREFIX_CLOSED else "It holds only after a recovery: use a swarm")
+            + ("Pass history=True" if model in PREFIX_CLOSED else "It holds only after a recovery: use a swarm"),
         )
     return found

@@ -8,7 +8,7 @@ import numpy as np
 import numpy.typing as npt
 
 from .. import _core
-from ..errors import ParameterError
+from .._support._rules import Rules, not_with, refused
 from ..units import called, choice
 from ._keys import Key, Keys, column
 from ._servers import (
@@ -264,6 +264,7 @@ class RandomTable(_Weighted):
         return self._native.table()
 
 
+@Rules(sample=refused(not_with("boundaries")))
 class AlphabeticalRanges(Placement):
     """Range partitioning: each server has a range of keys in alphabetical order, so neighbouring keys stay together.
 
@@ -290,8 +291,6 @@ class AlphabeticalRanges(Placement):
     """
 
     def __init__(self, nodes: Nodes, boundaries: Keys | None = None, sample: Keys | None = None) -> None:
-        if boundaries is not None and sample is not None:
-            raise ParameterError("sample", sample, "None when boundaries are given")
         names, weights, _ = equal_servers_of(nodes)
         by, given = ("sample", [] if sample is None else sample) if boundaries is None else ("boundaries", boundaries)
         keys = column(given, by)

@@ -11,6 +11,7 @@ from typing import Any, Literal, overload
 import numpy as np
 import numpy.typing as npt
 
+from .._support._rules import Rules, not_with
 from ..units import choice
 from ._servers import whole
 
@@ -30,6 +31,7 @@ def sample_keys(kind: Literal["integers"], n: int | None = None, seed: int = 0) 
 def sample_keys(kind: Literal["uuids"], n: int | None = None, seed: int = 0) -> list[uuid.UUID]: ...
 
 
+@Rules(seed=not_with(kind="words"))
 def sample_keys(kind: str = "words", n: int | None = None, seed: int = 0) -> Any:
     """Return distinct sample keys. The same arguments always give the same keys.
 
@@ -43,7 +45,7 @@ def sample_keys(kind: str = "words", n: int | None = None, seed: int = 0) -> Any
         How many keys, at most 2^24. By default all words, or 100 000 keys of another kind. Fewer words are spread
         evenly over the alphabet.
     seed : int
-        The seed of the keys; it has no effect on words.
+        The seed of the keys.
 
     Returns
     -------

@@ -14,6 +14,7 @@ import numpy.typing as npt
 from .. import _core
 from .._compat._saved import Savable, savable
 from .._support import _deferred
+from .._support._rules import Rules, needs, not_with, refused
 from .._support._tables import table, table_row
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.guesses import suggests_options
@@ -205,6 +206,12 @@ class MerkleProof(Savable):
 
 
 @suggests_options
+@Rules(
+    splits=refused(not_with(order="hash")),
+    leaves=refused(not_with("splits")),
+    ring=refused(not_with(order="key")),
+    range=refused(not_with(order="key")),
+)
 class MerkleTree:
     """A binary tree of hashes over the keys and values of a replica (lecture notes, section 2.12, Definition 12.5).
 
@@ -291,13 +298,9 @@ class MerkleTree:
             raise ParameterError("pairs", None, "the keys that belong to the values")
         columns = None if pairs is None else pair_columns(pairs, values)
         if order == "hash":
-            if splits is not None:
-                raise ParameterError("splits", splits, "None with order='hash'")
             count = _DEFAULT_LEAVES if leaves is None else whole(leaves, "leaves", 1, 2**24)
             self._native = _core.merkle_hashed(hash, encoding, count, *_range(ring, range))
         elif order == "key":
-            if ring is not None or range is not None:
-                raise ParameterError("range", range or ring, "None with order='key'")
             self._native = _core.merkle_sorted(hash, encoding, _splits(splits, leaves, columns))
         else:
             raise ParameterError("order", order, "'hash' or 'key'")
@@ -306,6 +309,7 @@ class MerkleTree:
                 self._native.update(*columns)
 
     @classmethod
+    @Rules(encoding=needs("hash"))
     def from_leaf_hashes(
         cls: type[_T],
         hashes: Mapping[Any, bytes | str] | Sequence[bytes | str],
@@ -323,7 +327,7 @@ class MerkleTree:
             The hash function of inner nodes. By default there is none: the hash of a node is the concatenation of its
             children's, as in textbook figures. Otherwise the given hashes must be as long as those of the function.
         encoding : str, optional
-            As for :class:`MerkleTree`; not used without a hash function.
+            As for :class:`MerkleTree`.
 
         Examples
         --------
@@ -626,8 +630,6 @@ def _splits(splits: Any, leaves: int | None, columns: Any) -> list[Any]:
         if count is not None and len(found) + 1 < count:
             raise ParameterError("leaves", count, f"at most one leaf per key with order='key', here {len(found) + 1}")
         return found
-    if leaves is not None:
-        raise ParameterError("leaves", leaves, "None when splits are given")
     if (
         isinstance(splits, str | bytes | bytearray | Mapping)
         or not isinstance(splits, Iterable)

@@ -12,6 +12,7 @@ import numpy.typing as npt
 from .. import _core, units
 from .._compat._saved import Savable
 from .._support import _deferred
+from .._support._rules import Rules, needs, not_with, refused
 from .._support._tables import table
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from ..frames import Columns
@@ -148,6 +149,7 @@ class MovementPlan(Savable):
         return table(("start (s)", "stop (s)", "from", "to", "bytes", "positions"), rows, footer=more)
 
 
+@Rules(bytes=refused(not_with("keys")), sizes=refused(needs("keys")))
 def movement_plan(
     before: HashRing,
     after: HashRing,
@@ -213,10 +215,6 @@ def movement_plan(
         if not isinstance(ring, HashRing):
             raise ParameterTypeError(parameter, ring, "a HashRing")
     order = choice(order, "order", ("endangered", "largest", "ring"))
-    if keys is not None and bytes is not None:
-        raise ParameterError("bytes", bytes, "None when keys are given")
-    if keys is None and sizes is not None:
-        raise ParameterError("sizes", sizes, "None unless keys are given")
     failed = names_of(lost, "lost") if not isinstance(lost, tuple) or lost else []
     found = _core.transfers(
         before._native,

@@ -13,6 +13,7 @@ from .. import _core
 from .._compat._saved import Savable
 from .._support import _deferred
 from .._support._room import fits
+from .._support._rules import Rules, not_with, refused
 from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from ..errors.guesses import suggests_options
 from ..units import choice, flag, text
@@ -58,6 +59,7 @@ class Range(Savable):
 
 
 @suggests_options
+@Rules(placement=refused(not_with("tokens")), seed=refused(not_with("tokens", placement="even")))
 class HashRing(Placement):
     """A consistent-hashing ring with virtual nodes.
 
@@ -133,10 +135,6 @@ class HashRing(Placement):
         seed = whole(seed, "seed", 0, 2**64 - 1)
         if placement is not None:
             placement = choice(placement, "placement", ("hashed", "even"))
-            if tokens is not None:
-                raise ParameterError("placement", placement, "None when tokens give the positions explicitly")
-        if seed and (tokens is not None or placement == "even"):
-            raise ParameterError("seed", seed, "0 with tokens or placement='even', which use no random positions")
         if nodes is None and tokens is None:
             raise ParameterError("nodes", nodes, "at least one node")
         bits = _BITS.get(hash, 64) if bits is None else whole(bits, "bits", 1, 128)

@@ -59,7 +59,7 @@ class Site:
         self.volumes = self.files[None].volumes
         self.addresses = Addresses.shared(addresses) if isinstance(addresses, int) else Addresses.chosen([*addresses])
         self.shares_address = isinstance(addresses, int)
-        self.has_warned_of_files = self.has_warned_of_addresses = False
+        self._warned: frozenset[str] = frozenset()
         self.hosts: dict[str, Host] = {}
         self.crash_points = CrashPoints(self.hosts)
         self.errors: list[tuple[str, BaseException]] = []

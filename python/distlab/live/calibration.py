@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import time
-import warnings
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import combinations
@@ -16,7 +15,7 @@ from numpy.typing import ArrayLike, NDArray
 
 from ..cluster.network import Disk, Network
 from ..distributions import Empirical
-from ..errors import LiveError
+from ..errors import LiveError, warn
 from .hosts import LOCAL
 
 if TYPE_CHECKING:
@@ -52,11 +51,10 @@ def calibrate(cluster: LiveCluster) -> dict[str, Any]:
         "service": fit_service(probe["cpu"]),
     }
     if utilization > BUSY:
-        warnings.warn(
+        warn(
+            RuntimeWarning,
             f"This machine is busy: {utilization:.0%} of its CPU time is in use. Simulated nodes share no cores and no "
             "disk, so the calibrated simulation will be too optimistic. Calibrate and measure on an idle machine.",
-            RuntimeWarning,
-            stacklevel=3,
         )
     return fitted
 

@@ -20,8 +20,7 @@ from ..cluster.network import Network
 from ..cluster.options import as_data
 from ..cluster.real_time import finalize, refused, unavailable
 from ..cluster.replay.journal import RunRecord
-from ..errors import LiveError, UnknownNode
-from ..errors.vacuous import warn_at_caller
+from ..errors import LiveError, UnknownNode, warn
 from ..systems.store import ClientCluster
 from .earlier_runs import EarlierRuns
 from .folder import Folder, Manifest
@@ -192,7 +191,7 @@ def start(original: Cluster, path: str | os.PathLike[str] | None, hosts: Any) ->
         cluster._manifest = Manifest(identity, source._world.names, list(placed), _membership(source), recorded)
         if folder.is_in_memory():
             text = f"{folder.path} is in memory (tmpfs), where syncs cost nothing: give live() a folder on a disk"
-            warn_at_caller(text, RuntimeWarning)
+            warn(RuntimeWarning, text)
         cluster._launch(source, placed, payload)
         if recorded is None:  # only a start that succeeds fixes the options of an old folder
             cluster._update_manifest(options=options)

@@ -11,7 +11,7 @@ from functools import partial
 from types import MethodType, ModuleType
 from typing import Any, NamedTuple
 
-from ..errors.vacuous import warn_at_caller
+from ..errors import warn
 from .keys import ATOMS
 
 __all__ = ["TaskFunctions", "for_task", "fresh_function", "has_state", "is_task_object", "warn_of_unused_hooks"]
@@ -74,10 +74,10 @@ def warn_of_unused_hooks(given: Any, role: str) -> None:
         return
     if hooks := [it for names in _hook_names(owner, name) for it in names]:
         kind = type(owner).__name__
-        warn_at_caller(
+        warn(
+            RuntimeWarning,
             f"{role} is a function, so {kind}.{hooks[0]} is not called. To have it called in each task, pass the class "
             f"{kind} or an instance, which must have a method {METHODS[role][0]} and no __call__",
-            RuntimeWarning,
         )
 
 

@@ -13,8 +13,7 @@ from numpy.typing import ArrayLike, NDArray
 from .._core import nanoseconds
 from .._support._room import range_fits
 from ..distributions import Constant, Distribution, Mixture
-from ..errors import ParameterError, ParameterTypeError
-from ..errors.assumption import warn_assumption
+from ..errors import AssumptionWarning, ParameterError, ParameterTypeError, warn
 from ..units import choice as choice
 from ..units import flag as flag
 from ..units import real as real
@@ -86,9 +85,10 @@ def warn_of_seconds(options: dict[str, Any]) -> None:
     times = {"S": options.get("S"), "write_back_time": getattr(options.get("swap"), "write_back_time", None)}
     for parameter, value in times.items():
         if isinstance(value, Distribution) and (seconds := _longest_number(value)) >= 1:
-            warn_assumption(
+            warn(
+                AssumptionWarning,
                 f"{parameter}: numbers in a distribution are seconds, not nanoseconds, so it has a time of "
-                f"{show_number(seconds)} s; write its times with a unit, such as '8ms'"
+                f"{show_number(seconds)} s; write its times with a unit, such as '8ms'",
             )
 
 

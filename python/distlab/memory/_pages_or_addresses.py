@@ -7,8 +7,7 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ..errors import ParameterError
-from ..errors.vacuous import warn_at_caller
+from ..errors import ParameterError, warn
 from ._question_text import read_references
 
 _MIN_REFERENCES = 100
@@ -64,10 +63,10 @@ def warn_of_pages(given: Any, column: NDArray[np.uint64], page_bits: int, parame
     if page_bits < 10 or hasattr(given, "addresses"):
         return
     if looks_like_pages(column) or _is_reference_string(column, page_bits):
-        warn_at_caller(
+        warn(
+            RuntimeWarning,
             f"{parameter}: the values are read as addresses in bytes, but are unaligned like page numbers; "
             f"pass `values << {page_bits}` if they are pages, or dl.memory.MemoryTrace(values) if they are addresses",
-            RuntimeWarning,
         )
 
 
@@ -79,8 +78,8 @@ def warn_of_addresses(column: NDArray[np.uint64]) -> None:
     aligned = sum(value % 4 == 0 for value in values) / len(values)
     is_large = len(values) >= 200 and values[len(values) // 2] >= _LOWEST_USUAL_ADDRESS
     if aligned == 1 or (aligned > 0.38 and is_large) or _within(values, _PROCESS_ADDRESSES):
-        warn_at_caller(
+        warn(
+            RuntimeWarning,
             "refs: the values are read as page numbers, but look like addresses; pass page_bits=12 if they are "
             "addresses in pages of 4 KiB, or dl.memory.RequestTrace(values) if each is a page",
-            RuntimeWarning,
         )

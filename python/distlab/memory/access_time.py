@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeAlias, get_args, overload
 
@@ -13,10 +13,9 @@ from .._compat._saved import savable
 from .._core import emat_parts, emat_solve, emat_times
 from .._support import _deferred
 from .._support._room import fits
+from .._support._rules import Rule, Rules
 from .._support._tables import explanation
-from ..errors import ParameterError, ParameterTypeError
-from ..errors.no_effect import NoEffectWarning
-from ..errors.vacuous import warn_at_caller
+from ..errors import ParameterError, ParameterTypeError, warn
 from . import _arguments as arguments
 
 if TYPE_CHECKING:
@@ -84,6 +83,29 @@ class EmatParts(NamedTuple):
         return _deferred.plot.emat_breakdown(self, ax, **options)
 
 
+_NEEDS_FAULTS = Rule(lambda terms: "p" not in terms, "without page faults", "Give fault_rate and S")
+_NEEDS_FAULT_TIME = Rule(
+    lambda terms: not np.any(terms.get("S", 0)), "without S", "Give the service time of a page fault, as in S='8ms'"
+)
+_NEEDS_MISSES = Rule(
+    lambda terms: (terms["h"] == 1).all(),
+    "with h=1",
+    "It is a share of the TLB misses. For a share of all accesses, leave out h, t and n",
+)
+_RULES = Rules(
+    fault_rate=[_NEEDS_MISSES, _NEEDS_FAULT_TIME],
+    p=_NEEDS_FAULT_TIME,
+    S=_NEEDS_FAULTS,
+    form=Rule(
+        lambda terms: terms["form"] == "no_walk_on_fault" and "p" not in terms,
+        'as "no_walk_on_fault" without page faults',
+    ),
+    dirty_fraction=_NEEDS_FAULTS,
+    write_back=Rule(lambda terms: not np.any(terms.get("dirty_fraction", 0)), "without dirty_fraction"),
+)
+
+
+@_RULES.document
 class Emat:
     r"""Effective memory access time (EMAT), the mean time of a memory access. Call it as ``dl.memory.emat``.
 
@@ -104,7 +126,7 @@ class Emat:
         The levels of the page table: how many memory accesses a walk takes. It may be a fractional mean. A nested walk
         with ``n`` guest levels and ``k`` host levels takes ``(n + 1) * (k + 1) - 1`` accesses.
     fault_rate : array_like, default 0
-        The share of page table walks, and so of TLB misses, that end in a page fault. It needs ``S``.
+        The share of page table walks, and so of TLB misses, that end in a page fault.
     p : array_like, default 1
         The page *hit* rate of the lecture notes, ``1 - fault_rate``. Give only one of the two.
     S : array_like, default 0
@@ -117,7 +139,7 @@ class Emat:
         - ``"definition"``: :math:`h (t + data) + (1-h) (t + p\,walk + (1-p) S)`, the lecture notes' definition. A miss
           does not access the data, so use it for other books only without a TLB.
         - ``"no_walk_on_fault"``: :math:`h (t + data) + (1-h) (t + p (walk + data) + (1-p) (S + data))`. A page fault
-          does not pay for the walk. Without page faults, it equals ``"example"``.
+          does not pay for the walk.
     dirty_fraction, write_back : array_like, default 0 and 1
         The share of page faults that evict a dirty page, and the time of writing it back as a multiple of ``S``: a
         fault takes ``S * (1 + dirty_fraction * write_back)``.
@@ -386,25 +408,26 @@ def _with_defaults(given: Mapping[str, Any], form: Form, unknown: str | None = N
         terms = {"h": 1, "t": 0, "n": 0} | terms  # In every form, a TLB hit is only the data access.
     if missing := [name for name in _REQUIRED if name not in terms]:
         raise ParameterTypeError(missing[0], problem=f"is missing, and has no default: give {_REQUIRED[missing[0]]}")
-    has_fault_time = bool(_numbers("S", terms.get("S", 0)).any())
     if "fault_rate" in terms:
         if "p" in terms:
             raise ParameterError("fault_rate", terms["fault_rate"], "either fault_rate or p, which is 1 - fault_rate")
-        rate = _rate("fault_rate", terms.pop("fault_rate"))
-        terms["p"] = 1 - rate
-        if rate.any() and unknown != "h" and (_numbers("h", terms["h"]) == 1).all():
-            advice = "it is a share of the TLB misses. For a share of all accesses, leave out h, t and n"
-            warn_at_caller(f"fault_rate has no effect with h=1: {advice}", RuntimeWarning)
-        elif rate.any() and not has_fault_time and unknown != "S":
-            warn_at_caller("page faults take no time without S: give their service time, as in S='8ms'", RuntimeWarning)
-    elif "p" in terms and has_fault_time and _looks_like_a_fault_rate(p := _numbers("p", terms["p"]).max(initial=0)):
-        problem = f"p={p:g} is the page hit rate, so {100 * (1 - p):.9g} % of the page table walks end in a page fault"
-        warn_at_caller(f"{problem}; write fault_rate={p:g} for rare faults, or fault_rate={1 - p:.9g}", RuntimeWarning)
-    elif "p" not in terms and _numbers("dirty_fraction", terms.get("dirty_fraction", 0)).any():
-        warn_at_caller("dirty_fraction has no effect without page faults: give fault_rate and S", NoEffectWarning)
-    if _looks_like_a_time(_numbers("write_back", terms.get("write_back", 1)), _numbers("S", terms.get("S", 0))):
-        warn_at_caller("write_back is a multiple of S, but looks like a time: divide it by S", RuntimeWarning)
+        terms["p"] = 1 - _rate("fault_rate", terms.pop("fault_rate"))
+    # The term to solve for may have any value.
+    values = {name: _numbers(name, value) if name != unknown else np.array(np.nan) for name, value in terms.items()}
+    used = [name for name in given if (values[_LETTERS.get(name, name)] != _DEFAULTS[_LETTERS.get(name, name)]).any()]
+    _RULES.check(values | {"form": _form(form)}, "form", *(name for name in used if name != unknown))
+    warn(RuntimeWarning, *_misread_terms(given, values))
     return _DEFAULTS | terms
+
+
+def _misread_terms(given: Mapping[str, Any], values: Mapping[str, _Floats]) -> Iterator[str]:
+    """Yield a warning for each term whose value suggests another meaning."""
+    fault_time = np.nan_to_num(values.get("S", np.zeros(())))
+    if "p" in given and fault_time.any() and _looks_like_a_fault_rate(p := values["p"].max(initial=0)):
+        problem = f"p={p:g} is the page hit rate, so {100 * (1 - p):.9g} % of the page table walks end in a page fault"
+        yield f"{problem}; write fault_rate={p:g} for rare faults, or fault_rate={1 - p:.9g}"
+    if "write_back" in values and _looks_like_a_time(values["write_back"], fault_time):
+        yield "write_back is a multiple of S, but looks like a time: divide it by S"
 
 
 def _looks_like_a_time(write_back: _Floats, service: _Floats) -> bool:

@@ -15,14 +15,11 @@ from .. import _core
 from .._compat._saved import Savable
 from .._support import _deferred
 from .._support._room import range_fits
+from .._support._rules import Rule, Rules
 from .._support._steady_state import MIN_CHANGE
 from .._support._tables import table
-from ..errors import ParameterError, ParameterTypeError
-from ..errors.assumption import warn_assumption
+from ..errors import AssumptionWarning, ParameterError, ParameterTypeError, VacuousWarning, warn
 from ..errors.guesses import suggests_options
-from ..errors.no_effect import warn_no_effect
-from ..errors.vacuous import warn_vacuous
-from ..units import canonical
 from . import _arguments as arguments
 from ._batches import FILLING_MEMORY, batch_count, is_memory_filling, replay_in_batches, steady_state, tlb_entries
 from ._pages_or_addresses import typed_addresses, warn_of_pages
@@ -72,11 +69,10 @@ class _Comparison(Savable):
         warm-up of TLBs. There is an :class:`distlab.AssumptionWarning` if a limited memory was still filling at the
         end, or if the filling of a TLB takes over 5 % of a machine's time.
         """
-        if self._doubt:
-            warn_assumption(self._doubt)
+        warn(AssumptionWarning, self._doubt)
         steady_ns = self._without_first_touches()
         if np.isnan(steady_ns[self.evictions > 0]).any():
-            warn_vacuous("the steady EMAT is nan for machines that evicted pages; use Mmu.replay for those")
+            warn(VacuousWarning, "the steady EMAT is nan for machines that evicted pages; use Mmu.replay for those")
         return steady_ns
 
     def _without_first_touches(self) -> NDArray[np.float64]:
@@ -174,7 +170,13 @@ class GeometryComparison(_Comparison):
         return {"levels": levels, "page_bits": bits}
 
 
+def _needs_a_limit(limit: str, for_tlbs: str) -> Rule:
+    advice = f"It replaces pages in memory. For TLBs, {for_tlbs}"
+    return Rule(lambda given: not given.has(limit, policy="lru"), f"without {limit}=", advice)
+
+
 @suggests_options
+@Rules(policy=_needs_a_limit("frames", "set tlb_policy"))
 def compare_tlbs(
     addresses: Any,
     entries: Sequence[int] | NDArray[np.integer[Any]],
@@ -244,11 +246,10 @@ def compare_tlbs(
             tlb = Tlb(count, associativity, tlb_policy)
             machines.append((layout, {"tlb": TlbHierarchy(data=tlb, instruction=tlb if split else None)}))
     measured = _measure(addresses, kinds, processes, machines, (len(sizes), len(shapes)), options, ("tlb",))
-    if canonical(options.get("policy", "lru"), ("lru",)) != "lru" and options.get("frames") is None:
-        warn_no_effect("policy has no effect without frames: it replaces pages in memory. For TLBs, set tlb_policy")
     return TlbComparison._of(**measured, entries=np.array(sizes, np.int64), ways=tuple(shapes))
 
 
+@Rules(policy=_needs_a_limit("memory", "give Tlb a policy"))
 def compare_geometries(
     addresses: Any,
     levels: Sequence[int] | NDArray[np.integer[Any]],
@@ -316,8 +317,6 @@ def compare_geometries(
                     raise ParameterError("memory", memory, f"a multiple of the page size, 2^{width} bytes")
             machines.append((_even_geometry(depth, width, whole), {"frames": frames}))
     measured = _measure(addresses, kinds, processes, machines, (len(depths), len(widths)), options, ("frames",))
-    if canonical(options.get("policy", "lru"), ("lru",)) != "lru" and memory is None:
-        warn_no_effect("policy has no effect without memory: it replaces pages. For TLBs, give Tlb a policy")
     return GeometryComparison._of(**measured, levels=np.array(depths, np.int64), page_bits=np.array(widths, np.int64))
 
 

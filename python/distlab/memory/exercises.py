@@ -13,6 +13,7 @@ from typing import Any, Literal, TypeAlias
 import numpy as np
 
 from .._compat._saved import Savable
+from .._support._rules import Rules, needs, refused
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.guesses import suggests_options
 from . import _arguments as arguments
@@ -89,6 +90,7 @@ class Exercise(Savable):
         return f"<pre>{question}</pre><details><summary>solution</summary><pre>{solution}</pre></details>"
 
 
+@Rules(policy=refused(needs(kind="replacement")))
 def exercise(kind: Kind, seed: int = 0, *, policy: str | None = None) -> Exercise:
     """Create an exercise.
 
@@ -127,8 +129,6 @@ def exercise(kind: Kind, seed: int = 0, *, policy: str | None = None) -> Exercis
     # A string seed is hashed into the whole state, and gives the same sequence on every Python version.
     rng = Random(f"{kind} {seed}")
     if policy is not None:
-        if kind != "replacement":
-            raise ParameterError("policy", policy, f"None for an exercise on {kind}")
         parts = _replacement(rng, _policies.policy(policy, known=tuple(_POLICY_DESCRIPTIONS)))
     else:
         parts = _GENERATORS[kind](rng)

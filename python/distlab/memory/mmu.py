@@ -11,10 +11,17 @@ from numpy.typing import ArrayLike
 
 from .. import _core
 from .._compat._saved import Savable
+from .._support._rules import Rules, needs
 from ..distributions import Distribution
-from ..errors import MemoryFault, PageFault, ParameterError, ParameterTypeError, ProtectionFault, SerializationError
+from ..errors import (
+    MemoryFault,
+    PageFault,
+    ParameterError,
+    ParameterTypeError,
+    ProtectionFault,
+    SerializationError,
+)
 from ..errors.guesses import suggests_options
-from ..errors.no_effect import warn_no_effect
 from . import _arguments as arguments
 from . import _policies
 from ._arguments import Time
@@ -103,6 +110,9 @@ class Nested(Savable):
 
 
 @suggests_options
+@Rules(
+    policy=needs("frames", advice="It replaces pages. For TLBs, give Tlb a policy"), walk_cache_time=needs("walk_cache")
+)
 class Mmu:
     """A memory management unit (MMU), with the physical memory and the operating system behind it.
 
@@ -215,8 +225,6 @@ class Mmu:
         self.geometry = Geometry.of(getattr(geometry, "geometry", geometry), "geometry")
         self._config = configuration(self.geometry, **given)
         arguments.warn_of_seconds(given)
-        if frames is None and policy.lower() != "lru":
-            warn_no_effect("policy has no effect without frames: it replaces pages. For TLBs, give Tlb a policy")
         self._core = _core.Mmu(self._config)
 
     # Accesses

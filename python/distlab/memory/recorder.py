@@ -11,8 +11,7 @@ import numpy as np
 from numpy.lib.mixins import NDArrayOperatorsMixin
 from numpy.typing import NDArray
 
-from ..errors import ParameterError, ParameterTypeError, SerializationError
-from ..errors.assumption import warn_assumption
+from ..errors import AssumptionWarning, ParameterError, ParameterTypeError, SerializationError, warn
 from .traces import MemoryTrace
 
 __all__ = ["Recorder"]
@@ -54,7 +53,7 @@ class Recorder:
         self._arrays: list[NDArray[Any]] = []
         self._next_address = _FIRST_ADDRESS
         self._addresses, self._kinds, self._sizes = array("q"), array("B"), array("I")
-        self._has_warned = False
+        self._warned: frozenset[str] = frozenset()
 
     def array(self, values: NDArray[Any]) -> Any:
         """Return a wrapper of an array that records each access. Writes change ``values``.
@@ -98,15 +97,16 @@ class Recorder:
 
     def _check_order(self, *operands: Any) -> None:
         """Warn if no operand of an elementwise operation has its last index fastest: numpy then follows the strides."""
-        if self._has_warned:
+        if self._warned:
             return
         steps = [_steps(operand) for operand in operands if isinstance(operand, np.ndarray) and operand.ndim > 1]
         in_order = [it == sorted(it, reverse=True) for it in steps if len(it) > 1]
         if in_order and not any(in_order):
-            self._has_warned = True
-            warn_assumption(
+            warn(
+                AssumptionWarning,
                 "the operation is recorded with the last index fastest, but numpy goes through these arrays in the "
-                "order of memory; apply it to their .T for numpy's order, or write it as a loop"
+                "order of memory; apply it to their .T for numpy's order, or write it as a loop",
+                once=(self, "order"),
             )
 
     def _record(self, shape: tuple[int, ...], reads: Any, writes: Any = ()) -> None:

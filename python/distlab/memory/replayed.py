@@ -13,8 +13,7 @@ from .._compat._saved import Savable
 from .._support import _deferred
 from .._support._steady_state import MIN_CHANGE, confidence_level
 from .._support._tables import table
-from ..errors import ParameterError
-from ..errors.assumption import warn_assumption
+from ..errors import AssumptionWarning, ParameterError, warn
 from ._arguments import show_number
 from ._batches import FILLING_TLB, FIRST_PHASE, Batch, Batches, steady_interval, steady_state
 
@@ -259,8 +258,7 @@ class Replay(Savable):
         (16126.0, 501.0)
         """
         steady = steady_state(self._batches)
-        if steady.doubt:
-            warn_assumption(steady.doubt)
+        warn(AssumptionWarning, steady.doubt)
         return steady.emat_ns
 
     def interval(self, *, confidence: float = 0.95) -> tuple[float, float]:

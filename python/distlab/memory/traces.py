@@ -26,8 +26,7 @@ from .. import _core
 from .._compat._saved import Savable, replacing
 from .._support import _deferred
 from .._support._tables import table
-from ..errors import ParameterError, ParameterTypeError, TraceError
-from ..errors.vacuous import warn_at_caller
+from ..errors import ParameterError, ParameterTypeError, TraceError, warn
 from . import _arguments as arguments
 from ._csv_assumptions import can_reread, inspect_csv
 
@@ -678,8 +677,7 @@ def _csv(
     options |= {"delimiter": delimiter_byte, "base": base_name, "page_bits": _bits(page_bits)}
     assumed, doubts = inspect_csv(path, options, declined)
     reader = _core.TraceReader.csv(path, *options.values())
-    for doubt in doubts:
-        warn_at_caller(doubt, RuntimeWarning)
+    warn(RuntimeWarning, *doubts)
     return reader, assumed
 
 

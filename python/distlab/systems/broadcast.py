@@ -12,6 +12,7 @@ from typing import Any, ClassVar, Literal, Unpack
 
 from .. import units
 from .._support import _deferred
+from .._support._rules import Rules, needs, refused
 from ..checkers._trace_gaps import Gap
 from ..checkers.broadcast import BroadcastReport, Deliveries, check_logs, known_nodes
 from ..cluster import Op, Traits
@@ -87,6 +88,7 @@ MUTANT_SCENARIOS = {
 }
 
 
+@Rules(fanout=refused(needs(reliability="gossip")))
 class Broadcast(ReadableCluster):
     """A group in which each node can broadcast messages to all nodes, including itself.
 
@@ -166,8 +168,6 @@ class Broadcast(ReadableCluster):
         self._reliability = reliability = units.choice(reliability, "reliability", tuple(RELIABILITIES))
         self._order = order = units.choice(order, "order", tuple(ORDERS))
         self._members = names = limited_names(nodes, "nodes", MAX_NODES[reliability])
-        if fanout is not None and reliability != "gossip":
-            raise ParameterError("fanout", fanout, "None, unless reliability is 'gossip'")
         fanout = math.ceil(math.log(len(names))) + 3 if fanout is None else units.count(fanout, "fanout")
         timeout_ns = _default_timeout(options.get("network")) if timeout is None else units.positive(timeout, "timeout")
         config = {

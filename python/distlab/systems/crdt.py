@@ -10,6 +10,7 @@ from typing import Any, ClassVar, Literal, Unpack, cast
 from .. import units
 from .._support import _deferred
 from .._support._room import fits
+from .._support._rules import Rules, needs, refused
 from ..cluster import Op, Traits
 from ..cluster.faults.fault_effects import Uses
 from ..cluster.faults.scenarios import Limit, MutantScenario
@@ -65,6 +66,7 @@ MUTANT_SCENARIOS = {
 }
 
 
+@Rules(causal=refused(needs(ship="operations")))
 class Crdt(ReadableCluster):
     """Replicas of a conflict-free replicated data type (CRDT): each accepts updates on its own, and all converge.
 
@@ -154,8 +156,6 @@ class Crdt(ReadableCluster):
             "interval": interval,
             "mutant": None if mutant is None else units.choice(mutant, "mutant", self.mutants),
         }
-        if not causal and config["ship"] != "operations":
-            raise ParameterError("causal", causal, "True, unless ship='operations'")
         if isinstance(network := options.get("network"), Network | None):
             options["network"] = replace(network or Network(), count_bytes=True)
         super().__init__(identical(names, {"crdt": {"config": config}}), **options)

@@ -13,6 +13,7 @@ from .._compat._aliases import aliases, with_new_names
 from .._compat._setting import Setting
 from .._core import nanoseconds
 from .._support import _deferred
+from .._support._rules import Rules, needs
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration
 
@@ -113,6 +114,7 @@ class Timeout(_HeartbeatDetector):
         return {"timeout": {"every": every, "timeout": timeout}}
 
 
+@Rules(min_deviation=needs(model="normal"))
 @dataclass(frozen=True, init=False, repr=False)
 class Phi(_HeartbeatDetector):
     """The phi accrual failure detector, whose timeout adapts to the intervals between past heartbeats.

@@ -15,6 +15,7 @@ from .._compat._aliases import aliases
 from .._compat._saved import Savable, savable
 from .._core import nanoseconds
 from .._support import _deferred
+from .._support._rules import Rules, not_with, refused
 from ..checkers._trace_gaps import Gap
 from ..checkers.records import Trace
 from ..clocks.round_trips import given_estimate
@@ -213,6 +214,7 @@ MUTANT_SCENARIOS = {
 }
 
 
+@Rules(latency=refused(not_with("network")), ssthresh=refused(not_with(congestion="none")))
 class Tcp(Cluster):
     """Two hosts, ``a`` and ``b``, whose programs communicate over TCP. Each segment can be predicted by hand.
 
@@ -357,8 +359,6 @@ class Tcp(Cluster):
         units.whole(nodes, "nodes", "2: a connection has two hosts", least=2, most=2)
         if options.get("network") is None:
             options["network"] = Network(latency="50ms" if latency is None else latency)
-        elif latency is not None:
-            raise ParameterError("latency", latency, "None if network is given, because the network sets the latency")
         mutant = None if mutant is None else units.choice(mutant, "mutant", self.mutants)
         config: dict[str, Any] = {
             "mss": units.size(mss, "mss", most=10**6),
@@ -586,8 +586,6 @@ def _window_options(config: Mapping[str, Any], ssthresh: Size | None, receive_wi
     for name, given in ("ssthresh", ssthresh), ("receive_window", receive_window):
         if given is not None:
             found[name] = units.size(given, name, least=config["mss"], most=_MAX_WINDOW)
-    if ssthresh is not None and config["congestion"] == "none":
-        raise ParameterError("ssthresh", ssthresh, "None without congestion control; set congestion='reno' to use it")
     return found
 
 

@@ -17,6 +17,7 @@ from .._compat._aliases import aliases, with_defaults
 from .._compat._saved import savable
 from .._core import nanoseconds, stored_value
 from .._support import _deferred
+from .._support._rules import Rules, needs, not_with, refused
 from ..checkers._history_columns import INFO, OK
 from ..checkers._schedule_text import looks_like_a_schedule
 from ..checkers.history import History
@@ -29,9 +30,8 @@ from ..cluster.options import ClusterOptions
 from ..cluster.replay.journal import journaled
 from ..cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
 from ..cluster.workloads.workload import YCSB, Load, Zipf
-from ..errors import ParameterError, ParameterTypeError, UnknownNode
+from ..errors import ParameterError, ParameterTypeError, UnknownNode, warn
 from ..errors.guesses import suggests_options
-from ..errors.vacuous import warn_at_caller
 from ..frames import wide_array
 from ..units import Duration
 from ._clients import NodeHandle
@@ -191,6 +191,14 @@ class TransactionClient(NodeHandle["Transactions"]):
         return self.transaction([("take", taken, amount), ("add", given, amount)])
 
 
+@Rules(
+    policy=[needs(control="occ"), needs("batch")],
+    batch=needs(control="occ"),
+    deadlock=needs(control="2pl"),
+    victim=[needs(control="2pl"), needs(deadlock="detect")],
+    lock_timeout=[needs(control="2pl"), needs(deadlock="timeout")],
+    backoff=not_with(tries=1, advice="Raise tries="),
+)
 class Transactions(Cluster):
     """A sharded transactional store with a choice of concurrency control: data servers, a coordinator and clients.
 
@@ -203,17 +211,17 @@ class Transactions(Cluster):
         ``"timestamp"``: optimistic and distributed, where each server validates its part in timestamp order. ``"2pl"``:
         strict two-phase locking. ``"none"``: no control. All but ``"none"`` are strict serializable.
     policy : {"validator", "all", "minimum"}
-        With ``"occ"``: the transactions to abort in a dependency cycle: the one that closes it, all of them, or as few
+        The transactions to abort in a dependency cycle: the one that closes it, all of them, or as few
         as possible.
     batch : duration
-        With ``"occ"``: the time for which transactions are collected to be validated together. With 0, each is
+        The time for which transactions are collected to be validated together. With 0, each is
         validated alone.
     deadlock : {"detect", "wound_wait", "wait_die", "timeout"}
-        With ``"2pl"``: the scheme that detects or prevents deadlocks.
+        The scheme that detects or prevents deadlocks.
     victim : {"youngest", "fewest_locks"}
-        With ``deadlock="detect"``: the transaction in a deadlock that is aborted.
+        The transaction in a deadlock that is aborted.
     lock_timeout : duration or (duration, duration)
-        With ``deadlock="timeout"``: the time that a transaction waits for a lock before it aborts.
+        The time that a transaction waits for a lock before it aborts.
     placement : mapping of str to str, optional
         Explicit servers for some keys. All other keys are placed by their hash.
     tries : int or None
@@ -556,6 +564,7 @@ def validate(
 @overload
 def validate(transactions: str, *, timestamps: Mapping[str, float] | None = None) -> TransactionSchedule: ...
 @suggests_options
+@Rules(policy=refused(not_with("timestamps", advice="they decide which transactions abort")))
 def validate(
     transactions: Mapping[str, str] | str,
     policy: str = "all",
@@ -609,11 +618,9 @@ def validate(
     batch = {name: _footprint(name, text) for name, text in transactions.items()}
     if timestamps is not None:
         timestamps = checked_timestamps(timestamps, list(batch))
-        if policy != "all":
-            raise ParameterError("policy", policy, "the default, since the timestamps decide which transactions abort")
     elif stamped := [name for name in batch if re.fullmatch(r".+@\d+", str(name))]:
         example = {name: int(str(name).rpartition("@")[2]) for name in stamped}
-        warn_at_caller(f"the names of transactions set no order; to do so, pass timestamps={example}", RuntimeWarning)
+        warn(RuntimeWarning, f"the names of transactions set no order; to do so, pass timestamps={example}")
     parts = {} if servers is None else parts_by_server(servers, batch)
     result = _validated(batch, policy, timestamps)
     if servers is not None:

@@ -11,8 +11,7 @@ from numpy.typing import NDArray
 
 from .. import units
 from ..distributions import Empirical, moments
-from ..errors import ParameterError
-from ..errors.assumption import warn_assumption
+from ..errors import AssumptionWarning, ParameterError, warn
 from .labels import indices
 
 MIN_HITS = 20
@@ -28,10 +27,6 @@ def own_work(trace: Any, cache: Any, ttl: Any, backend: Any) -> Empirical:
     """Implement :meth:`distlab.RequestTrace.own_work`."""
     cache = None if cache is None else units.count(cache, "cache")
     lifetime = math.inf if ttl is None else units.seconds(units.positive(ttl, "ttl"))
-    if ttl is not None and cache is None:
-        raise ParameterError("ttl", ttl, "None without cache=")
-    if cache is not None and backend is not None:
-        raise ParameterError("backend", backend, "None together with cache=, since a hit does not call the backend")
     is_chosen = trace._statuses == 0
     if cache is not None:
         is_chosen &= _hits(trace, cache, lifetime)
@@ -44,10 +39,11 @@ def own_work(trace: Any, cache: Any, ttl: Any, backend: Any) -> Empirical:
     if backend is not None:
         samples = _subtracted(samples, *_backend_moments(trace, backend))
     if error > MAX_UNCERTAINTY * samples.mean():
-        warn_assumption(
+        warn(
+            AssumptionWarning,
             f"the mean of this work, {units.duration_text(float(samples.mean()))}, is uncertain by "
             f"{error / samples.mean():.0%}, since it rests on {len(samples):,} requests. Predictions near full load "
-            "are far more uncertain. Use a longer log"
+            "are far more uncertain. Use a longer log",
         )
     if len(samples) > MAX_SAMPLES:  # the means of equal groups keep the mean, also of a heavy tail
         edges = np.arange(MAX_SAMPLES + 1, dtype=np.int64) * len(samples) // MAX_SAMPLES
@@ -121,9 +117,10 @@ def _check_periods(trace: Any, backend: Any) -> None:
     if share < 0.8:
         raise ParameterError("backend", backend, f"a log of the same period, but the two last {lengths}")
     if 1 - share > max(0.02, 8 / min(len(trace), len(backend))):
-        warn_assumption(
+        warn(
+            AssumptionWarning,
             f"the two logs last {lengths}, so the calls per request may be wrong by {1 - share:.0%}. Cut them to "
-            "the same period"
+            "the same period",
         )
 
 

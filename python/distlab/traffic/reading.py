@@ -14,9 +14,7 @@ from numpy.typing import NDArray
 
 from .. import units
 from .._core import Cells
-from ..errors import DistlabError, ParameterError, TraceError
-from ..errors.assumption import warn_assumption
-from ..errors.vacuous import warn_at_caller
+from ..errors import AssumptionWarning, DistlabError, ParameterError, TraceError, warn
 from .access_log import UNNAMED_INTEGER, AccessLog, is_access_line
 from .columns import AUTO, is_guess, is_missing, is_usual, plain_name, unit_in, usual_role
 from .costs import CostColumn, checked_cost_unit, fill_missing
@@ -90,8 +88,6 @@ def file_records(
         len(units.text(delimiter, "delimiter")) != 1 or re.match('["\r\n\0\ud800-\udfff]', delimiter)
     ):
         raise ParameterError("delimiter", delimiter, "one character other than a quote or a line break")
-    if log_format is not None and delimiter is not None:
-        raise ParameterError("delimiter", delimiter, "None, since log_format has the separators")
     given = None if log_format is None else log_format_of(log_format)
     with opened(path, encoding) as text:
         if given is not None:
@@ -118,10 +114,8 @@ def fields_of(records: Records, wanted: Mapping[str, Any] | None, options: Optio
     for batch in records.batches():
         reader.add(batch)
     fields = reader.finish()
-    for message in reader.warnings:
-        warn_at_caller(message, RuntimeWarning)
-    for message in (*records.doubts, *reader.ends.warnings):
-        warn_assumption(message)
+    warn(RuntimeWarning, *reader.warnings)
+    warn(AssumptionWarning, *records.doubts, *reader.ends.warnings)
     return fields
 
 

@@ -14,11 +14,10 @@ from numpy.typing import NDArray
 from .. import units
 from .._compat._saved import Savable
 from .._support import _deferred
+from .._support._rules import Rules, needs, not_with, refused
 from ..checkers.records import Latency
 from ..distributions import Empirical
-from ..errors import ParameterError, ParameterTypeError
-from ..errors.no_effect import warn_no_effect
-from ..errors.vacuous import warn_at_caller
+from ..errors import NoEffectWarning, ParameterError, ParameterTypeError, warn
 from ..units import Duration
 from .columns import AUTO, check_wanted
 from .labels import KINDS, Labels, folded, indices, kind_names, values
@@ -158,6 +157,7 @@ class RequestTrace(Savable):
         vars(self).update(vars(self._made_of(fields)))
 
     @classmethod
+    @Rules(delimiter=refused(not_with("log_format")))
     def read(
         cls,
         path: Any,
@@ -373,6 +373,7 @@ class RequestTrace(Savable):
         """
         return _deferred.logged_summary.summary_of(self, start, end, against)
 
+    @Rules(ttl=refused(needs("cache")), backend=refused(not_with("cache", advice="a hit does not call the backend")))
     def own_work(self, *, cache: int | None = None, ttl: Duration | None = None, backend: Any = None) -> Empirical:
         """Return the distribution of a tier's own service time, for the ``work`` of a :class:`LoadBalancer`.
 
@@ -505,9 +506,10 @@ class RequestTrace(Savable):
                 unknown = [it for it in unknown if it not in KINDS]
             if known and 0 < len(unknown) < len(distinct) + (column == "kinds"):
                 fix = "translate it with rename=, or " if column == "kinds" else ""
-                warn_no_effect(
+                warn(
+                    NoEffectWarning,
                     f"the {column} of the trace have no effect, since this system has no {column[:-1]} {unknown[0]!a}; "
-                    f"{fix}read the trace with {column[:-1]}=None"
+                    f"{fix}read the trace with {column[:-1]}=None",
                 )
         # One wrong guess shows that a table is about something else, while the fields of a log stand alone.
         return self._without_guessed(_COLUMNS if dropped and not self._is_log else dropped)
@@ -545,7 +547,7 @@ class RequestTrace(Savable):
         """
         if self._costs is not None and "costs" not in self._guessed:
             problem = "the costs of the trace have no effect, since only a LoadBalancer uses them"
-            warn_at_caller(f"{problem}; leave them out with cost=None, or trace.without('costs')", RuntimeWarning)
+            warn(NoEffectWarning, f"{problem}; leave them out with cost=None, or trace.without('costs')")
         known, recorded = {name: index for index, name in enumerate(clients)}, self._distinct("clients")
         free = sorted(set(known.values()) - {known.get(it) for it in recorded}) or list(known.values())
         others = {name: free[turn % len(free)] for turn, name in enumerate(it for it in recorded if it not in known)}

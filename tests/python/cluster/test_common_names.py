@@ -11,7 +11,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
-from distlab.cluster.options import entries
+from distlab._support._rules import entries
 from distlab.cluster.workload_options import WorkloadOptions
 from support.public_calls import calls
 

@@ -6,9 +6,8 @@ from collections.abc import Callable
 from functools import wraps
 from typing import Any, TypeVar, cast
 
-from ...errors import ParameterError
+from ...errors import NoEffectWarning, ParameterError, warn
 from ...errors.guesses import explains_options
-from ...errors.no_effect import warn_no_effect
 
 __all__ = ["LINKS", "METHOD_ADVICE", "ended_by_defaults", "verb"]
 
@@ -62,8 +61,9 @@ def ended_by_defaults(kind: str, *effects: str) -> Callable[[_Method], _Method]:
             is_idle = cluster is not None and not cluster._may_have_had(kind)
             found = method(self, *arguments, **options)
             if is_idle:
-                warn_no_effect(
-                    f"{name}() has no effect: it ends a fault, but none came before. To inject one, give {needed}"
+                warn(
+                    NoEffectWarning,
+                    f"{name}() has no effect: it ends a fault, but none came before. To inject one, give {needed}",
                 )
             return found
 

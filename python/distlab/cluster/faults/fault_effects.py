@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any, ClassVar, NamedTuple
 import numpy as np
 
 from ... import units
-from ...errors.assumption import warn_assumption
-from ...errors.no_effect import warn_no_effect
+from ..._support._rules import Rule, Rules
+from ...errors import AssumptionWarning, NoEffectWarning, warn
 from ...errors.vacuous import QUIET
 from ..interface import ClusterInterface
 from ..nodes._context_use import context_use
@@ -55,6 +55,13 @@ _EXTRA_OF_A_POOL = (
 _NO_ROLE = ": no node is "
 """A part of the trace's label for a fault whose role no node had."""
 
+NEMESIS_RULES = Rules(
+    zones=Rule(
+        lambda hazards: not any(hazard.scope in ("zone", "each_zone") for hazard in hazards),
+        'unless a hazard has scope="zone" or scope="each_zone"',
+    )
+)
+
 
 class Uses(NamedTuple):
     """The parts of its machine that a node uses. Each text says why a part is not used, and is empty if it is."""
@@ -84,11 +91,6 @@ class FaultEffects(ClusterInterface):
     _role_times: frozenset[int] = frozenset()  # the times in ns of the faults on roles that may still miss
     _timed_faults: tuple[tuple[str, int, int], ...] = ()  # the subject, start and end in ns of those with a duration
     _warned: frozenset[str] = frozenset()  # the subjects of the warnings that a cluster and its copies issue only once
-
-    def _warn_once(self, subject: str, warn: Callable[[str], None], message: str) -> None:
-        if subject not in self._warned and not QUIET.get():
-            self._warned |= {subject}
-            warn(message)
 
     def _note_settings(self, settings: Mapping[str, Any]) -> None:
         """Record which of the cluster's options give the faults something to act on."""
@@ -178,10 +180,10 @@ class FaultEffects(ClusterInterface):
     def _check_disk(self) -> None:
         """Warn about the options of a disk that the nodes cannot notice."""
         uses, options = self._machine_use(None), self._disk_options or ()
-        if options and uses.no_writes:
-            warn_no_effect(f"disk= has no effect on any node: {uses.no_writes}. Leave it out")
-        elif "speed" in options and not uses.has_disk_work:
-            warn_no_effect('Disk(speed=...) has no effect: no node transfers bytes to its disk. Set sync="1ms" instead')
+        if options and (uses.no_writes or ("speed" in options and not uses.has_disk_work)):
+            idle_speed = 'Disk(speed=...) has no effect: no node transfers bytes to its disk. Set sync="1ms" instead'
+            idle_disk = f"disk= has no effect on any node: {uses.no_writes}. Leave it out"
+            warn(NoEffectWarning, idle_disk if uses.no_writes else idle_speed)
 
     # -- faults ---------------------------------------------------------------------------------------
 
@@ -190,7 +192,7 @@ class FaultEffects(ClusterInterface):
         roles = set()
         self._check_extra_times(faults)
         for (problem, advice), nodes in self._idle_faults(faults, everywhere=False).items():
-            warn_no_effect(f"{problem} on {_some(nodes)}: {advice}")
+            warn(NoEffectWarning, f"{problem} on {_some(nodes)}: {advice}")
         for at, fault in () if QUIET.get() else faults:
             if not all(map(self._world.has_node, named(fault))):
                 roles.add(round(at * units.SECOND))
@@ -198,21 +200,20 @@ class FaultEffects(ClusterInterface):
             self._role_times |= roles
 
     def _check_nemesis(
-        self, hazards: Sequence[Hazard], plan: Plan, draw: Callable[[Sequence[Hazard], int], Plan], *, has_zones: bool
+        self, hazards: Sequence[Hazard], plan: Plan, draw: Callable[[Sequence[Hazard], int], Plan]
     ) -> None:
         """Warn about hazards of which no fault can act. The text is the same for all seeds, so it is shown once."""
         self._check_extra_times(plan)
         for problem, advice in self._idle_faults(plan, everywhere=True):
-            warn_no_effect(f"nemesis: {problem} on its nodes: {advice}")
-        if has_zones and not any(it.scope in ("zone", "each_zone") for it in hazards):
-            warn_no_effect('nemesis: zones= has no effect. Give a hazard with scope="zone" or scope="each_zone"')
+            warn(NoEffectWarning, f"nemesis: {problem} on its nodes: {advice}")
         if plan:  # most_down limits only the hazards that stop nodes
             has_stops = any(_parts(fault)[0] in _STOPS for _, fault in plan)
             hazards = [] if has_stops else [it for it in hazards if _parts(it.to_data()["strike"])[0] in _STOPS]
         if hazards and not any(draw(hazards, seed) for seed in range(_OTHER_SEEDS)):
-            warn_no_effect(
+            warn(
+                NoEffectWarning,
                 f"nemesis: no fault is scheduled for {', '.join(repr(it.strike) for it in hazards)}. Set a later "
-                "until=, a shorter Hazard(every=...), or most_down=, which is a minority of the nodes by default"
+                "until=, a shorter Hazard(every=...), or most_down=, which is a minority of the nodes by default",
             )
 
     def _check_overlap(self, subjects: Sequence[str], start: int, end: int) -> None:
@@ -228,7 +229,7 @@ class FaultEffects(ClusterInterface):
                     f"from {units.seconds(start):g} s to {units.seconds(end):g} s. They do not add up, and the first "
                     "repair ends both. Give faults that follow each other, in their order"
                 )
-                self._warn_once("overlap", warn_assumption, message)
+                warn(AssumptionWarning, message, once=(self, "overlap"))
         self._timed_faults = (*timed, *((subject, start, end) for subject in subjects))[-_MAX_TIMED:]
 
     def _has_workers(self, node: str) -> bool:
@@ -239,7 +240,7 @@ class FaultEffects(ClusterInterface):
         """Warn about a slowdown that is easily taken for longer work, but makes a server's processor the bottleneck."""
         slowdowns = (fields for kind, fields in (_parts(fault) for _, fault in faults) if kind == "slow")
         if any(fields.get("extra") and self._has_workers(fields["node"]) for fields in slowdowns):
-            self._warn_once("extra", warn_assumption, _EXTRA_OF_A_POOL)
+            warn(AssumptionWarning, _EXTRA_OF_A_POOL, once=(self, "extra"))
 
     def _idle_faults(
         self, faults: Sequence[tuple[float, Fault]], *, everywhere: bool
@@ -320,7 +321,7 @@ class FaultEffects(ClusterInterface):
                 latest[node] = fault
             elif time_ns in times_ns and (kind in ("pause", "isolate") or (kind == "slow" and _is_onset(kind, fields))):
                 message = f"{kind} has hit {node} twice, since that node has kept its role. Name the nodes instead"
-                self._warn_once(f"{kind} of {node} twice", warn_no_effect, message)
+                warn(NoEffectWarning, message, once=(self, f"{kind} of {node} twice"))
 
     def _check_roles(self) -> None:
         """Warn about the faults that have missed because no node had their role, as the trace tells."""
@@ -337,13 +338,10 @@ class FaultEffects(ClusterInterface):
         self._role_times = frozenset(at for at in due if at >= now and at not in missed)
         for role in dict.fromkeys(missed.values()):
             first = units.seconds(min(at for at, it in missed.items() if it == role))
+            fault, cause = f"fault on {role!r}", "no node had that role then. Inject it later, or name a node"
             if role == "on the other side":  # see roles.rs
-                warn_no_effect(f"the partition at {first:g} s had no effect: its roles left all its nodes in one group")
-                continue
-            warn_no_effect(
-                f"the fault on {role!r} at {first:g} s had no effect: no node had that role then. Inject it later, or "
-                "name a node"
-            )
+                fault, cause = "partition", "its roles left all its nodes in one group"
+            warn(NoEffectWarning, f"the {fault} at {first:g} s had no effect: {cause}")
 
 
 def _parts(fault: Fault) -> tuple[str, Mapping[str, Any]]:

@@ -15,9 +15,8 @@ from ..._compat._aliases import RenamedMethods, aliases
 from ..._compat._setting import Setting
 from ..._core import nanoseconds
 from ...distributions import distribution
-from ...errors import ParameterError, ParameterTypeError
+from ...errors import NoEffectWarning, ParameterError, ParameterTypeError, merges_warnings, warn
 from ...errors.guesses import missing_attribute, suggests_options
-from ...errors.no_effect import warn_no_effect
 from ...units import Duration
 from ._durations import in_nanoseconds
 from ._verbs import LINKS, METHOD_ADVICE, ended_by_defaults, verb
@@ -309,6 +308,7 @@ class FaultVerbs(RenamedMethods):
         distinct = (nodes for nodes in choices if len(choices) == 1 or len(nodes) == 1 or nodes[0] != nodes[1])
         return [fields | dict(zip(ends, nodes, strict=True)) for nodes in distinct]
 
+    @merges_warnings
     def apply_fault(self, fault: str | Mapping[str, Any]) -> Self:
         """Apply a fault that is given as data, as in a :class:`Plan`.
 
@@ -901,11 +901,15 @@ class Schedule(FaultVerbs):
         """
         return self._cluster.run(until)
 
+    @merges_warnings
     def run_for(self, duration: Duration) -> Cluster:
         """Run the cluster for a time that counts from its present, as :meth:`Cluster.run_for` does, and return it."""
         if (cluster := self._cluster.run_for(duration))._world.now < self._time_ns:
             due = units.seconds(self._time_ns)
-            warn_no_effect(f"the faults at {due:g} s have not happened yet: run_for() has ended at {cluster.now:g} s")
+            warn(
+                NoEffectWarning,
+                f"the faults at {due:g} s have not happened yet: run_for() has ended at {cluster.now:g} s",
+            )
         return cluster
 
     def run_until(self, condition: Any, timeout: Duration = "60s") -> bool:

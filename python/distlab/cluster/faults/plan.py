@@ -17,9 +17,17 @@ from ..._core import nanoseconds, paired_faults, shrink_plan
 from ..._support import _deferred
 from ..._support._expect import CALLABLE, FLAG, PATH, expect
 from ...checkers.records import table
-from ...errors import DistlabError, NoEffectWarning, ParameterError, ParameterTypeError, SaveFileError, UnknownNode
+from ...errors import (
+    DistlabError,
+    NoEffectWarning,
+    ParameterError,
+    ParameterTypeError,
+    SaveFileError,
+    UnknownNode,
+    merges_warnings,
+    warn,
+)
 from ...errors._tla import advises_on_tla
-from ...errors.vacuous import warn_at_caller
 from ...units import Duration
 from ._durations import in_nanoseconds
 from .crash_points import is_crash_point, without_point
@@ -240,7 +248,7 @@ class Plan(Savable, list[tuple[float, Any]]):
         if unused := [name for name in self._variations if name not in variations_of(cluster)]:
             owners = "nodes in Python" if unused[0] in OF_DISKS else "Hosts"
             problem = f"the plan's variations have no effect, since only {owners} have them"
-            warn_at_caller(f"{problem}: {', '.join(unused)}", NoEffectWarning)
+            warn(NoEffectWarning, f"{problem}: {', '.join(unused)}")
 
     @property
     def _brief_variations(self) -> list[str] | dict[str, int]:
@@ -373,6 +381,7 @@ class Plan(Savable, list[tuple[float, Any]]):
 
     # -- applying, saving and shrinking ---------------------------------------------------------------
 
+    @merges_warnings
     def apply(self, cluster: _Cluster) -> _Cluster:
         """Schedule all faults on a cluster. If any fault is invalid for that cluster, none is scheduled.
 
@@ -410,7 +419,7 @@ class Plan(Savable, list[tuple[float, Any]]):
             raise ParameterError("plan", f"begins at {begin:g} s", allowed)
         plan = self
         if self.schedule is not None and (missing := sorted(self.schedule.nodes.difference(cluster._world.names))):
-            warn_at_caller(f"only the faults are applied: the schedule needs {', '.join(missing)}", RuntimeWarning)
+            warn(RuntimeWarning, f"only the faults are applied: the schedule needs {', '.join(missing)}")
             plan = _as_is(self)._varied(self._variations)
         cluster._plan_faults(applied := planned(plan))
         if applied is plan:  # and not a candidate of shrinking

@@ -8,8 +8,7 @@ import numpy as np
 
 from ... import units
 from ..._core import World, nanoseconds
-from ...errors import ParameterError
-from ...errors.assumption import warn_assumption
+from ...errors import AssumptionWarning, ParameterError, warn
 from ...units import Duration
 
 _TICK_NS = 100_000_000
@@ -42,9 +41,10 @@ def busy_fractions(
             if _ROUNDING_NS < time % step < step - _ROUNDING_NS and busy[rows[name], time // raw["width_ns"]]:
                 interpolated_ns = max(interpolated_ns, step)
     if 2 * interpolated_ns > until - begin:
-        warn_assumption(
+        warn(
+            AssumptionWarning,
             f"this utilization is interpolated, since the load at that time is kept in steps of "
-            f"{units.duration_text(units.seconds(interpolated_ns))}. Give multiples of that, or a longer window"
+            f"{units.duration_text(units.seconds(interpolated_ns))}. Give multiples of that, or a longer window",
         )
     return fractions
 

@@ -7,7 +7,6 @@ import inspect
 import random
 import re
 import time
-import warnings
 from collections.abc import Callable, Collection, Mapping, Set
 from contextlib import suppress
 from contextvars import ContextVar
@@ -16,14 +15,14 @@ from enum import Enum
 from numbers import Integral
 from types import CodeType, FunctionType, MethodType
 from typing import Any
-from weakref import WeakKeyDictionary, WeakSet
+from weakref import WeakKeyDictionary
 
 import numpy as np
 
 from ..._usercode.shared_lists import may_name, parsed
 from ..._usercode.walker import attributes_of, functions_of, names_in, nested_code
 from ..._usercode.watchdog import time_limit
-from ...errors import HandlerError, ParameterTypeError
+from ...errors import HandlerError, ParameterTypeError, is_new, warn
 from .node import Node
 
 __all__ = [
@@ -53,7 +52,6 @@ _WORDS = re.compile(r"(?!inf$|nan$)[^\W\d][\w -]*")
 NEW_NODE_HOOK: ContextVar[Callable[[object], None] | None] = ContextVar("new node hook", default=None)
 """Is called with each node that joins a cluster, before it starts. A swarm then watches the lines of its class."""
 
-_validated: WeakSet[type] = WeakSet()
 _has_role: WeakKeyDictionary[type, bool] = WeakKeyDictionary()
 _takes_no_arguments: WeakKeyDictionary[Any, bool] = WeakKeyDictionary()
 
@@ -70,8 +68,7 @@ def validate(node: object) -> None:
                 where, handler, "a plain def without yield", problem + (_HOSTS if is_async else "")
             )
     time_limit(node)
-    if type(node) not in _validated:
-        _validated.add(type(node))
+    if is_new(type(node), "determinism"):
         for name, function in functions_of(type(node)).items():
             if name != "__init__":
                 _warn_if_nondeterministic(type(node), function)
@@ -101,12 +98,11 @@ def _warn_if_nondeterministic(owner: type, function: FunctionType) -> None:
                 is_random = module is random and attribute != "Random"
                 if is_random or (module is time and attribute in _CLOCKS):
                     instead = "cx.choose, cx.chance or a range in cx.arm" if is_random else "cx.now"
-                    warnings.warn_explicit(
+                    warn(
+                        RuntimeWarning,
                         f"{owner.__name__}.{function.__name__} calls {name}.{attribute}: the same seed may give "
                         f"a different run, and a failure may not replay. Use {instead}",
-                        RuntimeWarning,
-                        function.__code__.co_filename,
-                        call.lineno,
+                        at=(function.__code__.co_filename, call.lineno),
                     )
                     return
 

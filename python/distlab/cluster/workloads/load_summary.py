@@ -15,8 +15,7 @@ from ..._compat._saved import Savable
 from ..._support._tables import table_row
 from ...checkers._settling import AMBIGUOUS, UNKNOWN_FAULTS
 from ...checkers.records import Latency, table
-from ...errors import OutOfMemory, ParameterError
-from ...errors.assumption import warn_assumption
+from ...errors import AssumptionWarning, OutOfMemory, ParameterError, warn
 from ...errors.guesses import missing_attribute
 from .breakdown import Breakdown, Explain, cells_of
 
@@ -95,7 +94,7 @@ class LoadSummary(Savable, dict[str, float]):
     def steady(self) -> LoadSummary:
         """The summary of the requests after the warm-up."""
         if self._lacks_faults:
-            warn_assumption(UNKNOWN_FAULTS)
+            warn(AssumptionWarning, UNKNOWN_FAULTS)
         return self if self._steady is None else self._steady
 
     def breakdown(self) -> dict[str, dict[str, dict[str, float]]]:

@@ -6,8 +6,7 @@ import math
 
 from ... import units
 from ..._core import nanoseconds
-from ...errors import ParameterError, ParameterTypeError
-from ...errors.assumption import warn_assumption
+from ...errors import AssumptionWarning, ParameterError, ParameterTypeError, warn
 from ...frames import Table
 from ...traffic.trace import RequestTrace
 from ...units import Duration
@@ -52,10 +51,11 @@ def summary_of(
 def _check_covered(load: Load, last_request_ns: int) -> None:
     """Warn if a model has not run up to the last request of the log that it is compared with."""
     if (now := load._cluster._world.now) < last_request_ns:
-        warn_assumption(
+        warn(
+            AssumptionWarning,
             f"the model has run for {units.seconds(now):g} s, but the log has requests until "
             f"{units.seconds(last_request_ns):g} s, so their figures are of different periods. Run it further, or give "
-            "start and end"
+            "start and end",
         )
 
 

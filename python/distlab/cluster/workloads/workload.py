@@ -20,12 +20,12 @@ from ..._compat._setting import Setting
 from ..._core import nanoseconds
 from ..._support import _deferred
 from ..._support._room import collected, has_room
+from ..._support._rules import Rule, Rules
 from ...checkers._history_columns import STATUS
 from ...checkers.history import History
 from ...checkers.records import Latency
 from ...distributions import distribution
-from ...errors import ParameterError, ParameterTypeError
-from ...errors.assumption import warn_assumption
+from ...errors import AssumptionWarning, ParameterError, ParameterTypeError, warn
 from ...errors.guesses import missing_attribute, suggests_options
 from ...traffic.polyline import Floats, Polyline, binned
 from ...traffic.rates import MAX_RATE, ChangingRate, changing, frozen_rate
@@ -262,7 +262,29 @@ def _commands(machine: type, given: Commands | None, limit: int | None, rng: ran
     return operations
 
 
+WORKLOAD_RULES = Rules(
+    arrivals=Rule(
+        lambda given: given.rate is None and given.trace is None,
+        "in a closed loop",
+        "Set rate=, or pace the clients with think=",
+    ),
+    think=Rule(
+        lambda given: (
+            (given.rate, given.trace) != (None, None) and distribution(given.think or 0, "think") != {"constant": 0}
+        ),
+        "in an open loop",
+        "Leave out rate= and trace=, so that clients wait",
+    ),
+    reads=Rule(
+        lambda given: given.mix is not None and given.reads != Workload.reads,
+        "together with mix=",
+        "Give the share of reads in mix=, or leave that out",
+    ),
+)
+
+
 @suggests_options
+@WORKLOAD_RULES
 @dataclass(frozen=True)
 class Workload(Setting):
     """A workload: the operations that clients request, their keys, and their arrival times.
@@ -715,17 +737,19 @@ class Load:
             # A healthy run also ends with requests in flight, but few of them are older than most responses.
             overdue = np.count_nonzero(waits > np.quantile((replied - called)[in_time], 0.9))
             if successes / count - successes / (count + overdue) > 0.01:
-                warn_assumption(
+                warn(
+                    AssumptionWarning,
                     f"within() leaves out {len(waits):,} unanswered requests that can still meet the deadline. If they "
                     f"miss it, the fraction is {successes / (count + len(waits)):.3g}. Run the cluster for another "
-                    f"{units.duration_text(units.seconds(most))}, or choose a shorter deadline or an earlier end="
+                    f"{units.duration_text(units.seconds(most))}, or choose a shorter deadline or an earlier end=",
                 )
         if successes and "closed" in data["arrivals"]:
             last = min(self._end_ns(data, [raw]), until or now)
             if outage := hidden_outage(raw, max(begin, data["from"]), last, successes / count):
-                warn_assumption(
+                warn(
+                    AssumptionWarning,
                     f"no request succeeded for {units.duration_text(outage)}. within() understates this, since the "
-                    "waiting clients of a closed loop send nothing; give the workload a rate="
+                    "waiting clients of a closed loop send nothing; give the workload a rate=",
                 )
         return successes / count if count else float("nan")
 

@@ -9,7 +9,6 @@ from __future__ import annotations
 import itertools
 import os
 import re
-import warnings
 from collections import deque
 from typing import TYPE_CHECKING
 
@@ -119,30 +118,18 @@ class HostMachine:
         return self.error(f"a command on host {self._host.name!r} {text}{advice}")
 
     def _warn_of_file(self, incarnation: Incarnation, text: str) -> None:
-        if self._host.site.has_warned_of_files:
-            return
-        self._host.site.has_warned_of_files = True
         with outside_hosts():
             advice = self._advice_for_file(text)
         message = (
             f"a command on host {self._host.name!r} {text}. All hosts and runs share that file, and crashes have no "
             f"effect on it. {advice}"
         )
-        self._warn(incarnation, NoEffectWarning(message))
+        incarnation.warn_user(NoEffectWarning, message, "files")
 
     def _warn_of_addresses(self, incarnation: Incarnation, line: str) -> None:
         site = self._host.site
         addresses = {name: dotted(host.ip) for name, host in site.hosts.items()}
-        if not site.has_warned_of_addresses and (message := loopback_warning(line, self._host.name, addresses)):
-            site.has_warned_of_addresses = True
-            self._warn(incarnation, RuntimeWarning(message))
-
-    def _warn(self, incarnation: Incarnation, warning: RuntimeWarning) -> None:
-        try:
-            with outside_hosts(), incarnation.process.suspended():
-                warnings.warn(warning, stacklevel=1)
-        except RuntimeWarning as error:  # a filter has made it an error
-            incarnation.fail(error)
+        incarnation.warn_user(RuntimeWarning, loopback_warning(line, self._host.name, addresses), "addresses")
 
     def _advice_for_file(self, text: str) -> str:
         """Return the remedy for the write to a real file that ``text`` reports."""

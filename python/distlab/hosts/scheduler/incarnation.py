@@ -18,9 +18,11 @@ from heapq import heappop, heappush
 from typing import TYPE_CHECKING, Any, cast
 
 from ..._core import Context, Kernel
+from ...errors import warn
+from ...errors.vacuous import quietly
 from ..clock import EPOCH_NS, NEVER
 from ..interpreter import WINDOWS
-from .current import refuse, running
+from .current import outside_hosts, refuse, running
 from .generator_hooks import with_generator_hooks
 from .loop import BUSY_NS, BUSY_TURNS, Loop, OwnLoop
 from .modules import PrivateModules
@@ -130,6 +132,14 @@ class Incarnation:
         """Make the call that runs the cluster raise ``error``, unless an earlier one is pending."""
         if self._failure is None and not self.ended:
             self._failure = error
+
+    def warn_user(self, category: type[Warning], message: str | None, subject: str) -> None:
+        """Warn the user, and not the host's program, once for each cluster and subject."""
+        try:
+            with outside_hosts(), self.process.suspended(), quietly(False):
+                warn(category, message, once=(self.host.site, subject), is_urgent=True)
+        except category as error:  # a filter has made it an error, which the program must not catch
+            self.fail(error)
 
     def halt(self, error: BaseException) -> None:
         """End the incarnation during a turn. The turn raises ``error``, and the simulator then crashes the host."""

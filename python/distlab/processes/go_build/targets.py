@@ -11,8 +11,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from ...errors import ParameterError
-from ...errors.no_effect import warn_no_effect
+from ...errors import NoEffectWarning, ParameterError, warn
 from ..program_files import _read
 from .arguments import Arguments, parse_defaults, parse_run, parse_test, verb_index
 from .atomics import compiler_flags
@@ -160,9 +159,10 @@ def _add_overlay(go: _Toolchain, arguments: Arguments, out: Path) -> None:
     try:
         replaced = write_overlay(go.replaceable_root(out), version, out / "overlay", replaced)
     except UnsupportedGo as reason:
-        warn_no_effect(
+        warn(
+            NoEffectWarning,
             f"{version or 'this Go'} gets no seeded yields: {reason}. "
-            "Seeds still repeat, but they find fewer races and take longer."
+            "Seeds still repeat, but they find fewer races and take longer.",
         )
         return
     (out / "overlay.json").write_text(json.dumps({"Replace": replaced}), encoding="utf-8")

@@ -8,6 +8,7 @@ from typing import ClassVar, Unpack
 
 from ... import units
 from ..._compat._aliases import aliases
+from ..._support._rules import Rules, needs
 from ...cluster.faults.scenarios import Limit
 from ...cluster.faults.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES
 from ...cluster.options import ClusterOptions
@@ -20,6 +21,7 @@ __all__ = ["TwoPhaseCommit"]
 HAZARDS = (*CRASHES, *DELAYS, *LOSSES, "duplicates", *CLOCKS)
 
 
+@Rules(ack_timeout=needs(acks=True))
 class TwoPhaseCommit(AtomicCommit):
     """Two-phase commit (2PC), with one coordinator and several participants.
 

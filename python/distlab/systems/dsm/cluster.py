@@ -18,6 +18,7 @@ from ..._compat._aliases import aliases, with_new_names
 from ..._core import Content, World, nanoseconds
 from ..._support import _deferred
 from ..._support._expect import CALLABLE, LIST, MAPPING, NONE, TEXT, expect
+from ..._support._rules import Rules, needs, refused
 from ...checkers.history import History
 from ...cluster import Cluster, Traits
 from ...cluster.faults.scenarios import Limit, MutantScenario
@@ -30,8 +31,7 @@ from ...cluster.running import PROGRAMS
 from ...cluster.workload_options import Clients, WorkloadOptions, calling_nodes, workload_method, workload_of
 from ...cluster.workloads.operation import Op
 from ...cluster.workloads.workload import Load, Workload, think_time
-from ...errors import ParameterError, ParameterTypeError
-from ...errors.assumption import warn_assumption
+from ...errors import AssumptionWarning, ParameterError, ParameterTypeError, warn
 from ...exploring.exploration import Exploration
 from ...units import Bandwidth, Duration, Size
 from . import speed
@@ -82,6 +82,7 @@ MUTANT_SCENARIOS = {
 }
 
 
+@Rules(causal=refused(needs(protocol="treadmarks")), mutant=refused(needs(protocol="treadmarks")))
 class Dsm(Cluster):
     """Distributed shared memory: programs on several machines read and write one page-based address space.
 
@@ -203,12 +204,8 @@ class Dsm(Cluster):
             raise ParameterError(
                 "start", start, "'divided' or 'first' with protocol='swap', which has one copy of a page"
             )
-        if not units.flag(causal, "causal") and kind != "treadmarks":
-            raise ParameterError("causal", causal, "True, unless protocol='treadmarks'")
         if mutant is not None:
             mutant = units.choice(mutant, "mutant", self.mutants)
-            if kind != "treadmarks":
-                raise ParameterError("mutant", mutant, "None, unless protocol='treadmarks'")
         size = units.size(page_size, "page_size")
         if size % 8 or size > 1 << 24:
             raise ParameterError("page_size", page_size, "a multiple of 8 bytes, at most 16 MiB")
@@ -234,7 +231,7 @@ class Dsm(Cluster):
             "page_size": size,
             "variables": list(self._places.items()),
             "locks": self._locks,
-            "causal": causal,
+            "causal": units.flag(causal, "causal"),
             "costs": cost_model.to_data(),
             "retry": 0 if timeout is None else units.positive(timeout, "timeout"),
             "collect_above": units.size(collect_above, "collect_above"),
@@ -572,7 +569,7 @@ class Dsm(Cluster):
                 f"this workload takes no locks, and {protocol!r} shares writes only at locks and barriers. "
                 'To exercise the protocol, pass locked=True, or choose Dsm(protocol="ivy")'
             )
-            self._warn_once("unlocked workload", warn_assumption, message)
+            warn(AssumptionWarning, message, once=(self, "unlocked workload"))
         return load
 
     def _run_sections(self, workload: Workload, variables: Sequence[str]) -> Load:

@@ -10,6 +10,7 @@ import numpy as np
 
 from ... import units
 from ..._support import _deferred
+from ..._support._rules import Rule, Rules, needs, not_with, refused
 from ...checkers._history_columns import STATUS
 from ...checkers.history import History, Operation
 from ...checkers.staleness import StaleRead
@@ -56,7 +57,15 @@ REQUESTS = ("ask", "told", "pass", "passed", "store", "stored", "read", "holds")
 OPERATIONS = ("read", "write", "delete")
 """The kinds of client operations. All other kinds are administrative calls."""
 
+_NO_HINTS = Rule(lambda given: given.has(hints="off"), 'with hints="off", except in a change of members')
 
+
+@Rules(
+    hint_window=_NO_HINTS,
+    hint_limit=not_with(hints="off"),
+    hint_rate=_NO_HINTS,
+    clock_limit=refused(needs(versions="vector")),
+)
 class Dynamo(ClientCluster):
     """A leaderless, eventually consistent key-value store with tunable quorums, modeled on Amazon's Dynamo.
 
@@ -754,8 +763,6 @@ def _rule(versions: str, limit: int | None) -> Any:
     versions = units.choice(versions, "versions", VERSIONS)
     if versions == "vector":
         return {"vector": {"limit": None if limit is None else units.count(limit, "clock_limit", most=2**32 - 1)}}
-    if limit is not None:
-        raise ParameterError("clock_limit", limit, f"None with versions={versions!r}")
     return versions
 
 

@@ -17,6 +17,7 @@ from ..._compat._saved import Savable
 from ..._core import nanoseconds, quorum_trials
 from ..._support import _deferred
 from ..._support._room import fits
+from ..._support._rules import Rules, needs, not_with, refused
 from ..._support._tables import explanation, html_of
 from ...checkers.records import Latency
 from ...distributions import Exponential, Mixture, Pareto, Shifted, distribution
@@ -175,6 +176,12 @@ class Quorum(Savable):
             rows.append((name, needed, tolerated_failures(self._votes, needed), shown + more))
         return explanation(*rules, rows)
 
+    @Rules(
+        **dict.fromkeys(("after", "other", "local"), refused(needs("write"))),
+        k=refused(not_with("write")),
+        trials=needs("write"),
+        seed=needs("write"),
+    )
     def fresh(
         self,
         after: Duration = 0.0,
@@ -214,14 +221,7 @@ class Quorum(Savable):
         self._refuse_weights()
         units.count(k, "k")
         if write is None:
-            if nanoseconds(after, "after"):
-                raise ParameterError("after", after, "0 without delays: give write= as well")
-            for name, given in (("other", other), ("local", local)):
-                if given is not None:
-                    raise ParameterError(name, given, "None without write=")
             return 1.0 - (comb(self.n - self.w, self.r) / comb(self.n, self.r)) ** k
-        if k != 1:
-            raise ParameterError("k", k, "1 with delays")
         return self.simulate(write, other, local=local, trials=trials, seed=seed).fresh(after)
 
     def monotonic(self, writes: Rate = 1.0, reads: Rate = 1.0) -> float:

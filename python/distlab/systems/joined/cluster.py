@@ -15,6 +15,7 @@ from ... import units
 from ..._core import World
 from ..._support import _deferred
 from ..._support._room import fits
+from ..._support._rules import Rule, Rules
 from ...checkers.history import History
 from ...cluster import Cluster, Traits
 from ...cluster.base import NODE_BYTES, _class_of_protocol
@@ -35,8 +36,7 @@ from ...cluster.workloads.breakdown import Explain
 from ...cluster.workloads.operation import Op
 from ...cluster.workloads.workload import Load, Workload
 from ...distributions import _moments_ns
-from ...errors import LiveError, ParameterError, ParameterTypeError, UnexplorableError
-from ...errors.no_effect import warn_no_effect
+from ...errors import LiveError, NoEffectWarning, ParameterError, ParameterTypeError, UnexplorableError, warn
 from ...errors.vacuous import quietly
 from ...units import Duration
 from ..load_balancer import LoadBalancer
@@ -44,7 +44,7 @@ from ..load_balancer.settings import listing
 from ..load_balancer.theory import balancer_service
 from ..store import StoreCluster
 from . import latency, names, views
-from .description import Description, callees_of, callers_of, describe_all, propagated
+from .description import PROPAGATE_RULES, Description, callees_of, callers_of, describe_all, propagated
 from .fault_load import start_loads
 from .fault_model import DerivedTolerance, fault_groups
 from .graph import changes_around
@@ -52,7 +52,7 @@ from .initial_state import with_initial_state
 from .invariants import predicates_of
 from .part import Part, attributes_of, part_of
 from .pool import JoinedPool
-from .uncalled import uncalled_parts, warn_of_uncalled_parts, warning_subject
+from .uncalled import warn_of_uncalled_parts
 
 __all__ = ["System"]
 
@@ -61,7 +61,17 @@ CALL_TIMEOUT = "1s"
 MAX_GUESTS = 20_000
 """The most clients through which parts call each other: each calling node has one for each part that it may call."""
 
+_TIMEOUT_RULES = Rules(
+    call_timeout=Rule(
+        lambda remote: not remote,
+        "as one duration if all called parts have clients",
+        "Name them, as in {'db': '200ms'}",
+    )
+)
 
+
+@PROPAGATE_RULES.document
+@_TIMEOUT_RULES.document
 class System(Cluster):
     """A service made of named parts that call each other, with one clock, network, seed and trace.
 
@@ -238,12 +248,14 @@ class System(Cluster):
         if unknown := [name for name in by_part if name not in called]:
             raise ParameterError("call_timeout", unknown[0], f"parts that another part calls ({listing(list(called))})")
         remote = [name for name in called if not self._has_clients(self[name])]
-        if default != CALL_TIMEOUT and not remote:
-            warn_no_effect("call_timeout applies only to parts without clients: name others, as in {'db': '200ms'}")
+        if default != CALL_TIMEOUT:
+            _TIMEOUT_RULES.check(remote, "call_timeout")
         for name, timeout in {**dict.fromkeys(remote, default), **by_part}.items():
             part, timeout_ns = self[name], units.positive(timeout, f"call_timeout[{name!r}]")
             if isinstance(part, JoinedPool) and part._settings.breaker and part._settings.timeout is None:
-                warn_no_effect(f"the breaker of {name!r} does not count a call_timeout. Give that pool a timeout=")
+                warn(
+                    NoEffectWarning, f"the breaker of {name!r} does not count a call_timeout. Give that pool a timeout="
+                )
             nodes = [f"{name}.{node}" for node in part._callable_nodes() or part.nodes] if name in remote else []
             self._world.wire({"entries": {"part": part._part_index, "nodes": nodes, "timeout": timeout_ns}})
 
@@ -275,9 +287,8 @@ class System(Cluster):
     def _after_run(self) -> None:
         super()._after_run()
         self._check_originals()
-        if not self._swarm.is_in_fault_run and (uncalled := uncalled_parts(self)):  # a fault run loads every part
-            self._warned |= set(map(warning_subject, uncalled))
-            warn_of_uncalled_parts(self, uncalled)
+        if not self._swarm.is_in_fault_run:  # a fault run loads every part
+            warn_of_uncalled_parts(self)
 
     def _check_originals(self) -> None:
         self._originals = tuple(original for original in self._originals if not original.is_settled)
@@ -581,7 +592,10 @@ class System(Cluster):
                 is_data = np.array([kind not in part._traits.administration for kind in raw["kinds"]])
                 chosen |= (of_node == name)[raw["node"]] & is_data[raw["kind"]]
             else:
-                warn_no_effect(f"history leaves out the requests sent to {name!r} directly, which have another form")
+                warn(
+                    NoEffectWarning,
+                    f"history leaves out the requests sent to {name!r} directly, which have another form",
+                )
         history = History._of(raw, chosen, self._spec)
         entries = sorted(set(of_node[np.unique(raw["node"][chosen])].tolist()))
         return self._with_run(with_initial_state(self, history, self.parts[0], entries))

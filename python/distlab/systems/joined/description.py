@@ -4,21 +4,21 @@ from __future__ import annotations
 
 import graphlib
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from types import SimpleNamespace
 from typing import Any, NamedTuple
 
 import numpy as np
 
 from ... import units
+from ..._support._rules import Arguments, Rule, Rules
 from ...cluster import Cluster
 from ...cluster.faults.tolerance import Tolerance
 from ...cluster.faults.watching import watching
-from ...errors import ParameterError, ParameterTypeError
-from ...errors.assumption import warn_assumption
-from ...errors.no_effect import warn_no_effect
+from ...errors import AssumptionWarning, ParameterError, ParameterTypeError, warn
 from ...errors.vacuous import quietly
 from ..load_balancer import LoadBalancer
-from ..load_balancer.rules import NO_DEADLINE
+from ..load_balancer.rules import DEADLINE_RULES
 from ..load_balancer.settings import listing
 
 MAX_PARTS = 1_000
@@ -57,19 +57,24 @@ def describe_all(parts: Any) -> dict[str, Description]:
             error = ParameterError if isinstance(name, str) else ParameterTypeError
             raise error("parts", name, "names that are not empty, without '.' and '*'")
     described = {str(name): _describe(f"parts[{name!r}]", part, name) for name, part in parts.items()}
+    warn(AssumptionWarning, *_doubts_about_work(described))
+    return described
+
+
+def _doubts_about_work(described: Mapping[str, Description]) -> Iterator[str]:
+    """Yield a warning for each service time from a log that does not suit its place in the system."""
     has_ttl = any(part.options.get("ttl") is not None for part in described.values())
     for name, part in described.items():
         if (part.backends or part.has_logic) and getattr(part.options.get("work"), "_is_whole_duration", False):
-            warn_assumption(
+            yield (
                 f"the work of {name!r} is from logged durations, which include its backend, so that counts twice. "
                 "Give own_work() the cache= or the backend=, or confirm with backend=0"
             )
         if has_ttl and getattr(part.options.get("work"), "_assumes_no_ttl", False):
-            warn_assumption(
+            yield (
                 f"the work of {name!r} is from logged reads that were hits only if no entry expired, but a cache has "
                 "a ttl. Give own_work() the ttl= of the logged cache"
             )
-    return described
 
 
 def _describe(parameter: str, part: Any, name: str) -> Description:
@@ -104,23 +109,39 @@ def _describe(parameter: str, part: Any, name: str) -> Description:
     return Description(type(part), arguments, options, tolerance, backends, has_logic, takes_requests)
 
 
+def _calls_backend(part: Description) -> bool:
+    return issubclass(part.kind, LoadBalancer) and bool(part.backends or part.has_logic)
+
+
+def _lacks_deadlines(system: Any) -> bool:
+    has_timeout = any(part.has_logic or part.options.get("timeout") for part in system.parts)
+    return system.context == ("deadline",) and not has_timeout
+
+
+PROPAGATE_RULES = Rules(
+    propagate=[
+        Rule(
+            lambda system: not any(map(_calls_backend, system.parts)),
+            "if no pool has a backend=",
+            "Python nodes pass on no context",
+        ),
+        Rule(_lacks_deadlines, 'as "deadline" if no pool has a timeout='),
+    ]
+)
+
+
 def propagated(value: Any, parts: Mapping[str, Description]) -> tuple[str, ...]:
     """Validate a system's ``propagate``, and return the names of the context that its pools pass on."""
     if isinstance(value, bool | np.bool_):
         value = _CONTEXT if value else ()
     listed = [value] if isinstance(value, str) else units.listed(value, "propagate", "True, 'deadline' or 'priority'")
     names = tuple(sorted({units.choice(name, "propagate", _CONTEXT) for name in listed}))
-    if names and not any(
-        issubclass(part.kind, LoadBalancer) and (part.backends or part.has_logic) for part in parts.values()
-    ):
-        warn_no_effect("propagate= has no effect, since no pool has a backend=. Python nodes pass on no context")
-    elif names == ("deadline",) and not any(it.has_logic or it.options.get("timeout") for it in parts.values()):
-        warn_no_effect("propagate='deadline' has no effect, since no pool has a timeout=")
+    if names:
+        PROPAGATE_RULES.check(SimpleNamespace(context=names, parts=parts.values()), "propagate")
     if "deadline" not in names and not any(part.has_logic for part in parts.values()):
         for name, part in parts.items():
-            margin = part.options.get("drop_expired")
-            if margin is not None and margin is not False and part.options.get("timeout") is None:
-                warn_no_effect(f"drop_expired= of {name!r} {NO_DEADLINE}")
+            if (margin := part.options.get("drop_expired")) is not None and margin is not False:
+                DEADLINE_RULES.check(Arguments(part.options, {}), "drop_expired", of=f" of {name!r}")
     return names
 
 

@@ -8,9 +8,8 @@ from string import digits
 from typing import TYPE_CHECKING, Any
 
 from ...cluster.faults.plan import renamed
-from ...cluster.placement import OTHERS
+from ...cluster.placement import OTHERS, warn_of_place
 from ...errors import ParameterError
-from ...errors.no_effect import warn_no_effect
 from ..load_balancer import LoadBalancer
 from ..load_balancer.settings import listing
 
@@ -68,7 +67,5 @@ def warn_of_unused_regions(system: System, sites: Mapping[str, int]) -> None:
     for name in sites:
         if "." not in name or system._world.has_node(name):
             continue
-        if name in system._named_roles:
-            warn_no_effect(f"places: {name!r} has no effect, since it is a role. Name a node or a part")
-        elif name.rstrip(digits) in stems:
-            warn_no_effect(f"places: {name!r} has no effect unless you add a server with that name. Check it")
+        if (is_role := name in system._named_roles) or name.rstrip(digits) in stems:
+            warn_of_place(name, is_role=is_role)

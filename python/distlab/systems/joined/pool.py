@@ -14,8 +14,7 @@ from ..._core import nanoseconds
 from ...checkers.history import History
 from ...cluster.workload_options import Clients, WorkloadOptions, usable_by_machine, workload_method, workload_of
 from ...cluster.workloads.workload import DEFAULT_KEYS, Commands, Load, for_machine, trace_for_machine
-from ...errors import ParameterError
-from ...errors.assumption import warn_assumption
+from ...errors import AssumptionWarning, ParameterError, warn
 from ...traffic.trace import RequestTrace
 from ..load_balancer import LoadBalancer
 from ..load_balancer.demands import Demands
@@ -149,7 +148,7 @@ class JoinedPool(_Base):
                 f"the logged durations include the time of the backend, and {self._part_name!r} adds that again, so it "
                 "counts twice. Give the pool work=trace.own_work(...), and replay trace.without('costs')"
             )
-            self._warn_once(f"logged costs {self._part_name}", warn_assumption, message)
+            warn(AssumptionWarning, message, once=(self, f"logged costs {self._part_name}"))
         return demands
 
     def _replayed(self, given: Any, trace: RequestTrace | None) -> RequestTrace | None:
@@ -210,7 +209,7 @@ class JoinedPool(_Base):
                 f"offered_load() of {name!r} counts only its own workloads and its own work, without the calls from "
                 "and to other parts. utilization() measures all of them"
             )
-            self._warn_once(f"offered_load {name}", warn_assumption, message)
+            warn(AssumptionWarning, message, once=(self, f"offered_load {name}"))
         return load
 
     def prediction(self, rate: ArrayLike | None = None) -> Prediction:

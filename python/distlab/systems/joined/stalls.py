@@ -14,7 +14,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ...distributions import _moments_ns
-from ...errors.assumption import warn_assumption
+from ...errors import AssumptionWarning, warn
 from .names import site_of
 from .records import Integers, PoolLogs
 
@@ -45,7 +45,10 @@ class Stalls:
         self._slowed: set[str] | None = set()
         if (log := system._world.fault_log()) is None:
             self._slowed = None
-            warn_assumption("the breakdown assumes that no node was paused: this run was saved without its faults")
+            warn(
+                AssumptionWarning,
+                "the breakdown assumes that no node was paused: this run was saved without its faults",
+            )
         for time, fault in log or ():
             if not isinstance(fault, str):
                 self._note(time, *next(iter(fault.items())))

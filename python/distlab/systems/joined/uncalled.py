@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from ... import units
 from ...cluster.faults.injection import Call
-from ...errors.no_effect import warn_no_effect
+from ...errors import NoEffectWarning, is_new, warn
 from ..load_balancer import LoadBalancer
 from ..load_balancer.settings import listing
 from .graph import calls_of
@@ -45,14 +45,16 @@ def uncalled_parts(system: System) -> list[str]:
     return [name for name in idle if name in new and _is_left_out(system, name, name in possible, name in expected)]
 
 
-def warn_of_uncalled_parts(system: System, found: list[str]) -> None:
-    """Issue the warning about these parts."""
-    warn_no_effect(
-        f"no request has reached {listing([*map(repr, found)])}, so none depends on "
-        f"{'it or its' if len(found) == 1 else 'them or their'} faults. The system's workloads go to the first "
-        f"part, {system.parts[0]!r}. Name {found[0]!r} in a pool's backend=, call it from your code, or start "
-        f"system[{found[0]!r}].workload(...)"
-    )
+def warn_of_uncalled_parts(system: System) -> None:
+    """Warn of these parts, once for each."""
+    if found := [name for name in uncalled_parts(system) if is_new(system, warning_subject(name))]:
+        warn(
+            NoEffectWarning,
+            f"no request has reached {listing([*map(repr, found)])}, so none depends on "
+            f"{'it or its' if len(found) == 1 else 'them or their'} faults. The system's workloads go to the first "
+            f"part, {system.parts[0]!r}. Name {found[0]!r} in a pool's backend=, call it from your code, or start "
+            f"system[{found[0]!r}].workload(...)",
+        )
 
 
 def warning_subject(name: str) -> str:

@@ -11,8 +11,7 @@ from numpy.typing import NDArray
 
 from ..._core import World
 from ...cluster.faults.plan import named, renamed
-from ...errors import UnknownNode
-from ...errors.assumption import warn_assumption
+from ...errors import AssumptionWarning, UnknownNode, warn
 
 _OF_NODES = {
     **dict.fromkeys(("is_up", "has_started", "is_paused", "state", "edit", "status", "object"), 1),
@@ -173,7 +172,10 @@ class PartWorld:
         """Return the counters of the part's nodes, and of the clients through which other parts call it."""
         if (own := self._whole.metrics(self._index)) is not None:
             return own
-        warn_assumption("version 0.5.0 saved no counters for a part, so all but calls are those of the whole system")
+        warn(
+            AssumptionWarning,
+            "version 0.5.0 saved no counters for a part, so all but calls are those of the whole system",
+        )
         return self._whole.metrics() | {"calls": self._whole.op_count(self._index)}
 
     def fault_log(self) -> list[tuple[int, Any]] | None:

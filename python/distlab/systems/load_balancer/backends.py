@@ -15,26 +15,6 @@ _BACKENDS = "the name of a part, a list of names, a placement of dl.hashing on n
 _PLACEMENTS = "a placement of dl.hashing on the servers, or its class, such as dl.hashing.Modulo"
 
 
-def read_ttl(argument: Argument) -> float | None:
-    """Validate ``ttl``, and return it in seconds."""
-    if argument.value is None:
-        return None
-    _require_cached_backend(argument)
-    return units.seconds(units.positive(argument.value, "ttl"))
-
-
-def read_coalesce(argument: Argument) -> bool:
-    """Validate and return ``coalesce``."""
-    if coalesce := units.flag(argument.value, "coalesce"):
-        _require_cached_backend(argument)
-    return coalesce
-
-
-def _require_cached_backend(argument: Argument) -> None:
-    if argument.others["backend"] is None or argument.others["cache"] is None:
-        raise ParameterError(argument.name, argument.value, "no value, unless the pool has both cache= and backend=")
-
-
 def read_backend(argument: Argument) -> tuple[tuple[str, ...], bytes | None]:
     """Return the parts that ``backend`` names, and the serialized placement of keys on them if there is one."""
     backend = argument.value

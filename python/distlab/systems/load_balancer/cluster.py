@@ -14,6 +14,7 @@ from numpy.typing import ArrayLike
 
 from ... import units
 from ..._support import _deferred
+from ..._support._rules import Rule, Rules, needs, not_with, refused
 from ...checkers.records import table
 from ...cluster import Cluster, Traits
 from ...cluster.faults.fault_effects import NO_DISK, Uses
@@ -24,10 +25,7 @@ from ...cluster.replay.journal import journaled
 from ...cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
 from ...cluster.workloads.workload import Load, Workload
 from ...distributions import Exponential, in_seconds
-from ...errors import ParameterError, UnexplorableError
-from ...errors.assumption import warn_assumption
-from ...errors.no_effect import warn_no_effect
-from ...errors.vacuous import warn_at_caller
+from ...errors import AssumptionWarning, ParameterError, UnexplorableError, warn
 from ...exploring.exploration import Exploration
 from ...queueing.prediction import Prediction
 from ...traffic.trace import RequestTrace
@@ -51,14 +49,15 @@ from .nodes import (
 )
 from .policy import PolicyFunction, function_named, keep_policy, machine_data, machine_of, register, title_of
 from .protection import Backlog, CircuitBreaker, HealthCheck, OutlierEjection, Redispatch
-from .rules import CUSTOM, NO_DEADLINE, check_priority
+from .rules import CUSTOM, DEADLINE_RULES, PRIORITY_RULES
 from .schedule import PoolSchedule
 from .settings import (
     MAX_SERVERS,
     OPERATOR,
+    RULES,
     PoolSettings,
     listing,
-    unused_options,
+    used_options,
     validated,
     weight_scale,
 )
@@ -71,7 +70,7 @@ from .theory import (
     warn_of_busy_balancers,
     warn_of_early_retries,
 )
-from .warming import Popularity, popularity_of, warm_contents, warn_of_lost_warmth
+from .warming import Popularity, lost_warmth, popularity_of, warm_contents
 from .words import WORDS
 
 __all__ = ["LoadBalancer"]
@@ -85,7 +84,15 @@ FIRST_CLIENT = "c0"
 MAX_UNSEEN = 0.1
 """The share of requests for keys beyond those of a trace, above which its hit rates are doubted."""
 
+_CACHED_BACKEND = [refused(needs("cache")), refused(needs("backend"))]
+_WARM_RULES = Rules(warm=Rule(lambda warmed: not warmed, "if the workload reaches no pool with cache="))
 
+
+@DEADLINE_RULES.document
+@RULES.document
+@Rules(
+    nodes=refused(not_with("servers")), hit_work=refused(needs("cache")), ttl=_CACHED_BACKEND, coalesce=_CACHED_BACKEND
+)
 class LoadBalancer(PoolChanges, Measured, Cluster):
     """A pool of servers with queues behind load balancers, and clients with timeouts and retries.
 
@@ -125,16 +132,16 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
     weights : mapping of str to float, or list of float, optional
         The weight of each server; 1 for those that are left out. A server with weight 0 gets no requests.
     choices : int, optional
-        For ``"two-choices"``: the number of distinct servers that are compared; 2 by default.
+        The number of distinct servers that are compared; 2 by default.
     decay : duration, optional
-        For ``"peak-ewma"``: the time constant with which a peak of latency is forgotten; 10 s by default.
+        The time constant with which a peak of latency is forgotten; 10 s by default.
     bound : float, optional
-        For ``"hash"``: consistent hashing with bounded loads. A server that has this multiple of the mean number of
+        Consistent hashing with bounded loads. A server that has this multiple of the mean number of
         outstanding requests, such as 1.25, passes further ones to the next server on the ring.
     vnodes : int, optional
-        For ``"hash"``: the number of virtual nodes of a server of weight 1; 64 by default.
+        The number of virtual nodes of a server of weight 1; 64 by default.
     placement : distlab.hashing.Placement or its class, optional
-        For ``"hash"``: replaces the ring, as in ``placement=dl.hashing.Modulo``. Servers that are drained, unhealthy or
+        Replaces the ring, as in ``placement=dl.hashing.Modulo``. Servers that are drained, unhealthy or
         ejected are removed from it.
     backlog : int, duration with a unit, or Backlog, optional
         A queue at each balancer, by its maximum length or the longest wait in it, as in ``100`` or ``"1s"``. The policy
@@ -200,7 +207,7 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
         Whether a balancer cancels the other tries of a request once it is served, waiting or in service. Faults and
         service times for the message ``forward`` apply to its ``cancel`` too.
     random_start : bool
-        For ``"round-robin"``: whether each balancer starts at a random server, and not at the first.
+        Whether each balancer starts at a random server, and not at the first.
     mutant : str, optional
         A deliberate bug, for mutation testing: one of ``LoadBalancer.mutants``.
     **options
@@ -279,7 +286,7 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
     _function: tuple[str, int] | None  # identifies a policy function, or the class of a policy object
     _code: object  # keeps that function or class alive, and a backend function, since nodes have only their names
     _callees: Callees = None
-    _has_default_hit_work = False  # whether hits are free by default, and no warning has said so
+    _has_default_hit_work = False  # whether hits are free by default
     tolerance = TOLERANCE
     mutants: ClassVar[tuple[str, ...]] = tuple(MUTANT_SCENARIOS)
 
@@ -354,8 +361,7 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
 
     def _warn_of_options(self, given: Mapping[str, Any]) -> None:
         warn_of_early_retries(self._settings, self._hop)
-        for message in unused_options(self._settings, given):
-            warn_no_effect(message)
+        RULES.check(self._settings, *used_options(self._settings, given))
         if given["work"] is not DEFAULT_WORK and longest_work(self._settings):
             self._check_free_hits("work=")
 
@@ -366,10 +372,11 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
     def _check_free_hits(self, given: str) -> None:
         """Warn that a service time which the user has given does not apply to cache hits."""
         if self._has_default_hit_work:
-            self._has_default_hit_work = False
-            warn_assumption(
+            warn(
+                AssumptionWarning,
                 f"cache hits take no time and never overload a server, since {given} applies only to misses and "
-                "writes. Set their service time with hit_work=, or confirm with hit_work=0"
+                "writes. Set their service time with hit_work=, or confirm with hit_work=0",
+                once=(self, f"free hits {self._part_name}"),
             )
 
     def _configured_use(self, uses: Uses, node: str | None) -> Uses:
@@ -407,8 +414,8 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
         if self._callees is None and (backends := settings.backends or (settings.logic or ())[:1]):
             problem = f"a pool with the backend {listing(backends)} runs only as a part of dl.System({{...}})"
             raise ParameterError("backend", backends[0], "None outside of a system", problem)
-        if self._callees is None and settings.drop_expired is not None and settings.timeout is None:
-            self._warn_once("drop_expired", warn_no_effect, f"drop_expired= {NO_DEADLINE}")
+        if self._callees is None and settings.drop_expired is not None:
+            DEADLINE_RULES.check(settings, "drop_expired", once=(self, "drop_expired"))
 
     _require_fault_runs = _require_explorable = _require_runnable
 
@@ -479,6 +486,8 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
         request_call(key, cost, priority)  # before the client is added
         return self.client(FIRST_CLIENT).request(key, cost=cost, priority=priority)
 
+    @PRIORITY_RULES.document
+    @_WARM_RULES.document
     @workload_method(unused=("reads", "mix", "width"), recorded=("kinds", "costs"))
     def workload(
         self,
@@ -546,13 +555,14 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
         if (trace := options["trace"]) is not None and (warm or options["rate"] is not None):
             self._check_rare_keys(trace)
         warmed = self._pools_to_warm(popularity_of(workload)) if units.flag(warm, "warm") else []
-        if warm and not warmed:
-            warn_no_effect("warm= has no effect, since the workload reaches no pool with cache=")
+        if warm:
+            _WARM_RULES.check(warmed, "warm")
         if new:
             self._join(dict.fromkeys(new, client_node(self._settings, demands.classes, self._callees)))
         rng = np.random.default_rng([self.seed, len(self._world.workloads())]) if warmed else None
         for pool, requests in warmed:
-            warn_of_lost_warmth(pool._settings, pool._is_warmed, units.seconds(workload.to_data()["from"]) - self.now)
+            delay = units.seconds(workload.to_data()["from"]) - self.now
+            warn(AssumptionWarning, *lost_warmth(pool._settings, pool._is_warmed, delay))
             pool._is_warmed = True
             pool._set_caches(warm_contents(pool._settings, requests, rng))
         load = super().load(workload)
@@ -578,7 +588,7 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
                     f"the workload has only {count} keys by default, and they all fit into the caches. Set keys= to "
                     f"the number or distribution of your keys, or confirm with keys={count}"
                 )
-                self._warn_once("keys", warn_assumption, message)
+                warn(AssumptionWarning, message, once=(self, "keys"))
 
     def _check_rare_keys(self, trace: RequestTrace) -> None:
         """Warn if a trace lacks many keys, as its keys with one request show (the estimate of Good and Turing)."""
@@ -589,7 +599,7 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
                 f"about {share:.0%} of real requests would have a key that the trace lacks, so the caches here hit too "
                 "often. Use a longer log, or give keys= a distribution such as dl.Zipf"
             )
-            self._warn_once("rare keys", warn_assumption, message)
+            warn(AssumptionWarning, message, once=(self, "rare keys"))
 
     def _settings_reached(self) -> list[PoolSettings]:
         """Return the settings of the pools that this one's requests may reach, including its own."""
@@ -608,9 +618,11 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
 
     def _demands(self, cost: Any, priority: Any, options: WorkloadOptions) -> Demands:
         """Return the costs and priorities of a workload, and its trace in the form that a pool replays."""
-        trace = options["trace"]
-        if priority is not None and (unused := check_priority(self._settings, priority)):
-            self._warn_once("priority", warn_no_effect, unused)
+        trace, settings = options["trace"], self._settings
+        if priority is not None and not ("priority" in settings.propagate and (settings.backends or settings.logic)):
+            PRIORITY_RULES.refuse(settings, {"priority": priority}, {})
+            if settings.policy != CUSTOM:  # a policy function sees the priority
+                PRIORITY_RULES.check(settings, "priority", once=(self, "priority"))
         if trace is None:
             if cost is None and priority is None:
                 return Demands(None, None, (0.0, 0.0))
@@ -622,10 +634,10 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
             cost = None
         elif uses_column and cost is None and self._settings.default_work != in_seconds(DEFAULT_WORK, "work"):
             uses_column, advice = False, "pass cost='trace' to use them, or trace.without('costs')"
-            warn_at_caller(f"the pool's work= applies, and not the costs of the trace: {advice}", RuntimeWarning)
+            warn(RuntimeWarning, f"the pool's work= applies, and not the costs of the trace: {advice}")
         elif uses_column and cost is None and (column := trace._doubtful_costs):
             advice = "pass cost='trace' to confirm that, or read the trace with cost=None"
-            warn_at_caller(f"the column {column!a} is taken as each request's service time: {advice}", RuntimeWarning)
+            warn(RuntimeWarning, f"the column {column!a} is taken as each request's service time: {advice}")
         if cost is None and priority is None and not uses_column:
             return Demands(None, with_literal_keys(trace.without("kinds", "costs")), (0.0, 0.0))
         if options["keys"] is not None:
@@ -677,7 +689,7 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
                 f"the prediction is for all workloads together ({found.rate:g} requests per second), but they run "
                 "together for less than half of the time. Pass the rate= that you mean"
             )
-            self._warn_once("prediction", warn_assumption, message)
+            warn(AssumptionWarning, message, once=(self, "prediction"))
         return found
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
@@ -787,6 +799,4 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
 def _server_names(servers: Any, nodes: Any) -> list[str]:
     if nodes is None:
         return limited_names(DEFAULT_SERVERS if servers is None else servers, "servers", "s", MAX_SERVERS)
-    if servers is not None:
-        raise ParameterError("nodes", nodes, "None if servers is given, because both mean the same")
     return limited_names(nodes, "nodes", "s", MAX_SERVERS)

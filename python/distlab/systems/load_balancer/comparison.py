@@ -15,13 +15,13 @@ from ... import units
 from ..._compat._saved import Savable
 from ..._parallel._runner import seed_list
 from ..._support import _deferred
+from ..._support._rules import Rule, Rules
 from ...checkers.records import table
 from ...cluster.network import Network
 from ...cluster.workloads.workload import Keys
 from ...distributions import moments
 from ...errors import ParameterError, ParameterTypeError
 from ...errors.guesses import suggests_options
-from ...errors.vacuous import without_repeats
 from ...frames import Columns
 from ...queueing.prediction import Prediction
 from ...traffic.trace import TraceSource, trace_of
@@ -31,6 +31,7 @@ from .cluster import LoadBalancer
 from .nodes import mean_work
 from .policy import title_of
 from .replays import replay_variants
+from .rules import CUSTOM
 from .rules import POLICIES as ALL_POLICIES
 
 if TYPE_CHECKING:
@@ -181,8 +182,16 @@ class PolicyComparison(Savable):
         return table(["policy", *(f"{it:g}" for it in self.utilization)], rows, "; ".join([title, *self._remarks()]))
 
 
+_KEY_RULES = Rules(
+    keys=Rule(
+        lambda pools: not any(pool.cache or pool.policy in ("hash", CUSTOM) for pool in pools),
+        'without cache=, the policy "hash" or a policy function',
+    )
+)
+
+
 @suggests_options
-@without_repeats()
+@_KEY_RULES.document
 def compare_policies(
     policies: Sequence[Any] | Mapping[str, Any] = POLICIES,
     utilization: Sequence[float] = UTILIZATION,
@@ -265,6 +274,8 @@ def compare_policies(
     for name, given in (("cost", cost), ("priority", priority)):
         if given is not None:
             raise ParameterError(name, given, "None without a trace; work= sets the service time")
+    if keys is not None:
+        _KEY_RULES.check([variant.pool.settings for variant in variants.values()], "keys")
     return _at_loads(variants, loads, requests, keys, chosen[0] if chosen else seed, chosen)
 
 

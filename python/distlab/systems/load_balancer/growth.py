@@ -7,8 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 from ...distributions import Distribution, in_seconds, moments
-from ...errors import ParameterError
-from ...errors.assumption import warn_assumption
+from ...errors import AssumptionWarning, ParameterError, warn
 
 Growth = tuple[tuple[int, float], ...]
 """Ascending numbers of requests, each with the factor by which the mean work then exceeds that of a single request."""
@@ -38,9 +37,10 @@ def tabulated(function: Callable[[int], Any], most: int | None) -> Growth:
         points.append((held, min(moments(work, f"work({held})")[0] / alone, MAX_FACTOR)))
         if abs(_shape(work) - shape) > _SAME_SHAPE * shape:
             shape = math.nan
-            warn_assumption(
+            warn(
+                AssumptionWarning,
                 f"work({held}) has another shape than work(1), but only its mean is used: the distribution of work(1) "
-                "is scaled to it. Return the same kind of distribution for every number"
+                "is scaled to it. Return the same kind of distribution for every number",
             )
     return tuple(points)
 

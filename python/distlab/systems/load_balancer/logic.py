@@ -13,13 +13,10 @@ from contextlib import closing
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, NamedTuple
-from weakref import WeakSet
 
 from ... import units
 from ..._core import nanoseconds
-from ...errors import CallFailed, ParameterError, ParameterTypeError
-from ...errors.assumption import warn_assumption
-from ...errors.vacuous import QUIET
+from ...errors import AssumptionWarning, CallFailed, ParameterError, ParameterTypeError, warn
 from .policy import function_named, title_of
 from .rules import read_priority
 from .settings import listing
@@ -35,7 +32,6 @@ _LATE = "late"  # the outcome of a call that request.first has not waited for
 _MAX_REMEMBERED = 1_000
 _last_runs: dict[tuple[Any, ...], tuple[list[Any], list[str]]] = {}
 """The results and the steps of each unfinished request's last run. They only serve a warning, and so are no state."""
-_warned: WeakSet[Any] = WeakSet()
 
 
 class _Call(NamedTuple):
@@ -264,13 +260,13 @@ def _calls_in(step: Any) -> list[_Call]:
 
 
 def _warn_of_state(function: Any) -> None:
-    if function not in _warned and not QUIET.get():
-        _warned.add(function)
-        warn_assumption(
-            f"the backend function {title_of(function)} yielded something else when it ran again for one request, so "
-            "its calls may not be those that you intend. It is run from its start with each result, and must keep no "
-            "state. Take random numbers from request.rng, or keep state in a dl.Node"
-        )
+    warn(
+        AssumptionWarning,
+        f"the backend function {title_of(function)} yielded something else when it ran again for one request, so "
+        "its calls may not be those that you intend. It is run from its start with each result, and must keep no "
+        "state. Take random numbers from request.rng, or keep state in a dl.Node",
+        once=(function, "state"),
+    )
 
 
 def check_signature(function: Any) -> None:

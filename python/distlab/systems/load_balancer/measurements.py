@@ -13,8 +13,7 @@ from numpy.typing import NDArray
 from ... import units
 from ..._core import World
 from ...cluster.nodes.busy_time import busy_fractions
-from ...errors import ParameterError
-from ...errors.assumption import warn_assumption
+from ...errors import AssumptionWarning, ParameterError, warn
 from ...traffic.polyline import Polyline
 from ...traffic.rates import MAX_RATE
 from ...units import Duration
@@ -170,7 +169,7 @@ class Measured:
                 "offered_load() counts the work of a request that is alone in its server. Since the work grows with "
                 "the requests held, the pool can collapse below a load of 1. utilization() measures the true load"
             )
-            cast("Cluster", self)._warn_once("offered_load growth", warn_assumption, message)
+            warn(AssumptionWarning, message, once=(self, "offered_load growth"))
         return load
 
     def _has_load_of_calls(self) -> bool:

@@ -8,6 +8,7 @@ from typing import Any
 
 from ... import units
 from ..._compat._setting import Setting
+from ..._support._rules import Rule, Rules
 from ...errors import ParameterError
 from ...errors.guesses import suggests_options
 from ...units import Duration
@@ -85,6 +86,7 @@ class Backlog(Setting):
 
 
 @suggests_options
+@Rules(on=Rule(lambda given: not given.retries and given.self.on not in ((), ("refused",)), "with retries=0"))
 @dataclass(frozen=True)
 class Redispatch(Setting):
     """A balancer's own retries and timeout: it sends a failed request to another server, unseen by the client.

@@ -6,12 +6,12 @@ Each field of ``PoolSettings`` lists the rules of its option.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ... import units
-from ...errors import ParameterError
+from ..._support._rules import Rule, Rules, refused
 
 if TYPE_CHECKING:
     from .settings import PoolSettings
@@ -25,9 +25,6 @@ SHARING = "processor-sharing"
 
 MAX_PRIORITY = 1_000_000
 
-NO_DEADLINE = "has no effect: no request expires without a timeout=, or a deadline that a system propagates"
-"""The warning about ``drop_expired`` in such a pool. It is no rule, since a system may yet pass deadlines to it."""
-
 
 class Argument(NamedTuple):
     """An argument of the constructor, as the function that validates it gets it."""
@@ -39,39 +36,10 @@ class Argument(NamedTuple):
     """All arguments by name: validated if their field comes earlier, and otherwise as they were given."""
 
 
-class Rule(NamedTuple):
-    """A condition on a pool's settings under which an option is refused, or is accepted with a warning."""
-
-    holds: Callable[[PoolSettings], object]
-    text: str
-    """The reason of a warning, or the allowed values of an error. It may contain ``{policy}`` and ``{pool.field}``."""
-    is_error: bool = False
-    flag: str = ""
-    """The flag of the option's value that an error is about, if it is not about the whole value."""
-
-
-def refused(holds: Callable[[PoolSettings], object], allowed: str, flag: str = "") -> Rule:
-    """Return a rule that raises an error, which says what is ``allowed``."""
-    return Rule(holds, allowed, is_error=True, flag=flag)
-
-
 def only_for(*policies: str) -> Rule:
     """Return a rule that refuses an option under all other policies."""
-    listed = ", ".join("a function" if policy == CUSTOM else repr(policy) for policy in policies)
-    allowed = f"None, since {{policy}} does not use it (used by: {listed})"
-    return refused(lambda pool: pool.policy not in policies, allowed)
-
-
-def check(pool: PoolSettings, name: str, value: Any, rules: Iterable[Rule]) -> str | None:
-    """Raise the error or return the warning of the first rule that holds for an option; None if none does."""
-    if (rule := next((rule for rule in rules if rule.holds(pool)), None)) is None:
-        return None
-    policy = "a policy function" if pool.policy == CUSTOM else f"the policy {pool.policy!r}"
-    text = rule.text.format(policy=policy, pool=pool)
-    if rule.is_error:
-        raise ParameterError(f"{name}.{rule.flag}", True, text) if rule.flag else ParameterError(name, value, text)
-    subject = "workers= above capacity=" if name == "workers" else f"{name}="
-    return f"{subject} has no effect on any request: {text}"
+    listed = " or ".join("a function" if policy == CUSTOM else f'"{policy}"' for policy in policies)
+    return refused(Rule(lambda pool: pool.policy not in policies, f"unless the policy is {listed}"))
 
 
 def _limits(pool: PoolSettings) -> set[tuple[int, float]]:
@@ -135,104 +103,111 @@ def _needs_all_servers(pool: PoolSettings) -> bool:
 
 # -- errors -------------------------------------------------------------------------------------------
 
-NOT_FOR_QUEUE = only_for(*POLICIES[:-1], CUSTOM)
-NOT_WITH_PLACEMENT = refused(
-    lambda pool: pool.placement is not None, "None together with placement=, which has its own options"
-)
+NOT_FOR_QUEUE = refused(Rule(lambda pool: pool.policy == "queue", 'with policy="queue"'))
+NOT_WITH_PLACEMENT = refused(Rule(lambda pool: pool.placement is not None, "with placement=", "it has its own options"))
 NOT_WITH_SHARING = refused(
-    lambda pool: pool.discipline == SHARING and not pool._has_queue,
-    "no value, since no request waits under processor sharing. With cores=, requests share cores and wait for workers",
+    Rule(
+        lambda pool: pool.discipline == SHARING and not pool._has_queue,
+        "under processor sharing without a backlog",
+        "no request waits; with cores=, requests share cores and wait for workers",
+    )
 )
-NOT_WITH_BACKLOG = refused(lambda pool: pool._has_queue, "False, since tries that wait in a backlog are not cancelled")
-NOT_WITH_FANOUT = refused(lambda pool: pool._copies > 1, "None together with fanout=; use retry=")
+NOT_WITH_BACKLOG = refused(
+    Rule(lambda pool: pool._has_queue, "with backlog=", "tries that wait in it are not cancelled")
+)
+NOT_WITH_FANOUT = refused(Rule(lambda pool: pool._copies > 1, "with fanout=", "use retry="))
 WORKERS_ARE_CORES = refused(
-    lambda pool: pool.discipline == SHARING, "None, since under processor sharing the workers are the cores"
+    Rule(lambda pool: pool.discipline == SHARING, "under processor sharing", "the workers are the cores")
 )
 NOT_QUEUED_WITH_SHARING = refused(
-    lambda pool: pool.health_check and pool.health_check.queued and pool.discipline == SHARING,
-    "False, since nothing waits under processor sharing",
-    flag="queued",
+    Rule(lambda pool: pool.health_check.queued and pool.discipline == SHARING, "under processor sharing"), "queued"
 )
-NEEDS_CAPACITY = refused(
-    lambda pool: all(capacity == math.inf for _, capacity in _limits(pool)),
-    "None, unless capacity= gives the number of requests that fit into a server",
-)
+NEEDS_CAPACITY = refused(Rule(lambda pool: all(limit == math.inf for _, limit in _limits(pool)), "without capacity="))
 HASH_NEEDS_BOUND = refused(
-    lambda pool: pool.policy == "hash" and pool.bound is None,
-    "None, since the policy 'hash' uses it only together with bound",
+    Rule(lambda pool: pool.policy == "hash" and pool.bound is None, 'with policy="hash" and no bound=')
 )
 BELOW_TIMEOUT = refused(
-    lambda pool: pool.timeout is not None and (pool.drop_expired or 0) >= pool.timeout,
-    "True, or a duration below the timeout ({pool.timeout:g} s)",
+    Rule(lambda pool: pool.drop_expired >= (pool.timeout or math.inf), "unless it is True or below the timeout")
 )
 NEEDS_HEDGES = refused(
-    lambda pool: not pool.spares and (pool.retry is None or (pool.retry.hedge is None and pool.timeout is not None)),
-    "False, since no request is hedged without retry=dl.Retry(hedge=...)",
+    Rule(
+        lambda pool: (
+            not pool.spares and (pool.retry is None or (pool.retry.hedge is None and pool.timeout is not None))
+        ),
+        "if no request is hedged",
+        "pass retry=dl.Retry(hedge=...)",
+    )
 )
 ONLY_RETRIES_NEEDS_RETRY = refused(
-    lambda pool: pool.breaker and pool.breaker.only_retries and pool.retry is None,
-    "False, since there is no retry=",
-    flag="only_retries",
+    Rule(lambda pool: pool.breaker.only_retries and pool.retry is None, "without retry="), "only_retries"
 )
 
 # -- warnings -----------------------------------------------------------------------------------------
 
 BALANCER_SENDS_TOO_FEW = Rule(
     lambda pool: _never_fills(pool, partial(_most_sent, pool)),
-    "a balancer with a queue sends a server no more requests than it has workers or connections, unless it has lost "
-    "count of them in a fault. Limit the balancer's queue with backlog=",
+    "if a balancer with a queue sends a server too few requests to fill it",
+    "It sends one for each worker or connection, unless it has lost count in a fault. Limit its queue with backlog=",
 )
 RED_BELOW_CAPACITY = Rule(
     lambda pool: not pool._has_queue and _never_fills(pool, lambda workers: workers + _red_limit(pool)),
-    "red= refuses every request before a server is full. Lower capacity=, or leave it out",
+    "if red= refuses every request before a server is full",
+    "Lower capacity=, or leave it out",
 )
 RED_BELOW_BACKLOG = Rule(
     lambda pool: _red_limit(pool) <= (pool.backlog or 0),
-    "red= refuses every request before the queue is full. Lower backlog=, or leave it out",
+    "if red= refuses every request before the queue is full",
+    "Lower backlog=, or leave it out",
 )
 RED_ABOVE_QUEUE = Rule(
     lambda pool: pool.red is not None and _longest_queue(pool) <= pool.red[0] + 1,
-    "the queue is full before it refuses any request. Lower it, or raise capacity= or under 'queue' backlog=",
+    "if the queue is full before it refuses any request",
+    "Lower it, or raise capacity= or under 'queue' backlog=",
 )
 WORKERS_ABOVE_CAPACITY = Rule(
     lambda pool: pool.policy != "queue" and all(workers > capacity for workers, capacity in _limits(pool)),
-    "capacity= also counts the requests in service, so the workers beyond it stay idle and no request waits. Set "
-    "capacity= to the workers plus the length of the queue",
+    "above capacity=, which also counts the requests in service",
+    "Set capacity= to the workers plus the length of the queue",
 )
 NO_WORKER_IS_SHARED = Rule(
     lambda pool: (
         pool.discipline == SHARING and all(_most_sent(pool, workers) <= workers for workers, _ in _limits(pool))
     ),
-    "a balancer with a queue gives each request a worker to itself, so none is shared. Choose another policy=, or "
-    "set backlog=dl.Backlog(connections=...)",
+    "if a balancer with a queue gives each request a worker to itself, so none is shared",
+    "Choose another policy=, or set backlog=dl.Backlog(connections=...)",
 )
 NO_ROOM_BEYOND_WORKERS = Rule(
     lambda pool: not _most_beyond_workers(pool) and (pool.discipline == SHARING or not _longest_queue(pool)),
-    "a request that finds no free worker is refused. Set capacity= above workers=, or under 'queue' a backlog=",
+    "if a request that finds no free worker is refused",
+    "Set capacity= above workers=, or under 'queue' a backlog=",
 )
 QUEUE_STAYS_EMPTY = Rule(
     lambda pool: not _longest_queue(pool),
-    "no request waits in its queue. Set capacity= above workers=, or under 'queue' a backlog= above 0",
+    "if no request waits in its queue",
+    "Set capacity= above workers=, or under 'queue' a backlog= above 0",
 )
 NO_REQUEST_WAITS = Rule(
-    _never_waits, "no request waits. Set capacity= above workers=, or under 'queue' a backlog= above 0"
+    _never_waits, "if no request waits", "Set capacity= above workers=, or under 'queue' a backlog= above 0"
 )
 ONE_REQUEST_AT_A_TIME = Rule(
     lambda pool: _most_in_service(pool) == 1,
-    "a server works on one request at a time, also during its call, so no two misses meet. Raise workers=, capacity= "
-    "or the connections of backlog=",
+    "if a server works on one request at a time, also during its call, so no two misses meet",
+    "Raise workers=, capacity= or the connections of backlog=",
 )
 A_CORE_FOR_EACH = Rule(
     lambda pool: not (pool.backends or pool.logic) and {workers for workers, _ in _limits(pool)} == {pool.cores},
-    "each worker has a core, as it does by default. Set workers= to the number of threads",
+    "if each worker has a core, as it does by default",
+    "Set workers= to the number of threads",
 )
 IDLE_CORES = Rule(
     lambda pool: all(workers < (pool.cores or 0) for workers, _ in _limits(pool)),
-    "a server has more cores than workers, so some stay idle. Set workers= to the number of threads",
+    "if a server has more cores than workers, so some stay idle",
+    "Set workers= to the number of threads",
 )
 NO_CORE_IS_SHARED = Rule(
     lambda pool: _most_in_service(pool) <= (pool.cores or 0) < max(workers for workers, _ in _limits(pool)),
-    "a server holds no more requests than it has cores. Raise capacity= or the connections of backlog=",
+    "if a server holds no more requests than it has cores",
+    "Raise capacity= or the connections of backlog=",
 )
 ONE_CONNECTION = Rule(
     lambda pool: (
@@ -240,35 +215,37 @@ ONE_CONNECTION = Rule(
         and pool.report_every is None
         and all(pool._connections(workers) == 1 for workers, _ in _limits(pool))
     ),
-    "a balancer with one connection to each server chooses only among idle ones. Raise the connections of backlog=",
+    "if a balancer has one connection to each server, and so chooses only among idle ones",
+    "Raise the connections of backlog=",
 )
-ONE_CHOICE = Rule(
-    lambda pool: pool.choices == 1, "with choices=1 a server is picked uniformly at random. Raise choices="
-)
-BOUND_TOO_HIGH = Rule(_is_bound_too_high, "none of these servers can have that multiple of its share. Lower it")
+ONE_CHOICE = Rule(lambda pool: pool.choices == 1, "with choices=1, which picks uniformly at random", "Raise choices=")
+BOUND_TOO_HIGH = Rule(_is_bound_too_high, "if none of the servers can have that multiple of its share", "Lower it")
 FANOUT_TO_ALL = Rule(
     lambda pool: _needs_all_servers(pool) and pool.fanout > 1 and pool.retry is None,
-    "every request goes to all of these servers. Lower fanout=",
+    "if every request goes to all of the servers",
+    "Lower fanout=",
 )
 NO_SPARE_SERVER = Rule(
     lambda pool: _needs_all_servers(pool) and pool.ejection and pool.ejection.keep_last,
-    "a server is ejected only if enough others remain for a request. Add servers, or use breaker=",
+    "if a request needs all servers, so that none can be ejected",
+    "Add servers, or use breaker=",
 )
 ONE_TRY = Rule(
     lambda pool: not pool.spares and pool.retry is not None and pool.retry.tries == 1,
-    "a request has only one try. Raise retry.tries",
+    "if a request has only one try",
+    "Raise retry.tries",
 )
+
+PRIORITY_RULES = Rules(priority=[NOT_WITH_SHARING, NO_REQUEST_WAITS])
+"""The rules of a workload's option."""
+
+DEADLINE_RULES = Rules(
+    drop_expired=Rule(lambda pool: pool.timeout is None, "without a timeout=, or a deadline that a system propagates")
+)
+"""Checked only when it is known that no system passes deadlines to the pool."""
 
 
 def read_priority(value: Any, parameter: str) -> int:
     """Validate a priority."""
     allowed = f"an integer from {-MAX_PRIORITY:,} to {MAX_PRIORITY:,}; higher goes first"
     return units.whole(value, parameter, allowed, least=-MAX_PRIORITY, most=MAX_PRIORITY)
-
-
-def check_priority(pool: PoolSettings, priority: Any) -> str | None:
-    """Apply the rules of a workload's ``priority``, as :func:`check` does."""
-    if "priority" in pool.propagate and (pool.backends or pool.logic):
-        return None
-    warning = check(pool, "priority", priority, (NOT_WITH_SHARING, NO_REQUEST_WAITS))
-    return None if pool.policy == CUSTOM else warning  # a policy function sees the priority

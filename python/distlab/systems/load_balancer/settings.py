@@ -19,13 +19,14 @@ import numpy as np
 from ... import units
 from ..._compat._saved import Savable
 from ..._core import nanoseconds
+from ..._support._rules import Rule, Rules
 from ...distributions import Distribution, in_seconds
 from ...errors import ParameterError, ParameterTypeError
 from ...errors.vacuous import quietly
 from ..rpc.retry import DEFAULT_TRIES, Retry
 from ..sizes import MAX_PEERS, limited_names
 from . import rules
-from .backends import read_backend, read_coalesce, read_placement, read_ttl
+from .backends import read_backend, read_placement
 from .growth import Growth, tabulated, work_alone
 from .protection import (
     FAILURES,
@@ -38,7 +39,7 @@ from .protection import (
     Redispatch,
     failures_named,
 )
-from .rules import CUSTOM, POLICIES, Argument, Rule, only_for
+from .rules import CUSTOM, POLICIES, Argument, only_for
 
 __all__ = ["PoolSettings"]
 
@@ -198,9 +199,6 @@ def _in_seconds(time_ns: int | None) -> float | None:
 def _hit_work(argument: Argument) -> Distribution | None:
     if argument.others["cache"] is not None:
         return in_seconds(0 if argument.value is None else argument.value, "hit_work")
-    if argument.value is not None:
-        allowed = "None, unless cache gives the number of keys in a server's cache"
-        raise ParameterError("hit_work", argument.value, allowed)
     return None
 
 
@@ -395,7 +393,7 @@ class Option(NamedTuple):
     read: Callable[[Argument], Any]
     """Validates the argument, and returns the value of the field."""
     rules: tuple[Rule, ...]
-    """Checked if the option is in use. The first that holds counts, so errors come before warnings."""
+    """Checked if the option is in use."""
     parameter: str = ""
     """The name of the parameter, if it is not that of the field."""
     second: str = ""
@@ -519,8 +517,10 @@ class PoolSettings(Savable):
     backends: tuple[str, ...] = _option((), read_backend, parameter="backend", second="shards")
     shards: bytes | None = field(default=None, repr=False)
     logic: tuple[str, int] | None = None
-    ttl: float | None = _option(None, read_ttl, reads_clock=True)
-    coalesce: bool = _option(False, read_coalesce, rules.ONE_REQUEST_AT_A_TIME)
+    ttl: float | None = _option(None, _seconds, reads_clock=True)
+    coalesce: bool = _option(
+        False, lambda argument: units.flag(argument.value, "coalesce"), rules.ONE_REQUEST_AT_A_TIME
+    )
     queue: Backlog | None = None
     spares: int = 0
     redispatch: Redispatch | None = _option(None, _redispatch, rules.NOT_WITH_FANOUT, reads_clock=True)
@@ -575,6 +575,8 @@ class PoolSettings(Savable):
 OPTIONS: Mapping[str, Option] = {own.name: own.metadata["option"] for own in fields(PoolSettings) if own.metadata}
 """The option of each field that has one."""
 
+RULES = Rules(**{name: list(option.rules) for name, option in OPTIONS.items() if option.rules})
+
 
 def validated(servers: list[str], given: Mapping[str, Any]) -> PoolSettings:
     """Validate the constructor's arguments, which are given by name."""
@@ -586,20 +588,18 @@ def validated(servers: list[str], given: Mapping[str, Any]) -> PoolSettings:
         if option.second:
             found[name], found[option.second] = found[name]
     settings = PoolSettings(**found)
-    unused_options(settings, given)  # for its errors; the cluster warns once it exists
+    flags = dict.fromkeys(("drop_expired", "cancel_hedges", "random_start"), False)  # the other defaults are None
+    RULES.refuse(settings, used_options(settings, given), flags)  # the cluster warns once it exists
     if settings.policy == "hash":
         cause = next((name for name in ("vnodes", "weights") if given[name] is not None), "balancers")
         check_ring(settings, cause, given[cause])
     return settings
 
 
-def unused_options(settings: PoolSettings, given: Mapping[str, Any]) -> list[str]:
-    """Return a warning for each argument that has no effect, or raise the error of one that its rules refuse."""
-    warnings = []
-    for name, option in OPTIONS.items():
-        parameter = option.parameter or name
-        # An argument such as codel=False leaves its fields at their defaults, and asks for nothing.
-        if given[parameter] is not None and any(map(settings._differs_from_default, {name, option.second or name})):
-            value = True if getattr(settings, name) is True else given[parameter]  # not numpy's True, in a message
-            warnings.append(rules.check(settings, parameter, value, option.rules))
-    return [warning for warning in warnings if warning]
+def used_options(settings: PoolSettings, given: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the arguments that have rules and ask for something. ``codel=False``, for one, changes no field."""
+    return {
+        name: True if getattr(settings, name) is True else given[name]  # not numpy's True, in a message
+        for name in RULES.rules
+        if given[name] is not None and any(map(settings._differs_from_default, {name, OPTIONS[name].second or name}))
+    }

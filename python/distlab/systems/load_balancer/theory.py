@@ -14,8 +14,7 @@ from numpy.typing import ArrayLike
 from ... import queueing, units
 from ...cluster.network import Network
 from ...distributions import Distribution, Exponential, moments
-from ...errors import ParameterError
-from ...errors.vacuous import warn_at_caller
+from ...errors import ParameterError, warn
 from ...queueing._arrays import each
 from ...queueing._models import Pool
 from ...queueing.formulas import read_rate
@@ -72,7 +71,7 @@ def balancer_service(service: Any, balancers: Sequence[str]) -> float:
 def warn_of_busy_balancers(balancers: str, utilization: float) -> None:
     """Warn that ``service=`` overloads these balancers."""
     cause = f"service= applies to every message, and overloads {balancers} (utilization {utilization:.3g})"
-    warn_at_caller(f"{cause}. work= sets the service time of the servers", RuntimeWarning)
+    warn(RuntimeWarning, f"{cause}. work= sets the service time of the servers")
 
 
 def warn_of_early_retries(settings: PoolSettings, hop: tuple[float, float] | None) -> None:
@@ -86,7 +85,7 @@ def warn_of_early_retries(settings: PoolSettings, hop: tuple[float, float] | Non
     if retry.tries != 1 and first < needed / 2 + HOPS * (hop[0] if hop else 0):
         cause = f"without timeout=, a request is sent again after {first:g} s, although its work takes {needed:g} s"
         advice = "Most requests are sent several times, which offered_load() does not count. Set timeout="
-        warn_at_caller(f"{cause}. {advice}", RuntimeWarning)
+        warn(RuntimeWarning, f"{cause}. {advice}")
 
 
 def predict(settings: PoolSettings, hop: tuple[float, float] | None, rate: ArrayLike) -> Prediction:

@@ -16,7 +16,6 @@ from numpy.typing import NDArray
 from ... import units
 from ...cluster.workloads.workload import Workload
 from ...errors import ParameterError
-from ...errors.assumption import warn_assumption
 from ...hashing import HashRing, Placement
 from ...hashing.placement import _load
 from ...traffic.labels import indices
@@ -86,15 +85,15 @@ def warm_contents(settings: PoolSettings, requests: Popularity, rng: Any) -> Ite
         yield server, own.keys[present[np.argsort(ages, kind="stable")[: settings.cache][::-1]]].tolist()
 
 
-def warn_of_lost_warmth(settings: PoolSettings, is_warm: bool, delay: float) -> None:
-    """Warn if warming replaces earlier contents, or if they expire in the seconds before their workload starts."""
+def lost_warmth(settings: PoolSettings, is_warm: bool, delay: float) -> Iterator[str]:
+    """Yield a warning if warming replaces earlier contents, or if they expire before their workload starts."""
     if is_warm:
-        warn_assumption(
+        yield (
             "warm=True replaces the keys that an earlier workload has put into the caches. Give it only to the "
             "workload with the most reads, or run all of them until the caches are full"
         )
     if settings.ttl is not None and delay > MAX_EXPIRED * settings.ttl:
-        warn_assumption(
+        yield (
             f"warm=True fills the caches now, and their entries expire in the {units.duration_text(delay)} until the "
             "workload starts. Run until then, and then add the workload"
         )

@@ -13,14 +13,14 @@ from ... import units
 from ..._compat._aliases import aliases
 from ..._core import Content
 from ..._support import _deferred
+from ..._support._rules import Rules, needs, not_with, refused
 from ...cluster import Traits
 from ...cluster.contents import Generated
 from ...cluster.faults.scenarios import Limit, MutantScenario
 from ...cluster.faults.tolerance import CRASHES, DELAYS, LOSSES, Tolerance
 from ...cluster.network import Disk, Network
 from ...cluster.replay.journal import journaled
-from ...errors import ParameterError, ParameterTypeError
-from ...errors.assumption import warn_assumption
+from ...errors import AssumptionWarning, ParameterError, ParameterTypeError, warn
 from ...mapreduce import Job
 from ...mapreduce.inputs import FORMATS, File, check_input_size, given_pairs, splits_of
 from ...mapreduce.job import checked_executor, partitions
@@ -84,6 +84,11 @@ def _count_words(mr: MapReduce) -> None:
     mr.install(_BOOKS).submit(Job("word_count", reduces=4, backups=0.3), "/in/*", "/out")
 
 
+@Rules(
+    slow_speed=refused(needs("slow_disks")),
+    disk=refused(not_with("disk_speed")),
+    network=refused(not_with("backbone", "latency")),
+)
 class MapReduce(Gfs):
     """A cluster whose machines store the files of a Google File System, and run MapReduce jobs on them.
 
@@ -211,18 +216,11 @@ class MapReduce(Gfs):
             "mutant": None if mutant is None else units.choice(mutant, "mutant", self.mutants),
         }
         speed, slow = rate(disk_speed, "disk_speed"), rate(slow_speed, "slow_speed")
-        for name, values in (("disk", (disk_speed,)), ("network", (backbone, latency))):
-            if any(it is not None for it in values) and options.get(name) is not None:
-                raise ParameterError(name, options.get(name), "None, if disk_speed, backbone or latency sets it")
         if speed is not None:
             options["disk"] = Disk(speed=speed)
         if latency is not None or backbone is not None:
             given: dict[str, Any] = {} if latency is None else {"latency": latency}
             options["network"] = Network(backbone=rate(backbone, "backbone"), **given)
-        if slow is not None and slow_disks is None:
-            raise ParameterError(
-                "slow_speed", slow_speed, "None without slow_disks, which sets the number of slow disks"
-            )
         slow_count = 0 if slow_disks is None else units.count(slow_disks, "slow_disks", least=0, most=count)
         if slow_count and (speed is None or slow is None):
             raise ParameterError("slow_disks", slow_disks, "given together with disk_speed and slow_speed")
@@ -482,7 +480,7 @@ class MapReduce(Gfs):
                 "no job has run: the workload of MapReduce only reads and appends to its file system. Start a job with "
                 'install({"/in": text}).submit(dl.Job("word_count"), "/in", "/out")'
             )
-            self._warn_once("no job", warn_assumption, message)
+            warn(AssumptionWarning, message, once=(self, "no job"))
 
     def _plan_of(self, number: int) -> Plan:
         """Return the results of a job's tasks. A save lacks them, so a loaded cluster computes them again."""

@@ -10,6 +10,7 @@ import numpy as np
 
 from ... import units
 from ..._compat._aliases import aliases
+from ..._support._rules import Rules, needs, not_with, refused
 from ...checkers.history import History
 from ...cluster import Cluster, Op
 from ...cluster.faults.fault_effects import Uses
@@ -58,6 +59,7 @@ SIMULATED_ONLY = {
 ADMINISTRATION = ("transfer", "forget_leader", "change_membership", "compact")
 
 
+@Rules(session_limit=refused(not_with(sessions=False)), lease_drift=refused(needs(leader_liveness=True)))
 class Raft(LeaderCluster):
     """A Raft cluster: servers that elect a leader and replicate a state machine through its log.
 
@@ -215,7 +217,7 @@ class Raft(LeaderCluster):
             "learners": learner_names,
             "conf_effective": units.choice(conf_effective, "conf_effective", ("append", "apply")),
             "catch_up_rounds": units.count(catch_up_rounds, "catch_up_rounds", least=0),
-            "lease_drift_ppm": lease_bound(lease_drift, leader_liveness, read_mode),
+            "lease_drift_ppm": lease_bound(lease_drift, read_mode),
         }
         if units.flag(unsafe_skip_sync, "unsafe_skip_sync"):
             options["disk"] = Disk(sync=(options.get("disk") or Disk(sync="100ms")).sync, fsync=False)
@@ -435,6 +437,7 @@ class Raft(LeaderCluster):
         self._join({name: {"raft": {"client": {"config": {**self._client_config, "max_lanes": 1}}}}})
         return name
 
+    @Rules(query=refused(not_with("key")))
     def read(self, node: str, mode: str = "log", key: str | None = None, *, query: Any = None) -> Op:
         """Read from a server directly, without a client: a key, the counter, or a query of another state machine.
 
@@ -455,8 +458,6 @@ class Raft(LeaderCluster):
         ParameterError
             If both a key and a query are given, or the mode is unknown.
         """
-        if query is not None and key is not None:
-            raise ParameterError("query", query, "None if key is given")
         op = operation(query) if query is not None else "read" if key is None else {"get": {"key": key}}
         mode = units.choice(mode, "mode", READ_MODES)
         with units.called("query" if key is None else "", f"call.raft.read.op{'' if key is None else '.get'}"):
@@ -527,6 +528,7 @@ class Raft(LeaderCluster):
         self._servers.append(name)
         return self
 
+    @Rules(auto_leave=not_with(mode="simple"))
     @journaled
     def change_membership(
         self,

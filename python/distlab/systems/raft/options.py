@@ -79,14 +79,12 @@ def members(nodes: int | Sequence[str], learners: Sequence[str]) -> tuple[list[s
     return voters, learner_names
 
 
-def lease_bound(drift: float | None, leader_liveness: bool, read_mode: str) -> int | None:
+def lease_bound(drift: float | None, read_mode: str) -> int | None:
     """Return the assumed limit on clock drift for leases, in parts per million; None without leases."""
     if drift is None:
         if read_mode == "lease":
             raise ParameterError("lease_drift", drift, 'a bound on clock drift, which read_mode="lease" requires')
         return None
-    if not leader_liveness:
-        raise ParameterError("lease_drift", drift, "None without leader_liveness", "leases need leader_liveness=True")
     return round(units.probability(drift, "lease_drift") * 1e6)
 
 
@@ -96,11 +94,9 @@ def listed(names: Any, parameter: str) -> list[str]:
     return units.names(found, parameter) if found else []
 
 
-def checked_session_limit(limit: int | None, sessions: bool) -> int | None:
-    """Validate and return the limit on the number of sessions."""
-    if limit is not None and not sessions:
-        raise ParameterError("session_limit", limit, "None without sessions")
-    return None if limit is None else units.count(limit, "session_limit")
+def checked_session_limit(limit: Any, sessions: bool) -> int | None:
+    """Validate and return the maximum number of sessions."""
+    return units.count(limit, "session_limit") if sessions and limit is not None else None
 
 
 # The old name, which released versions exported.

@@ -15,8 +15,7 @@ from ...cluster.faults.fault_effects import Uses
 from ...cluster.faults.plan import named
 from ...cluster.options import ClusterOptions
 from ...cluster.replay.journal import journaled
-from ...errors import ParameterError
-from ...errors.assumption import warn_assumption
+from ...errors import AssumptionWarning, ParameterError, warn
 from ...units import Duration
 from .._limits import allow_recovery, identical, limited_names
 from ..detectors import Detector, Timeout, Told, detection_ns, detector_data
@@ -386,7 +385,7 @@ class ReplicatedCluster(StoreCluster):
                 "no failover follows, since the default failure detector reports only crashes. For one, pass "
                 'detector=dl.Timeout(), and cut the server off from "cfg" too, as isolate() does'
             )
-            self._warn_once("perfect detector", warn_assumption, message)
+            warn(AssumptionWarning, message, once=(self, "perfect detector"))
 
     @property
     def history(self) -> History:

@@ -13,6 +13,7 @@ from ... import units
 from ..._compat._aliases import aliases
 from ..._core import decode, encode_state, machine_class, nanoseconds, state_machine
 from ..._support import _deferred
+from ..._support._rules import Rules, not_with, refused
 from ...checkers._trace_gaps import Gap
 from ...cluster import Cluster, Op, Traits
 from ...cluster.faults.fault_effects import Uses
@@ -203,6 +204,11 @@ MUTANT_SCENARIOS = {
 }
 
 
+@Rules(
+    latency=refused(not_with("network")),
+    timeout=[refused(not_with(transport="tcp", advice="use call(timeout=)")), refused(not_with("retry"))],
+    tries=refused(not_with("retry")),
+)
 class Rpc(Cluster):
     """Remote procedure calls between clients and servers, with timeouts, retries and a choice of delivery semantics.
 
@@ -329,16 +335,10 @@ class Rpc(Cluster):
         **options: Unpack[ClusterOptions],
     ) -> None:
         if latency is not None:
-            if options.get("network") is not None:
-                raise ParameterError(
-                    "latency", latency, "None if network is given, because the network sets the latency"
-                )
             options["network"] = Network(latency=latency)
         semantics = units.choice(semantics, "semantics", SEMANTICS)
         mutant = None if mutant is None else units.choice(mutant, "mutant", self.mutants)
         transport = units.choice(transport, "transport", ("datagrams", "tcp"))
-        if timeout is not None and transport == "tcp":
-            raise ParameterError("timeout", timeout, "None over TCP, which retransmits by itself: use call(timeout=)")
         by_node = _services_by_node(services)
         names = client_names(nodes, KEY_ENTRIES * len(by_node), "nodes")
         if taken := [name for name in names if name in by_node]:
@@ -645,9 +645,6 @@ def _retry(retry: Any, timeout: Any, tries: Any, semantics: str) -> tuple[dict[s
         retry = Retry("100ms" if timeout is None else timeout, factor=2, tries=most)
     elif not isinstance(retry, Retry):
         raise ParameterTypeError("retry", retry, "a distlab.Retry; timeout= takes a duration")
-    elif timeout is not None or tries is not None:
-        name, given = ("tries", tries) if timeout is None else ("timeout", timeout)
-        raise ParameterError(name, given, "None if retry is given, because retry sets it")
     data, options = retry.to_data(), retry._options()
     if semantics == "maybe" and options["retry_on"]:
         raise ParameterError("retry.on", retry.on, "no errors, since requests are never retried (maybe)")

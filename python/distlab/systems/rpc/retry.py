@@ -9,9 +9,8 @@ from typing import Any
 from ... import units
 from ..._compat._setting import Setting
 from ..._core import nanoseconds
-from ...errors import ParameterError, ParameterTypeError
+from ...errors import NoEffectWarning, ParameterError, ParameterTypeError, warn
 from ...errors.guesses import suggests_options
-from ...errors.no_effect import warn_no_effect
 from ...units import Duration
 
 __all__ = ["Retry"]
@@ -83,9 +82,10 @@ class Retry(Setting):
             object.__setattr__(self, "on", tuple(self.on))  # keeps the policy hashable
         super().__post_init__()
         if (budget := self._budget()) is not None and budget["full"] <= 2 * _THOUSAND and self.hedge is None:
-            warn_no_effect(
+            warn(
+                NoEffectWarning,
                 f"budget={self.budget!r} allows no retry after a failure: it is a number of tokens, not a share, and "
-                "must be above 2. For retries of 10 % of the requests, pass (10, 0.1)"
+                "must be above 2. For retries of 10 % of the requests, pass (10, 0.1)",
             )
 
     def waits(self, count: int) -> list[float]:

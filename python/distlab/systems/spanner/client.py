@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from ... import units
 from ..._core import nanoseconds, stored_value
+from ..._support._rules import Rules, not_with, refused
 from ...cluster import Op
 from ...errors import ManualModeError, ParameterError, TransactionAborted, TransactionPending
 from ...units import Duration
@@ -289,6 +290,7 @@ class SpannerClient(NodeHandle["Spanner"]):
             raise ParameterError("client", self.name, "a client that is up")
         return SpannerSteps(self._cluster, self.name, op.reply["spanner"]["begun"]["txn"])
 
+    @Rules(staleness=refused(not_with("at")))
     def read(
         self, keys: Iterable[str] | str, *, at: Duration | None = None, staleness: Duration | None = None
     ) -> SpannerRead:
@@ -329,8 +331,6 @@ class SpannerClient(NodeHandle["Spanner"]):
             raise ParameterError("keys", keys, "at least one key")
         for key in given:
             self._cluster._check_key(key, "keys")
-        if at is not None and staleness is not None:
-            raise ParameterError("staleness", staleness, "None when at is given, because both set the read timestamp")
         call: Any = {"read": {"keys": given}}
         if at is not None or staleness is not None:
             now, keep = self._cluster._latest_at(self.name), self._cluster._config["keep"]

@@ -13,6 +13,7 @@ from ... import units
 from ..._compat._aliases import aliases
 from ..._compat._saved import savable
 from ..._core import nanoseconds
+from ..._support._rules import Rules, not_with, refused
 from ...checkers.history import History
 from ...cluster import Cluster, Op, Traits
 from ...cluster.faults.scenarios import Limit
@@ -94,6 +95,9 @@ class InDoubt(NamedTuple):
     keys: list[str]
 
 
+@Rules(
+    epsilon=refused(not_with("truetime")), skewed=refused(not_with("truetime")), between=not_with("network", zones=1)
+)
 class Spanner(Cluster):
     """A sharded, replicated database with externally consistent transactions, modeled on Google's Spanner.
 
@@ -142,7 +146,7 @@ class Spanner(Cluster):
         The interval at which a leader advances the safe time, so that followers can serve snapshot reads even if there
         are no writes. With None, it does so only when a follower requests it.
     between : duration
-        The additional latency between zones; ignored if you give a ``network``.
+        The additional latency between zones.
     tries : int or None
         The maximum number of attempts for each transaction. With None, a client retries until it commits.
     check_invariants : bool or list of str
@@ -233,11 +237,6 @@ class Spanner(Cluster):
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
-        for parameter, given in (("epsilon", epsilon), ("skewed", skewed)):
-            if given is not None and truetime is not None:
-                raise ParameterError(
-                    parameter, given, "None when truetime is given, because the masters determine the error bound"
-                )
         self._groups = limited_names(groups, "groups", "g", MAX_CLIENTS)
         copies = units.count(replicas, "replicas", most=1_000)
         places = limited_names(copies if zones is None else zones, "zones", "z", MAX_ZONES)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Self, Unpack
 from ... import units
 from ..._core import stored_value
 from ..._support import _deferred
+from ..._support._rules import Rules, not_with, refused
 from ...cluster import Op, Traits
 from ...cluster.faults.fault_effects import Uses
 from ...cluster.faults.scenarios import Limit
@@ -46,6 +47,7 @@ _MAX_NODES = 1_000
 """The maximum number of acceptors, and of proposers."""
 
 
+@Rules(nodes=refused(not_with("acceptors")))
 class Synod(ReadableCluster):
     """Single-decree Paxos: proposers compete to have one value chosen by a quorum of acceptors.
 
@@ -115,8 +117,6 @@ class Synod(ReadableCluster):
         mutant: str | None = None,
         **options: Unpack[ClusterOptions],
     ) -> None:
-        if nodes is not None and acceptors is not None:
-            raise ParameterError("nodes", nodes, "None, since acceptors is given")
         given, parameter = (acceptors, "acceptors") if nodes is None else (nodes, "nodes")
         self._acceptors = limited_names(3 if given is None else given, parameter, "a", _MAX_NODES)
         self._proposers = limited_names(proposers, "proposers", "p", _MAX_NODES)

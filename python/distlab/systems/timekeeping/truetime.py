@@ -8,6 +8,7 @@ from typing import Any, ClassVar, Unpack
 from ... import units
 from ..._compat._aliases import aliases
 from ..._core import nanoseconds
+from ..._support._rules import Rules, not_with
 from ...clocks import Interval
 from ...cluster import Op
 from ...cluster.faults.plan import Plan
@@ -66,6 +67,7 @@ MUTANT_SCENARIOS = {
 }
 
 
+@Rules(between=not_with("network", datacenters=1), atomic_tolerance_ppm=not_with(atomic=0))
 class TrueTime(ClockCluster):
     """Time masters, and the machines that synchronize with them, in one or more data centres.
 
@@ -92,7 +94,7 @@ class TrueTime(ClockCluster):
     epsilon : duration
         The assumed limit on the error of a master.
     between : duration
-        The additional latency between data centres; ignored if you give a ``network``.
+        The additional latency between data centres.
     offsets : mapping of str to duration, optional
         The initial offset of each node's hardware clock. A master with an offset reports a wrong time.
     network : Network, optional

@@ -98,8 +98,8 @@ def test_an_option_that_warns_changes_no_request(name, value, others):
 
 def test_every_warning_of_every_option_has_a_case():
     texts = [text for name, value, others in WARNED for text in caught(lambda: requests(others | {name: value}, 9))[1]]  # noqa: B023
-    entries = [(name, rule.text) for name, option in OPTIONS.items() for rule in option.rules if not rule.is_error]
-    entries.append(("priority", NO_REQUEST_WAITS.text))
+    entries = [(name, rule.when) for name, option in OPTIONS.items() for rule in option.rules if not rule.is_error]
+    entries.append(("priority", NO_REQUEST_WAITS.when))
     assert [
         entry for entry in entries if not any(text.startswith(entry[0]) and entry[1] in text for text in texts)
     ] == []

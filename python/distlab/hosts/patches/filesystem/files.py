@@ -10,7 +10,6 @@ import errno
 import os
 import stat
 import sys
-import warnings
 import weakref
 from collections.abc import Callable
 from contextlib import suppress
@@ -187,22 +186,17 @@ def _loses_last_byte(name: str, flags: int) -> os.stat_result | None:
 def _warn_of_real_file(incarnation: Incarnation, path: Any, descriptor: int) -> None:
     """Warn once for a cluster if a program opens a file outside its disk for writing, probably without intent."""
     host, is_script = incarnation.host, isinstance(incarnation.process, ScriptProcess)
-    if host.site.has_warned_of_files or incarnation.ended or isinstance(path, int):
+    if "files" in host.site._warned or incarnation.ended or isinstance(path, int):
         return
     if (is_rooted(os.fsdecode(path)) and not is_script) or not stat.S_ISREG(os.fstat(descriptor).st_mode):
         return
     if any(frame.f_globals.get("__name__") in _TEMPORARY_WRITERS for frame in callers()):
         return
-    host.site.has_warned_of_files = True
     message = (
         f"host {host.name!r} writes the real file {os.fsdecode(path)!r}, which all hosts and runs share, and on which "
         "crashes have no effect. files= of dl.Hosts puts relative paths on each host's disk, and volumes= absolute ones"
     )
-    try:
-        with outside_hosts(), incarnation.process.suspended():
-            warnings.warn(message, NoEffectWarning, stacklevel=1)
-    except NoEffectWarning as error:  # a filter has made it an error, which the program must not catch
-        incarnation.fail(error)
+    incarnation.warn_user(NoEffectWarning, message, "files")
 
 
 def _close(real: Callable[[int], None], incarnation: Incarnation, /, fd: int) -> None:

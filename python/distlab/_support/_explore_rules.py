@@ -1,0 +1,18 @@
+"""The rules of the options of ``Cluster.explore``, which documents them without importing the model checker."""
+
+from __future__ import annotations
+
+from ._rules import Rule, Rules, needs
+
+
+def _needs_faults(kind: str) -> Rule:
+    return Rule(lambda given: getattr(given.faults, kind) == 0, f"without faults=dl.Budget({kind}=...)")
+
+
+EXPLORE_RULES = Rules(
+    crashable=_needs_faults("crashes"),
+    partial_sends=_needs_faults("crashes"),
+    byzantine=_needs_faults("lies"),
+    partitionable=_needs_faults("partitions"),
+    eventual_repair=needs("eventually"),
+)

@@ -1,0 +1,178 @@
+"""Declarations of what an option needs, or what replaces it. Each gives a warning or an error, and a docstring's text.
+
+Examples
+--------
+>>> @Rules(sugar=needs(drink="tea"), ice=refused(not_with("hot")))
+... def order(drink="water", sugar=0, ice=False, hot=False): ...
+>>> order(ice=True, hot=True)
+Traceback (most recent call last):
+...
+distlab.ParameterError: ice: expected False with hot=, got True
+"""
+
+from __future__ import annotations
+
+import inspect
+import re
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from functools import wraps
+from textwrap import fill
+from typing import Any, NamedTuple, TypeVar
+
+from .. import units
+from .._core import nanoseconds
+from ..errors import NoEffectWarning, ParameterError, merges_warnings, warn
+
+_Target = TypeVar("_Target", bound=Callable[..., Any])
+
+
+class Rule(NamedTuple):
+    """A condition under which an option has no effect, or is refused."""
+
+    holds: Callable[[Any], object]  # gets the `Arguments` of the call, or whatever else `Rules.check` is given
+    when: str  # completes "It has no effect", as in 'without control="2pl"'
+    advice: str = ""  # a further sentence of the message
+    is_error: bool = False
+    flag: str = ""  # the flag of the option's value that an error is about, if it is not about the whole value
+
+
+class Arguments:
+    """The arguments of a call, as attributes. Those that were left out have their defaults, or are None."""
+
+    def __init__(self, passed: Mapping[str, Any], defaults: Mapping[str, Any]) -> None:
+        self._passed, self._defaults = passed, defaults
+
+    def __getattr__(self, name: str) -> Any:
+        return self._passed.get(name, self._defaults.get(name))
+
+    def has(self, *names: str, **values: Any) -> bool:
+        """Return whether any named argument is off its default, or any keyword has its value or one of a tuple."""
+        return any(not _equals(getattr(self, name), self._defaults.get(name)) for name in names) or any(
+            _equals(getattr(self, name), value) for name, value in _pairs(values)
+        )
+
+
+def needs(*names: str, advice: str = "", **values: Any) -> Rule:
+    """Return the rule that an option acts only beside one of these arguments, as :meth:`Arguments.has` takes them."""
+    return Rule(lambda given: not given.has(*names, **values), f"without {_listed(names, values)}", advice)
+
+
+def not_with(*names: str, advice: str = "", **values: Any) -> Rule:
+    """Return the rule that any of these arguments replaces an option, or switches it off."""
+    return Rule(lambda given: given.has(*names, **values), f"with {_listed(names, values)}", advice)
+
+
+def refused(rule: Rule, flag: str = "") -> Rule:
+    """Return a rule that raises an error in place of the warning. It sees the arguments before they are validated."""
+    return rule._replace(is_error=True, flag=flag)
+
+
+class Rules:
+    """The rules of some options, by their names. For each option, the first rule that holds counts.
+
+    As the decorator of a function or class, it checks every option that is off its default, and documents the rules.
+    """
+
+    def __init__(self, **rules: Rule | list[Rule]) -> None:
+        self.rules = {name: own if isinstance(own, list) else [own] for name, own in rules.items()}
+
+    def __call__(self, target: _Target) -> _Target:
+        decorated: Any = target
+        if isinstance(target, type):
+            decorated.__init__ = self._checking(decorated.__init__)
+        else:
+            decorated = self._checking(target)
+        return self.document(decorated)  # type: ignore[no-any-return]
+
+    def _checking(self, function: Callable[..., Any]) -> Callable[..., Any]:
+        parameters = inspect.signature(function).parameters.values()
+        positional = [own.name for own in parameters if own.kind <= own.POSITIONAL_OR_KEYWORD]
+        defaults = {own.name: own.default for own in parameters if own.default is not own.empty}
+        has_more = any(own.kind is own.VAR_KEYWORD for own in parameters)
+        assert has_more or self.rules.keys() <= defaults.keys(), f"rules for no option: {[*self.rules]}"
+        new_by_old = getattr(function, "__aliases__", {})
+
+        @wraps(function)
+        def call(*arguments: Any, **options: Any) -> Any:
+            passed = dict(zip(positional, arguments, strict=False))
+            passed |= {new_by_old.get(name, name): value for name, value in options.items()}
+            given = Arguments(passed, defaults)
+            used = {name: passed[name] for name in self.rules if name in passed and given.has(name)}
+            self.refuse(given, used, defaults)
+            result = function(*arguments, **options)
+            self.check(given, *used)  # only now, since the function has validated the arguments
+            return result
+
+        return merges_warnings(call)
+
+    def refuse(self, given: Any, used: Mapping[str, Any], defaults: Mapping[str, Any]) -> None:
+        """Raise an error if a rule refuses one of the ``used`` options."""
+        for name, value in used.items():
+            if rule := self._broken(name, given, is_error=True):
+                condition = rule.when + (rule.advice and f" ({rule.advice})")
+                if rule.flag:
+                    raise ParameterError(f"{name}.{rule.flag}", True, f"False {condition}")
+                raise ParameterError(name, value, f"{defaults.get(name)!r} {condition}")
+
+    def check(self, given: Any, *used: str, of: str = "", once: tuple[Any, str] | None = None) -> None:
+        """Warn of those ``used`` options that have no effect. ``of`` names their owner, and ``once`` is a scope."""
+        idle = [(name, rule) for name in used if (rule := self._broken(name, given, is_error=False))]
+        reasons = (f"{name}={of} has no effect {rule.when}{rule.advice and '. '}{rule.advice}" for name, rule in idle)
+        warn(NoEffectWarning, *reasons, once=once)
+
+    def _broken(self, name: str, given: Any, *, is_error: bool) -> Rule | None:
+        return next(
+            (rule for rule in self.rules.get(name, ()) if rule.is_error == is_error and rule.holds(given)), None
+        )
+
+    def document(self, target: _Target) -> _Target:
+        """Add the rules to the entries of their options in a docstring, or else to that of ``**options``."""
+        doc = inspect.cleandoc(target.__doc__ or "")
+        for name, rules in self.rules.items():
+            known = entries(doc) or entries(doc, "Attributes")
+            entry = known.get(name) or known.get("**options") or doc.partition("\n")[0]
+            sentences = []
+            for is_error, verb in (True, "is not allowed"), (False, "has no effect"):
+                if conditions := [
+                    (rule.flag and f"with {rule.flag}=True ") + rule.when for rule in rules if rule.is_error == is_error
+                ]:
+                    sentences.append(f"``{name}`` {verb} {', or '.join(conditions)}.")
+            text = re.sub(r'\w+=("[^"]*"|[\w.]+\([^)]*\)|\w+)?', r"``\g<0>``", " ".join(sentences))
+            indent = "    " if "\n" in entry else ""
+            text = fill(text, 116, initial_indent=indent, subsequent_indent=indent, break_on_hyphens=False)
+            doc = doc.replace(entry, entry + ("\n" if indent and "\n\n" not in entry else "\n\n") + text, 1)
+        target.__doc__ = target.__doc__ and doc
+        return target
+
+
+def entries(doc: str, section: str = "Parameters") -> dict[str, str]:
+    """Return the entry of each parameter in a docstring."""
+    text = doc.partition(f"{section}\n----------\n")[2]
+    found: dict[str, str] = {}
+    for entry in filter(None, re.split(r"\n(?=\S)", re.split(r"\n\n(?=\S)", text)[0])):
+        names = entry.partition("\n")[0].partition(" : ")[0]
+        found |= dict.fromkeys(names.split(", "), entry)
+    return found
+
+
+def _equals(value: Any, known: Any) -> bool:
+    """Return whether an argument, which may be of any type, spells a known word, duration or other value."""
+    if value is known or value is None or known is None:
+        return value is known
+    with suppress(TypeError, ValueError):  # an array has no truth value, and the other may be no duration
+        if isinstance(known, float) or (isinstance(known, str) and known[:1].isdigit() and known[-1] in "sh"):
+            return nanoseconds(value, "") == nanoseconds(known, "")
+        if isinstance(known, str):
+            return bool(units.canonical(value, [known]) == known)
+        return bool((tuple(value) if isinstance(value, list) else value) == known)
+    return False
+
+
+def _pairs(values: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
+    return ((name, value) for name, own in values.items() for value in (own if isinstance(own, tuple) else [own]))
+
+
+def _listed(names: tuple[str, ...], values: Mapping[str, Any]) -> str:
+    words = [*(f"{name}=" for name in names), *(f"{name}={value!r}" for name, value in _pairs(values))]
+    return " or ".join(words).replace("'", '"')
