@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from ._rules import Rule, Rules, needs
+from ._rules import Rule, Rules, harmless
 
 
 def _needs_faults(kind: str) -> Rule:
-    return Rule(lambda given: getattr(given.faults, kind) == 0, f"without faults=dl.Budget({kind}=...)")
+    return Rule(lambda budget: getattr(budget, kind) == 0, f"without faults=dl.Budget({kind}=...)")
 
 
 EXPLORE_RULES = Rules(
@@ -14,5 +14,5 @@ EXPLORE_RULES = Rules(
     partial_sends=_needs_faults("crashes"),
     byzantine=_needs_faults("lies"),
     partitionable=_needs_faults("partitions"),
-    eventual_repair=needs("eventually"),
+    eventual_repair=harmless("without eventually="),
 )

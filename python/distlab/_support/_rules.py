@@ -68,6 +68,11 @@ def refused(rule: Rule, flag: str = "") -> Rule:
     return rule._replace(is_error=True, flag=flag)
 
 
+def harmless(when: str) -> Rule:
+    """Return a rule that is only documented, since no result misleads: a loop may pass one seed to every policy."""
+    return Rule(lambda _: False, when)
+
+
 class Rules:
     """The rules of some options, by their names. For each option, the first rule that holds counts.
 

@@ -12,7 +12,6 @@ from .. import units
 from .._compat._aliases import renamed
 from .._core import View
 from .._support._explore_rules import EXPLORE_RULES
-from .._support._rules import Arguments
 from ..errors import ParameterTypeError, PropertyViolation, StepImpossible
 from ..errors.guesses import reject_unknown
 from ..errors.vacuous import quietly
@@ -54,12 +53,6 @@ _NEW_BY_OLD = {"liars": "byzantine", "mending": "eventual_repair"}
 """The old names of options, which the native module still uses."""
 
 
-def check_rules(given: Mapping[str, Any], budget: Any, eventually: list[str]) -> None:
-    """Warn of the valid options that have no effect beside this budget and these properties."""
-    options = Arguments({**renamed(given, _NEW_BY_OLD), "faults": budget, "eventually": eventually or None}, _DEFAULTS)
-    EXPLORE_RULES.check(options, *filter(options.has, EXPLORE_RULES.rules))
-
-
 def covered_faults(options: Mapping[str, Any], coverage: Iterable[str]) -> str:
     """Describe the faults that a search has tried, from the result of :func:`setup` and the kinds of its actions."""
     taken, budget, found = {kind.split()[0] for kind in coverage}, options["faults"], []
@@ -92,6 +85,7 @@ def setup(
     for name in ("crashable", "byzantine", "partitionable"):
         if options[name] is not None:
             options[name] = [cluster._known(it) for it in units.members(options[name], keyword.get(name, name), _NAMES)]
+    EXPLORE_RULES.check(budget, *(name for name in EXPLORE_RULES.rules if options[name] is not None))
     byzantine, eventual_repair = options.pop("byzantine"), options.pop("eventual_repair")
     return {
         **options,

@@ -20,7 +20,7 @@ from .._support._extras import optional, tqdm_class
 from .._support._platform import search_memory
 from .._support._process import cores
 from .._support._room import search_guard
-from .._support._rules import Rules, needs
+from .._support._rules import Rules, harmless, needs
 from ..checkers.records import table
 from ..distributions import plain_numbers
 from ..errors import BudgetExceeded, ParameterError, ParameterTypeError, PropertyViolation, VacuousWarning, warn
@@ -30,7 +30,6 @@ from ..errors.vacuous import quietly
 from .clusters import (
     PREFIX_CLOSED,
     ConsistentHistory,
-    check_rules,
     covered_faults,
     demanded_model,
     setup,
@@ -314,7 +313,7 @@ class Exploration(Savable):
 
 
 @suggests_options
-@Rules(walks=needs(strategy="walks"), seed=needs(strategy="walks"))
+@Rules(walks=needs(strategy="walks"), seed=harmless('without strategy="walks"'))
 def explore(
     system: Any,
     *,
@@ -668,7 +667,6 @@ def _of_cluster(
         raise ParameterTypeError("faults", budget, "a distlab.Budget")
     built_in, own = cluster._split_invariants(invariants)
     native_setup = setup(cluster, budget, not cluster._is_all_python and built_in, groups, given)
-    check_rules(given, budget, [name for name, claim, _ in claims if claim == "eventually"])
     if (model := demanded_model(cluster)) in PREFIX_CLOSED and native_setup["history"]:
         own, model = {**own, model: ConsistentHistory(model)}, None
     base = cluster.fork()

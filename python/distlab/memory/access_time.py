@@ -13,7 +13,7 @@ from .._compat._saved import savable
 from .._core import emat_parts, emat_solve, emat_times
 from .._support import _deferred
 from .._support._room import fits
-from .._support._rules import Rule, Rules
+from .._support._rules import Rule, Rules, harmless
 from .._support._tables import explanation
 from ..errors import ParameterError, ParameterTypeError, warn
 from . import _arguments as arguments
@@ -96,10 +96,7 @@ _RULES = Rules(
     fault_rate=[_NEEDS_MISSES, _NEEDS_FAULT_TIME],
     p=_NEEDS_FAULT_TIME,
     S=_NEEDS_FAULTS,
-    form=Rule(
-        lambda terms: terms["form"] == "no_walk_on_fault" and "p" not in terms,
-        'as "no_walk_on_fault" without page faults',
-    ),
+    form=harmless('as "no_walk_on_fault" without page faults'),
     dirty_fraction=_NEEDS_FAULTS,
     write_back=Rule(lambda terms: not np.any(terms.get("dirty_fraction", 0)), "without dirty_fraction"),
 )
@@ -415,7 +412,7 @@ def _with_defaults(given: Mapping[str, Any], form: Form, unknown: str | None = N
     # The term to solve for may have any value.
     values = {name: _numbers(name, value) if name != unknown else np.array(np.nan) for name, value in terms.items()}
     used = [name for name in given if (values[_LETTERS.get(name, name)] != _DEFAULTS[_LETTERS.get(name, name)]).any()]
-    _RULES.check(values | {"form": _form(form)}, "form", *(name for name in used if name != unknown))
+    _RULES.check(values, *(name for name in used if name != unknown))
     warn(RuntimeWarning, *_misread_terms(given, values))
     return _DEFAULTS | terms
 

@@ -21,7 +21,7 @@ from .. import _core
 from .._compat._saved import Savable
 from .._support import _deferred
 from .._support._printable import printable
-from .._support._rules import Rule, Rules
+from .._support._rules import Rules, harmless
 from .._support._tables import explanation, table
 from ..errors import ParameterError, ParameterTypeError
 from ..errors.guesses import suggests_options
@@ -322,7 +322,7 @@ def simulate(
     seed: int = 0,
 ) -> Series: ...
 @suggests_options
-@Rules(seed=Rule(lambda given: _policies.policy(given.policy) != "random", 'without policy="random"'))
+@Rules(seed=harmless('without policy="random"')).document
 def simulate(
     refs: _Refs,
     frames: int | Sequence[int] | NDArray[np.integer[Any]],
@@ -503,7 +503,7 @@ class Comparison(_Equal):
 
 
 @suggests_options
-@Rules(seed=Rule(lambda given: "random" not in map(_policies.policy, given.policies), 'without the policy "random"'))
+@Rules(seed=harmless('without the policy "random"')).document
 def compare(
     refs: _Refs,
     frames: int | Sequence[int] | NDArray[np.integer[Any]],

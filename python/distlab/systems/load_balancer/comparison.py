@@ -15,7 +15,7 @@ from ... import units
 from ..._compat._saved import Savable
 from ..._parallel._runner import seed_list
 from ..._support import _deferred
-from ..._support._rules import Rule, Rules
+from ..._support._rules import Rules, harmless
 from ...checkers.records import table
 from ...cluster.network import Network
 from ...cluster.workloads.workload import Keys
@@ -31,7 +31,6 @@ from .cluster import LoadBalancer
 from .nodes import mean_work
 from .policy import title_of
 from .replays import replay_variants
-from .rules import CUSTOM
 from .rules import POLICIES as ALL_POLICIES
 
 if TYPE_CHECKING:
@@ -182,16 +181,8 @@ class PolicyComparison(Savable):
         return table(["policy", *(f"{it:g}" for it in self.utilization)], rows, "; ".join([title, *self._remarks()]))
 
 
-_KEY_RULES = Rules(
-    keys=Rule(
-        lambda pools: not any(pool.cache or pool.policy in ("hash", CUSTOM) for pool in pools),
-        'without cache=, the policy "hash" or a policy function',
-    )
-)
-
-
 @suggests_options
-@_KEY_RULES.document
+@Rules(keys=harmless('without cache=, the policy "hash" or a policy function')).document
 def compare_policies(
     policies: Sequence[Any] | Mapping[str, Any] = POLICIES,
     utilization: Sequence[float] = UTILIZATION,
@@ -274,8 +265,6 @@ def compare_policies(
     for name, given in (("cost", cost), ("priority", priority)):
         if given is not None:
             raise ParameterError(name, given, "None without a trace; work= sets the service time")
-    if keys is not None:
-        _KEY_RULES.check([variant.pool.settings for variant in variants.values()], "keys")
     return _at_loads(variants, loads, requests, keys, chosen[0] if chosen else seed, chosen)
 
 
