@@ -3,6 +3,7 @@
 Those modules never assign a member. ``tests/python/package/test_cluster_interface.py`` enforces both rules, and mypy
 checks that ``Cluster`` implements the abstract methods. The other methods are defaults, which systems override.
 Model checking lies in a lower layer, and declares the members that it uses in ``exploring/explorable.py``.
+Swarms, plots and widgets may not use the world: they have the view and the driver of ``run_view.py``.
 """
 
 from __future__ import annotations
@@ -10,7 +11,7 @@ from __future__ import annotations
 import sys
 from abc import abstractmethod
 from bisect import insort
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -19,6 +20,8 @@ from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self, cast
 from ..checkers._trace_gaps import Gap
 from ..errors import InvariantViolation, UnknownNode
 from .nodes.inspection import takes_calls
+from .observed_world import ObservedWorld
+from .run_view import RunDriver, RunView
 from .workloads.requests import request_data
 
 if TYPE_CHECKING:
@@ -130,6 +133,11 @@ class ReaderInterface:
     # -- records of the run ---------------------------------------------------------------------------
 
     @property
+    def _view(self) -> RunView:
+        """A view that reads the run."""
+        return RunView(self._world)
+
+    @property
     def _trace_level(self) -> TraceLevel:
         """The present level of the trace."""
         return self._world.trace(sys.maxsize)["level"]
@@ -179,6 +187,17 @@ class ReaderInterface:
         """Raise an error if the player cannot run this cluster."""
 
     # -- running a cluster, such as the player's copy -------------------------------------------------
+
+    @property
+    def _driver(self) -> RunDriver:
+        """A view that also changes the run. Plots may not use it."""
+        return RunDriver(self._world)
+
+    def _report_changes(self, report: Callable[[str, Sequence[Any]], None]) -> RunDriver:
+        """Report each call that changes the world, unless that is done already. Return a driver that is exempt."""
+        if not isinstance(self._world, ObservedWorld):
+            self._use_world(cast("World", ObservedWorld(self._world, report)))
+        return RunDriver(cast(ObservedWorld, self._world)._world)
 
     @abstractmethod
     def _run(self, time_ns: int, progress: bool) -> Self:
@@ -239,6 +258,10 @@ class ClusterInterface(ReaderInterface):
         return {}
 
     # -- drawing faults, and setting up a fault run ---------------------------------------------------
+
+    def _has_lossy_network(self) -> bool:
+        """Return whether the network was created with a probability of loss."""
+        return bool(self._world_settings.get("network", {}).get("loss"))
 
     @abstractmethod
     def _keeps_instant_syncs(self) -> bool:

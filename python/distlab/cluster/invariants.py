@@ -274,7 +274,7 @@ class Monitored(ClusterInterface):
         try:
             result = predicate(view)
         except AssertionError as error:
-            return str(error).partition("\n")[0] or f"an assertion failed with {describe_states(self._world)}"
+            return str(error).partition("\n")[0] or f"an assertion failed with {describe_states(self)}"
         except Exception as error:
             down = ", ".join(it for it in view.nodes if not view.up(it))
             hint = f"; view.node() is None for nodes that are down: {down}" if down else ""
@@ -288,7 +288,7 @@ class Monitored(ClusterInterface):
             return "it returned None: an invariant must return True when it holds"
         if isinstance(result, Iterator | list | tuple | str | Awaitable):  # truthy regardless of its contents
             raise ParameterTypeError(f"invariants[{name!r}]", result, "a result of True or False, such as all(...)")
-        return None if result else f"it does not hold with {describe_states(self._world)}"
+        return None if result else f"it does not hold with {describe_states(self)}"
 
     def _watch_again(self, names: Iterable[str], memories: dict[str, bytes]) -> None:
         """Check the predicates that were watched when the cluster was saved. A file holds their names, not code."""
@@ -303,8 +303,9 @@ class Monitored(ClusterInterface):
             warn_at_caller(text, RuntimeWarning)
 
 
-def describe_states(world: World) -> str:
+def describe_states(cluster: ClusterInterface) -> str:
     """Describe the first few nodes by their status, or by their attributes if they report none."""
+    world = cluster._world
     own = world.python_nodes()
 
     def state(name: str) -> str:

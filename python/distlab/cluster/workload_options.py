@@ -32,6 +32,7 @@ from .workloads.workload import (
 
 if TYPE_CHECKING:
     from .base import Cluster
+    from .run_view import RunView
 
 __all__ = [
     *("KEY_OPTIONS", "Clients", "WorkloadOptions", "calling_nodes", "usable_by_machine", "workload_method"),
@@ -232,7 +233,7 @@ def calling_nodes(cluster: Cluster, clients: Clients, nodes: Sequence[str], opti
     return list(nodes[: int(clients)])
 
 
-def unused_value(world: World) -> int:
+def unused_value(world: World | RunView) -> int:
     """Return a first value for a new workload that earlier workloads will not reach, so that writes are unique."""
     earlier = [it["first_value"] for it in world.workloads()]
     return max(earlier) + VALUE_GAP if earlier else 1

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import AbstractContextManager
 from functools import partial
 from numbers import Integral
 from pathlib import Path
@@ -14,10 +15,13 @@ from .._core import Kernel, World
 from .._support import _hash_seed
 from ..cluster import Traits
 from ..cluster.base import Checkpoint, Cluster
+from ..cluster.faults.crash_points import CrashSearch
+from ..cluster.faults.plan import Plan
 from ..cluster.faults.variations import variation_names
 from ..cluster.interface import COMMON_ROLES
 from ..cluster.options import ClusterOptions, TraceLevel
 from ..cluster.replay.journal import journaled
+from ..cluster.run_view import RunDriver
 from ..cluster.snapshot import SnapshotAlgorithm
 from ..cluster.vocabulary import SOCKETS
 from ..cluster.workload_options import Clients, WorkloadOptions, unused_value, workload_method, workload_of
@@ -40,7 +44,7 @@ from .commands.running import Command, Words, checked_command, is_command, type_
 from .differences import complete_trace, explain, explain_commands
 from .files.initial_files import Files, checked_files
 from .files.saved_disks import save_disk
-from .host import Host
+from .host import Host, Site
 from .launching import Job, describe
 from .ownership import Owner
 from .patches import install
@@ -603,6 +607,21 @@ class Hosts(Cluster):
         self._trace_lapses, self._trace_mark = {}, None
         if (made := self._journal.made) is not None:
             self._journal.made = made[0], {**made[1], "trace": level}
+
+    def _searching(self, search: CrashSearch, plan: Plan) -> AbstractContextManager[None]:
+        """Draw crash points during the block, and add them to the plan."""
+        return self._logged.searching(search, plan)
+
+    def _traced_repetition(self) -> tuple[RunDriver, Site, Callable[[Callable[[], None]], bool]] | None:
+        """Return a new run, its site, and a function that repeats this run there under an observer.
+
+        The caller closes the site. The result is None if this run was interrupted.
+        """
+        log = self._logged.log().at_trace_level("full")
+        if any(entry.raised is not None and not issubclass(entry.raised, Exception) for entry in log.entries):
+            return None
+        logged, _ = log._replace(entries=()).replay()
+        return RunDriver(cast(World, logged)), logged.site, partial(logged.repeat_observed, log.entries)
 
     def _repeated(self, log: WorldLog, original: LoggedWorld | None = None, *, is_exact: bool = False) -> Self:
         """Return a copy of this cluster whose simulator has repeated a log.

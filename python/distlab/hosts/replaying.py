@@ -160,6 +160,25 @@ class LoggedWorld:
         self._entries.append(entry)
         return self.position == entry.end
 
+    def repeat_observed(self, entries: Iterable[Entry], observer: Callable[[], None]) -> bool:
+        """Repeat calls, with an observer of each call and event. Returns whether all ended at the same positions."""
+
+        def observe() -> None:
+            observer()
+            if entry.raised is not None and self.position == entry.end:
+                raise _Arrived
+
+        self.observe(observe)
+        try:
+            for entry in entries:
+                has_effect = entry.raised is None or self.position != entry.end
+                if has_effect and not self.repeat(entry._replace(raised=None)):
+                    return False
+                observer()
+            return True
+        finally:
+            self.observe(None)
+
     def _repeat_interrupted(self, entry: Entry, raised: type[BaseException]) -> None:
         """Repeat a call that raised. A program raises again, but Ctrl+C or an invariant in Python does not."""
 

@@ -74,6 +74,11 @@ def recording_of(cluster: Cluster, begin_ns: int, end_ns: int, now_ns: int) -> R
     return Recording(sorted(map(State._make, found), key=lambda state: state.time_ns), remarks, interval_ns)
 
 
+def thinned_period(cluster: Cluster) -> tuple[int, int] | None:
+    """Return the period of which the recorder has kept only samples, in nanoseconds."""
+    return cluster._world.missing_states()[2]
+
+
 def _missing(cluster: Cluster, begin_ns: int, end_ns: int) -> list[str]:
     """Return remarks on what the recorder lacks of a window."""
     since, skipped_from, thinned = cluster._world.missing_states()

@@ -86,7 +86,7 @@ def _message_action(verb: str, recording: Recording, index: int) -> NamedAction:
 
 def _pending_event(cluster: Cluster, node: str, label: str) -> int:
     """Return the id of the first pending event at ``node`` that has this label and is not a message."""
-    rows = [row for row in cluster._world.pending(False) if row["label"] == label and not is_in_network(cluster, row)]
+    rows = [row for row in cluster._view.pending() if row["label"] == label and not is_in_network(cluster, row)]
     found = [row["id"] for row in rows if row["dst"] and cluster._host_of(row["dst"]) == node]
     if not found:
         raise ParameterError("waiting", label, f"the label of a pending event at {node}")

@@ -52,7 +52,7 @@ class TraceRecording(Recording):
     """
 
     def __init__(self, cluster: Cluster, most: int) -> None:
-        self._present_ns, self._most, self._is_resumed = cluster._world.now, most, False
+        self._present_ns, self._most, self._is_resumed = cluster._view.now_ns, most, False
         self._trace = cluster._recorded("the events of the player", "full", accept=Gap.ANY)
         # The view of a pool consists of its queues, which the trace lacks.
         has_past = not self._trace._lacks("full", Gap.ANY) and not pool.is_pool(cluster)
@@ -60,7 +60,7 @@ class TraceRecording(Recording):
         del self._trace
 
     def _take(self, cluster: Cluster) -> None:
-        self.cluster, self._world = cluster, cluster._world
+        self.cluster, self._driver = cluster, cluster._driver
         if self._is_resumed:
             super()._take(cluster)
 
@@ -79,7 +79,7 @@ class TraceRecording(Recording):
     def _read_all(self, sent_ns: Mapping[int, int]) -> None:
         if self.position or self.start_ns:
             return super()._read_all(sent_ns)
-        columns, names = self._trace.columns, self._world.names
+        columns, names = self._trace.columns, self._driver.names
         self._cuts.append((0, self.tables.cuts.number("[]")))
         for node in set(self._hosts()):
             self._add_state(node, "start")
@@ -100,6 +100,6 @@ class TraceRecording(Recording):
         return self._jump(self._present_ns)
 
     def _add_state(self, node: int, kind: str) -> None:
-        state = json.loads(self._state(self._world.names[node], NodeSummary()))
+        state = json.loads(self._state(self._driver.names[node], NodeSummary()))
         state["up"], state["paused"] = _STATES[kind]
         self._states.append((self.position, node, self.tables.states.number(json.dumps(state))))

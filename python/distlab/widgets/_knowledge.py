@@ -66,7 +66,7 @@ def watched(cluster: Cluster, until: units.Duration, show: str | Callable[[Clust
     if not callable(getattr(cluster, "run_until", None)):
         raise ParameterTypeError("cluster", cluster, "a cluster")
     end = nanoseconds(until, "until")
-    now = cluster._world.now
+    now = cluster._view.now_ns
     if end < now:
         raise ParameterError("until", until, f"a time not before now, {units.seconds(now):g} s")
     read = show if callable(show) else _getter(units.choice(show, "show", ("status", "state")))

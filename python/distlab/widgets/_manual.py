@@ -94,7 +94,7 @@ class ManualRecording(Recording):
             self._add_row(self._codes["step"], -1, self._caption, "")
             self._caption = ""
         for node in self._edits:
-            self._add_row(self._codes["edit"], node, "", f"the state of {self._world.names[node]} is edited")
+            self._add_row(self._codes["edit"], node, "", f"the state of {self._driver.names[node]} is edited")
         self._edits.clear()
         super().on_change(columns, unseen)
 
@@ -104,7 +104,7 @@ class ManualRecording(Recording):
         for row in mine:  # a message from a node to itself has no send row
             self._send(row["id"], self.now_ns, self._number(row["src"]), self._number(row["dst"]), row["label"])
         if mine:
-            self._read_messages(self._world.pending(True))
+            self._read_messages(self._driver.pending(payloads=True))
 
     def checkpoint(self) -> None:
         """Keep a fork of every position, since a manual run cannot be replayed from an earlier checkpoint."""

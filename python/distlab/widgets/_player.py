@@ -166,7 +166,7 @@ def player(
     limit = REPLAYED if past_ns is not None and events is _EVENTS else int(events)
     settings = (end_ns, limit, units.text(title, "title"), height_of(height))
     is_from_now = start is None and until is None and cluster.now > 0 and not cluster.manual
-    if is_from_now and not branches and not cluster._scheduled and not cluster._world.pending(False):
+    if is_from_now and not branches and not cluster._scheduled and not cluster._view.pending():
         return _FinishedPlayer(cluster, events, *settings[2:])  # without a fork, which would repeat the run of hosts
     found = Player(cluster, *settings) if past_ns is None else _player_of_past(cluster, past_ns, settings)
     if is_from_now and not branches and _is_idle(cluster, found._branches[0].recording, limit):
@@ -189,8 +189,8 @@ def _is_idle(cluster: Cluster, future: Recording, limit: int) -> bool:
     """Return whether a cluster's future has no event, or only a built-in protocol's last timers and health checks."""
     if not future.position:
         return True
-    has_plans = cluster._scheduled or any(event["kind"] == "fault" for event in cluster._world.pending(False))
-    if has_plans or future.stopped or cluster._world.python_nodes() or future.position >= limit:
+    has_plans = cluster._scheduled or any(event["kind"] == "fault" for event in cluster._view.pending())
+    if has_plans or future.stopped or cluster._view.python_nodes() or future.position >= limit:
         return False
     has_health_checks = future.next_ns is not None  # they stay pending when a run ends
     counters = ("calls", "replies") if has_health_checks else ("calls", "replies", "sent", "delivered")
@@ -200,7 +200,7 @@ def _is_idle(cluster: Cluster, future: Recording, limit: int) -> bool:
 
 def _period(cluster: Cluster, start: Any, until: Any) -> tuple[int | None, int | None]:
     """Return the start of the recording if it is in the past, and its end if it has one, in nanoseconds."""
-    now_ns = cluster._world.now
+    now_ns = cluster._view.now_ns
     start_ns = None if start is None else nanoseconds(start, "start")
     if cluster.manual:
         if until is not None:
@@ -289,7 +289,7 @@ class Player(Picture):
         self._title = title
         self._hint = ""
         self._manual = cluster.manual
-        self._present_ns = cluster._world.now  # the default time of a branch
+        self._present_ns = cluster._view.now_ns  # the default time of a branch
         recording = self._first_recording(cluster, end_ns, events)
         self._tables = recording.tables
         self._all_branches = [Branch("as it was", -1, 0, recording, events, end_ns)]
@@ -681,7 +681,7 @@ class _FinishedPlayer(Player):
 
     def __init__(self, cluster: Cluster, events: int, title: str, height: int) -> None:
         self._present, self._is_resumed = cluster._checkpoint(), False
-        super().__init__(cluster, cluster._world.now, REPLAYED if events is _EVENTS else int(events), title, height)
+        super().__init__(cluster, cluster._view.now_ns, REPLAYED if events is _EVENTS else int(events), title, height)
         self._explain()
 
     def _first_recording(self, cluster: Cluster, end_ns: int | None, events: int) -> Recording:
@@ -746,7 +746,7 @@ def _recorded(cluster: Cluster, tables: Tables, end_ns: int | None, events: int)
 def _sent_ns(cluster: Cluster) -> dict[int, int]:
     """Return the send times of the messages in flight, by id, for those that are in the cluster's trace."""
     columns = cluster._recorded("send times", accept=Gap.ANY).columns  # other messages start with the recording
-    waiting = [row["id"] for row in cluster._world.pending(False) if row["src"] is not None]
+    waiting = [row["id"] for row in cluster._view.pending() if row["src"] is not None]
     codes = [columns["kinds"].index(it) for it in ("send", "duplicate")]
     chosen = np.isin(columns["kind"], codes) & np.isin(columns["id"], np.asarray(waiting, np.uint64))
     times_ns = (round(time * units.SECOND) for time in columns["time"][chosen].tolist())

@@ -20,7 +20,6 @@ from ..plot.common._records import NO_NODE
 from ..plot.diagrams._contents import has_body
 from ..units import number_text
 from . import _encode
-from ._observed_world import ObservedWorld
 from ._rewinding import is_call_due
 from ._systems import narration
 from ._systems.hash_ring import MAX_KEYS, requested_key, ring_picture
@@ -101,10 +100,11 @@ class Runner:
 
     def _take(self, cluster: Cluster) -> None:
         """Prepare a cluster to be run from now on."""
-        self.cluster, self._world = cluster, cluster._world
-        self._world.set_trace("full")
+        self.cluster = cluster
+        self._attach()
+        self._driver.set_trace_level("full")
         cluster._clear_trace(is_gap=False)
-        self._handled, self._planned = self._world.events, len(cluster._scheduled)
+        self._handled, self._planned = self._driver.event_count, len(cluster._scheduled)
 
     def run(self, until_ns: int | None, most: int) -> bool:
         """Run until ``until_ns`` (None for no limit) or position ``most``. Return whether that position was reached."""
@@ -117,31 +117,20 @@ class Runner:
             return False
 
     def _steps(self, until_ns: int, most: int) -> bool:
-        if not isinstance(self.cluster._world, ObservedWorld):  # a repeated fork(seed=...) replaces the world
-            self._attach()
+        self._attach()  # a repeated fork(seed=...) replaces the world
+        limit_ns = None if until_ns == FOREVER else until_ns
         self._poll()  # record the effects of scheduled callbacks
         while self.position < most:
-            if is_call_due(self.cluster) or not (self._step(until_ns) | self._poll()):
+            if is_call_due(self.cluster, self._driver) or not (self._driver.step(limit_ns) | self._poll()):
                 return False
         return True
 
     def _attach(self) -> None:
-        self._world = self.cluster._world
-
-    def _step(self, until_ns: int) -> bool:
-        """Execute the next event if it is due by ``until_ns``. Return whether more events may follow."""
-        world = self._world
-        if until_ns == FOREVER:
-            return world.step()
-        if world.now >= until_ns:  # other events may be due at the same time
-            return any(row["at_ns"] <= until_ns for row in world.pending(False)) and world.step()
-        turns = iter((True, False))
-        world.run_while(lambda: next(turns, False), until_ns)
-        return True
+        self._driver = self.cluster._driver
 
     def _poll(self, force: bool = False) -> bool:
         """Advance the position if anything has happened or ``force`` is set. Return whether it advanced."""
-        columns, handled, planned = self._world.trace(), self._world.events, len(self.cluster._scheduled)
+        columns, handled, planned = self._driver.take_trace(), self._driver.event_count, len(self.cluster._scheduled)
         # A scheduled callback can change anything, and an input that was queued for a busy CPU may add no trace row.
         unseen = force or planned != self._planned or not len(columns["kind"])
         if unseen and not force and (handled, planned) == (self._handled, self._planned):
@@ -149,7 +138,6 @@ class Runner:
         self._handled, self._planned = handled, planned
         if columns["dropped"]:
             Trace._of(columns)._checked("the events of the player")
-        self._world.clear_trace()
         self.position += 1
         self.on_change(columns, unseen)
         return True
@@ -180,7 +168,7 @@ class Recording(Runner):
     ) -> None:
         super().__init__(cluster)
         self.tables = tables
-        self.start_ns = self._world.now if start_ns is None else start_ns
+        self.start_ns = self._driver.now_ns if start_ns is None else start_ns
         self.times_ns: list[int] = []
         self.captions: list[tuple[str, int]] = []  # the caption and last position of each script action
         self.checkpoints: list[tuple[int, Checkpoint]] = []
@@ -204,34 +192,29 @@ class Recording(Runner):
         self.resumed_at = 0  # the position at which resume() has replaced the cluster
         self._read_all(sent_ns)
 
-    def _take(self, cluster: Cluster) -> None:
-        super()._take(cluster)
-        self._attach()
-
     def _attach(self) -> None:
-        super()._attach()
-        self.cluster._use_world(cast("Any", ObservedWorld(self._world, self._on_mutation)))
+        self._driver = self.cluster._report_changes(self._on_mutation)
 
     def _on_mutation(self, what: str, arguments: Sequence[Any]) -> None:
         """Note a change that was made to the world from outside, for example by a scheduled callback."""
         if what == "edit":
             node = arguments[0]
-            self._edited.add(node if isinstance(node, str) else self._world.names[node])
+            self._edited.add(node if isinstance(node, str) else self._driver.names[node])
 
     @property
     def now_ns(self) -> int:
         """The time of the latest position."""
-        return self._world.now
+        return self._driver.now_ns
 
     @property
     def end_ns(self) -> int:
         """The time up to which the run is recorded."""
-        return self._world.now
+        return self._driver.now_ns
 
     @property
     def next_ns(self) -> int | None:
         """The time of the next pending event, or None if there is none."""
-        waiting = [row["at_ns"] for row in self._world.pending(False)[:1] if row["at_ns"] < FOREVER]
+        waiting = [row["at_ns"] for row in self._driver.pending()[:1] if row["at_ns"] < FOREVER]
         return min(waiting + [at_ns for at_ns, _ in self.cluster._scheduled[:1]], default=None)
 
     def begin(self, done: bool) -> None:
@@ -242,7 +225,7 @@ class Recording(Runner):
 
     def resume(self, cluster: Cluster) -> None:
         """Continue with a fork of the same run at this or a later time. Its state becomes the next position."""
-        if self.end_ns < cluster._world.now:
+        if self.end_ns < cluster._view.now_ns:
             self.skipped_ns = self.end_ns
         self._take(cluster)
         self._jump(self.now_ns)
@@ -253,9 +236,9 @@ class Recording(Runner):
         """Add a position with the cluster's whole state, without the events that have led to it."""
         self.position += 1
         self.times_ns.append(time_ns)
-        for id in self._in_flight.keys() - {row["id"] for row in self._world.pending(False)}:
+        for id in self._in_flight.keys() - {row["id"] for row in self._driver.pending()}:
             self._arrive(id, DELIVERED)
-        self._edited.update(self._world.names)
+        self._edited.update(self._driver.names)
         self._read_all({})
 
     def checkpoint(self) -> None:
@@ -296,8 +279,8 @@ class Recording(Runner):
         if position - at > CHECKPOINT and not runner.stopped:  # shrink() has dropped the nearer ones
             self.checkpoints.append((position, cluster._checkpoint()))
         later = position == self.position or time_ns < self.times_ns[position]
-        if later and time_ns > cluster._world.now and not runner.stopped:
-            cluster._run_with_callbacks(time_ns, lambda until: bool(cluster._world.run_until(until)) and False)
+        if later and time_ns > cluster._view.now_ns and not runner.stopped:
+            cluster._run_with_callbacks(time_ns, lambda until: bool(cluster._driver.run_until(until)) and False)
         cluster._clear_trace(is_gap=True)
         return cluster, self._sent_before(position)
 
@@ -308,7 +291,7 @@ class Recording(Runner):
     # -- reading state --------------------------------------------------------------------------------
 
     def _read_all(self, sent_ns: Mapping[int, int]) -> None:
-        waiting, now_ns = self._world.pending(True), self.time_ns(self.position)
+        waiting, now_ns = self._driver.pending(payloads=True), self.time_ns(self.position)
         for row in waiting:
             is_new = row["src"] is not None and row["id"] not in self._in_flight
             if is_new and (row["kind"] == "service" or is_in_network(self.cluster, row)):
@@ -317,7 +300,7 @@ class Recording(Runner):
         self._read_messages(waiting)
         self._read_timers(waiting)
         self._read_cuts()
-        all_nodes = range(len(self._world.names))
+        all_nodes = range(len(self._driver.names))
         self._read_nodes(all_nodes, all_nodes)
 
     def on_change(self, columns: Any, unseen: bool) -> None:
@@ -325,7 +308,7 @@ class Recording(Runner):
         self.times_ns.append(now)
         touched, rewritten, new, everything = set(), set(), False, unseen
         rows = zip(*(columns[it].tolist() for it in ("kind", "node", "peer", "label", "id")), strict=True)
-        names = self._world.names
+        names = self._driver.names
         for code, actor, other, label, id in rows:
             kind, node = kinds[code], self._number(names[actor]) if 0 <= actor < len(names) else actor
             touched |= {actor, node}
@@ -336,7 +319,7 @@ class Recording(Runner):
             self._read_row(code, kind, (actor, other), labels[label], id, now, names)
         # Read only the pending events of the affected nodes; in a large cluster, most others are unchanged.
         some = None if everything or self.reads_all_nodes else {it for it in touched if 0 <= it < len(names)}
-        waiting = self._world.pending(new, some)
+        waiting = self._driver.pending(some, payloads=new)
         if new:
             self._read_messages(waiting)
         self._read_timers(waiting, some)
@@ -367,13 +350,13 @@ class Recording(Runner):
 
     def _hosts(self) -> list[int]:
         """Return the number of the node at which each node is shown."""
-        numbers = {name: number for number, name in enumerate(self._world.names)}
+        numbers = {name: number for number, name in enumerate(self._driver.names)}
         return [numbers[self.cluster._host_of(name)] for name in numbers]
 
     def _number(self, name: str | None) -> int:
         assert name is not None
         if name not in self._numbers:
-            self._numbers = dict(zip(self._world.names, self._hosts(), strict=True))
+            self._numbers = dict(zip(self._driver.names, self._hosts(), strict=True))
         return self._numbers[name]
 
     def _send(self, id: int, sent_ns: int, source: int, target: int, label: str) -> None:
@@ -407,7 +390,7 @@ class Recording(Runner):
                 timers = due.setdefault(self._number(row["dst"]), {})
                 label = self.tables.labels.number(row["label"])
                 timers[label] = min(row["at_ns"], timers.get(label, row["at_ns"]))
-        now = self._world.now
+        now = self._driver.now_ns
         for node in sorted(self._armed.keys() | due.keys() if nodes is None else nodes):
             before, timers = self._armed.get(node, {}), due.get(node, {})
             new = ((label, at) for label, at in timers.items() if before.get(label) != at)
@@ -428,7 +411,7 @@ class Recording(Runner):
 
         Only the new entries of a log are read, unless the node's state was edited.
         """
-        names = self._world.names
+        names = self._driver.names
         for node in (node for node in nodes if self._number(names[node]) == node):
             sketch, known = self.cluster._sketch(names[node]), self._known_logs.get(node)
             if sketch is not None and sketch == self._sketches.get(node) and node not in rewritten:
@@ -446,8 +429,8 @@ class Recording(Runner):
     def _state(self, name: str, summary: NodeSummary) -> str:
         """Return the displayed state of a node, without its log entries, as JSON."""
         state: dict[str, Any] = {
-            "up": self._world.is_up(name),
-            "paused": self._world.is_paused(name),
+            "up": self._driver.is_up(name),
+            "paused": self._driver.is_paused(name),
             "role": summary.role,
             "tone": summary.tone,
             "badge": summary.badge,
@@ -472,7 +455,7 @@ class Recording(Runner):
     def _read_ring(self, server: str, members: Any) -> int:
         """Return the index of the hash ring that a server knows. It is read when the number of members changes."""
         if server not in self._ring_of or self._ring_of[server][0] != members:
-            plan = cast("Any", self.cluster)._view(server)["ring"]
+            plan = cast("Any", self.cluster)._ring_view(server)["ring"]
             self._ring_of[server] = members, self._ring_plans.number(json.dumps(plan))
         return self._ring_of[server][1]
 
@@ -497,7 +480,7 @@ class Recording(Runner):
 
     def message(self, place: int) -> tuple[int, str]:
         """Return the id of a recorded message, and a short description of it."""
-        it, names = self._messages[place], self._world.names
+        it, names = self._messages[place], self._driver.names
         return it.id, f"{list(self.tables.labels)[it.label]} {names[it.source]} - {names[it.target]}"
 
     # -- encoding -------------------------------------------------------------------------------------
@@ -505,7 +488,7 @@ class Recording(Runner):
     def encode(self) -> dict[str, Any]:
         """Encode the recording for the browser: its time range, node names and columns."""
         ring = [self._number(it) for it in self.cluster.nodes]
-        names = self._world.names
+        names = self._driver.names
         groups: dict[str, tuple[Sequence[Sequence[int]], str]] = {
             "row": (self._rows, "position kind node label sentence"),
             "message": (

@@ -10,6 +10,7 @@ from typing import Any
 from ..cluster import Cluster
 from ..cluster.replay.journal import MANUAL, RecordedCall
 from ..cluster.replay.source import Source
+from ..cluster.run_view import RunView
 from ..errors import InvariantViolation
 
 
@@ -23,11 +24,11 @@ class Repeat:
         self.call.do(cluster)
 
 
-def is_call_due(cluster: Cluster) -> bool:
+def is_call_due(cluster: Cluster, view: RunView) -> bool:
     """Return whether the original run made a call at this point, which may lie between two events of one instant."""
     if not cluster._scheduled or not isinstance(action := cluster._scheduled[0][1], Repeat):
         return False
-    return cluster._world.now >= action.call.now_ns and cluster._world.events >= (action.call.events_before or 0)
+    return view.now_ns >= action.call.now_ns and view.event_count >= (action.call.events_before or 0)
 
 
 def require_repeatable(cluster: Cluster) -> None:
@@ -42,8 +43,8 @@ def rewound(cluster: Cluster, start_ns: int) -> Cluster:
     record = cluster._run_record()
     earlier = tuple(call for call in record.deeds if call.now_ns < start_ns)
     copy = record._replace(deeds=earlier, now_ns=max(start_ns - 1, 0)).again(start_ns and sys.maxsize, trace="full")
-    if copy._world.now < start_ns:
-        copy._world.run_while(lambda: copy._world.now < start_ns, start_ns)
+    if copy._view.now_ns < start_ns:
+        copy._driver.step(start_ns)  # all earlier events have been executed
     for call in record.deeds[len(earlier) :]:
         copy._plan(call.now_ns, Repeat(call))
     for time_ns, action in cluster._scheduled:
@@ -55,5 +56,5 @@ def rewound_manual(cluster: Cluster) -> tuple[Cluster, list[tuple[str, Any]]]:
     """Return a new cluster as it was when it entered manual mode, and the calls since then as a script."""
     record = cluster._run_record()
     first = max((at + 1 for at, call in enumerate(record.deeds) if call.events != MANUAL), default=0)
-    copy = record._replace(deeds=record.deeds[:first]).again(cluster._world.events + 1)
+    copy = record._replace(deeds=record.deeds[:first]).again(cluster._view.event_count + 1)
     return copy, [(call.code(Source()), call.do) for call in record.deeds[first:]]

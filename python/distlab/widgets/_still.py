@@ -183,7 +183,7 @@ def _excerpt(course: Course) -> Excerpt | None:
 
 def _trace(cluster: Cluster, rows: list[Row]) -> dict[str, Any]:
     """Return the rows as the columns of a trace, without their times. Notes have the player's sentences."""
-    names = cluster._world.names
+    names = cluster._view.names
     trace: dict[str, Any] = {
         name: [getattr(row, name) for row in rows] for name in ("kind", "node", "peer", "id", "label")
     }
@@ -235,7 +235,7 @@ def _draw_messages(ax: Axes, excerpt: Excerpt) -> None:
 
 def _draw_pool(queues: Axes, latencies: Axes, course: Course) -> None:
     """Draw the requests in each server over time, and the latency of each response."""
-    states, names = [json.loads(state) for state in course.own.tables.states], course.own.cluster._world.names
+    states, names = [json.loads(state) for state in course.own.tables.states], course.own.cluster._view.names
     held: dict[int, list[tuple[float, int]]] = {}
     for recording, last in course.parts:
         for position, node, state in recording._states:

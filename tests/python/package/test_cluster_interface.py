@@ -4,6 +4,8 @@ The check goes by name, since it has no types: ``x._name`` counts as a use of a 
 ``x`` is ``self``, ``cls`` or ``super()``. A layer below ``cluster/`` cannot import ``Cluster``, so there a name belongs
 to the class of the same package that defines it. If a name of another class is reported in a higher layer, rename one
 of the two members.
+
+Swarms, plots and widgets may not even name the simulator's world. They have the view of ``cluster/run_view.py``.
 """
 
 import ast
@@ -15,6 +17,7 @@ from pathlib import Path
 import pytest
 
 import distlab as dl
+from distlab.cluster.run_view import RunDriver
 from support.paths import ROOT
 
 PACKAGE = Path(dl.__file__).parent
@@ -26,6 +29,18 @@ MENTION = re.compile(r"""_(?:(?<=[.'"]_)(?<!self\._)(?<!super\(\)\._)|(?<=[( ]_)
 ON_OTHER_OBJECT = re.compile(r"\.(?<!self\.)(?<!super\(\)\.)(_\w+)")
 
 CLASS_HEADER = re.compile(r"^class (\w+)\(([^)]*)\)", re.MULTILINE)
+
+WORLD = r"_world|World|_logged\b|_state_view"
+"""Matches the world, its proxies, and the members that hold one, also in a string or on ``self``."""
+
+FORBIDDEN = {
+    "experiments/": re.compile(WORLD),
+    "widgets/": re.compile(WORLD),
+    "plot/": re.compile(f"{WORLD}|_driver|RunDriver|_report_changes"),  # looking changes nothing
+}
+
+MAX_VIEW_MEMBERS = 41
+"""The size of the view with its driver. Before raising it, look for a member or a public method that does the job."""
 
 parse = cache(ast.parse)
 
@@ -220,7 +235,7 @@ PLANTED = [
     ("experiments/swarms", "setattr(cluster, '_world', world)", "assigns _world"),
     ("experiments/swarms", "vars(cluster).update(_world=world)", "assigns _world"),
     ("experiments/swarms", "vars(cluster).pop('_world')", "assigns _world"),
-    ("experiments/swarms", "cluster._link_ends(), cluster._world", None),
+    ("experiments/swarms", "cluster._link_ends(), cluster._view", None),
     ("plot", "cluster._link_ends()", "uses _link_ends"),  # only for swarms
     ("plot", "self._added = cls._kept + super()._copy()", None),
     ("plot", "class Plot(Cluster): f = lambda self, other: other._added", "uses _added"),
@@ -250,3 +265,38 @@ def test_a_planted_member_that_is_not_used_is_found(sources):
     assert "_planted" in Package(sources | {INTERFACE: planted, "plot/planted.py": "cluster._planted()"}).unused()
     used = {INTERFACE: planted, "experiments/planted.py": "cluster._planted()"}
     assert "_planted" not in Package(sources | used).unused()
+
+
+def forbidden_names(sources):
+    """Return the names by which swarms, plots and widgets bypass the view."""
+    patterns = ((path, FORBIDDEN[package_of(path)]) for path in sources if package_of(path) in FORBIDDEN)
+    return [f"{path} names {match[0]}" for path, pattern in patterns for match in pattern.finditer(sources[path])]
+
+
+def test_swarms_plots_and_widgets_reach_a_run_only_through_its_view(sources):
+    assert forbidden_names(sources) == []
+
+
+def test_planted_ways_around_the_view_are_found():
+    for folder, code, name in [
+        ("experiments", "cluster._world.now", "_world"),
+        ("experiments", "cluster._view._world", "_world"),
+        ("experiments", "hosts._logged.step()", "_logged"),
+        ("experiments", "from .._core import World as Simulator", "World"),
+        ("widgets", "attrgetter('_world.now')(cluster)", "_world"),
+        ("widgets", "cluster._use_world(proxy)", "_world"),
+        ("plot", "getattr(cluster, '_world')", "_world"),
+        ("plot", "cluster._driver.step(None)", "_driver"),
+    ]:
+        assert forbidden_names({f"{folder}/planted.py": code}) == [f"{folder}/planted.py names {name}"]
+        assert forbidden_names({"systems/planted.py": code}) == []
+
+
+def test_the_view_is_small_and_each_member_is_used(sources):
+    cluster = dl.Raft(3)
+    members = {name for name in dir(cluster._driver) if not name.startswith("__")} - {"_world"}
+    assert len(members) <= MAX_VIEW_MEMBERS
+    assert not hasattr(RunDriver, "__getattr__")
+    assert all(getattr(cluster._driver, name) is not cluster._world for name in members)
+    users = "".join(source for path, source in sources.items() if package_of(path) in FORBIDDEN)
+    assert members <= set(re.findall(r"(?:view|driver)\.(\w+)", users))

@@ -5,6 +5,7 @@ from contextlib import suppress
 from types import SimpleNamespace
 
 import distlab as dl
+from distlab.cluster.run_view import RunView
 from distlab.cluster.vocabulary import Vocabulary
 from distlab.experiments.stories.differences import TEXT
 from distlab.experiments.stories.recording import rows_of
@@ -76,7 +77,7 @@ class Oracle:
         )
 
     def record(self):
-        rows = list(rows_of(self.world, len(self.rows)))
+        rows = list(rows_of(RunView(self.world), len(self.rows)))
         self.rows += rows
         faults = [row for row in rows if row.kind in ("crash", "pause", "resume", "fault")]
         inputs = [{"kind": "fault", "node": row.node, "label": row.label.replace("_", " ")} for row in faults]

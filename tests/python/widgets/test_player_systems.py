@@ -60,7 +60,7 @@ RACKS = [dict(zip("ABCDE", racks, strict=False)) for racks in ("xxyyz", "xxxyy",
 def test_the_ring_agrees_with_the_servers(options):
     shop = dl.Dynamo(list("ABCDE"), **options)
     for change in (lambda: shop, lambda: shop.join("F"), lambda: shop.leave("B")):
-        ring = ring_picture(change().run_for("60s")._view("A")["ring"], map(str, range(20)))
+        ring = ring_picture(change().run_for("60s")._ring_view("A")["ring"], map(str, range(20)))
         for key, position, replicas in ring["keys"]:
             assert replicas == shop.preference_list(key)
             assert ring["ranges"][bisect.bisect_left(ring["ranges"], [position])][1] == replicas[0]

@@ -160,7 +160,7 @@ def _sequence(cluster: Cluster, error: BaseException | None, path: Path) -> None
     token = TRACE_LEVEL.set("full")
     try:
         with watching() as repeated, suppress(*_HANDLER_ERRORS):  # it may end with the test's error
-            record.again(cluster._world.events + 1)._release()
+            record.again(cluster._view.event_count + 1)._release()
     finally:
         TRACE_LEVEL.reset(token)
     # Users' code may create other clusters meanwhile, and a run that depends on the test's state may differ.
@@ -184,7 +184,7 @@ def _view(cluster: Cluster, path: Path) -> None:
         if not record.is_complete or not cluster._is_all_python or was_stopped(error):
             raise
         with watching() as repeated, suppress(*_HANDLER_ERRORS):
-            record.again(cluster._world.events + 1, trace="full")
+            record.again(cluster._view.event_count + 1, trace="full")
         _deferred.widgets.spacetime(repeated.clusters[0], title=path.parent.name).to_html(path)
 
 
@@ -195,7 +195,7 @@ def _manual_page(cluster: Cluster, path: Path) -> None:
 
 def _page(cluster: Cluster, path: Path) -> None:
     """Write an HTML player of the last events, by repeating the run up to that point and recording the rest."""
-    with repetition(lambda: cluster._run_record().again(cluster._world.events - MAX_EVENTS)) as again:
+    with repetition(lambda: cluster._run_record().again(cluster._view.event_count - MAX_EVENTS)) as again:
         again.watch(False)
         until, title = max(cluster.now, again.now), path.parent.name
         _deferred.widgets.player(again, until, events=MAX_EVENTS + 100, title=title).to_html(path)

@@ -35,14 +35,11 @@ class Sent(NamedTuple):
 
 def sent_since(cluster: Cluster, since_ns: int) -> list[Sent]:
     """Return the operations that were invoked from a time on, without the administration of a built-in system."""
-    world, parts = cluster._world, (cluster, *cluster._named_parts().values())
-    ops, names, administration = (
-        world.outcomes(),
-        world.names,
-        {kind for part in parts for kind in part._traits.administration},
-    )
+    view, parts = cluster._view, (cluster, *cluster._named_parts().values())
+    ops, names = view.outcomes(), view.names
+    administration = {kind for part in parts for kind in part._traits.administration}
     first = int(np.count_nonzero(ops["called_ns"] < since_ns))
-    raw = world.history(first)
+    raw = view.history_from(first)
     columns = (ops[name][first:].tolist() for name in ("node", "replied_ns", "outcome", "load"))
     return [
         Sent(names[node], raw["kinds"][kind], replied >= 0, outcome == 0, load < 0, outcome == 1)
@@ -53,8 +50,8 @@ def sent_since(cluster: Cluster, since_ns: int) -> list[Sent]:
 
 def latest_workloads(cluster: Cluster, without: Iterable[str] = ()) -> list[dict[str, Any]]:
     """Return the last workload of each client, other than those in ``without``."""
-    world, tested, found = cluster._world, set(without), []
-    for workload in reversed(world.workloads()):
+    view, tested, found = cluster._view, set(without), []
+    for workload in reversed(view.workloads()):
         if clients := [it for it in workload["clients"] if it not in tested]:
             found.append({**workload, "clients": clients})
             tested.update(clients)
@@ -66,12 +63,12 @@ def repeat(cluster: Cluster, workload: dict[str, Any]) -> None:
     max_requests = PROBES * len(workload["clients"])
     again = workload | {
         "arrivals": {"closed": {"think": {"constant": 0}}},
-        "from": cluster._world.now + 1,
+        "from": cluster._view.now_ns + 1,
         "until": None,
         "limit": min(max_requests, workload["limit"] or max_requests),
-        "first_value": unused_value(cluster._world),
+        "first_value": unused_value(cluster._view),
     }
-    do_recorded(cluster, lambda target: target._world.add_load(again))
+    do_recorded(cluster, lambda target: target._driver.add_workload(again))
 
 
 def do_recorded(cluster: Cluster, action: Callable[[Cluster], object]) -> None:

@@ -44,8 +44,8 @@ def before_faults(cluster: Cluster) -> Iterator[Cluster]:
 def wait(cluster: Cluster, is_done: Callable[[], object], deadline_ns: int) -> None:
     """Run until a condition holds, which is tested at growing intervals, or until the deadline."""
     step = units.SECOND // 500
-    while cluster._world.now < deadline_ns:
-        cluster._run(min(cluster._world.now + step, deadline_ns), False)
+    while cluster._view.now_ns < deadline_ns:
+        cluster._run(min(cluster._view.now_ns + step, deadline_ns), False)
         step *= 3
         if is_done():
             return

@@ -38,12 +38,12 @@ def awaiting(cluster: Cluster, predicates: Predicates, criteria: Mapping[str, An
 
     The block gets a mapping whose keys are the predicates that have yet to hold.
     """
-    world, earlier, pending = cluster._world, cluster._swarm.after_step, dict.fromkeys(predicates, "")
+    view, earlier, pending = cluster._view, cluster._swarm.after_step, dict.fromkeys(predicates, "")
 
     def evaluate() -> None:
-        view = StateView(world)
+        present = view.present()
         for name in list(pending):
-            if (problem := _problem(name, predicates[name], view)) is None:
+            if (problem := _problem(name, predicates[name], present)) is None:
                 del pending[name]
             else:
                 pending[name] = problem
@@ -51,7 +51,7 @@ def awaiting(cluster: Cluster, predicates: Predicates, criteria: Mapping[str, An
     def after_step() -> None:
         if earlier is not None:
             earlier()
-        if pending and world.now > criteria["healed"] and all(map(world.is_up, world.names)):
+        if pending and view.now_ns > criteria["healed"] and all(map(view.is_up, view.names)):
             evaluate()
 
     cluster._observe_steps(after_step)
@@ -63,8 +63,8 @@ def awaiting(cluster: Cluster, predicates: Predicates, criteria: Mapping[str, An
     finally:
         cluster._observe_steps(earlier)
     for name, problem in pending.items():
-        waited = f"it never held in the {units.seconds(world.now - criteria['healed']):g} s after the last repair"
-        raise cluster._violation(name, f"{waited}: {problem or 'the run ends with ' + describe_states(world)}")
+        waited = f"it never held in the {units.seconds(view.now_ns - criteria['healed']):g} s after the last repair"
+        raise cluster._violation(name, f"{waited}: {problem or 'the run ends with ' + describe_states(cluster)}")
 
 
 def _problem(name: str, predicate: Callable[..., object], view: StateView) -> str | None:

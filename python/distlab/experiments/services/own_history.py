@@ -32,7 +32,7 @@ _DATA_TYPES = (
 
 def check_known_kinds(cluster: Cluster, history: History, model: str, check: Callable[[History], None]) -> None:
     """Check a history without the own requests that its specification lacks, such as changes of membership."""
-    kinds, is_load = history.columns["kind"], cluster._world.outcomes()["load"] >= 0
+    kinds, is_load = history.columns["kind"], cluster._view.outcomes()["load"] >= 0
     if len(kinds) != len(is_load):  # the cluster has removed its administration itself
         check(history)
         return
@@ -63,9 +63,7 @@ def _refuse_hidden_writes(cluster: Cluster, verdict: Verdict, known: set[str], u
     """Raise an error if the requests that were left out violate the model even one at a time, and without faults."""
     if not unknown or not cluster._callable_nodes() or Doubts.current().is_repetition:
         return
-    ops = [
-        op for op in map(cluster._world.op, range(len(cluster._world.outcomes()["load"]))) if op["outcome"] != "fail"
-    ]
+    ops = [op for op in cluster._view.operations() if op["outcome"] != "fail"]
     model, culprits = verdict.model, [verdict.history[row] for row in verdict.culprits]
     if culprits:  # later requests have no part in the violation
         end = max(op.invoked if math.isnan(op.completed) else op.completed for op in culprits)
@@ -89,7 +87,7 @@ def _fails_serially(cluster: Cluster, model: str, known: set[str], ops: Sequence
     with suppress(Exception), before_faults(cluster._whole) as whole:
         control = whole._named_parts().get(cluster._part_name, whole)
         for op in ops:
-            whole._run(max(op["called_ns"], whole._world.now), False)
+            whole._run(max(op["called_ns"], whole._view.now_ns), False)
             for sent in [op] if op["kind"] in known else [op, *reads.values()]:
                 # Another node may be the leader in this run.
                 peers = [node for node in control._callable_nodes() if _is_peer(control, node, sent["node"])]
@@ -99,12 +97,12 @@ def _fails_serially(cluster: Cluster, model: str, known: set[str], ops: Sequence
 
 
 def _is_peer(cluster: Cluster, node: str, other: str) -> bool:
-    objects = cluster._world.python_nodes()
+    objects = cluster._view.python_nodes()
     return type(objects.get(node)) is type(objects.get(other))
 
 
 def _is_accepted(whole: Cluster, control: Cluster, node: str, op: Mapping[str, Any]) -> bool:
     """Send a request again, wait for its response, and return False if it was refused."""
     again, timeout = control.call(node, op["call"]), units.SECOND // (1 if op["outcome"] else 20)
-    wait(whole, lambda: again.status != "pending", whole._world.now + timeout)
+    wait(whole, lambda: again.status != "pending", whole._view.now_ns + timeout)
     return again.status != "fail"

@@ -91,7 +91,7 @@ def random_requests(cluster: Cluster, until_ns: int) -> EventSchedule | None:
     constants, streams = constant_requests(cluster), _streams(cluster)
     if not (sources := [*constants, *(stream for stream in streams for _ in stream.nodes or [""])]):
         return None
-    rng, begin = random.Random(f"requests {cluster.seed}"), cluster._world.now
+    rng, begin = random.Random(f"requests {cluster.seed}"), cluster._view.now_ns
     chosen = [
         (sources[int(rng.random() * len(sources))], begin + int(rng.random() * (until_ns - begin)))
         for _ in range(1 + int(2 * OWN_REQUESTS * rng.random()))
@@ -113,10 +113,10 @@ def for_adversary(cluster: Cluster, settings: Mapping[str, Any]) -> tuple[Mappin
         ranges.append({"nodes": nodes, "next": len(requests), "end": len(requests) + len(pairs)})
         requests.extend(pairs)
 
-    wanted = DRAWN_PER_SECOND * (settings["until"] - cluster._world.now) // units.SECOND
+    wanted = DRAWN_PER_SECOND * (settings["until"] - cluster._view.now_ns) // units.SECOND
     is_long = wanted > MAX_DRAWN and settings["strategy"] != "untimed"
     for stream in _streams(cluster):
-        if stream.nodes and set(stream.nodes) <= cluster._world.python_nodes().keys():
+        if stream.nodes and set(stream.nodes) <= cluster._view.python_nodes().keys():
             # The probes stay the same, since shrinking changes the length of a run.
             further = stream.draw(min(wanted, MAX_DRAWN + MAX_FURTHER))[MAX_DRAWN:] if is_long else []
             add(stream.nodes, [(stream.nodes[0], request) for request in stream.during + further])

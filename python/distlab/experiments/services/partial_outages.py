@@ -35,7 +35,7 @@ def require_every_node(cluster: Cluster, healed: int, rerun: Rerun) -> None:
     """Raise an error if the requests of some node have stopped succeeding for good. ``healed`` is the last repair."""
     parts = cluster._named_parts()
     for name, part in (parts or {"": cluster}).items():
-        entry = name if part._world.workloads() else next(iter(parts), "")  # a backend gets its requests from the front
+        entry = name if part._view.workloads() else next(iter(parts), "")  # a backend gets its requests from the front
         for kind, nodes in _suspects_by_kind(part, healed) if Doubts.current().may_probe else ():
             if (workloads := latest_workloads(parts.get(entry, cluster))) or declared(cluster):
                 _Outage(Probes(healed, rerun, entry if workloads else "", workloads), name, kind).check(cluster, nodes)
@@ -43,13 +43,13 @@ def require_every_node(cluster: Cluster, healed: int, rerun: Rerun) -> None:
 
 def _suspects_by_kind(cluster: Cluster, healed: int) -> Iterator[tuple[str, list[str]]]:
     """Yield the nodes that seem to serve nothing, with an empty kind, and then those that fail one kind of request."""
-    ops = cluster._world.outcomes()
+    ops = cluster._view.outcomes()
     if nodes := _suspects(cluster, ops, healed):
         yield "", nodes
-        ops = cluster._world.outcomes()  # the check of hosts has sent requests
+        ops = cluster._view.outcomes()  # the check of hosts has sent requests
     if not ops["outcome"].any():
         return
-    history, names = cluster._world.history(0), cluster._world.names
+    history, names = cluster._view.history_from(0), cluster._view.names
     kinds = {kind: history["kind"] == index for index, kind in enumerate(history["kinds"]) if kind in UNCONDITIONAL}
     for kind, is_kind in kinds.items():
         own = {column: ops[column][is_kind] for column in ("node", "outcome", "called_ns", "replied_ns")}
@@ -65,18 +65,18 @@ def _suspects(cluster: Cluster, ops: Mapping[str, Any], healed: int) -> list[str
     It seems so if a request has failed before the first fault, and the node has never worked at the same time as
     another. That spares such systems most control runs.
     """
-    world = cluster._world
+    view = cluster._view
     nodes, is_ok, is_later = ops["node"], ops["outcome"] == 0, ops["called_ns"] >= healed
     is_pair = is_ok[:-1] & is_ok[1:] & (nodes[:-1] != nodes[1:])
     working = set(nodes[is_ok & is_later].tolist())
     stopped = set(nodes[:-1][is_pair].tolist()).union(nodes[1:][is_pair].tolist()) - working
-    first_fault = min((time_ns for time_ns, _ in world.fault_log() or ()), default=0)
+    first_fault = min((time_ns for time_ns, _ in view.fault_log() or ()), default=0)
     if not (~is_ok & (ops["replied_ns"] >= 0) & (ops["replied_ns"] < first_fault)).any():
         stopped = set(nodes.tolist()) - working
     if not (working and stopped):
         return []
-    names, asked = world.names, set(nodes[is_later].tolist())
-    clients = {client for workload in world.workloads() for client in workload["clients"]}
+    names, asked = view.names, set(nodes[is_later].tolist())
+    clients = {client for workload in view.workloads() for client in workload["clients"]}
     return [names[node] for node in sorted(stopped) if node in asked or names[node] in clients]
 
 
@@ -97,8 +97,8 @@ class _Outage:
         except SerializationError:
             doubts.outages.add(NOT_COPIED)
             return
-        doubts.has_probed |= not is_copied or bool(cluster._world.python_nodes())
-        heals, begin_ns, control = units.positive(cluster.tolerance.heals, "heals"), probed._world.now, list[Sent]()
+        doubts.has_probed |= not is_copied or bool(cluster._view.python_nodes())
+        heals, begin_ns, control = units.positive(cluster.tolerance.heals, "heals"), probed._view.now_ns, list[Sent]()
         for number, _ in enumerate(self.probes._rounds(probed, 0), 1):
             sent = self._sent(probed, self.probes.since_ns)
             nodes = [node for node in nodes if not any(op.is_ok for op in sent if op.node == node)]
@@ -109,7 +109,7 @@ class _Outage:
             if not nodes:
                 return
             if 1 < number < ROUNDS:
-                probed._run(max(begin_ns + number * heals // (ROUNDS - 1), probed._world.now), False)
+                probed._run(max(begin_ns + number * heals // (ROUNDS - 1), probed._view.now_ns), False)
         node = next((node for node in nodes if _is_proven(node, sent, control, MIN_SUCCESSES)), None)
         name, within = f"{self.part}.{node or nodes[0]}".lstrip("."), f"within {units.seconds(heals):g} s"
         kind = self.kind and f"{self.kind!r} "
@@ -138,15 +138,15 @@ class _Outage:
         return [op for op in sent if self.kind in ("", op.kind)]
 
     def _role(self, cluster: Cluster, node: str) -> str:
-        world = cluster._named_parts().get(self.part, cluster)._world
-        return str(world.status(node).get("role")) if world.is_up(node) else ""
+        view = cluster._named_parts().get(self.part, cluster)._view
+        return str(view.present().status(node).get("role")) if view.is_up(node) else ""
 
     def _control(self, cluster: Cluster, nodes: list[str]) -> list[Sent]:
         """Return the probes of a run without faults; none if that run cannot be made."""
         with suppress(Exception), before_faults(cluster) as control:
             self.probes.rerun(control, lambda *_: True)
             control._swarm.request_streams = cluster._swarm.request_streams
-            begin_ns, sent = control._world.now + 1, list[Sent]()
+            begin_ns, sent = control._view.now_ns + 1, list[Sent]()
             # A replica behind a pool gets only some of the probes.
             for number, _ in enumerate(chain(*(self.probes._rounds(control, begin_ns) for _ in range(3))), 1):
                 if not number % CONTROL_ROUNDS:
@@ -160,10 +160,10 @@ class _Outage:
 
     def _recovers_later(self, probed: Cluster, node: str) -> bool:
         """Return whether a node serves a request after a long wait, such as for a lease."""
-        most = probed._world.events + GRACE_EVENTS
+        most = probed._view.event_count + GRACE_EVENTS
         with suppress(Exception):  # the outage is the first failure
-            wait(probed, lambda: probed._world.events > most, probed._world.now + GRACE)
-            since_ns, rounds = probed._world.now, islice(self.probes._rounds(probed, 0), CONTROL_ROUNDS)
+            wait(probed, lambda: probed._view.event_count > most, probed._view.now_ns + GRACE)
+            since_ns, rounds = probed._view.now_ns, islice(self.probes._rounds(probed, 0), CONTROL_ROUNDS)
             return any(op.is_ok and op.node == node for _ in rounds for op in self._sent(probed, since_ns))
         return False
 

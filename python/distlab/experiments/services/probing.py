@@ -107,7 +107,7 @@ class Probes:
         except SerializationError:
             doubts.outages.add(NOT_COPIED)
             return False
-        doubts.has_probed = cluster._traits.forks_by_replay or bool(cluster._world.python_nodes())
+        doubts.has_probed = cluster._traits.forks_by_replay or bool(cluster._view.python_nodes())
         try:
             unmet = self._probe(probed, begin_ns)
         except Exception:
@@ -115,23 +115,23 @@ class Probes:
                 self._probe(cluster, begin_ns)  # fails in the same way
             raise
         sent, within = self._sent(probed), f"within {units.seconds(_heals(cluster)):g} s"
-        if not cluster._world.workloads() and (streams := generated_probes(cluster)):
+        if not cluster._view.workloads() and (streams := generated_probes(cluster)):
             doubts.checked[TOO_FEW] = bool(sent) or any(count for count, _ in streams)
         if unmet is None:
             return any(op.is_ok for op in sent)
-        if self._is_met_later(cluster, unmet, probed._world.events - cluster._world.events):
+        if self._is_met_later(cluster, unmet, probed._view.event_count - cluster._view.event_count):
             doubts.outages.add(f"some requests were served again, but not {within} (set Tolerance(heals=...))")
             return True
         if probed is not cluster:
             next(self._rounds(cluster, begin_ns))
-        is_total = not (self.workloads or Demand(node=unmet.node).successes(sent) or cluster._world.workloads())
+        is_total = not (self.workloads or Demand(node=unmet.node).successes(sent) or cluster._view.workloads())
         unmet = Demand(node=unmet.node) if is_total else unmet
         when = f"while {self.lasting}" if self.lasting else "of the last repair, unlike in a run without faults"
         raise cluster._violation("serves again", f"none of {len(unmet.probes(sent))} requests {unmet} {within} {when}")
 
     def _probe(self, cluster: Cluster, begin_ns: int) -> Demand | None:
         """Send rounds of probes. Return a demand that none has met, although the control runs meet it."""
-        begin_ns, excused = max(begin_ns, cluster._world.now), set[Demand]()
+        begin_ns, excused = max(begin_ns, cluster._view.now_ns), set[Demand]()
         suspects: dict[Demand, str] = {}
         for number, _ in enumerate(self._rounds(cluster, begin_ns), 1):
             unmet = self._unmet(cluster)
@@ -141,7 +141,7 @@ class Probes:
             if excused.issuperset(unmet):
                 return None
             if 1 < number < ROUNDS:
-                cluster._run(max(begin_ns + number * _heals(cluster) // (ROUNDS - 1), cluster._world.now), False)
+                cluster._run(max(begin_ns + number * _heals(cluster) // (ROUNDS - 1), cluster._view.now_ns), False)
         if self.lasting and self.workloads and Demand() in unmet:
             return Demand()
         if later := [demand for demand in unmet if demand not in excused and demand not in suspects]:
@@ -185,7 +185,7 @@ class Probes:
                 found[demand] = ""
             elif not demand.node and (is_scarce or demand.successes(later) >= MIN_SUCCESSES):
                 found[demand] = UNPROVEN
-            elif not demand.node and demand.successes(first) and not cluster._world.workloads():
+            elif not demand.node and demand.successes(first) and not cluster._view.workloads():
                 ops = demand.probes(sent_since(cluster, 0))
                 if all(op.is_refused for op in ops):  # so none can have taken the seat
                     found[demand] = UNPROVEN
@@ -198,7 +198,7 @@ class Probes:
         """
         if not declared(cluster):
             return True
-        ops, names = cluster._world.outcomes(), cluster._world.names
+        ops, names = cluster._view.outcomes(), cluster._view.names
         calls = [(names[node], at) for node, at in zip(ops["node"], ops["called_ns"].tolist(), strict=True)]
         served = set(compress(calls, ops["outcome"] == 0))
         # A request without a response may have taken effect, so the last filter keeps a random half.
@@ -217,25 +217,25 @@ class Probes:
         with before_faults(cluster) as control:
             self.rerun(control, keeps)
             control._swarm.request_streams = cluster._swarm.request_streams
-            world, served = control._world, self._served(control)
-            begin_ns, first = world.now + 1, world.op_count(None)
+            view, served = control._view, self._served(control)
+            begin_ns, first = view.now_ns + 1, view.operation_count()
             for number, _ in enumerate(self._rounds(control, begin_ns, kind)):
-                wait(control, partial(_are_answered, control, first), world.now + _heals(control) // ROUNDS)
-                first, sent = world.op_count(None), sent_since(served, begin_ns)
+                wait(control, partial(_are_answered, control, first), view.now_ns + _heals(control) // ROUNDS)
+                first, sent = view.operation_count(), sent_since(served, begin_ns)
                 if not number:
                     split = len(sent)
                 elif all(_is_settled(demand, sent[split:], number) for demand in demands):
                     break
-            earlier = [] if world.workloads() else sent_since(served, 0)[: -len(sent) or None]
+            earlier = [] if view.workloads() else sent_since(served, 0)[: -len(sent) or None]
             return earlier + sent[:split], sent[split:]
 
     def _is_met_later(self, cluster: Cluster, demand: Demand, probe_events: int) -> bool:
         """Return whether a fork meets a demand after a long wait, unless the user has chosen the deadline."""
         if self.lasting or cluster._traits.forks_by_replay or not has_default_heals(cluster):
             return False
-        fork, most = cluster.fork(), cluster._world.events + max(2 * probe_events, GRACE_EVENTS)
+        fork, most = cluster.fork(), cluster._view.event_count + max(2 * probe_events, GRACE_EVENTS)
         with suppress(Exception):  # the outage is the first failure
-            wait(fork, lambda: fork._world.events > most, fork._world.now + GRACE)
+            wait(fork, lambda: fork._view.event_count > most, fork._view.now_ns + GRACE)
             return any(demand.successes(self._sent(fork)) for _ in self._rounds(fork, 0))
         return False
 
@@ -248,15 +248,15 @@ class Probes:
 
     def _rounds(self, cluster: Cluster, begin_ns: int, kind: str = "") -> Iterator[None]:
         """Send one round of probes for each item. Each waits for the one before, so that they do not conflict."""
-        world = cluster._world
-        if begin_ns > world.now:
+        view = cluster._view
+        if begin_ns > view.now_ns:
             cluster._run(begin_ns, False)
         for senders in self._of_workloads(cluster) if self.workloads else _of_own_requests(cluster, self.listed, kind):
             for send in senders:
-                first = world.op_count(None)
+                first = view.operation_count()
                 send()
                 timeout = max(_heals(cluster) // (ROUNDS * len(senders)), 1)
-                wait(cluster, partial(_are_answered, cluster, first), world.now + timeout)
+                wait(cluster, partial(_are_answered, cluster, first), view.now_ns + timeout)
             yield
 
     def _of_workloads(self, cluster: Cluster) -> Iterator[list[Callable[[], None]]]:
@@ -282,13 +282,14 @@ def _of_own_requests(cluster: Cluster, listed: Sequence[str] | None, kind: str) 
 
 
 def _call(cluster: Cluster, node: str, request: Any) -> None:
-    do_recorded(cluster, lambda target: target._world.call(node, request))
+    do_recorded(cluster, lambda target: target._driver.submit(node, request))
 
 
 def _are_answered(cluster: Cluster, first: int) -> bool:
     """Return whether no node that is up has a pending operation with a number from ``first`` on."""
-    world, ops = cluster._world, cluster._world.outcomes(first)
-    return not any(world.is_up(world.names[node]) for node in ops["node"][ops["replied_ns"] < 0])
+    view = cluster._view
+    ops = view.outcomes(first)
+    return not any(view.is_up(view.names[node]) for node in ops["node"][ops["replied_ns"] < 0])
 
 
 def _is_settled(demand: Demand, sent: list[Sent], rounds: int) -> bool:

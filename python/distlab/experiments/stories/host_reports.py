@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager, redirect_stderr, redirect_stdout, suppress
+from contextlib import closing, contextmanager, redirect_stderr, redirect_stdout, suppress
 from dataclasses import replace
 from io import StringIO
 from typing import TYPE_CHECKING, TypeGuard, cast
 
-from ..._core import World
 from ...checkers.story import Story
 from ...cluster import Cluster
 from ...cluster.faults.plan import _ns
@@ -26,10 +25,6 @@ FOUND_BY = "Found by the strategy"
 
 MAX_EVENTS = 200_000
 """The length of the longest run of a test that is repeated for its story."""
-
-
-class _ArrivedError(Exception):
-    """Stops a repeated call where the original one raised an exception."""
 
 
 def is_hosts(cluster: Cluster) -> TypeGuard[Hosts]:
@@ -50,12 +45,12 @@ def explaining(cluster: Cluster) -> Iterator[None]:
 
     It has no packets: they need a second run, which would repeat the programs' effects on the caller's objects.
     """
-    events = cluster._world.events
+    events = cluster._view.event_count
     try:
         yield
     except Exception as error:
         with suppress(DistlabError):  # the simulator has halted
-            has_run = cluster._world.events > events
+            has_run = cluster._view.event_count > events
             if has_run and is_hosts(cluster) and (lines := _recorded_story(cluster, error)._lines()):
                 error.add_note("\n".join(lines))
         raise
@@ -68,7 +63,7 @@ def report_lines(clusters: Iterable[Cluster], error: BaseException | None, *, ma
         return lines
     for hosts in filter(is_hosts, clusters):
         try:
-            story = _observed_story(hosts, error) if may_repeat and hosts._world.events <= MAX_EVENTS else None
+            story = _observed_story(hosts, error) if may_repeat and hosts._view.event_count <= MAX_EVENTS else None
             if text := (_recorded_story(hosts, error) if story is None else story)._lines(steps_first=True):
                 lines += [f"story of the hosts with seed {hosts.seed}:", *text, ""]
         except Exception as problem:  # it must not hide the test's failure
@@ -83,40 +78,24 @@ def steps_first(story: Story) -> list[str]:
 
 def _end_ns(hosts: Hosts, error: BaseException | None) -> int:
     is_own = isinstance(error, ConsistencyViolation) and error.seed == hosts.seed
-    return _ns(cast("ConsistencyViolation", error).verdict._time(hosts.now)) if is_own else hosts._world.now
+    return _ns(cast("ConsistencyViolation", error).verdict._time(hosts.now)) if is_own else hosts._view.now_ns
 
 
 def _recorded_story(hosts: Hosts, error: BaseException | None) -> Story:
-    return host_story(hosts._world, hosts._site, hosts._run_record().plan, error, _end_ns(hosts, error))
+    return host_story(hosts, hosts._run_record().plan, error, _end_ns(hosts, error))
 
 
 def _observed_story(hosts: Hosts, error: BaseException | None) -> Story | None:
     """Repeat a run from its log, and return its story. Return None if it does not repeat."""
-    log, end_ns = hosts._logged.log().at_trace_level("full"), _end_ns(hosts, error)
-    if any(entry.raised is not None and not issubclass(entry.raised, Exception) for entry in log.entries):
+    end_ns = _end_ns(hosts, error)
+    if (repetition := hosts._traced_repetition()) is None:
         return None
-    logged, _ = log._replace(entries=()).replay()
-    world = cast("World", logged)
-
-    def observe() -> None:
-        observer()
-        if entry.raised is not None and logged.position == entry.end:
-            raise _ArrivedError
-
-    with without_output():
-        try:
-            observer = HostObserver(world, logged.site, end_ns)
-            logged.observe(observe)
-            for entry in log.entries:
-                has_effect = entry.raised is None or logged.position != entry.end
-                if has_effect and not logged.repeat(entry._replace(raised=None)):
-                    return None
-                observer()
-            story = host_story(world, logged.site, hosts._run_record().plan, error, end_ns, observer=observer)
-            # Programs that share objects with the test may send the same packets, and yet print or raise otherwise.
-            original = _recorded_story(hosts, error).diagnostics
-            is_same = sorted(text for _, text in original) == sorted(text for _, text in story.diagnostics)
-            return story if is_same else replace(story, diagnostics=original)
-        finally:
-            logged.observe(None)
-            logged.site.close()
+    driver, site, repeat = repetition
+    with without_output(), closing(site):
+        if not repeat(observer := HostObserver(driver, site, end_ns)):
+            return None
+        story = host_story(hosts, hosts._run_record().plan, error, end_ns, observer=observer)
+        # Programs that share objects with the test may send the same packets, and yet print or raise otherwise.
+        original = _recorded_story(hosts, error).diagnostics
+        is_same = sorted(text for _, text in original) == sorted(text for _, text in story.diagnostics)
+        return story if is_same else replace(story, diagnostics=original)

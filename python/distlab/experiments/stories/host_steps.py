@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from ... import units
-from ..._core import World
+from ...cluster.run_view import RunDriver, RunView
 from .recording import Row
 from .story_steps import TEXT, Observer, Step
 
@@ -42,7 +42,7 @@ class HostObserver(Observer):
     It keeps only the ``id`` of an exception: a reference would keep the program's sockets alive, and change the run.
     """
 
-    def __init__(self, world: World, site: Site, end_ns: int) -> None:
+    def __init__(self, driver: RunDriver, site: Site, end_ns: int) -> None:
         self.site = site
         self.origins: dict[int, tuple[int, Step | None]] = {}  # the time and step of each exception
         self._last_input: dict[str, Step] = {}
@@ -50,14 +50,14 @@ class HostObserver(Observer):
         self._in_tasks = {id(error) for _, error in site.unhandled()}
         self._segments: set[tuple[object, ...]] = set()
         self._connecting: set[str] = set()  # the routes whose handshake has begun
-        self.origins.update(dict.fromkeys(() if world.now else self._in_tasks, (0, None)))
-        super().__init__(world, world.status, 0, end_ns)
+        self.origins.update(dict.fromkeys(() if driver.now_ns else self._in_tasks, (0, None)))
+        super().__init__(driver, driver.present().status, 0, end_ns)
 
     def __call__(self) -> None:
         super().__call__()
-        now_ns, site = self._world.now, self.site
+        now_ns, site = self.driver.now_ns, self.site
         if now_ns > self._end_ns:
-            self._world.take_inputs()
+            self.driver.take_inputs()
         unhandled = site.unhandled()
         for host, error in unhandled[self._reported :]:
             if id(error) not in self._in_tasks:
@@ -139,10 +139,10 @@ def _response(op: Mapping[str, Any]) -> str:
     return f"{op['outcome']}{' ' + TEXT.repr(op['result']) if has_result else ''} to {call}"
 
 
-def recorded_steps(world: World, end_ns: int) -> list[Step]:
+def recorded_steps(view: RunView, end_ns: int) -> list[Step]:
     """Return the requests and responses up to a time, which are known without observing the run."""
     steps = []
-    for op in map(world.op, range(len(world.outcomes()["outcome"]))):
+    for op in view.operations():
         node, label = op["node"], str(op["kind"])
         steps.append(Step(op["called_ns"], node, "request", label, TEXT.repr(op["call"]), ops=[op["id"]]))
         if op["replied_ns"] is not None:

@@ -11,11 +11,11 @@ from dataclasses import replace
 from itertools import islice, pairwise
 from typing import TYPE_CHECKING
 
-from ..._core import World
 from ..._usercode.tracebacks import headline, signature
 from ...checkers.story import Story
 from ...checkers.verdict import Verdict
 from ...cluster.faults.plan import Plan, _describe, _ns
+from ...cluster.run_view import RunView
 from ...errors import ConsistencyViolation
 from .host_crashes import crash_steps
 from .host_diagnostics import diagnostics, host_of
@@ -23,7 +23,7 @@ from .host_steps import HostObserver, recorded_steps
 from .story_steps import Step, numbered
 
 if TYPE_CHECKING:
-    from ...hosts.host import Site
+    from ...hosts.cluster import Hosts
 
 __all__ = ["host_story"]
 
@@ -38,8 +38,7 @@ MAX_DEPTH, MAX_EFFECTS = 5, 3
 
 
 def host_story(
-    world: World,
-    site: Site,
+    hosts: Hosts,
     plan: Plan,
     error: BaseException | None,
     end_ns: int,
@@ -49,10 +48,11 @@ def host_story(
     max_steps: int | None = None,
 ) -> Story:
     """Return the story of a run that failed at ``end_ns``, without a title. Only an observed run has packets."""
+    view, site = (hosts._view, hosts._site) if observer is None else (observer.driver, observer.site)
     plan = site.crash_points.as_executed(plan)
-    faults = list(crash_steps(site, plan, world.names, end_ns))
+    faults = list(crash_steps(site, plan, view.names, end_ns))
     if observer is None:
-        inputs, times_ns = [*_restarts(plan, world.names, end_ns), *recorded_steps(world, end_ns)], None
+        inputs, times_ns = [*_restarts(plan, view.names, end_ns), *recorded_steps(view, end_ns)], None
     else:
         inputs = _with_exceptions(observer, end_ns)
         times_ns = {key: time_ns for key, (time_ns, _) in observer.origins.items()}
@@ -60,13 +60,13 @@ def host_story(
     if error is not None and (failed := host_of(site, error)) is not None:
         cause = next((step for step in reversed(inputs) if (step.node, step.time_ns) == (failed, end_ns)), None)
         steps.append(_exception(failed, error, end_ns, cause))
-    verdict = error.verdict if isinstance(error, ConsistencyViolation) and error.seed == world.seed else None
+    verdict = error.verdict if isinstance(error, ConsistencyViolation) and error.seed == hosts.seed else None
     candidates = (step for step in reversed(steps) if verdict is None or step.replies)
     culprit = next(candidates, None) if has_culprit else None
     steps = _without_noise(steps, culprit)
     last = steps[::-1][: max_steps or (LAST_STEPS if verdict is None else 1)]
-    ranked = dict.fromkeys([*_by_importance(steps, culprit, _suspect_ops(world, verdict, end_ns)), *last])
-    story = _with_gaps(world.names, steps, set(islice(ranked, max_steps or MAX_STEPS)), culprit)
+    ranked = dict.fromkeys([*_by_importance(steps, culprit, _suspect_ops(view, verdict, end_ns)), *last])
+    story = _with_gaps(view.names, steps, set(islice(ranked, max_steps or MAX_STEPS)), culprit)
     return replace(story, verdict=verdict, diagnostics=diagnostics(site, plan, error, end_ns, times_ns))
 
 
@@ -107,10 +107,9 @@ def _without_noise(steps: list[Step], culprit: Step | None) -> list[Step]:
     return [step for step in steps if step in needed]
 
 
-def _suspect_ops(world: World, verdict: Verdict | None, end_ns: int) -> list[int]:
+def _suspect_ops(view: RunView, verdict: Verdict | None, end_ns: int) -> list[int]:
     """Return the ids of a verdict's offending operations, or else that of the first request after the last success."""
-    outcomes = world.outcomes()
-    ops = [world.op(number) for number, called_ns in enumerate(outcomes["called_ns"]) if called_ns <= end_ns]
+    ops = [op for op in view.operations() if op["called_ns"] <= end_ns]
     if verdict is None:
         served = max((op["id"] for op in ops if op["outcome"] == "ok"), default=-1)
         return [op["id"] for op in ops if op["id"] > served][:1]

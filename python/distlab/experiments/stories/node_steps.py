@@ -56,8 +56,9 @@ class NodeObserver(Observer):
     def __init__(
         self, cluster: Cluster, begin_ns: int, end_ns: int, faults: Iterable[Step], local_numbers: Mapping[int, int]
     ) -> None:
-        world, self._parts = cluster._world, cluster._named_parts()
-        self._own = own = world.python_nodes()
+        driver, self._parts = cluster._driver, cluster._named_parts()
+        self._excerpt = cluster.excerpt
+        self._own = own = driver.python_nodes()
         self.responder: Step | None = None  # the step of a response that left at the end
         self._faults, self._local_numbers = {step.position: step for step in faults}, local_numbers
         self._disks: dict[str, Any] = {}
@@ -77,29 +78,29 @@ class NodeObserver(Observer):
         self._previous = Row(0, "", "", "", "", 0, 0)
 
         def state_of(node: str) -> Mapping[str, Any]:
-            return world.state(node, {"state": True})[0] if node in own else cluster.status(node)
+            return cluster.excerpt(node, {"state": True})["state"] if node in own else cluster.status(node)
 
         protocols = {name: part._traits.protocol for name, part in (self._parts or {"": cluster}).items()}
-        self._vocabulary = Vocabulary(protocols, world.names)
-        super().__init__(world, state_of, begin_ns, end_ns, set(protocols.values()) - {""})
+        self._vocabulary = Vocabulary(protocols, driver.names)
+        super().__init__(driver, state_of, begin_ns, end_ns, set(protocols.values()) - {""})
 
     def _begin(self) -> None:
         super()._begin()
-        self._first_ns = self._world.now
-        self._answered.update((self._world.outcomes()["replied_ns"] >= 0).nonzero()[0].tolist())
-        for node in self._world.names:
+        self._first_ns = self.driver.now_ns
+        self._answered.update((self.driver.outcomes()["replied_ns"] >= 0).nonzero()[0].tolist())
+        for node in self.driver.names:
             if len(repr(self._disk(node))) > MAX_DISK:
                 self._large_disks.add(node)
             self._disks[node] = self._disk(node)
             self._read_machine(node, None)
 
     def _observe(self, rows: list[Row]) -> None:
-        world, self._current, self._released = self._world, {}, []
+        driver, self._current, self._released = self.driver, {}, []
         for position, row in enumerate(rows, self._rows - len(rows)):
             if row.kind == "crash" and position in self._faults:
                 self._crash(row.node, self._faults[position], rows)
             elif (row.kind == "sync" or (row.kind, row.label) == ("fault", "disk_full")) and self._held[row.node]:
-                count = len(self._held[row.node]) - len(world.machine_state(row.node)["held"])
+                count = len(self._held[row.node]) - len(driver.machine_state(row.node)["held"])
                 self._released += self._held[row.node][:count]
                 del self._held[row.node][:count]
         super()._observe(rows)
@@ -113,10 +114,10 @@ class NodeObserver(Observer):
                 step.writes += (("", "(too large to show)"),) if node in self._large_disks else ()
             elif node not in self._own:  # a built-in node may keep statistics there, without a write
                 self._disks[node] = self._disk(node)
-        may_stop_clocks = world.now == self._first_ns and not rows and not self._current  # a schedule begins
+        may_stop_clocks = driver.now_ns == self._first_ns and not rows and not self._current  # a schedule begins
         if may_stop_clocks or any(row.kind == "fault" and row.label.startswith("clock") for row in rows):
-            self._clocks = {node: world.machine_state(node)["frozen_at_ns"] for node in world.names}
-        self._events.append((world.next_event_id(), self._current))
+            self._clocks = {node: driver.machine_state(node)["frozen_at_ns"] for node in driver.names}
+        self._events.append((driver.next_event_id(), self._current))
         self._local += [output for output in self._released if output.receiver is not None]
 
     def _add(self, handled: Mapping[str, Any]) -> None:
@@ -134,7 +135,7 @@ class NodeObserver(Observer):
 
     def _read_machine(self, node: str, step: Step | None) -> None:
         """Attribute a node's new timers and held outputs, and a jump of its clock, to a step."""
-        machine, known, held = self._world.machine_state(node), self._timers.get(node, {}), self._held[node]
+        machine, known, held = self.driver.machine_state(node), self._timers.get(node, {}), self._held[node]
         labels = {self._text(timer): label for label, timer in machine["timers"]}
         self._timers[node] = {text: known.get(text, (label, step)) for text, label in labels.items()}
         new = [_Output(node, step, *output) for output in machine["held"][len(held) :]]
@@ -146,7 +147,7 @@ class NodeObserver(Observer):
             step.clock_jump_ns = 0 if before is None or now is None else now - before
 
     def _disk(self, node: str) -> Any:
-        disk: Any = None if node in self._large_disks else self._world.state(node, {"disk": True})[1]
+        disk: Any = None if node in self._large_disks else self._excerpt(node, {"disk": True})["disk"]
         is_wrapped = isinstance(disk, dict) and len(disk) == 1 and next(iter(disk)) in self._protocols
         return next(iter(disk.values())) if is_wrapped else disk
 
@@ -165,7 +166,7 @@ class NodeObserver(Observer):
         step.lost_timers = {
             self._timer(node, label, text): label for text, (label, _) in self._timers.get(node, {}).items()
         }
-        down = {name for name in self._timers if not self._world.is_up(name)}  # with the node's guests
+        down = {name for name in self._timers if not self.driver.is_up(name)}  # with the node's guests
         for name in down:
             self._timers[name] = {}
             for output in self._held.pop(name, ()):
@@ -192,8 +193,8 @@ class NodeObserver(Observer):
             text = self._vocabulary.message(handled["sender"], label, handled["content"]).text
         elif kind == "timer":
             text = self._timer(node, label, text)
-        elif kind == "request" and self._has_words(node) and op is not None and op < self._world.op_count(None):
-            text = self._request(self._world.op(op))
+        elif kind == "request" and self._has_words(node) and op is not None and op < self.driver.operation_count():
+            text = self._request(self.driver.operation(op))
         return kind, label, text
 
     def _request(self, op: Mapping[str, Any]) -> str:
@@ -233,7 +234,7 @@ class NodeObserver(Observer):
             return None
         _, steps = self._events[index]
         step = steps.get(sender) or self._take_local(sender, node, self._text(handled["content"]))
-        return step if step is None or not steps or step.time_ns == self._world.now else None  # not a call's timeout
+        return step if step is None or not steps or step.time_ns == self.driver.now_ns else None  # not a call's timeout
 
     def _take_local(self, sender: str, receiver: str, text: str) -> Step | None:
         """Return the step of a message within a machine that has waited for a sync, and perhaps through a pause."""
@@ -260,8 +261,8 @@ class NodeObserver(Observer):
             step.notes.append(self._note(row))
         elif row.kind == "reply":
             step = step or _take(self._released, row.node, None, self._local_numbers.get(row.id, row.id))
-            if step is not None and row.id not in self._answered and row.id < self._world.op_count(None):
-                step.replies.append(self._response(self._world.op(row.id)))
+            if step is not None and row.id not in self._answered and row.id < self.driver.operation_count():
+                step.replies.append(self._response(self.driver.operation(row.id)))
                 self.responder = step if row.time_ns == self._end_ns else None
             self._answered.add(row.id)  # only the first response reaches the client
         if row.kind in ("send", "reply") and step is not None:
@@ -269,9 +270,8 @@ class NodeObserver(Observer):
 
     def _payload(self, node: str, number: int) -> Any:
         """Return the contents of one of a node's messages, or None if the trace has not kept them."""
-        names = (self._parts[part_of(node)]._world if self._parts else self._world).names
-        payloads = self._world.payloads()
-        return None if payloads is None else payloads.read([number], names).get(number)
+        names = (self._parts[part_of(node)]._view if self._parts else self.driver).names
+        return self.driver.message_contents(number, names)
 
     def add_lost_messages(self, schedule: EventSchedule | None) -> None:
         """Give each step its messages of which no copy has reached a handler, nor is still on its way."""

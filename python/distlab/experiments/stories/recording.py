@@ -7,8 +7,8 @@ from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
 from ... import units
-from ..._core import World
 from ...cluster.faults.event_schedule import EventSchedule, Step
+from ...cluster.run_view import RunView
 
 __all__ = ["Row", "evicted_rows", "recorded_schedule", "row_count", "rows_of"]
 
@@ -25,23 +25,23 @@ class Row(NamedTuple):
     cause: int
 
 
-def rows_of(world: World, start: int = 0) -> Iterator[Row]:
+def rows_of(view: RunView, start: int = 0) -> Iterator[Row]:
     """Iterate over the trace from its row ``start``."""
-    trace = world.trace(start)
+    trace = view.trace_from(start)
     kinds, labels, nodes = trace["kinds"], trace["labels"], [*trace["nodes"], ""]
     columns = (trace[name].tolist() for name in Row._fields)  # type: ignore[literal-required]
     for time_ns, kind, node, peer, label, number, cause in zip(*columns, strict=True):
         yield Row(time_ns, kinds[kind], nodes[node], nodes[peer], labels[label], number, cause)
 
 
-def row_count(world: World) -> int:
+def row_count(view: RunView) -> int:
     """Return the number of rows that the trace has recorded, including evicted ones."""
-    return evicted_rows(world) + len(world.trace()["kind"])
+    return evicted_rows(view) + len(view.trace_from(0)["kind"])
 
 
-def evicted_rows(world: World) -> int:
+def evicted_rows(view: RunView) -> int:
     """Return the number of rows that the trace no longer has."""
-    return world.trace(2**31 - 1)["dropped"]
+    return view.trace_from(2**31 - 1)["dropped"]
 
 
 class _Message(NamedTuple):
@@ -51,7 +51,7 @@ class _Message(NamedTuple):
 
 
 def recorded_schedule(
-    world: World, begin_ns: int, until_ns: int, controls: Sequence[str], *, lossy: bool, any_delay: bool, calls: int
+    view: RunView, begin_ns: int, until_ns: int, controls: Sequence[str], *, lossy: bool, any_delay: bool, calls: int
 ) -> EventSchedule:
     """Return the events of the controlled kinds between two times, as a schedule.
 
@@ -70,7 +70,7 @@ def recorded_schedule(
     delivered: set[int] = set()
     delays: list[int] = []
     drawn: Counter[int] = Counter()
-    for row in rows_of(world):
+    for row in rows_of(view):
         if row.time_ns > until_ns:
             break
         at, key = units.seconds(row.time_ns), (row.time_ns, row.node, row.peer, row.label)
@@ -92,12 +92,12 @@ def recorded_schedule(
         elif row.kind == "timer" and "timers" in controls:
             steps.append((at, {"fire": {"node": row.node}}))
         elif row.kind == "call" and row.id >= calls:
-            op = world.op(row.id)
+            op = view.operation(row.id)
             if op["load"] is None or "requests" in controls:
                 steps.append((at, {"call": {"node": row.node, "call": op["call"], "load": op["load"]}}))
                 drawn.update([] if op["load"] is None else [op["load"]])
     bounds = None
     if delays and "timers" not in controls:
         bounds = units.seconds(min(delays)), units.seconds(until_ns if any_delay else max(delays))
-    counts = [drawn[load] for load in range(len(world.workloads()))] if "requests" in controls else []
+    counts = [drawn[load] for load in range(len(view.workloads()))] if "requests" in controls else []
     return EventSchedule(steps, units.seconds(until_ns), controls, lossy, bounds, counts)

@@ -3,19 +3,19 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from ... import units
-from ..._core import World
 from ...checkers.story import Story, StoryStep
-from ...cluster.faults.plan import Plan, _describe, _ns
+from ...cluster.faults.plan import _describe
+from ...cluster.run_view import RunDriver
 from .differences import TEXT, differences
 from .fault_texts import fault_text
 from .recording import Row, evicted_rows, row_count, rows_of
 
-__all__ = ["TEXT", "Observer", "Step", "fault_step", "fault_steps", "numbered"]
+__all__ = ["TEXT", "Observer", "Step", "fault_step", "numbered"]
 
 
 class LostMessage(NamedTuple):
@@ -63,13 +63,13 @@ class Observer:
 
     def __init__(
         self,
-        world: World,
+        driver: RunDriver,
         state_of: Callable[[str], Mapping[str, Any]],
         begin_ns: int,
         end_ns: int,
         protocols: Collection[str] = (),
     ) -> None:
-        self._world, self._begin_ns, self._end_ns = world, begin_ns, end_ns
+        self.driver, self._begin_ns, self._end_ns = driver, begin_ns, end_ns
         self._state_of, self._protocols = state_of, protocols
         self.steps: list[Step] = []
         self._states: dict[str, Mapping[str, Any]] | None = None
@@ -82,20 +82,19 @@ class Observer:
 
     def __call__(self) -> None:
         """Add the step that has just happened, if any."""
-        world = self._world
-        if not self._begin_ns <= world.now <= self._end_ns:
+        if not self._begin_ns <= self.driver.now_ns <= self._end_ns:
             return
         if self._states is None:
             self._begin()
-        evicted = evicted_rows(world)
-        rows = list(rows_of(world, max(self._rows - evicted, 0)))
+        evicted = evicted_rows(self.driver)
+        rows = list(rows_of(self.driver, max(self._rows - evicted, 0)))
         self._rows = max(self._rows, evicted) + len(rows)
         self._observe(rows)
 
     def _begin(self) -> None:
-        self._states = {name: self._state(name) or {} for name in self._world.names}
-        self._rows = row_count(self._world)
-        self._world.take_inputs()
+        self._states = {name: self._state(name) or {} for name in self.driver.names}
+        self._rows = row_count(self.driver)
+        self.driver.take_inputs()
 
     def _observe(self, rows: list[Row]) -> None:
         for row in rows:
@@ -107,14 +106,14 @@ class Observer:
                 and not any(it.kind == "send" for it in rows[: rows.index(row)])
             ):
                 self._senders[row.id] = self._senders[row.cause]
-        for handled in self._world.take_inputs():
+        for handled in self.driver.take_inputs():
             self._add(handled)
             self.steps[-1].position = self._rows - len(rows)
         for row in rows:
             self._attribute(row)
 
     def _state(self, node: str) -> Mapping[str, Any] | None:
-        return self._state_of(node) if self._world.is_up(node) else None
+        return self._state_of(node) if self.driver.is_up(node) else None
 
     def _text(self, content: Any) -> str:
         """Format an input, without the name of the built-in protocol around it."""
@@ -129,7 +128,7 @@ class Observer:
     def _add(self, handled: Mapping[str, Any]) -> None:
         node, sender = handled["node"], handled["sender"]
         kind, label, content = self._describe(handled)
-        step = Step(self._world.now, node, kind, label, content, sender if kind == "message" else None)
+        step = Step(self.driver.now_ns, node, kind, label, content, sender if kind == "message" else None)
         self._taken = None
         step.sent_in = self._origin(handled)
         step.message = self._taken
@@ -154,7 +153,7 @@ class Observer:
         if row.kind in ("send", "duplicate"):
             self._senders.setdefault(row.id, step)
         elif row.kind == "reply" and step is not None:
-            step.replies.append(self._response(self._world.op(row.id)))
+            step.replies.append(self._response(self.driver.operation(row.id)))
 
     def _response(self, op: Mapping[str, Any]) -> str:
         result = "" if op["result"] is None and op["kind"] != "read" else f" {TEXT.repr(op['result'])}"
@@ -168,12 +167,6 @@ def fault_step(time_ns: int, fault: Any, names: list[str]) -> Step:
     """Return the step of a fault or a repair."""
     kind, targets = _describe(fault)
     return Step(time_ns, targets if targets in names else "", "fault", kind, fault_text(fault))
-
-
-def fault_steps(plan: Plan, names: list[str], begin_ns: int, end_ns: int) -> Iterator[Step]:
-    """Yield the faults of a plan between two times, except restarts, which are steps of their nodes."""
-    steps = (fault_step(_ns(at), fault, names) for at, fault in plan if begin_ns <= _ns(at) <= end_ns)
-    return (step for step in steps if step.label != "recover")
 
 
 def numbered(names: list[str], shown: list[Step], culprit: Step | None) -> Story:

@@ -45,15 +45,15 @@ def failed_part(system: System, error: Exception, *, is_single_step: bool) -> st
         part: str | None = vars(error).get("_part")
         return None if part is None or system._backends(part) else part
     if is_single_step:
-        return part_of(system._world.last_node or "") or None
+        return part_of(system._view.last_node or "") or None
     words = re.split(r"[\s,]+", error.detail) if isinstance(error, InvariantViolation) else []
-    return next(map(part_of, filter(system._world.has_node, words)), None)
+    return next((part_of(word) for word in words if word in system._view.names), None)
 
 
 def stuck_part(system: System, healed: int) -> str | None:
     """Return the innermost part that got requests after the repair, and left one unanswered or served none."""
     for part in map(system._named_parts().__getitem__, system._callees_first()):
-        ops = part._world.outcomes()
+        ops = part._view.outcomes()
         later = ops["called_ns"] >= healed
         if later.any() and ((ops["replied_ns"][later] < 0).any() or ops["outcome"][later].all()):
             return part._part_name
@@ -68,7 +68,7 @@ def local_numbers(system: System) -> dict[int, int]:
 def call_steps(system: System, end_ns: int, error: Exception, detailed: set[str]) -> Iterator[Step]:
     """Yield the requests, calls and cache accesses of a traced run. Parts in ``detailed`` tell their own inputs."""
     operations, latest, events = _Operations(system), dict[object, Step](), []
-    for position, row in enumerate(rows_of(system._world), evicted_rows(system._world)):
+    for position, row in enumerate(rows_of(system._view), evicted_rows(system._view)):
         if row.time_ns <= end_ns and (row.kind in ("call", "reply") or (row.kind == "remark" and row.label in _EVENTS)):
             place = part_of(row.node), row.id if row.kind == "remark" else operations.local_numbers[row.id]
             events.append(_Event(position, row, operations.op(*place), operations.root(*place)))
@@ -112,13 +112,11 @@ class _Operations:
     """The operations of all parts, and the requests that have caused them."""
 
     def __init__(self, system: System) -> None:
-        self._worlds = {name: part._world for name, part in system._named_parts().items()}
-        self._names = system._world.names
+        self._views = {name: part._view for name, part in system._named_parts().items()}
+        self._names = system._view.names
         self._origins = {
-            name: list(
-                zip(*(system._world.origins(index)[column].tolist() for column in ("caller", "parent")), strict=True)
-            )
-            for index, name in enumerate(system.parts)
+            name: list(zip(*(view.origins()[column].tolist() for column in ("caller", "parent")), strict=True))
+            for name, view in self._views.items()
         }
         self.local_numbers = {
             parent: number
@@ -128,7 +126,7 @@ class _Operations:
         }
 
     def op(self, part: str, number: int) -> Any:
-        return self._worlds[part].op(number)
+        return self._views[part].operation(number)
 
     def root(self, part: str, number: int) -> tuple[str, int]:
         """Return the first operation of the chain of calls that has led to this one."""

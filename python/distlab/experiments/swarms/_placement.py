@@ -136,7 +136,7 @@ class _OnThisThread(Work):
     @staticmethod
     def execute(search: Search, seeds: range, _is_overdue: object) -> tuple[int, Any]:
         cluster, chosen = search.begin(seeds.start)
-        tally = search.run_and_tally(seeds.start, cluster, chosen) if cluster._world.python_nodes() else None
+        tally = search.run_and_tally(seeds.start, cluster, chosen) if cluster._view.python_nodes() else None
         return 1, (cluster, chosen, tally)
 
 
@@ -186,7 +186,7 @@ class _InThreads(Work):
         while running and time.monotonic() < deadline:
             running = {seed: future for seed, future in running.items() if not (future.cancel() or future.done())}
             for seed in running.keys() & self._begun.keys():
-                self._begun[seed][0]._world.cancel()
+                self._begun[seed][0]._driver.cancel()
             wait(running.values(), timeout=0.01)
 
 

@@ -99,7 +99,7 @@ class Search:
         try:
             validate_setup(cluster, self.run.healed, self.run.invariants)
             if self.swarm_id:
-                cluster._world.record_activity()
+                cluster._driver.record_activity()
             return cluster, attempt(cluster, self.run.healed, self.within, self.beyond, self.strategies, self.scales)
         except BaseException:
             cluster._release()
@@ -108,7 +108,7 @@ class Search:
     def tally(self, outcome: Outcome, strategy: str, lines: Lines | None = None) -> Tally:
         """Summarize one run."""
         cluster, error = outcome.cluster, outcome.error
-        metrics = cluster._world.metrics()
+        metrics = cluster.metrics
         seen = {PLAIN_NAMES.get(name, name): count for name, count in outcome.seen.items()}
         seen |= {note: seen.get(note, 0) + count for note, count in metrics["notes"].items()}
         if (tried := Tried.of(cluster, strategy, metrics, lines, None if error else outcome.plan)) is not None:
@@ -149,7 +149,7 @@ class Search:
             cluster._swarm.writes_replays = False  # a Failure writes its own
             try:
                 with LineRecorder.of(self.swarm_id) as recorder:
-                    for node in cluster._world.python_nodes().values():
+                    for node in cluster._view.python_nodes().values():
                         recorder(node)
                     outcome = run(seed, cluster, chosen.plan, adversary=chosen.adversary, doubts=doubts)
                 is_at_end = not (outcome.error is None or outcome.is_single_step or was_stopped(outcome.error))

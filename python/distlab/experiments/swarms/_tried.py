@@ -72,9 +72,9 @@ class Tried:
         cls, cluster: Cluster, strategy: str, metrics: Mapping[str, Any], lines: Lines | None, plan: Plan | None
     ) -> Tried | None:
         """Summarize the run of a cluster, or return None if it was not recorded."""
-        if (activity := cluster._world.take_activity()) is None:
+        if (activity := cluster._driver.take_activity()) is None:
             return None
-        tried, objects, tolerance = cls(), cluster._world.python_nodes(), cluster.tolerance
+        tried, objects, tolerance = cls(), cluster._view.python_nodes(), cluster.tolerance
         tried.lines, tried.is_users, tried.is_hosts = lines, bool(objects), cluster._traits.forks_by_replay
         tried.nodes, tried.failed = dict.fromkeys(cluster.nodes), activity["failed"]
         tried.link_ends, parts = len(cluster._link_ends()), cluster._named_parts()
@@ -195,7 +195,7 @@ def _struck(cluster: Cluster, faults: list[tuple[str, int]], strategy: str, metr
     """Return the hazards that struck in a run. An adversary disturbs messages and clocks without injecting a fault."""
     if strategy not in PLANNED and not cluster._traits.forks_by_replay:
         effects = {"lossy": metrics["lost"], "duplicates": metrics["duplicated"]}
-        effects["delay"] = metrics["delivered"] and cluster._world.can_schedule_messages
+        effects["delay"] = metrics["delivered"] and cluster._driver.can_schedule_messages
         if strategy == "untimed":  # it stops the clocks, and advances one to fire a timer
             effects |= {"clock_freeze": True, "clock_jump": metrics["timers"]}
         hazards = cluster.tolerance.hazards

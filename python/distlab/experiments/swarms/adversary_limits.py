@@ -69,7 +69,7 @@ def _episodes(limits: Limits, until_ns: int, hazards: Sequence[Hazard]) -> list[
     if not hazards:
         return []
     cluster, found = limits.cluster, []
-    plan = draw(cluster, hurried(hazards, until_ns - cluster._world.now), until_ns, cluster.seed)
+    plan = draw(cluster, hurried(hazards, until_ns - cluster._view.now_ns), until_ns, cluster.seed)
     entries = plan._for(cluster)
     for first, last in plan._pairs():
         if last is not None:

@@ -76,7 +76,7 @@ class EndShrinker(Shrinker):
         self._ends_with_plan, whole = True, self.plan
         self._repair_earlier()
         self._shrink_plan(is_random=is_random)
-        if first.unchecked is not None and first.unchecked.now_ns == cluster._world.now:  # the check runs nothing
+        if first.unchecked is not None and first.unchecked.now_ns == cluster._view.now_ns:  # the check runs nothing
             self._checks_early = self._is_early = not self._is_transient() and self._find_evident_time() is not None
             self._time_ns += 0 if self._freedom.messages else SLACK
             self._is_early = self._is_early and self._can_convert and self._events < MAX_SCHEDULE and self._convert()
@@ -155,7 +155,7 @@ class EndShrinker(Shrinker):
         return outcome
 
     def _event_times(self, outcome: Outcome) -> list[int]:
-        return sorted({row.time_ns for row in rows_of(outcome.cluster._world) if row.time_ns >= self._begin_ns})
+        return sorted({row.time_ns for row in rows_of(outcome.cluster._view) if row.time_ns >= self._begin_ns})
 
     def _is_transient(self) -> bool:
         """Return whether a run without faults fails the caller's check on its way to a pass, as when replicas lag."""
@@ -204,7 +204,7 @@ class EndShrinker(Shrinker):
         def try_end(end_ns: int) -> bool:
             plan, run = _ended_at(self.plan, end_ns), replace(self.run, healed=end_ns)
             if outcome := self._fails(plan, end_ns if self._is_early else None, run):
-                self.plan, self.run, self._events = plan, run, outcome.cluster._world.events
+                self.plan, self.run, self._events = plan, run, outcome.cluster._view.event_count
             return outcome is not None
 
         low, high = self._begin_ns, self._run_of(self.plan).healed
@@ -273,14 +273,14 @@ class EndShrinker(Shrinker):
         """End the load after as few requests as possible. Return the number of all requests, if the run still fails."""
         run, (load_ns, least_ns) = self._run_of(self.plan), self._whole_load
         whole = self.plan.copy()._followed_by(load_ns, least_ns)
-        called = self._outcome(whole, None, run).cluster._world.outcomes()["called_ns"] - run.healed
+        called = self._outcome(whole, None, run).cluster._view.outcomes()["called_ns"] - run.healed
         ends = [0, *sorted({time_ns + 1 for time_ns in called.tolist() if 0 <= time_ns < load_ns})]
         counts = sorted({0, *(min(int(1.5**power), len(ends) - 1) for power in range(40))})
         found: list[tuple[int, int, Plan]] = []
         for count in counts:
             plan = whole.copy()._followed_by(ends[count], least_ns)
             if (outcome := self._fails(plan, None)) and self._fails(plan, None, self._whole_run):
-                found.append((outcome.cluster._world.op_count(None), count, plan))
+                found.append((outcome.cluster._view.operation_count(), count, plan))
                 if count or found[0][0] <= (called < 0).sum():  # otherwise the recovery check has sent its own
                     break
         if not found:

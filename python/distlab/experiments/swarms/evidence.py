@@ -71,13 +71,13 @@ class Evidence(Savable):
 
     @classmethod
     def _of(cls, cluster: Cluster, metrics: Mapping[str, Any], faults: int) -> Evidence:
-        ops = cluster._world.outcomes()
+        ops = cluster._view.outcomes()
         is_load = ops["load"] >= 0
         outcomes = ops["outcome"][is_load] if is_load.any() else ops["outcome"]  # skip a system's setup calls
         events = metrics["sent"] + metrics["timers"] + metrics["writes"]
         found = cls(faults, len(outcomes), int(np.count_nonzero(outcomes == 0)), events)
-        if cluster._world.python_nodes() and cluster.tolerance.consistent:
-            for kind, requests, successes in cluster._world.request_kinds():
+        if cluster._view.python_nodes() and cluster.tolerance.consistent:
+            for kind, requests, successes in cluster._view.counts_by_kind():
                 found.requested[kind] = requests
                 if successes:
                     found.succeeded[kind] = successes

@@ -22,6 +22,7 @@ from ...cluster.faults.plan import LOAD_AFTER_REPAIR, Plan, _from_core
 from ...cluster.faults.tolerance import Tolerance, canonical_hazards
 from ...cluster.faults.watching import planned
 from ...cluster.invariants import Invariants, Selection
+from ...cluster.run_view import Decisions, Timed
 from ...errors import (
     BudgetExceeded,
     ClusterHalted,
@@ -241,7 +242,7 @@ def validate_setup(cluster: Cluster, healed: int, invariants: Invariants) -> Sel
     cluster._require_fault_runs()
     for checked in (*cluster._named_parts().values(), cluster):
         _validate(units.instance(checked.tolerance, "tolerance", Tolerance))
-    if healed < cluster._world.now:
+    if healed < cluster._view.now_ns:
         allowed = f"a time that is not in the past (now is {cluster.now:g} s)"
         raise ParameterError("until", units.seconds(healed), allowed)
     with units.called("invariants", "check_invariants"):
@@ -302,7 +303,7 @@ def run_plan(
 
 
 def _start_full_load(cluster: Cluster) -> None:
-    cluster._start_fault_workload(cluster.now, units.seconds(cluster._world.now + LOAD_AFTER_REPAIR))
+    cluster._start_fault_workload(cluster.now, units.seconds(cluster._view.now_ns + LOAD_AFTER_REPAIR))
 
 
 def _awaiting(cluster: Cluster, predicates: Any, criteria: dict[str, Any]) -> AbstractContextManager[object]:
@@ -321,7 +322,7 @@ def _rerun(plan: Plan, criteria: dict[str, Any], control: Cluster, keeps: Callab
         own = [(at, step) for at, step in own if keeps(step["call"]["node"], round(at * units.SECOND))]
         EventSchedule(own, plan.schedule.until)._begin(control)
     # A shrunk run may end before the cluster has elected a leader.
-    control._run(max(criteria["quiet"], control._world.now + (criteria["deadline"] - criteria["quiet"]) // 10), False)
+    control._run(max(criteria["quiet"], control._view.now_ns + (criteria["deadline"] - criteria["quiet"]) // 10), False)
 
 
 def _run(
@@ -334,22 +335,20 @@ def _run(
     adversary: Mapping[str, Any] | None = None,
 ) -> None:
     """Inject the faults, repair them, and run until requests have completed and the nodes have converged."""
-    world, schedule = cluster._world, plan.schedule
+    driver, schedule, decisions = cluster._driver, plan.schedule, None
     cluster._swarm.is_in_fault_run = True
-    run = world.begin_fault_run(plan._for(cluster), criteria)
+    run = _begin_fault_run(cluster, plan._for(cluster), criteria)
     plan._begin_variations(cluster)
-    if not vars(cluster.tolerance).get("always_responds", True):
-        run.allow_unanswered()
     if schedule is not None:
         schedule._begin(cluster)
     if adversary is not None and not cluster._traits.forks_by_replay:
         if not has_independent_requests(cluster):
             adversary = {**adversary, "control": {**adversary["control"], "requests": False}}
-        world.begin_adversary(run, *for_adversary(cluster, adversary))
+        decisions = driver.begin_adversary(run, *for_adversary(cluster, adversary))
 
     def advance(until: int) -> bool:
         if cancelled is None or not cancelled.is_set():
-            cluster._world.endure(run, until)
+            cluster._driver.continue_fault_run(run, until)
         if cancelled is not None and cancelled.is_set():
             raise CancelledError
         return run.over
@@ -363,13 +362,13 @@ def _run(
             run_to, rerun = partial(cluster._run_with_callbacks, run=advance), partial(_rerun, plan, criteria)
             if require_service_despite(cluster, plan, criteria, run_to, rerun):
                 coverage = run.seen | {SERVED: 1}
-            if world.now > criteria["healed"]:  # hosts were probed without a fork, so their repair is later
+            if driver.now_ns > criteria["healed"]:  # hosts were probed without a fork, so their repair is later
                 criteria |= _from_now(cluster, criteria)
                 run, schedule, end = _begin_late_repair(cluster, criteria), None, criteria["deadline"]
         if schedule is not None and schedule.controls and (ends := nanoseconds(schedule.until, "until")) < end:
             cluster._run_with_callbacks(ends, advance)
             _check_prefix(cluster)  # so that a shrunk run ends with its schedule
-        with nullcontext() if adversary is None else _recording(cluster, run, plan, adversary):
+        with nullcontext() if adversary is None else _recording(cluster, decisions, plan, adversary):
             cluster._run_with_callbacks(end, advance)
     finally:
         if is_hosts(cluster) and (reached := cluster._site.crash_points.reached):
@@ -383,11 +382,16 @@ def _run(
         raise cluster._violation(*run.broken)
 
 
-def _begin_late_repair(cluster: Cluster, criteria: dict[str, Any]) -> FaultRun:
-    """Begin a fault run that only repairs. It has requests, by which a replica may notice that it lags."""
-    run = cluster._world.begin_fault_run([], criteria)
+def _begin_fault_run(cluster: Cluster, faults: Timed, criteria: dict[str, Any]) -> FaultRun:
+    run = cluster._driver.begin_fault_run(faults, criteria)
     if not vars(cluster.tolerance).get("always_responds", True):
         run.allow_unanswered()
+    return run
+
+
+def _begin_late_repair(cluster: Cluster, criteria: dict[str, Any]) -> FaultRun:
+    """Begin a fault run that only repairs. It has requests, by which a replica may notice that it lags."""
+    run = _begin_fault_run(cluster, [], criteria)
     for workload in latest_workloads(cluster):
         repeat(cluster, workload | {"limit": None})
     return run
@@ -395,7 +399,7 @@ def _begin_late_repair(cluster: Cluster, criteria: dict[str, Any]) -> FaultRun:
 
 def _from_now(cluster: Cluster, criteria: dict[str, Any]) -> dict[str, Any]:
     """Return the recovery criteria for a repair at the present time."""
-    now = cluster._world.now
+    now = cluster._view.now_ns
     quiet = now + LOAD_AFTER_REPAIR
     return criteria | {"healed": now, "quiet": quiet, "deadline": quiet + criteria["deadline"] - criteria["quiet"]}
 
@@ -431,11 +435,11 @@ def _converges_under_load(cluster: Cluster, criteria: dict[str, Any]) -> bool:
     fork.watch(False)  # the user's invariants do not expect these requests
     for part in map(fork._named_parts().__getitem__, backends):
         part._start_fault_workload(fork.now, units.seconds(criteria["quiet"]))
-    run = fork._world.begin_fault_run([], criteria)
+    run = fork._driver.begin_fault_run([], criteria)
     run.allow_unanswered()
 
     def advance(until: int) -> bool:
-        fork._world.endure(run, until)
+        fork._driver.continue_fault_run(run, until)
         return run.over
 
     with suppress(InvariantViolation):
@@ -444,17 +448,18 @@ def _converges_under_load(cluster: Cluster, criteria: dict[str, Any]) -> bool:
 
 
 @contextmanager
-def _recording(cluster: Cluster, run: FaultRun, plan: Plan, adversary: Mapping[str, Any]) -> Iterator[None]:
+def _recording(cluster: Cluster, decided: Decisions | None, plan: Plan, adversary: Mapping[str, Any]) -> Iterator[None]:
     """Put the decisions of an adversary into a plan when the block ends. Its many steps are converted on first use."""
-    world, search = cluster._world, adversary.get("crash_points")
+    search = adversary.get("crash_points")
 
     def fill() -> None:
-        if search is None:
-            plan._add(_from_core(world.adversary_faults(run)))
-            plan._schedule = lambda: from_adversary(adversary["control"], world.adversary_steps(run))
+        if decided is not None:
+            faults, steps = decided
+            plan._add(_from_core(faults()))
+            plan._schedule = lambda: from_adversary(adversary["control"], steps())
 
     try:
-        with cluster._logged.searching(search, plan) if search is not None and is_hosts(cluster) else nullcontext():
+        with cluster._searching(search, plan) if search is not None and is_hosts(cluster) else nullcontext():
             yield
     except BaseException as error:
         with suppress(ClusterHalted):
@@ -515,7 +520,7 @@ def _begin(cluster: Cluster, healed: int, plan: Plan | None = None) -> dict[str,
     load_ns = max(load_ns, cluster._traits.min_load_after_repair_ns)
     fault_model, quiet = cluster.tolerance, healed + max(load_ns, least_ns)
     if fault_model.load is not None:
-        begin = healed if cluster._loaded else cluster._world.now
+        begin = healed if cluster._loaded else cluster._view.now_ns
         cluster._start_fault_workload(units.seconds(begin), units.seconds(max(healed + load_ns, begin + 1)))
     return {
         "healed": healed,

@@ -78,7 +78,7 @@ def with_few_stops(cluster: Cluster, plan: Plan, search: CrashSearch, beyond: Se
     rng = random.Random(f"last crash {cluster.seed}")
     others = [part for part in plan._as_parts() if not any(kind in part.faults[0][1][1] for kind in STOPS)]
     kinds = [kind for some in search.hazards.values() for kind in some]
-    wait = units.seconds(search.until_ns - cluster._world.now) * rng.uniform(0.9, 0.99)
+    wait = units.seconds(search.until_ns - cluster._view.now_ns) * rng.uniform(0.9, 0.99)
     lasts = vars(cluster.tolerance).get("lasts", wait / 100)
     hazard = Hazard(kinds[int(rng.random() * len(kinds))], wait, lasts)
     return plan._only(others) + draw(cluster, [hazard], search.until_ns, cluster.seed, beyond)

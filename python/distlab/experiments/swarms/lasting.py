@@ -142,7 +142,7 @@ def draw_lasting(cluster: Cluster, within: Sequence[str] | None) -> list[Any]:
 def with_lasting(cluster: Cluster, faults: list[Any], others: Plan, until_ns: int) -> Plan:
     """Return a plan of lasting faults, and of those later ``others`` that neither end them nor exceed ``most_down``."""
     share = 0.2 + 0.5 * random.Random(f"lasting from {cluster.seed}").random()
-    begin = units.seconds(cluster._world.now + int(share * (until_ns - cluster._world.now)))
+    begin = units.seconds(cluster._view.now_ns + int(share * (until_ns - cluster._view.now_ns)))
     victims, most_down = {named(fault)[0] for fault in faults}, cluster.tolerance.most_down
     most_down = (len(cluster.nodes) - 1) // 2 if most_down is None else most_down
     has_room = isinstance(most_down, int) and most_down > len(faults) and not present_groups(cluster)
@@ -172,15 +172,15 @@ def require_service_despite(
 
     Returns False if it has none or the result is inconclusive, and raises an error if the cluster does not serve.
     """
-    episodes, healed, world = cluster._resolved_plan(plan).episodes, criteria["healed"], cluster._world
+    episodes, healed, view = cluster._resolved_plan(plan).episodes, criteria["healed"], cluster._view
     lasting = [(begin, fault) for begin, end, fault in episodes if end == math.inf]
     if not lasting or (plan.schedule is not None and {"messages", "timers"} & set(plan.schedule.controls)):
         return False
     last, faults = lasting[-1][0], [fault for _, fault in lasting]
     is_first = not any(begin <= last and end != math.inf for begin, end, _ in episodes)
-    if not is_first or _ns(lasting[0][0]) <= world.now or _ns(plan._end) > healed:
+    if not is_first or _ns(lasting[0][0]) <= view.now_ns or _ns(plan._end) > healed:
         return False
-    if not world.workloads() and not declared(cluster):
+    if not view.workloads() and not declared(cluster):
         allowed = "a cluster with requests to serve: set Tolerance(load=...) or Tolerance(requests=...)"
         raise ParameterError("tolerance.serves_despite", cluster, allowed)
     run_to(_ns(lasting[0][0]) - 1)
@@ -189,8 +189,8 @@ def require_service_despite(
     if guarantee is None or not any(op.is_ok for op in sent_since(parts.get(guarantee.part, cluster), 0)):
         return False
     run_to(healed - 1)
-    state = _condition(guarantee.kind, faults, world.names)
-    part = guarantee.part if guarantee.part and parts[guarantee.part]._world.workloads() else next(iter(parts), "")
+    state = _condition(guarantee.kind, faults, view.names)
+    part = guarantee.part if guarantee.part and parts[guarantee.part]._view.workloads() else next(iter(parts), "")
     workloads = latest_workloads(parts.get(part, cluster))
     probes = Probes(healed + 1, rerun, part if workloads else "", workloads, state)
     begin_ns = max(criteria["quiet"], healed + 1) if workloads else healed + 1

@@ -20,8 +20,7 @@ def request_test(first: Outcome, name: str) -> Callable[[Outcome], bool] | None:
     """Return a test of whether a run has the requests that a predicate needs, or None if all must be kept."""
 
     def has_enough(outcome: Outcome) -> bool:
-        world = outcome.cluster._world
-        return _holds(outcome, name, [op for op in map(world.op, range(world.op_count(None))) if op["outcome"] == "ok"])
+        return _holds(outcome, name, [op for op in outcome.cluster._view.operations() if op["outcome"] == "ok"])
 
     if _holds(first, name, []):
         return lambda _: True
@@ -34,7 +33,7 @@ def _holds(outcome: Outcome, name: str, ops: Sequence[Mapping[str, Any]]) -> boo
     assert run.eventually is not None
     with suppress(Exception), repetition(lambda: run.make(outcome.seed)) as control:
         criteria = prepare(control, run.healed, False)
-        later = [op for op in ops if op["id"] >= control._world.op_count(None)]
+        later = [op for op in ops if op["id"] >= control._view.operation_count()]
         steps = [(units.seconds(op["called_ns"]), {"call": {"node": op["node"], "call": op["call"]}}) for op in later]
         EventSchedule(steps, units.seconds(criteria["deadline"]) + outcome.cluster.now, ["requests"])._begin(control)
         with awaiting(control, {name: run.eventually[name]}, criteria):

@@ -34,7 +34,7 @@ DRAWS = 12
 
 def outage_plan(cluster: Cluster, until_ns: int, names: Sequence[str]) -> Plan:
     """Return up to three faults that fill most of a run, one after the other and if possible of different hosts."""
-    rng, start_ns = random.Random(f"outages {cluster.seed}"), cluster._world.now
+    rng, start_ns = random.Random(f"outages {cluster.seed}"), cluster._view.now_ns
     kinds, span_ns = [name for name in names if name in OUTAGES], until_ns - start_ns
     lead_ns = int(min(span_ns / 4, 8 * units.SECOND) * rng.uniform(0.5, 1))  # for a first election and some writes
     usable_ns = span_ns - lead_ns
@@ -70,8 +70,7 @@ def _likely_leaders(cluster: Cluster, rng: random.Random) -> list[str]:
         return ["leader", *sorted(cluster.nodes, key=lambda _: rng.random())]
     if rng.random() < 0.4:
         return sorted(cluster.nodes, key=lambda _: rng.random())
-    load, names = cluster._world.node_load(), cluster._world.names
-    sent = dict(zip(names, load["sent"].reshape(len(names), load["bins"]).sum(axis=1), strict=True))
+    sent = cluster._view.sent_by_node()
     return sorted(cluster.nodes, key=lambda node: -sent[node])
 
 
@@ -85,12 +84,12 @@ def _cut_off(fault: Any, nodes: Sequence[str]) -> list[str]:
 
 def outages_of(cluster: Cluster, plan: Plan) -> Iterator[tuple[str, float, bool]]:
     """Yield the target and the length of each outage of a run, and whether updates were sent in it and all failed."""
-    ops = cluster._world.outcomes()
+    ops = cluster._view.outcomes()
     for begin, end, fault in plan.episodes:
         if end <= cluster.now and isinstance(fault, dict) and (targets := _cut_off(fault, cluster.nodes)):
             is_stalled = False
             for op in np.flatnonzero((ops["called_ns"] >= _ns(begin)) & (ops["called_ns"] < _ns(end))):
-                if cluster._world.op(int(op))["kind"] != "read":
+                if cluster._view.operation(int(op))["kind"] != "read":
                     is_stalled = bool(ops["outcome"][op] != 0 or ops["replied_ns"][op] >= _ns(end))
                     if not is_stalled:
                         break

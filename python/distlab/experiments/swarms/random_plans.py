@@ -74,7 +74,7 @@ def random_plan(cluster: Cluster, until_ns: int, within: Sequence[str] | None, b
     def one_of(values: Sequence[Any]) -> Any:
         return values[int(rng.random() * len(values))]  # unlike choice(), stable across Python versions
 
-    roles = cluster._declared_roles if cluster._world.python_nodes() else cluster._roles
+    roles = cluster._declared_roles if cluster._view.python_nodes() else cluster._roles
     hazards, own_length = [], vars(cluster.tolerance).get("lasts")
     length: Any
     chosen = [name for name in names if rng.random() < 0.4] or [one_of(names)] if names else []
@@ -97,11 +97,11 @@ def random_plan(cluster: Cluster, until_ns: int, within: Sequence[str] | None, b
         chosen = sorted(nodes, key=lambda _: rng.random())[:count]
         if chosen:
             hazard = Hazard("lie", Exponential(one_of((0.3, 1.0))), Exponential(one_of((0.3, 1.0, 3.0))), "each")
-            lies = draw_plan(cluster, [hazard], cluster._world.now, until_ns, chosen, None, (), cluster.seed)
+            lies = draw_plan(cluster, [hazard], cluster._view.now_ns, until_ns, chosen, None, (), cluster.seed)
     if not hazards:
         return lies
     plan = lies + draw(cluster, hazards, until_ns, cluster.seed, beyond)
-    quarter = Exponential(units.seconds(max((until_ns - cluster._world.now) // 4, 1)))
+    quarter = Exponential(units.seconds(max((until_ns - cluster._view.now_ns) // 4, 1)))
     length = quarter if own_length is None else own_length
     for _ in range(0 if plan or not (names or beyond) else REDRAWS):
         name = one_of([*names, *beyond])
@@ -109,7 +109,7 @@ def random_plan(cluster: Cluster, until_ns: int, within: Sequence[str] | None, b
         if plan := draw(cluster, hazards, until_ns, seed, beyond):
             break
     if not plan and (selecting := [hazard for hazard in own if hazard._selects]):
-        plan = draw(cluster, hurried(selecting, until_ns - cluster._world.now), until_ns, cluster.seed)
+        plan = draw(cluster, hurried(selecting, until_ns - cluster._view.now_ns), until_ns, cluster.seed)
     return plan
 
 
@@ -149,7 +149,7 @@ def random_variations(
 
 def draw(cluster: Cluster, hazards: list[Hazard], until_ns: int, seed: int, beyond: Sequence[str] = ()) -> Plan:
     """Return random faults from now until ``until_ns``."""
-    start, ends = cluster._world.now, cluster._link_ends()
+    start, ends = cluster._view.now_ns, cluster._link_ends()
     if groups := [group._replace(hazards=(*group.hazards, *beyond)) for group in cluster._fault_models()]:
         limits, rng = Limits(cluster, groups), random.Random(f"groups {seed}")
         return limits.plan(

@@ -43,12 +43,12 @@ def require_reported(cluster: Cluster) -> None:
 
 
 def _require_entries(cluster: Cluster, alike: list[str], idle: list[str]) -> None:
-    world = cluster._world
-    own = world.python_nodes()
+    view = cluster._view
+    own, present = view.python_nodes(), view.present()
     wanted = [("alike", tuple(alike)), *(("idle", (name,)) for name in idle)]
     known: set[str] = set()
-    for node in filter(world.is_up, world.names):
-        reported = dict(facts_of(world.object(node))) if node in own else world.status(node)
+    for node in filter(view.is_up, view.names):
+        reported = dict(facts_of(present.node(node))) if node in own else present.status(node)
         known.update(reported.keys() - {"__class__"})
         if not (wanted := [it for it in wanted if not reported.keys() >= set(it[1])]):
             return
@@ -87,7 +87,7 @@ def require_service(
 
 def _require_each_kind(cluster: Cluster, healed: int, rerun: Rerun) -> None:
     """Probe a cluster in which one kind of request has only failed since the repair, like writes to a full store."""
-    ops = cluster._world.outcomes()
+    ops = cluster._view.outcomes()
     if not ops["outcome"][ops["called_ns"] >= healed].any():
         return
     sent = [op for op in sent_since(cluster, healed) if not op.is_own]
@@ -104,12 +104,12 @@ def require_own_service(cluster: Cluster, rerun: Rerun, lasting: str = "", begin
     """Raise an error unless the fault model's own requests are served as in a run without faults."""
     if not (sources := [source for _, _, source in declared(cluster)]):
         return
-    kinds, begin_ns = None, max(begin_ns, cluster._world.now + 1)
-    if cluster._world.workloads():
+    kinds, begin_ns = None, max(begin_ns, cluster._view.now_ns + 1)
+    if cluster._view.workloads():
         listed = {kind_of(request) for source in sources if not callable(source) for request in source}
         if not (kinds := _kinds_to_probe(cluster, listed)) and not any(map(callable, sources)):
             return
-    elif len(replied := cluster._world.outcomes()["replied_ns"]) >= MANY and (replied < 0).all():
+    elif len(replied := cluster._view.outcomes()["replied_ns"]) >= MANY and (replied < 0).all():
         return  # these requests seem to have no responses, and each run would wait for them
     from ..services.probing import Probes
 
@@ -126,7 +126,7 @@ def _kinds_to_probe(cluster: Cluster, listed: set[str]) -> list[str]:
     if (
         others
         and is_sampled
-        and (nodes := cluster.nodes if cluster._traits.forks_by_replay else cluster._world.python_nodes())
+        and (nodes := cluster.nodes if cluster._traits.forks_by_replay else cluster._view.python_nodes())
     ):
         sent = [op for op in sent_since(cluster, 0) if op.is_own and op.node in nodes]
         for kind in others:
@@ -140,8 +140,8 @@ def _kinds_to_probe(cluster: Cluster, listed: set[str]) -> list[str]:
 
 def _untested(cluster: Cluster, healed: int) -> list[dict[str, Any]]:
     """Return the workloads to repeat, each with those of its clients that have yet to be tested after the repair."""
-    world = cluster._world
-    outcomes, names, tested = world.outcomes(), world.names, set[str]()
+    view = cluster._view
+    outcomes, names, tested = view.outcomes(), view.names, set[str]()
     later = outcomes["called_ns"] >= healed
     if (outcomes["outcome"][later] == 0).any():
         if cluster.tolerance.load is not None:
@@ -152,18 +152,18 @@ def _untested(cluster: Cluster, healed: int) -> list[dict[str, Any]]:
 
 def _probe(cluster: Cluster, healed: int, drain: Callable[[Cluster], None], rerun: Rerun) -> None:
     """Send rounds of requests until one succeeds or the recovery deadline passes."""
-    world, whole, workloads = cluster._world, cluster._whole, _untested(cluster, healed)
-    deadline = world.now + units.positive(whole.tolerance.heals, "heals")
+    view, whole, workloads = cluster._view, cluster._whole, _untested(cluster, healed)
+    deadline = view.now_ns + units.positive(whole.tolerance.heals, "heals")
     while True:
         for workload in workloads:
             repeat(cluster, workload)
         drain(whole)
-        outcomes = world.outcomes()
+        outcomes = view.outcomes()
         later = outcomes["outcome"][outcomes["called_ns"] >= healed]
         if (later == 0).any():
             _require_each_kind(cluster, healed, rerun)
             return
-        if world.now >= deadline:
+        if view.now_ns >= deadline:
             detail = f"none of {len(later)} requests after the last repair succeeded"
             raise cluster._violation("serves again", detail + _innocent_cause(cluster, rerun, workloads))
 
@@ -176,7 +176,7 @@ def _innocent_cause(cluster: Cluster, rerun: Rerun, workloads: list[dict[str, An
         return ""
     with suppress(Exception), before_faults(cluster._whole) as control:
         rerun(control, lambda *_: True)
-        outcomes = control._named_parts().get(cluster._part_name, control)._world.outcomes()["outcome"]
+        outcomes = control._named_parts().get(cluster._part_name, control)._view.outcomes()["outcome"]
         if len(outcomes) >= MANY and outcomes.all():
             return ". Nor does any succeed in a run without faults, as with a timeout that is too short"
         if len(outcomes) >= MANY and (share := np.mean(~np.isin(outcomes, (0, 1)))) >= FLAKY_SHARE:
@@ -184,12 +184,12 @@ def _innocent_cause(cluster: Cluster, rerun: Rerun, workloads: list[dict[str, An
     if has_default_heals(cluster._whole) and not cluster._traits.forks_by_replay:
         with suppress(Exception):  # the outage is the first failure
             whole = cluster._whole.fork()
-            later, most = whole._named_parts().get(cluster._part_name, whole), whole._world.events + GRACE_EVENTS
-            wait(whole, lambda: whole._world.events > most, whole._world.now + GRACE)
-            since_ns = whole._world.now
+            later, most = whole._named_parts().get(cluster._part_name, whole), whole._view.event_count + GRACE_EVENTS
+            wait(whole, lambda: whole._view.event_count > most, whole._view.now_ns + GRACE)
+            since_ns = whole._view.now_ns
             for workload in workloads:
                 repeat(later, workload)
-            wait(whole, lambda: whole._world.events > most + GRACE_EVENTS, since_ns + GRACE)
+            wait(whole, lambda: whole._view.event_count > most + GRACE_EVENTS, since_ns + GRACE)
             if any(op.is_ok for op in sent_since(later, since_ns)):
                 return ". Later ones do: if so slow a recovery is correct, set Tolerance(heals=...)"
     return ""

@@ -167,9 +167,9 @@ class Checkpoints:
 
     def _before(self, time_ns: int) -> Cluster | None:
         """Return a fork from shortly before ``time_ns``, or None if the run fails by then without any fault."""
-        latest = next((it for it in reversed(self._checkpoints) if it._world.now < time_ns), self._checkpoints[0])
+        latest = next((it for it in reversed(self._checkpoints) if it._view.now_ns < time_ns), self._checkpoints[0])
         target = time_ns - time_ns % CHECKPOINT_INTERVAL - 1
-        if target - latest._world.now < CHECKPOINT_INTERVAL:
+        if target - latest._view.now_ns < CHECKPOINT_INTERVAL:
             return latest.fork()
         if self._end is not None:
             return None
@@ -181,7 +181,7 @@ class Checkpoints:
             self._end = error, checkpoint.now
             return None
         self._checkpoints.append(checkpoint)
-        self._checkpoints.sort(key=lambda it: it._world.now)
+        self._checkpoints.sort(key=lambda it: it._view.now_ns)
         return checkpoint.fork()
 
 

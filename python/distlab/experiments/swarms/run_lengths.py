@@ -69,13 +69,13 @@ class Length(NamedTuple):
 
 def has_own_nodes(cluster: Cluster) -> bool:
     """Return whether a cluster has instances of ``dl.Node``."""
-    return not cluster._traits.forks_by_replay and bool(cluster._world.python_nodes())
+    return not cluster._traits.forks_by_replay and bool(cluster._view.python_nodes())
 
 
 def draw_length(cluster: Cluster, strategy: str, until_ns: int, scales: TimeScales) -> Length:
     """Return the length of the run of a cluster's seed."""
     if cluster._traits.forks_by_replay and strategy == "late" and not (scales.is_fixed or _has_own_events(cluster)):
-        return Length(cluster._world.now + OUTAGE_SECONDS[(cluster.seed // 2) % len(OUTAGE_SECONDS)] * units.SECOND)
+        return Length(cluster._view.now_ns + OUTAGE_SECONDS[(cluster.seed // 2) % len(OUTAGE_SECONDS)] * units.SECOND)
     if (scales.is_fixed and not scales.slow_timers) or not has_own_nodes(cluster):
         return Length(until_ns)
     rng = random.Random(f"length {cluster.seed}")
@@ -108,7 +108,7 @@ def _has_own_timeline(cluster: Cluster) -> bool:
     if load.keys() & {"limit", "trace", "think"} or not isinstance(load.get("rate"), int | float | None):
         return True
     has_own_rates = any(not (isinstance(hazard, str) or has_free_rate(hazard)) for hazard in cluster.tolerance.hazards)
-    return bool(_has_own_events(cluster) or cluster._world.now or has_own_rates)
+    return bool(_has_own_events(cluster) or cluster._view.now_ns or has_own_rates)
 
 
 def _has_own_events(cluster: Cluster) -> bool:

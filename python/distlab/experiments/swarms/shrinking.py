@@ -112,10 +112,10 @@ class Shrinker:
         self._limited = shrinking_groups(fresh, self.plan)
         self._has_checkpoints = not fresh._traits.forks_by_replay
         self._has_free_requests = has_independent_requests(cluster)
-        self._begin_ns, self._calls = fresh._world.now, fresh.metrics["calls"]
+        self._begin_ns, self._calls = fresh._view.now_ns, fresh.metrics["calls"]
         self._can_convert = not (faults_only or fresh._traits.forks_by_replay or fresh._scheduled)
         fresh._release()
-        self._events = cluster._world.events
+        self._events = cluster._view.event_count
         self._shrink_run(first, faults_only=faults_only, is_random=is_random)
 
     def _shrink_run(self, first: Outcome, *, faults_only: bool, is_random: bool) -> None:
@@ -191,7 +191,7 @@ class Shrinker:
         if end_ns is None:
             end_ns = self._time_ns + 1 if self._is_early else self.run.healed if before is None else _ns(before.until)
         options = {"lossy": self._freedom.lossy, "any_delay": self._freedom.delays, "calls": self._calls}
-        schedule = recorded_schedule(outcome.cluster._world, self._begin_ns, end_ns, controls, **options)
+        schedule = recorded_schedule(outcome.cluster._view, self._begin_ns, end_ns, controls, **options)
         if before is not None and before.controls == schedule.controls:
             drawn = before.drawn or schedule.drawn
             if schedule.until > before.until:  # it has taken over later requests of the workloads

@@ -21,14 +21,14 @@ def warning_if_stale(cluster: Cluster, schedule: EventSchedule | None) -> Iterat
     if schedule is None or IS_SHRINKING.get() or not {"messages", "timers"} & {*schedule.controls}:
         yield
         return
-    before, counts = cluster._world.metrics(), dict[str, int]()
+    before, counts = cluster.metrics, dict[str, int]()
 
     def count(running: Cluster) -> None:
         if running is cluster:  # forks inherit scheduled code
-            after = cluster._world.metrics()
+            after = cluster.metrics
             counts.update({name: after[name] - before[name] for name in _COUNTERS})
 
-    cluster._plan(max(_ns(schedule.until) - 1, cluster._world.now), count)  # the end releases the held messages
+    cluster._plan(max(_ns(schedule.until) - 1, cluster._view.now_ns), count)  # the end releases the held messages
     try:
         yield
     finally:

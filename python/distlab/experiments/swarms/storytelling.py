@@ -67,7 +67,7 @@ def story_of_hosts(
     """Repeat a run of hosts that failed at ``end_ns``, and observe all of it. Return its story and its excerpt."""
     with without_output(), repetition(lambda: run.make(seed), traced=True) as hosts:
         assert is_hosts(hosts)
-        hosts._swarm.after_step = observer = HostObserver(hosts._world, hosts._site, end_ns)
+        hosts._swarm.after_step = observer = HostObserver(hosts._driver, hosts._site, end_ns)
         outcome = run(seed, hosts, plan)
         if outcome.error is None or violated(outcome.error) != broken:
             return Story(title, (), (), remark=not_repeated("did not fail again")), None
@@ -76,8 +76,7 @@ def story_of_hosts(
         with suppress(DistlabError):
             observer()  # a step that raises an exception has not been observed
         story = host_story(
-            hosts._world,
-            hosts._site,
+            hosts,
             plan,
             outcome.error,
             end_ns,
@@ -98,10 +97,10 @@ def story_of(failure: Failure, max_steps: int, remark: str, *, is_default: bool)
         first = failure.run(failure.seed, cluster, failure.plan)
     if first.error is None or violated(first.error) != failure.broken:
         return Story(failure._headline, (), (), remark=failure._not_repeated()), None
-    world, verdict = cluster._world, first.error.verdict if isinstance(first.error, ConsistencyViolation) else None
+    view, verdict = cluster._view, first.error.verdict if isinstance(first.error, ConsistencyViolation) else None
     has_culprit = first.is_single_step or failure._evident_ns is not None
     end_ns = _ns(first.time) if failure._evident_ns is None else failure._evident_ns
-    calls, detailed = _system_steps(first, end_ns) if cluster._named_parts() else ([], set(world.names))
+    calls, detailed = _system_steps(first, end_ns) if cluster._named_parts() else ([], set(view.names))
     hidden = [name for name in cluster._named_parts() if name not in set(map(part_of, detailed))]
     is_whole = failure.is_shrunk and is_default
     window = _window(first, detailed, end_ns, INPUTS_PER_STEP * max_steps, has_culprit=has_culprit, is_whole=is_whole)
@@ -115,7 +114,7 @@ def story_of(failure: Failure, max_steps: int, remark: str, *, is_default: bool)
     if culprit is not None:  # its messages had no time to arrive
         culprit.lost_messages = [message for message in culprit.lost_messages if message.fate != "undelivered"]
     healed = repair_time(failure.plan, failure.run.healed)
-    unserved = [] if has_culprit else unserved_ops(world, healed, end_ns)
+    unserved = [] if has_culprit else unserved_ops(view, healed, end_ns)
     stuck = thread_of(steps, unserved)
     needed = needed_steps(steps, culprit, stuck)
     remark += f" The messages within {', '.join(hidden)} are not shown." if hidden else ""
@@ -130,13 +129,13 @@ def story_of(failure: Failure, max_steps: int, remark: str, *, is_default: bool)
         shown = needed[-max_steps:]
     else:
         schedule = failure.plan.schedule if failure.is_shrunk else None
-        suspects = [] if verdict is None else _suspect_ops(world, verdict, end_ns)
+        suspects = [] if verdict is None else _suspect_ops(view, verdict, end_ns)
         clues = Clues(culprit, stuck, suspects, failure.detail, healed, schedule)
         shown = select(needed, clues, max_steps, is_brief=is_default)
     carry_clock_jumps(steps, shown)
     is_of_checker = verdict is not None or failure.broken in RECOVERY_CHECKS
     story = replace(
-        numbered(world.names, shown, culprit),
+        numbered(view.names, shown, culprit),
         title=with_none(failure._headline) if is_of_checker else failure._headline,
         earlier=window.earlier + (needed.index(shown[0]) if shown else 0),
         verdict=verdict,
@@ -146,7 +145,7 @@ def story_of(failure: Failure, max_steps: int, remark: str, *, is_default: bool)
     if has_culprit:
         return story, excerpt
     later = window.later + (len(needed) - 1 - needed.index(shown[-1]) if shown else 0)
-    return replace(story, ending=tuple(ending(world, shown, stuck, unserved, later, healed, end_ns))), excerpt
+    return replace(story, ending=tuple(ending(view, shown, stuck, unserved, later, healed, end_ns))), excerpt
 
 
 def _notes(failure: Failure, *, has_culprit: bool, has_idle_steps: bool) -> Iterator[str]:
@@ -179,7 +178,7 @@ def _window(first: Outcome, nodes: set[str], end_ns: int, size: int, *, has_culp
     """Choose ``size`` inputs: the last ones or, for a check at the end of the run, those around the last repair."""
     times = [
         row.time_ns
-        for row in rows_of(first.cluster._world)
+        for row in rows_of(first.cluster._view)
         if row.kind in ("deliver", "timer", "call") and row.time_ns <= end_ns and row.node in nodes
     ]
     repair = bisect_right(times, repair_time(first.plan, first.run.healed))
@@ -190,11 +189,11 @@ def _window(first: Outcome, nodes: set[str], end_ns: int, size: int, *, has_culp
 
 def _steps(first: Outcome, window: _Window, calls: list[Step], nodes: set[str]) -> tuple[list[Step], Step | None]:
     """Return the faults, the calls and the inputs of some nodes, and the step whose response leaves at the end."""
-    world, responder = first.cluster._world, None
-    timeline, steps = world.timeline(), []
+    view, responder = first.cluster._view, None
+    timeline, steps = first.cluster._timeline(), []
     times, rows = (column[timeline["kind"] == _FAULT].tolist() for column in (timeline["time_ns"], timeline["row"]))
     for time_ns, row, fault in zip(times, rows, timeline["faults"], strict=True):
-        step = replace(fault_step(time_ns, fault, world.names), position=row)
+        step = replace(fault_step(time_ns, fault, view.names), position=row)
         steps += [step] if step.label != "recover" or step.node not in nodes or time_ns < window.begin_ns else []
     if node_notes(first.error) and steps and steps[-1].label == "crash":
         steps.pop()  # it is no cause: a node is stopped after its handler has raised an exception
@@ -220,8 +219,8 @@ def _until_check_fails(first: Outcome, steps: list[Step], end_ns: int) -> list[S
         return steps
 
     def after_step() -> None:
-        handled = cluster._world.take_inputs()
-        if cluster._world.now != end_ns or counts:
+        handled = cluster._driver.take_inputs()
+        if cluster._view.now_ns != end_ns or counts:
             return
         inputs.extend(one["node"] for one in handled)
         try:
@@ -244,8 +243,8 @@ def _system_steps(outcome: Outcome, end_ns: int) -> tuple[list[Step], set[str]]:
     assert is_system(system)
     assert error is not None
     failed = failed_part(system, error, is_single_step=outcome.is_single_step)
-    detailed = {failed} if failed else set(map(part_of, system._world.python_nodes()))
+    detailed = {failed} if failed else set(map(part_of, system._view.python_nodes()))
     if not failed and not outcome.is_single_step and outcome.unchecked is None:
         detailed.update(filter(None, [stuck_part(system, repair_time(outcome.plan, outcome.run.healed))]))
     steps = [step for step in call_steps(system, end_ns, error, detailed) if failed in (None, part_of(step.node))]
-    return steps, {node for node in system._world.names if part_of(node) in detailed}
+    return steps, {node for node in system._view.names if part_of(node) in detailed}

@@ -79,14 +79,14 @@ class Freedom(NamedTuple):
             limits = Limits(cluster, groups)
             hazards = [name for name in hazards if name in (*LOSSES, *CLOCKS, "delay") and limits.is_everywhere(name)]
         lossy, delays = any(name in LOSSES for name in hazards), "delay" in hazards
-        lossy |= bool(cluster._world_settings.get("network", {}).get("loss"))
-        messages = (lossy or delays) and not cluster._traits.forks_by_replay and cluster._world.can_schedule_messages
+        lossy |= cluster._has_lossy_network()
+        messages = (lossy or delays) and not cluster._traits.forks_by_replay and cluster._driver.can_schedule_messages
         return cls(messages, lossy, delays, messages and lossy and delays and set(CLOCKS) <= set(hazards))
 
 
 def has_independent_requests(cluster: Cluster) -> bool:
     """Return whether each request of the workloads is valid without the earlier ones, unlike the release of a lock."""
-    return not any(load["commands"] or load["mix"]["release"] for load in cluster._world.workloads())
+    return not any(load["commands"] or load["mix"]["release"] for load in cluster._view.workloads())
 
 
 def has_lasting_faults(cluster: Cluster) -> bool:
@@ -167,11 +167,11 @@ def _obstacles(
     others = STRATEGIES[1:]
     if beyond or "lie" in names or vars(cluster.tolerance).get("lasts") is not None:
         found = dict.fromkeys(others, "a swarm without beyond=, Byzantine faults alone, or Tolerance(lasts=)")
-        if cluster._traits.forks_by_replay and until_ns - cluster._world.now >= MIN_LENGTH:
+        if cluster._traits.forks_by_replay and until_ns - cluster._view.now_ns >= MIN_LENGTH:
             del found["triggered"]
             return host_obstacles(cluster, names, beyond) | found
         return found
-    if not (names or own) or until_ns - cluster._world.now < MIN_LENGTH:
+    if not (names or own) or until_ns - cluster._view.now_ns < MIN_LENGTH:
         return dict.fromkeys(others, "hazards that are given by name or for some nodes, and a run of at least 0.1 s")
     if cluster._traits.forks_by_replay:
         return host_obstacles(cluster, names, beyond)
@@ -214,7 +214,8 @@ def _dense_plan(cluster: Cluster, length: Length, names: Sequence[str], own: Seq
     """Return frequent and short faults of a few kinds. Half of the kinds of crashes restart their node at once."""
     rng, until_ns = random.Random(f"dense {cluster.seed}"), length.until_ns
     scale = units.seconds(length.timer_ns) or (1.0 if cluster._traits.has_long_faults else 0.1)
-    hazards, shortest = hurried(own, until_ns - cluster._world.now), units.seconds(until_ns - cluster._world.now) / 100
+    length_ns = until_ns - cluster._view.now_ns
+    hazards, shortest = hurried(own, length_ns), units.seconds(length_ns) / 100
     for name in sorted(names, key=lambda name: rng.random() - (name == "delay" or name in CRASHES) / 3)[:4]:
         every = max(shortest, scale * 3 ** rng.random())
         lasts = 0 if name in CRASHES and rng.random() < 0.5 else Exponential(every * 10 ** -rng.random())

@@ -153,9 +153,7 @@ class _Scenario(NamedTuple):
 
     def trials(self, seeds: Sequence[int], deadline: Duration) -> NDArray[np.int64]:
         """Return for each seed the nanoseconds until a new leader is elected, or -1 if the deadline came first."""
-        limit = nanoseconds(deadline, "deadline")
-        found: NDArray[np.int64] = self.raft._world.trials(seeds, "leader", limit, messages=self.messages)["took_ns"]
-        return found
+        return self.raft._driver.times_until_note("leader", seeds, nanoseconds(deadline, "deadline"), self.messages)
 
     @staticmethod
     def without_a_leader(took: NDArray[np.int64], crashed_after: NDArray[np.float64]) -> NDArray[np.float64]:

@@ -71,7 +71,7 @@ def cluster_ring(
     expect(MAPPING, NONE, sent=sent)
     expect(FLAG, logs=logs)
     given.check_common(ax)
-    names = [name for name in cluster._world.names if cluster._host_of(name) == name]
+    names = [name for name in cluster._view.names if cluster._host_of(name) == name]
     summaries = {name: cluster.node_summary(name) for name in names}
     with_logs = [name for name in cluster.nodes if summaries[name].log is not None] if logs else []
     columns = _node_columns.columns_of(summaries)
@@ -82,8 +82,8 @@ def cluster_ring(
     )
     ax.spines[:].set_visible(False)
     positions = _node_columns.positions(columns) if columns else _positions(cluster)
-    positions |= {name: positions[cluster._host_of(name)] for name in cluster._world.names}
-    waiting = cluster._world.pending(False)
+    positions |= {name: positions[cluster._host_of(name)] for name in cluster._view.names}
+    waiting = cluster._view.pending()
     _draw_cuts(ax, cluster, positions)
     times = _send_times(cluster) if sent is None else {id: style.seconds(it, "sent") for id, it in sent.items()}
     _draw_messages(ax, cluster, positions, waiting, times)
@@ -110,7 +110,7 @@ def _positions(cluster: Cluster) -> dict[str, tuple[float, float]]:
     for i, name in enumerate(cluster.nodes):
         angle = math.pi / 2 - 2 * math.pi * i / n
         found[name] = (math.cos(angle), math.sin(angle)) if n > 1 else (0.0, 0.0)
-    others = [name for name in cluster._world.names if name not in found]
+    others = [name for name in cluster._view.names if name not in found]
     apart = min(0.7, 2.4 / max(len(others), 1))
     for i, name in enumerate(others):
         found[name] = (-2.45, ((len(others) - 1) / 2 - i) * apart)
@@ -152,7 +152,7 @@ def _draw_node(
 ) -> None:
     from matplotlib.patches import Circle
 
-    (x, y), up, paused = position, cluster.up(name), cluster._world.is_paused(name)
+    (x, y), up, paused = position, cluster.up(name), cluster._view.is_paused(name)
     radius = RADIUS if name in cluster.nodes else 0.6 * RADIUS
     colour = TONES.get(summary.tone) or roles.get(summary.role, TONES["calm"]) if up else "white"
     edge = style.GREY if colour == TONES["calm"] else colour
@@ -179,7 +179,7 @@ def _draw_node(
 
 def _timer_text(cluster: Cluster, name: str, summary: NodeSummary) -> str | None:
     """Return the name and remaining time of the timer that the portrait names, or else the next one; or ``None``."""
-    armed = [row for row in cluster._world.pending(False) if row["kind"] == "timer" and row["dst"] == name]
+    armed = [row for row in cluster._view.pending() if row["kind"] == "timer" and row["dst"] == name]
     chosen = [row for row in armed if row["label"] == summary.timer] if summary.timer else armed
     if not chosen:
         return None

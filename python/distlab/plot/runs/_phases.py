@@ -119,7 +119,7 @@ class Picture:
         begin, end = _limits(window, until)
         if begin > 0 and begin >= cluster.now:
             raise ParameterError("window", window, f"a window that begins before the end of the run, {cluster.now:g} s")
-        self.now_ns = cluster._world.now
+        self.now_ns = cluster._view.now_ns
         self.window = begin, units.seconds(self.now_ns) if end is None else end
         self.is_axis_given = end is not None or bool(self.faults)
         self.window_ns = max(round(begin * units.SECOND), 0), self.now_ns
@@ -222,10 +222,11 @@ class Picture:
 
 def _has_changed(cluster: Cluster) -> bool:
     """Return whether anything may have happened but the starts of the nodes."""
-    world = cluster._world
-    states = [State(*state) for state in world.past_states(0, world.now, 0, world.node_count)]
+    view = cluster._view
+    states = [State(*state) for state in view.past_states(0, view.now_ns, len(view.names))]
     is_edited = len({state.node for state in states}) < len(states) or not is_recorded(cluster)
-    return bool(is_edited or world.events > world.node_count or cluster.metrics["calls"] or world.timeline()["faults"])
+    has_inputs = view.event_count > len(view.names) or cluster.metrics["calls"]
+    return bool(is_edited or has_inputs or cluster._timeline()["faults"])
 
 
 def _without_roles(cluster: Cluster) -> Run:
@@ -234,7 +235,7 @@ def _without_roles(cluster: Cluster) -> Run:
     if timeline["dropped"] or timeline["row"][:1].tolist() != [0]:
         return Run.of(cluster.trace)
     kept = timeline["kind"] != CHANGES.index("role")
-    trace = Trace._of(cluster._world.trace(sys.maxsize))
+    trace = Trace._of(cluster._view.trace_from(sys.maxsize))
     trace._timeline = {name: part[kept] if isinstance(part, np.ndarray) else part for name, part in timeline.items()}
     return Run.of(trace)
 

@@ -136,9 +136,9 @@ def _plan_of(cluster: Cluster) -> Plan:
     record = cluster._run_record()
     if record.made is not None:
         return record.plan
-    if (log := cluster._world.fault_log()) is None:
+    if (log := cluster._view.fault_log()) is None:
         warn_assumption(f"the plan is incomplete: {UNKNOWN_FAULTS}")
-        timeline = cluster._world.timeline()
+        timeline = cluster._timeline()
         times = timeline["time_ns"][timeline["kind"] == CHANGES.index("fault")].tolist()
         log = list(zip(times, timeline["faults"], strict=True))
     return Plan((seconds(time_ns), fault) for time_ns, fault in log)

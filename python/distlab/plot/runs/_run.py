@@ -92,9 +92,9 @@ class Run:
     @classmethod
     def of_faults(cls, cluster: Cluster) -> Run:
         """Read the faults of a cluster, which it logs at every trace level. Nodes have no roles."""
-        if (log := cluster._world.fault_log()) is None:  # an earlier version has saved it with a part of its trace
+        if (log := cluster._view.fault_log()) is None:  # an earlier version has saved it with a part of its trace
             return replace(cls.of(cluster.trace), caveat=UNKNOWN_FAULTS)
-        names = cluster._world.names
+        names = cluster._view.names
         events = [_Event(0.0, "start", {"node": name}) for name in names]
         for time_ns, fault in log:
             kind, fields = (fault, {}) if isinstance(fault, str) else next(iter(fault.items()))

@@ -38,7 +38,7 @@ class Row(NamedTuple):
 
 
 class Record(NamedTuple):
-    """A recorded call of a handler, as ``World.steps`` describes it."""
+    """A recorded call of a handler, as ``RunView.handler_calls`` returns it."""
 
     number: int
     time: int

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Mapping
 from functools import cached_property
-from typing import Any
+from typing import Any, cast
 
 import numpy as np
 
@@ -32,7 +32,7 @@ class Run:
             raise ParameterTypeError("cluster", source, "a cluster, its trace, a failure, or a counterexample")
         self.part = source._part_name if isinstance(source, Cluster) else ""
         whole: Any = source._whole if isinstance(source, Cluster) else source
-        self.cluster: Any = whole if isinstance(whole, Cluster) else None
+        self.cluster = whole if isinstance(whole, Cluster) else None
         self.trace: Trace = whole if self.cluster is None else self.cluster.trace
         self.timeline: Mapping[str, Any] = self.trace._timeline or {}
         self.names: list[str] = list(self.trace.columns["names"])
@@ -54,22 +54,20 @@ class Run:
         """Return the recorded calls of handlers that begin at or between two rows."""
         if self.cluster is None:
             return [step for step in self._details.get("steps", ()) if first_row <= step[6][0] <= last_row]
-        steps: list[Any] = self.cluster._world.steps(first_row, last_row)
-        return steps
+        return self.cluster._view.handler_calls(first_row, last_row)
 
     def states(self, begin_ns: int, end_ns: int) -> list[Any]:
         """Return each node's last recorded state before a period, and the changes in it."""
         if self.cluster is None:
             return [state for state in self._details.get("states", ()) if state[0] <= end_ns]
-        states: list[Any] = self.cluster._world.past_states(begin_ns, end_ns, 0, sys.maxsize)
-        return states
+        return self.cluster._view.past_states(begin_ns, end_ns, sys.maxsize)
 
     def operation(self, part: str, number: int) -> Mapping[str, Any] | None:
         """Return an operation of an outside client, or of a part, if it is known."""
         if self.cluster is None:
             known = self._details.get("operations", ())
             return known[number] if number < len(known) else None
-        op: Mapping[str, Any] = (self.cluster[part] if part else self.cluster)._world.op(number)
+        op: Mapping[str, Any] = (cast("Any", self.cluster)[part] if part else self.cluster)._view.operation(number)
         return {**op, "node": f"{part}.{op['node']}"} if part else op
 
     def was_sent(self, id: int) -> bool:

@@ -129,7 +129,7 @@ def _panel_names(show: Any, *, only_one: bool) -> list[str]:
 
 def _requests(pool: LoadBalancer) -> Load:
     """Return the requests of all clients, without the calls that configure the pool."""
-    raw = pool._world.history()
+    raw = pool._view.history_from(0)
     kind = np.asarray([*raw["kinds"], ""], dtype=np.str_)[raw["kind"]]
     return Load.of_outcomes(raw, pool.now).pick(~np.isin(kind, pool._traits.administration))
 
@@ -151,7 +151,7 @@ def _node_load(pool: LoadBalancer, panel: str, forwards: NDArray[np.int64] | Non
     load = pool.node_load(nodes=pool.nodes if has_queue else pool.servers)
     if panel == "requests" and forwards is not None:
         rows = {name: row for row, name in enumerate(load.nodes)}
-        servers = np.array([rows.get(name, -1) for name in pool._world.names])[forwards[:, 3]]
+        servers = np.array([rows.get(name, -1) for name in pool._view.names])[forwards[:, 3]]
         sent, _, _ = np.histogram2d(servers, forwards[:, 0] / units.SECOND, [np.arange(len(rows) + 1), load.edges])
         load._sums["requests"] = sent.astype(np.int64)
     return load
@@ -232,7 +232,7 @@ def _offered_text(pool: LoadBalancer, *, has_faults: bool) -> str | None:
     if pool._has_load_of_calls() or np.isnan(load := pool.offered_load()):
         return None
     text = f"offered load {load:.3g}"
-    if pool._world.has_node(OPERATOR):  # the servers have changed, so the figure may hold for no part of the run
+    if OPERATOR in pool._view.names:  # the servers have changed, so the figure may hold for no part of the run
         text += " on the final servers"
     elif load >= 1:
         return f"{text} (overloaded)"

@@ -15,7 +15,7 @@ from ... import units
 from ...checkers._history_columns import STATUS
 from ...cluster import Cluster
 from ...errors import ParameterTypeError
-from ...systems._past import MAX_CHANGES, SAMPLES, State, is_recorded, is_short, sample_count
+from ...systems._past import MAX_CHANGES, SAMPLES, State, is_recorded, is_short, sample_count, thinned_period
 from ...systems._readable import ballot_text, short
 from ..common import _style as style
 from ..common._records import Floats
@@ -89,8 +89,8 @@ def _with_requests(
     picture: Picture, past: Past, colours: Mapping[str, str], words: Mapping[str, str] | None = None
 ) -> Axes:
     """Draw bars, and a row for each client with a bar while it waits, and a tick for each response."""
-    cluster, names = picture.cluster, picture.cluster._world.names
-    found: Mapping[str, Any] = cluster._world.outcomes()
+    cluster, names = picture.cluster, picture.cluster._view.names
+    found: Mapping[str, Any] = cluster._view.outcomes()
     kinds = {it: f"request {it}" for it in OUTCOMES} | dict(words or {})
     callers = {names[index]: index for index in np.flatnonzero(np.bincount(found["node"])).tolist()}
     clients = [name for name in callers if name not in picture.servers]
@@ -138,7 +138,7 @@ def _first_of(kinds: Iterable[str], state: State, text: str) -> Phase:
 
 
 def draw_synod(picture: Picture, synod: Any) -> Axes:
-    quorum, acceptors, names = synod._quorums[1], set(synod.acceptors), dict(enumerate(synod._world.names))
+    quorum, acceptors, names = synod._quorums[1], set(synod.acceptors), dict(enumerate(synod._view.names))
 
     def ballot_of(number: int, proposer: int) -> str:
         return ballot_text(synod._ballots.read({"round": number, "proposer": names.get(proposer, proposer)}))
@@ -410,7 +410,7 @@ def draw_clocks(picture: Picture, cluster: Any) -> Axes:
     times = np.linspace(picture.window_ns[0], picture.window_ns[1], sample_count(cluster) + 1).round().tolist()
     errors = Past(remark=", ".join(dict.fromkeys([f"sampled at {len(times)} times", *remarks])))
     gaps = [(start * units.SECOND, end * units.SECOND) for start, end in picture.run.gaps]
-    gaps += filter(None, [cluster._world.missing_states()[2]])
+    gaps += filter(None, [thinned_period(cluster)])
     latest, waiting = dict[str, State](), states[::-1]
     samples: dict[str, list[tuple[int, State | None]]] = {}
     for time_ns in map(int, times):

@@ -165,7 +165,7 @@ class _Row:
         self.ended = np.nan_to_num(self.requests.completed, nan=np.inf)
         """The time of each response, or of the crash of a caller that had none yet; otherwise infinity."""
         for caller in np.unique(ops["caller"][np.isinf(self.ended) & (ops["caller"] >= 0)]):
-            for crash in (span.start for span in run.spans.get(system._world.names[caller], ()) if span.state == DOWN):
+            for crash in (span.start for span in run.spans.get(system._view.names[caller], ()) if span.state == DOWN):
                 self.ended[np.isinf(self.ended) & (ops["caller"] == caller) & (self.requests.invoked <= crash)] = crash
 
     def awaited(self) -> Load:

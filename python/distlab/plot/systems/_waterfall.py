@@ -64,7 +64,7 @@ def waterfall(
     if found is None:
         nothing_to_draw(ax := given.axes(ax), NO_REQUEST)
         return ax
-    op = system[found[0]]._world.op(found[1])
+    op = system[found[0]]._view.operation(found[1])
     root = Spans(system, (op["called_ns"], None if op["replied_ns"] is None else op["replied_ns"] + 1)).of(*found)
     depths = dict(_walk(root, 0))
     critical = set(_awaited(root))

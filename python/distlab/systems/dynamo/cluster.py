@@ -296,7 +296,7 @@ class Dynamo(ClientCluster):
 
     def _new_client(self) -> dict[str, Any]:
         """Return the state of a new client. It gets the latest view, because all initial members may have left."""
-        known = [view for name in self._members if (view := self._view(name)) is not None] if self._changes else []
+        known = [view for name in self._members if (view := self._ring_view(name)) is not None] if self._changes else []
         return {**super()._new_client(), "view": max(known, key=lambda it: it["made"], default=None)}
 
     def _quorum(self, given: Mapping[str, Any]) -> dict[str, int]:
@@ -512,14 +512,14 @@ class Dynamo(ClientCluster):
         if self._client_config["gossip"] is None:
             raise ParameterError("gossip", None, "a duration, because membership changes spread by gossip")
 
-    def _view(self, node: str) -> Any:
+    def _ring_view(self, node: str) -> Any:
         """Return a node's membership view in the simulator's format, or None while it is down."""
         state, _ = self._world.state(node, {"state": {"dynamo": {"server": {"view": True}}}})
         return None if state is None else state["dynamo"]["server"]["view"]
 
     def _has_member(self, node: str, member: str) -> bool:
         """Return whether ``node`` is up and still has ``member`` on its ring."""
-        view = self._view(node)
+        view = self._ring_view(node)
         return node != member and view is not None and member in _members(view["ring"])
 
     def _change(self, node: str, change: dict[str, Any]) -> None:
@@ -529,7 +529,7 @@ class Dynamo(ClientCluster):
 
     def _announce_changes(self, node: str) -> None:
         """Announce all changes that ``node`` has not completed, since a crash may have lost earlier ones."""
-        made = (self._view(node) or {"made": 0})["made"]
+        made = (self._ring_view(node) or {"made": 0})["made"]
         for number, change in enumerate(self._changes[made:], made + 1):
             self.call(node, {"dynamo": {"change": {"number": number, "change": change}}})
 

@@ -57,7 +57,7 @@ def _part_of(cluster: Any, node: str) -> Cluster:
 
 
 def _vocabulary(part: Cluster) -> Vocabulary:
-    return Vocabulary({"": part._traits.protocol}, part._world.names)
+    return Vocabulary({"": part._traits.protocol}, part._view.names)
 
 
 def meaning(cluster: Cluster, node: str, label: str) -> str:
@@ -98,7 +98,7 @@ def _timer_event(vocabulary: Vocabulary, node: str, label: str) -> str:
 
 def _built_in_note(part: Cluster, node: str, label: str, number: int) -> str:
     """Describe a note, after the name of its node. Internal serial numbers are left out."""
-    if label in NODE_NOTES and number < len(names := part._world.names):
+    if label in NODE_NOTES and number < len(names := part._view.names):
         return " " + NODE_NOTES[label].format(names[number])
     if label in ROLE_NOTES:
         unit = part._traits.term_name or ("term" if label in ROLE_NOTES[:4] else "epoch")

@@ -34,8 +34,8 @@ def is_pool(cluster: Cluster) -> bool:
 
 def responses(pool: Any, since_ns: int) -> Responses:
     """Return the responses that the clients of a pool have received since a time."""
-    raw = pool._world.outcomes()
-    is_client = np.isin(pool._world.names, pool.clients)[raw["node"]]
+    raw = pool._view.outcomes()
+    is_client = np.isin(pool._view.names, pool.clients)[raw["node"]]
     rows = np.flatnonzero(is_client & (raw["replied_ns"] >= since_ns))
     rows = rows[np.argsort(raw["replied_ns"][rows], kind="stable")]
     replied = raw["replied_ns"][rows]
@@ -61,8 +61,8 @@ def _rate_of(workload: dict[str, Any]) -> float:
 
 def _obstacle(pool: Cluster) -> str:
     """Return the reason why the rate cannot be changed, or an empty string."""
-    for number, workload in enumerate(pool._world.workloads()):
-        if "trace" in (pool._world.workload_schedule(number) or ()):
+    for number, workload in enumerate(pool._view.workloads()):
+        if "trace" in (pool._view.arrival_schedule(number) or ()):
             return "the recorded trace sets the rate"
         if not _rate_of(workload):
             return "a closed loop sets its own rate"
@@ -72,7 +72,7 @@ def _obstacle(pool: Cluster) -> str:
 def encode_control(pool: Cluster) -> dict[str, Any]:
     """Encode the start, end and rate of each workload, and the reason if the rate cannot be changed."""
     loads = [
-        [load["from"] / 1e9, load["until"] and load["until"] / 1e9, _rate_of(load)] for load in pool._world.workloads()
+        [load["from"] / 1e9, load["until"] and load["until"] / 1e9, _rate_of(load)] for load in pool._view.workloads()
     ]
     return {"loads": loads, "obstacle": _obstacle(pool)}
 
@@ -85,19 +85,19 @@ def rate_change(original: Cluster, rate: Any) -> Callable[[Any], None]:
     total = units.real(rate, "rate", f"requests per second, from 0 to {MAX_RATE:,.0f}", most=MAX_RATE)
     if obstacle := _obstacle(original):
         raise ParameterError("rate", rate, "a pool whose workloads have a rate", obstacle)
-    workloads = original._world.workloads()
+    workloads = original._view.workloads()
 
     def change(pool: Any) -> None:
-        world = pool._world
+        driver = pool._driver
         with pool._written("", (), {}, change):
             pool.drop(kind="load")
-            known = [load for load in workloads if all(map(world.has_node, load["clients"]))]
-            active = [load for load in known if load["from"] <= world.now < (load["until"] or np.inf)] or known[-1:]
+            known = [load for load in workloads if set(load["clients"]) <= set(driver.names)]
+            active = [load for load in known if load["from"] <= driver.now_ns < (load["until"] or np.inf)] or known[-1:]
             if total and not active:
                 pool.workload(rate=total)
             for load in active if total else ():
                 share = total * _rate_of(load) / sum(map(_rate_of, active))
                 arrivals = {kind: {"rate": share} for kind in load["arrivals"]}
-                world.add_load(load | {"arrivals": arrivals, "from": world.now, "until": None, "limit": None})
+                driver.add_workload(load | {"arrivals": arrivals, "from": driver.now_ns, "until": None, "limit": None})
 
     return change
