@@ -36,7 +36,7 @@ WORLD = r"_world|World|_logged\b|_state_view"
 FORBIDDEN = {
     "experiments/": re.compile(WORLD),
     "widgets/": re.compile(WORLD),
-    "plot/": re.compile(f"{WORLD}|_driver|RunDriver|_report_changes"),  # looking changes nothing
+    "plot/": re.compile(f"{WORLD}|_driver|RunDriver|_report_changes|attr.*_timeline"),  # looking changes nothing
 }
 
 MAX_VIEW_MEMBERS = 41
@@ -286,6 +286,7 @@ def test_planted_ways_around_the_view_are_found():
         ("widgets", "attrgetter('_world.now')(cluster)", "_world"),
         ("widgets", "cluster._use_world(proxy)", "_world"),
         ("plot", "getattr(cluster, '_world')", "_world"),
+        ("plot", "getattr(trace, '_timeline')", "attr(trace, '_timeline"),
         ("plot", "cluster._driver.step(None)", "_driver"),
     ]:
         assert forbidden_names({f"{folder}/planted.py": code}) == [f"{folder}/planted.py names {name}"]

@@ -15,6 +15,7 @@ from ...checkers._trace_gaps import Gap
 from ...checkers.story import Story, with_none
 from ...cluster.faults.plan import Plan, _ns
 from ...cluster.replay.repeating import repetition
+from ...cluster.timeline import timed_faults
 from ...errors import ConsistencyViolation, DistlabError
 from ...errors.vacuous import quietly
 from ..excerpt import Excerpt, excerpt_of
@@ -47,9 +48,6 @@ CALL_STEPS = 40
 
 MAX_FAULT_STEPS = 8
 """The most faults and repairs in such a story. More would bury the requests."""
-
-_FAULT = 2
-"""The kind of a timeline's entries that are faults."""
 
 
 def story_of_hosts(
@@ -189,11 +187,9 @@ def _window(first: Outcome, nodes: set[str], end_ns: int, size: int, *, has_culp
 
 def _steps(first: Outcome, window: _Window, calls: list[Step], nodes: set[str]) -> tuple[list[Step], Step | None]:
     """Return the faults, the calls and the inputs of some nodes, and the step whose response leaves at the end."""
-    view, responder = first.cluster._view, None
-    timeline, steps = first.cluster._timeline(), []
-    times, rows = (column[timeline["kind"] == _FAULT].tolist() for column in (timeline["time_ns"], timeline["row"]))
-    for time_ns, row, fault in zip(times, rows, timeline["faults"], strict=True):
-        step = replace(fault_step(time_ns, fault, view.names), position=row)
+    names, steps, responder = first.cluster._view.names, [], None
+    for time_ns, row, fault in timed_faults(first.cluster._timeline()):
+        step = replace(fault_step(time_ns, fault, names), position=row)
         steps += [step] if step.label != "recover" or step.node not in nodes or time_ns < window.begin_ns else []
     if node_notes(first.error) and steps and steps[-1].label == "crash":
         steps.pop()  # it is no cause: a node is stopped after its handler has raised an exception

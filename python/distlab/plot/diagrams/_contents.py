@@ -9,6 +9,7 @@ from typing import Any
 import numpy as np
 
 from ..._core import Payloads
+from ...cluster.timeline import timeline_of
 from ...cluster.vocabulary import Vocabulary
 from ...cluster.words import Label
 from ...errors import DistlabError, ParameterTypeError
@@ -36,7 +37,7 @@ class TraceWords:
 
     def __init__(self, source: Any, rows: Trace) -> None:
         self._source, self._rows = source, rows
-        private, timeline = source if isinstance(source, Mapping) else {}, getattr(source, "_timeline", None) or {}
+        private, timeline = source if isinstance(source, Mapping) else {}, timeline_of(source)
         self._vocabulary = Vocabulary(private.get("_protocols") or timeline.get("protocols", {}), rows.names)
         self._notes: Mapping[int, str] | None = private.get("_notes")
         self._authors = np.asarray(private.get("_authors", rows.node))
@@ -106,7 +107,7 @@ def payloads_of(trace: Any, senders: Mapping[int, str]) -> tuple[dict[int, Any],
 def _by_part(trace: Any, senders: Mapping[int, str]) -> Iterator[tuple[list[int], list[str]]]:
     """Yield messages with the names for the node ids in them. Each part of a system numbers its own nodes."""
     names = list(trace.columns["names"])
-    if "hosts" not in (trace._timeline or ()):
+    if "hosts" not in timeline_of(trace):
         yield list(senders), names
         return
     for part in {sender.partition(".")[0] for sender in senders.values()}:

@@ -8,6 +8,7 @@ from typing import Any
 
 import numpy as np
 
+from ...cluster.timeline import timeline_of
 from ..common._records import NO_NODE
 
 
@@ -16,7 +17,7 @@ def at_hosts(trace: Any, nodes: Any) -> tuple[Any, Any]:
 
     A guest keeps its own lane if ``nodes`` names it.
     """
-    timeline = getattr(trace, "_timeline", None) or {}
+    timeline = timeline_of(trace)
     if "hosts" not in timeline or isinstance(nodes, str) or not isinstance(nodes, Collection | None):
         return trace, nodes
     lanes = timeline["lanes"]

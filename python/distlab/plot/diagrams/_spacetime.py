@@ -14,6 +14,7 @@ from numpy.typing import NDArray
 from ... import units
 from ..._support._expect import FLAG, INTEGER, LIST, NONE, TEXT, expect
 from ...checkers import records
+from ...cluster.timeline import timed_faults, timeline_of
 from ...cluster.value_text import counted
 from ...cluster.words import Label
 from ...errors import DistlabError, ParameterError, ParameterTypeError
@@ -57,9 +58,6 @@ _OTHER_ENTRIES = frozenset({"crash", "duplicate", "in flight", "lost", *(name fo
 #: Above this number of notes, they are marked but not labelled.
 MAX_LABELLED_NOTES = 60
 MAX_LANE_LABELS = 100
-
-_FAULT = 2
-"""The kind of change in the simulator's timeline that is a fault."""
 
 MAX_CONTENTS = 60
 """Above this number of messages in the window, arrows are not labelled."""
@@ -476,12 +474,11 @@ def lane_breaks(rows: Trace, trace: Any = None) -> list[tuple[int, int, int, str
 
 def _earlier_outages(trace: Any) -> dict[str, str]:
     """Return the nodes that are down or paused where a trace begins, after it has dropped rows or was cleared."""
-    timeline, states = getattr(trace, "_timeline", None) or {}, {"crash": "down", "wipe": "down", "pause": "paused"}
+    timeline, states = timeline_of(trace), {"crash": "down", "wipe": "down", "pause": "paused"}
     if "faults" not in timeline or not (trace.dropped or trace._lapses):
         return {}
     outages: dict[str, str] = {}
-    rows = np.asarray(timeline["row"])[np.asarray(timeline["kind"]) == _FAULT]
-    for row, fault in zip(rows.tolist(), timeline["faults"], strict=True):
+    for _, row, fault in timed_faults(timeline):
         for kind, fields in fault.items() if row <= trace.dropped and isinstance(fault, dict) else ():
             if kind in states:
                 outages[fields["node"]] = states[kind]
@@ -548,6 +545,6 @@ def _draw_marks(
 
 def network_faults(trace: Any, end: float) -> list[FaultInterval]:
     """Return the faults other than crashes and pauses, which the nodes' lines already show."""
-    is_detailed = "faults" in (getattr(trace, "_timeline", None) or ())
+    is_detailed = "faults" in timeline_of(trace)
     faults = style.readable_faults(traced_faults(trace, end, detailed=is_detailed))
     return [FaultInterval(*it) for it in faults if not it[2].endswith((" crashed", " paused"))]

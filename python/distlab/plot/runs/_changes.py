@@ -12,6 +12,7 @@ from ..._support._expect import FLAG, LIST, expect
 from ...checkers import records
 from ...checkers._trace_gaps import Gap
 from ...cluster import Cluster
+from ...cluster.timeline import timeline_of
 from ...errors import ParameterError
 from ...units import Duration
 from ..common._records import LEADERSHIP, UP, FaultInterval, Trace
@@ -168,7 +169,7 @@ def role_changes(trace: Any, roles: Iterable[str] = LEADERSHIP) -> dict[str, Any
     terms: list[int] = []
     last: dict[int, tuple[str, int]] = {}
     actors = np.unique(rows.node[(rows.kind == "note") & np.isin(rows.label, known)])
-    if not len(actors) and known == LEADERSHIP and getattr(trace, "_timeline", None):
+    if not len(actors) and known == LEADERSHIP and timeline_of(trace):
         return Run.of(trace).role_changes()
     changes = np.isin(rows.kind, ["note", "crash", "pause", "resume", *UP]) & np.isin(rows.node, actors)
     for i in np.flatnonzero(changes):

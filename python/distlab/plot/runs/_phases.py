@@ -19,13 +19,14 @@ from ..._core import nanoseconds
 from ..._support._expect import LIST, NONE, NUMBER, expect
 from ...checkers.records import Trace
 from ...cluster import Cluster
+from ...cluster.timeline import CHANGES
 from ...errors import ParameterError
 from ...systems._past import Recording, State, is_recorded, recording_of
 from ..common import _arguments as given
 from ..common import _style as style
 from ..common._records import Floats
 from ._lanes import BAR, Lanes
-from ._run import CHANGES, DOWN, PAUSED, Run
+from ._run import DOWN, PAUSED, Run
 from ._timeline import MAX_HEIGHT, _limits, _rows, timeline
 
 if TYPE_CHECKING:

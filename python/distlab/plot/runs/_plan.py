@@ -10,13 +10,14 @@ from ..._core import nanoseconds
 from ..._support._expect import LIST, expect
 from ...cluster import Cluster
 from ...cluster.faults.plan import Plan, named
+from ...cluster.timeline import timed_faults
 from ...errors.assumption import warn_assumption
 from ...units import Duration, seconds
 from ..common import _arguments as given
 from ..common import _style as style
 from ..common._empty import nothing_to_draw
 from ..common._text import literal_text
-from ._run import CHANGES, UNKNOWN_FAULTS
+from ._run import UNKNOWN_FAULTS
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -138,9 +139,7 @@ def _plan_of(cluster: Cluster) -> Plan:
         return record.plan
     if (log := cluster._view.fault_log()) is None:
         warn_assumption(f"the plan is incomplete: {UNKNOWN_FAULTS}")
-        timeline = cluster._timeline()
-        times = timeline["time_ns"][timeline["kind"] == CHANGES.index("fault")].tolist()
-        log = list(zip(times, timeline["faults"], strict=True))
+        log = [(time_ns, fault) for time_ns, _, fault in timed_faults(cluster._timeline())]
     return Plan((seconds(time_ns), fault) for time_ns, fault in log)
 
 

@@ -13,6 +13,7 @@ from numpy.typing import NDArray
 
 from ... import units
 from ...cluster.interface import COMMON_ROLES
+from ...cluster.timeline import CHANGES, Timeline, timeline_of
 from ..common._records import LEADERSHIP, NO_NODE, UP, FaultInterval, Trace, column, columns_of
 from ..common._style import duration
 from ._connectivity import LINK_FAULTS, LinkFault, Split, listed, splits
@@ -20,8 +21,6 @@ from ._connectivity import LINK_FAULTS, LinkFault, Split, listed, splits
 if TYPE_CHECKING:
     from ...cluster import Cluster
 
-CHANGES = ("start", "role", "fault", "suspend", "restate")
-"""The kinds of change in the simulator's timeline, by their codes."""
 
 NO_ROLE, DOWN, PAUSED = "up", "down", "paused"
 
@@ -78,7 +77,7 @@ class Run:
     @classmethod
     def of(cls, trace: Any) -> Run:
         """Read a trace, or a mapping of its columns."""
-        columns, timeline = columns_of(trace, "trace"), getattr(trace, "_timeline", None) or {}
+        columns, timeline = columns_of(trace, "trace"), timeline_of(trace)
         rows = _Rows(columns, timeline, getattr(trace, "dropped", 0))
         events = rows.events()
         last = max([float(np.max(column(columns, "time"), initial=0.0)), *(it.time for it in events[-1:])])
@@ -153,7 +152,7 @@ class _Rows:
     Traces of earlier versions and plain columns have only rows, and some nodes announce their roles only in notes.
     """
 
-    def __init__(self, columns: Mapping[str, Any], timeline: Mapping[str, Any], dropped: int) -> None:
+    def __init__(self, columns: Mapping[str, Any], timeline: Timeline, dropped: int) -> None:
         self.timeline = timeline
         self.class_roles: tuple[str, ...] = tuple(timeline.get("noted_roles", ()))
         roles = {*COMMON_ROLES, *self.class_roles, *timeline.get("declared_roles", ())}

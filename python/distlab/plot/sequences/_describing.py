@@ -12,6 +12,7 @@ from typing import Any
 import numpy as np
 
 from ..._core import encode
+from ...cluster.timeline import CHANGES, timed_faults
 from ...cluster.value_text import differences
 from ...cluster.words import NodeState
 from ...errors import DistlabError
@@ -19,9 +20,6 @@ from ...experiments.stories.fault_texts import fault_text
 from ..diagrams._contents import payloads_of
 from ._run import Run
 from ._scene import DOWN, PAUSED, Arrow, Band, Lifeline, Scene, Step
-
-_ROLE, _FAULT, _RESTATE = 1, 2, 4
-"""The kinds of changes in the simulator's timeline."""
 
 _OUTAGES = {"crash": DOWN, "wipe": DOWN, "pause": PAUSED, "resume": "", "recover": ""}
 """The faults that have rows of their own, each with the condition in which it leaves its node."""
@@ -156,7 +154,7 @@ def _role_changes(run: Run, begin: int, end: int) -> Mapping[str, deque[Any]]:
     if "roles" not in timeline:
         return found
     times, nodes = np.asarray(timeline["time_ns"]), np.asarray(timeline["node"])
-    is_role = np.asarray(timeline["kind"]) == _ROLE
+    is_role = np.asarray(timeline["kind"]) == CHANGES.index("role")
     earlier = np.flatnonzero(is_role & (times < begin))[::-1]
     latest = earlier[np.unique(nodes[earlier], return_index=True)[1]]
     for index in (*latest, *np.flatnonzero(is_role & (times >= begin) & (times <= end))):
@@ -203,12 +201,10 @@ def _add_faults(run: Run, scene: Scene, positions: list[int], rows: range) -> No
     """Insert the faults that have no row of their own, and apply the earlier faults to the lifelines."""
     timeline, added, cut_off = run.timeline, [], list[list[str]]()
     starts = {(step.node, step.time) for step in scene.steps if step.kind == "start"}
-    is_restated = np.asarray(timeline["kind"]) == _RESTATE
+    is_restated = np.asarray(timeline["kind"]) == CHANGES.index("restate")
     restated = {(int(timeline["time_ns"][index]), int(timeline["row"][index])) for index in np.flatnonzero(is_restated)}
     cuts: set[tuple[str, str]] = set()
-    indices = np.flatnonzero(np.asarray(timeline["kind"]) == _FAULT).tolist()
-    for index, fault in zip(indices, timeline["faults"], strict=True):
-        time, row = int(timeline["time_ns"][index]), int(timeline["row"][index])
+    for time, row, fault in timed_faults(timeline):
         if row > rows.stop or (scene.steps and time > max(scene.steps[-1].time, run.time_of(rows.stop - 1))):
             break
         kind, fields = (fault, dict[str, Any]()) if isinstance(fault, str) else next(iter(fault.items()))

@@ -12,6 +12,7 @@ import numpy as np
 from ... import units
 from ...checkers.records import Trace
 from ...cluster import Cluster
+from ...cluster.timeline import timeline_of
 from ...cluster.vocabulary import Vocabulary
 from ...errors import ParameterTypeError
 
@@ -34,7 +35,7 @@ class Run:
         whole: Any = source._whole if isinstance(source, Cluster) else source
         self.cluster = whole if isinstance(whole, Cluster) else None
         self.trace: Trace = whole if self.cluster is None else self.cluster.trace
-        self.timeline: Mapping[str, Any] = self.trace._timeline or {}
+        self.timeline = timeline_of(self.trace)
         self.names: list[str] = list(self.trace.columns["names"])
         self.vocabulary = Vocabulary(self.timeline.get("protocols", {}), self.names)
         self.has_faults = "faults" in self.timeline
