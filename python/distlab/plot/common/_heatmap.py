@@ -139,5 +139,5 @@ def _write_values(ax: Axes, grid: NDArray[np.float64], mesh: Any, formatter: Cal
     for (row, column), value in np.ndenumerate(grid):
         if np.isfinite(value):
             dark = float(np.dot(mesh.cmap(mesh.norm(value))[:3], (0.299, 0.587, 0.114))) < 0.5
-            appearance: dict[str, Any] = {"color": "white" if dark else "black", "fontsize": style.SMALL - 1}
-            ax.text(column, row, formatter(float(value)), ha="center", va="center", **appearance)
+            ink = "white" if dark else "black"
+            style.centred(ax, column, row, formatter(float(value)), color=ink, fontsize=style.SMALL - 1)

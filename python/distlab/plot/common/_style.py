@@ -19,6 +19,7 @@ from . import _legends, _text
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from matplotlib.figure import Figure
+    from matplotlib.text import Text
 
 Faults = Iterable[tuple[units.Duration, units.Duration, str]]
 
@@ -98,6 +99,31 @@ def write(
     """Write a small annotation, ``offset`` points away from ``at``."""
     options = {"fontsize": SMALL, "xycoords": coords, "textcoords": "offset points"} | options
     ax.annotate(text, at, offset, **options)
+
+
+def centred(ax: Axes, x: float, y: float, text: str, **options: Any) -> Text:
+    """Write a small text with its centre at a point."""
+    return ax.text(x, y, text, **{"ha": "center", "va": "center", "fontsize": SMALL, **options})
+
+
+def arrow(ax: Axes, start: Any, end: Any, colour: str, *, gap: float = 0, bend: float = 0, **look: Any) -> Text:
+    """Draw an arrow that stays ``gap`` points clear of its two ends. ``bend`` is its curvature."""
+    shape = {"arrowstyle": "-|>", "connectionstyle": f"arc3,rad={bend}", "shrinkA": gap, "shrinkB": gap}
+    return ax.annotate("", end, start, arrowprops=shape | {"color": colour, "linewidth": 1.2} | look)
+
+
+def circles(ax: Axes, x: Any, y: Any, colour: str, size: float, **look: Any) -> None:
+    """Draw white markers with a coloured edge, which stand out from the lines that they are compared with."""
+    ax.plot(x, y, "o", color=colour, markerfacecolor="white", markersize=size, **look)
+
+
+def name_rows(ax: Axes, names: Sequence[str], *, has_spine: bool = True) -> None:
+    """Make the vertical axis a list of rows from the top down, with names and without tick marks."""
+    ax.set_yticks(range(len(names)), names)
+    ax.set_ylim(max(len(names), 1) - 0.4, -0.6)
+    ax.tick_params(axis="y", length=0)
+    if not has_spine:
+        ax.spines["left"].set_visible(False)
 
 
 def seed_text(seed: int | None) -> str | None:

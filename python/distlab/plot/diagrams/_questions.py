@@ -16,8 +16,6 @@ if TYPE_CHECKING:
 
     from ...checkers.diagram import Diagram, DiagramCut
 
-_Point = tuple[float, float]
-
 
 @literal_text
 def diagram(order: Diagram, ax: Axes | None, cut: DiagramCut | None) -> Axes:
@@ -37,7 +35,8 @@ def diagram(order: Diagram, ax: Axes | None, cut: DiagramCut | None) -> Axes:
         style.write(ax, order._vector_text(event), point, (0, -13), ha=side, **label)
     for send, receive in order.messages:
         colour = style.VERMILLION if cut is not None and (send, receive) in cut.messages else style.BLUE
-        _arrow(ax, points[send], points[receive], colour, gap=3, bend=0.3 * (points[send][1] == points[receive][1]))
+        bend = 0.3 * (points[send][1] == points[receive][1])
+        style.arrow(ax, points[send], points[receive], colour, gap=3, bend=bend, linewidth=1.3)
     if cut is not None:
         inside = [[order._depths[e] for e in events if e in cut.inside] for events in order.processes.values()]
         x = [max(stamps, default=0) + 0.5 for stamps in inside]
@@ -45,13 +44,11 @@ def diagram(order: Diagram, ax: Axes | None, cut: DiagramCut | None) -> Axes:
         ax.plot([x[0], *x, x[-1]], [-0.4, *range(lanes), lanes - 0.6], "--", color=colour)
         title = "consistent cut" if cut else "inconsistent cut: a red message is received inside, but sent outside"
         ax.set_title(title, fontsize=10, loc="left")
+    style.name_rows(ax, list(order.processes), has_spine=False)
     ax.set(xlim=(0.3, last + 0.7), ylim=(lanes - 0.5, -0.5), xlabel="Lamport timestamp")
     ax.set_xticks(range(1, last + 1, math.ceil(last / 40)))
     if not has_plain_clocks:
         ax.set(xticks=[], xlabel="time (Lamport timestamps above, vector timestamps below)")
-    ax.set_yticks(range(lanes), list(order.processes))
-    ax.tick_params(axis="y", length=0)
-    ax.spines["left"].set_visible(False)
     return ax
 
 
@@ -69,7 +66,7 @@ def precedence_graph(names: list[str], edges: Mapping[tuple[str, str], str], cyc
     for (source, target), items in edges.items():
         colour = style.VERMILLION if (source, target) in pairwise(cycle + cycle[:1]) else style.BLUE
         (x0, y0), (x1, y1), bend = points[source], points[target], 0.2
-        _arrow(ax, (x0, y0), (x1, y1), colour, gap=15, bend=bend)
+        style.arrow(ax, (x0, y0), (x1, y1), colour, gap=15, bend=bend, linewidth=1.3)
         middle = (x0 + x1 + bend * (y1 - y0)) / 2, (y0 + y1 - bend * (x1 - x0)) / 2
         ax.text(*middle, items, color=colour, bbox={"facecolor": "white", "edgecolor": "none", "pad": 1}, **centred)
     height = 1.2 if len(names) > 2 else 0.5
@@ -77,8 +74,3 @@ def precedence_graph(names: list[str], edges: Mapping[tuple[str, str], str], cyc
     ax.set_axis_off()
     ax.set_title("not conflict serializable: a cycle is red" if cycle else "conflict serializable", fontsize=10)
     return ax
-
-
-def _arrow(ax: Axes, start: _Point, end: _Point, colour: str, *, gap: float, bend: float) -> None:
-    shape = {"arrowstyle": "-|>", "connectionstyle": f"arc3,rad={bend}", "shrinkA": gap, "shrinkB": gap}
-    ax.annotate("", end, start, arrowprops=shape | {"color": colour, "linewidth": 1.3})

@@ -376,10 +376,8 @@ def emat_breakdown(
             left = left + widths
     for row, total in enumerate(left.tolist()):
         style.write(ax, f"{_amount(total)} {unit}", (total, row), (3, 0), va="center")
-    ax.set_yticks(range(len(rows)), list(rows))
-    ax.tick_params(axis="y", length=0)
+    style.name_rows(ax, list(rows))
     ax.set(xlabel=xlabel or f"effective access time ({unit})", xlim=(0, 1.25 * left.max() or 1))
-    ax.set_ylim(len(rows) - 0.4, -0.6)
     ax.locator_params(axis="x", nbins=4)
     ax.xaxis.set_major_formatter("{x:,.10g}")
     entitle(ax, title)

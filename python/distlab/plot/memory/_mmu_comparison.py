@@ -10,6 +10,7 @@ from ...errors import ParameterTypeError
 from ...units import choice
 from ..common import _arguments as given
 from ..common import _style as style
+from ..common._bars import entitle
 from ..common._empty import nothing_to_draw
 from ..common._text import literal_text
 from ._memory import size_text
@@ -95,6 +96,5 @@ def mmu_comparison(found: Any, ax: Axes | None = None, *, value: str | None = No
         nothing_to_draw(ax, "The steady state is unknown: use Mmu.replay for machines that evict pages.")
     elif not np.isfinite(lines).any():
         nothing_to_draw(ax, "The trace has no accesses: compare with at least one.")
-    if title:
-        ax.set_title(title, fontsize="medium")
+    entitle(ax, title)
     return ax

@@ -51,7 +51,7 @@ def page_walk(translation: Any, ax: Axes | None = None) -> Axes:
     for level, step in tables:
         _table(ax, columns[level], step, translation, last=step is translation.steps[-1])
         if level > begin:
-            _arrow(ax, (columns[level - 1] + 1.22, 2.5), (columns[level], 2.95), style.BLUE)
+            style.arrow(ax, (columns[level - 1] + 1.22, 2.5), (columns[level], 2.95), style.BLUE)
     _skipped(ax, translation, columns, begin)
     _result(ax, translation, columns, bool(tables))
     ax.set(xlim=(-0.1, columns[-1] + 1.55), ylim=(-0.35, 6.1))
@@ -66,13 +66,7 @@ def _rectangle(ax: Axes, x: float, y: float, width: float, height: float, color:
 
 
 def _middle(ax: Axes, x: float, y: float, text: str, **options: Any) -> None:
-    settings: dict[str, Any] = {"ha": "center", "va": "center", "fontsize": style.SMALL, "zorder": 4}
-    ax.text(x, y, text, **settings | options)
-
-
-def _arrow(ax: Axes, start: tuple[float, float], end: tuple[float, float], color: str) -> None:
-    arrow = {"arrowstyle": "-|>", "color": color, "linewidth": 1.2, "shrinkA": 0, "shrinkB": 0}
-    ax.annotate("", end, start, arrowprops=arrow, zorder=3)
+    style.centred(ax, x, y, text, zorder=4, **options)
 
 
 def _tint(color: str, share: float = 0.16) -> str:
@@ -113,7 +107,7 @@ def _table(ax: Axes, x: float, step: Any, translation: Any, *, last: bool) -> No
     _middle(ax, x + 0.61, 2.99, "⋮", color=style.GREY)
     _middle(ax, x + 0.61, 1.99, "⋮", color=style.GREY)
     _middle(ax, x + 0.61, 2.5, _entry(step.entry))
-    _arrow(ax, (x + 0.28, 5.0), (x + 0.28, 2.76), color)
+    style.arrow(ax, (x + 0.28, 5.0), (x + 0.28, 2.76), color)
 
 
 def _entry(entry: Any) -> str:
@@ -138,9 +132,9 @@ def _skipped(ax: Axes, translation: Any, columns: list[float], begin: int) -> No
     where = f"table {translation.walk_cache[1]}" if translation.walk_cache is not None else _frame(translation)
     _middle(ax, end / 2, 2.5, f"{source} hit: {where}")
     for x in columns[:begin]:
-        _arrow(ax, (x + 0.28, 5.0), (x + 0.28, 2.91), style.ORANGE)
+        style.arrow(ax, (x + 0.28, 5.0), (x + 0.28, 2.91), style.ORANGE)
     if translation.walk_cache is not None:
-        _arrow(ax, (end, 2.5), (columns[begin], 2.5), style.ORANGE)
+        style.arrow(ax, (end, 2.5), (columns[begin], 2.5), style.ORANGE)
 
 
 def _frame(translation: Any) -> str:
@@ -155,7 +149,7 @@ def _result(ax: Axes, translation: Any, columns: list[float], walked: bool) -> N
     if translation.physical_address is None:
         _rectangle(ax, reached, 0.35, x + 1.5 - reached, 0.55, style.VERMILLION, _tint(style.VERMILLION))
         _middle(ax, (reached + x + 1.5) / 2, 0.62, f"{translation.fault} fault: {translation.denial}")
-        _arrow(ax, (reached + 0.61, 2.25 if walked else 5.0), (reached + 0.61, 0.91), style.VERMILLION)
+        style.arrow(ax, (reached + 0.61, 2.25 if walked else 5.0), (reached + 0.61, 0.91), style.VERMILLION)
         return
     color = style.PURPLE
     _rectangle(ax, entry, 0.35, 1.5, 0.55, color, _tint(color))
@@ -165,12 +159,12 @@ def _result(ax: Axes, translation: Any, columns: list[float], walked: bool) -> N
     _middle(ax, entry + 0.75, 0.16, "frame", color=style.GREY)
     _middle(ax, x + 0.75, 0.16, "offset", color=style.GREY)
     _middle(ax, entry - 0.1, 0.62, f"physical {translation.physical_address:#x} =", ha="right")
-    _arrow(ax, (x + 0.75, 5.0), (x + 0.75, 0.91), style.GREEN)
+    style.arrow(ax, (x + 0.75, 5.0), (x + 0.75, 0.91), style.GREEN)
     start = (reached + 0.61, 2.25 if walked else 2.1)
     label = None
     if walked and not translation.steps[-1].entry.present:
         label = f"{translation.fault} fault"
-    _arrow(ax, start, (entry + 0.61, 0.91), style.VERMILLION if label else color)
+    style.arrow(ax, start, (entry + 0.61, 0.91), style.VERMILLION if label else color)
     if label:
         _middle(ax, start[0] + 0.1, 1.55, label, ha="left", color=style.VERMILLION)
 

@@ -159,7 +159,7 @@ def memory_layout(memory: ContiguousMemory | PagedMemory, ax: Axes | None = None
     per_unit = style.characters(ax) / memory.size
     for start, size, _, owner in pieces:
         if size * per_unit > 1.4 * len(name := shortened(owner, 20)):
-            ax.text(start + size / 2, 0.5, name, color="white", ha="center", va="center", fontsize=style.SMALL)
+            style.centred(ax, start + size / 2, 0.5, name, color="white")
     ax.set(xlim=(0, float(memory.size)), ylim=(0, 1), yticks=[], xlabel="address (units)")
     count_ticks(ax.xaxis)
     entitle(ax, title)

@@ -6,8 +6,11 @@ import math
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any, cast
 
+import numpy as np
+
 from ... import units
 from ..._support._expect import FLAG, MAPPING, NONE, expect, instance_of
+from ...cluster import Cluster
 from ...cluster.nodes.portrait import LogSummary, NodeSummary
 from ..common import _arguments as given
 from ..common import _style as style
@@ -18,8 +21,6 @@ from ._logs import draw_boxes
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
-
-    from ...cluster import Cluster
 
 #: Fill colour of a node by `NodeSummary.tone`. Roles without a tone take a colour from `ROLES`.
 TONES = {"leading": style.BLUE, "running": style.ORANGE, "good": style.GREEN, "bad": style.PURPLE, "calm": "#F6F7F9"}
@@ -65,8 +66,6 @@ def cluster_ring(
     >>> raft.run_until(raft.has_leader)
     >>> ax = dl.plot.cluster_ring(raft)
     """
-    from ...cluster import Cluster  # only this plot needs the simulator
-
     expect(instance_of(Cluster), cluster=cluster)
     expect(MAPPING, NONE, sent=sent)
     expect(FLAG, logs=logs)
@@ -83,10 +82,9 @@ def cluster_ring(
     ax.spines[:].set_visible(False)
     positions = _node_columns.positions(columns) if columns else _positions(cluster)
     positions |= {name: positions[cluster._host_of(name)] for name in cluster._view.names}
-    waiting = cluster._view.pending()
     _draw_cuts(ax, cluster, positions)
     times = _send_times(cluster) if sent is None else {id: style.seconds(it, "sent") for id, it in sent.items()}
-    _draw_messages(ax, cluster, positions, waiting, times)
+    _draw_messages(ax, cluster, positions, times)
     if columns:
         roles = _role_colours(summaries)
         colours = {name: TONES.get(it.tone) or roles.get(it.role, TONES["calm"]) for name, it in summaries.items()}
@@ -199,15 +197,12 @@ def _draw_cuts(ax: Axes, cluster: Cluster, positions: Mapping[str, tuple[float, 
 
 
 def _draw_messages(
-    ax: Axes,
-    cluster: Cluster,
-    positions: Mapping[str, tuple[float, float]],
-    waiting: Any,
-    sent: Mapping[int, float],
+    ax: Axes, cluster: Cluster, positions: Mapping[str, tuple[float, float]], sent: Mapping[int, float]
 ) -> None:
-    import numpy as np
-
-    in_flight = [row for row in waiting if row["kind"] == "message" and positions[row["src"]] != positions[row["dst"]]]
+    waiting = cluster._view.pending()
+    in_flight: list[Any] = [
+        row for row in waiting if row["kind"] == "message" and positions[row["src"]] != positions[row["dst"]]
+    ]
     colours = colours_of(np.asarray([row["label"] for row in in_flight], np.str_)) if in_flight else {}
     for row in in_flight:
         (x0, y0), (x1, y1) = positions[row["src"]], positions[row["dst"]]
@@ -217,13 +212,8 @@ def _draw_messages(
         ux, uy = (x1 - x0) / length, (y1 - y0) / length
         along, bend = RADIUS + share * (length - 2 * RADIUS), 0.28 * share * (1 - share) * length
         colour = colours.get(row["label"], style.GREY)
-        ax.annotate(
-            "",
-            (x0 + ux * along + uy * bend, y0 + uy * along - ux * bend),
-            (x0 + ux * (along - 0.16) + uy * bend, y0 + uy * (along - 0.16) - ux * bend),
-            arrowprops={"arrowstyle": "-|>", "color": colour, "linewidth": 1.2, "shrinkA": 0, "shrinkB": 0},
-            zorder=3,
-        )
+        tail, head = ((x0 + ux * at + uy * bend, y0 + uy * at - ux * bend) for at in (along - 0.16, along))
+        style.arrow(ax, tail, head, colour)
     for label in dict.fromkeys(row["label"] for row in in_flight):
         ax.plot([], [], ">-", color=colours.get(label, style.GREY), markersize=4, label=label)
     style.legend(ax, loc="upper right", bbox_to_anchor=(1.0, 1.02))

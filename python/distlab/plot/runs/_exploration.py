@@ -214,16 +214,7 @@ def _arrows(ax: Axes, place: Any, source: Any, target: Any, colour: str, name: s
             style.write(ax, "\u21ba", tuple(place[a]), (5, -3), color=colour, fontsize=style.SMALL + 2)
             continue
         bend = 0.0 if place[b, 0] == place[a, 0] + 1 else 0.25
-        arrow = {
-            "arrowstyle": "-|>",
-            "color": colour,
-            "linewidth": 0.8,
-            "shrinkA": 4,
-            "shrinkB": 4,
-            "alpha": 0.7,
-            "connectionstyle": f"arc3,rad={bend}",
-        }
-        ax.annotate("", place[b], place[a], arrowprops=arrow, zorder=1)
+        style.arrow(ax, place[a], place[b], colour, gap=4, bend=bend, linewidth=0.8, alpha=0.7).set_zorder(1)
         if i == 0:
             ax.plot([], [], color=colour, label=name)
     if not any(a != b for a, b in zip(source.tolist(), target.tolist(), strict=True)):
@@ -261,7 +252,7 @@ def behavior(found: Any, ax: Axes | None = None) -> Axes:
             changed = x > 0 and columns[x - 1].get(name, "") != text
             if changed:
                 ax.axvspan(x - 0.5, x + 0.5, *_band(y, len(names)), color=style.SKY, alpha=0.35, linewidth=0)
-            ax.text(x, y, text, ha="center", va="center", fontsize=style.SMALL)
+            style.centred(ax, x, y, text)
         if x > 0:
             above = ("data", "axes fraction")
             style.write(ax, _brief(found.actions[x - 1]), (x - 0.5, 1.0), (0, 4), above, ha="center")

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import math
+import re
+import textwrap
 from collections.abc import Collection, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, cast
 
@@ -123,7 +125,6 @@ def history_intervals(
     lanes.sort(key=_natural_key)
     ax = style.axes(ax, (7.2, 0.9 + 0.52 * (len(lanes) or 3)))
     ax.set_xlim(low - margin, high + 2 * margin)
-    ax.set_ylim(max(len(lanes), 1) - 0.4, -0.6)
     for row in rows:
         lane = lanes.index(str(column["process"][row]))
         stop = end[row] if math.isfinite(end[row]) else high + 2 * margin
@@ -135,9 +136,7 @@ def history_intervals(
         if row in dots:
             ax.plot([dots[row]] * 2, [lane - 0.25, lane + 0.25], color=style.BLACK, linewidth=1.2)
             ax.plot([dots[row]], [lane], "o", color=style.BLACK, markersize=4)
-    ax.set_yticks(range(len(lanes)), lanes)
-    ax.tick_params(axis="y", length=0)
-    ax.spines["left"].set_visible(False)
+    style.name_rows(ax, lanes, has_spine=False)
     ax.set_xlabel("time (s)")
     if not len(history):
         nothing_to_draw(ax, why_no_operations(source))
@@ -148,8 +147,6 @@ def history_intervals(
 
 def _natural_key(name: str) -> tuple[Any, ...]:
     """Return a sort key that compares embedded numbers by value, so that c2 sorts before c10."""
-    import re
-
     return tuple((0, int(it), "") if it.isdigit() else (1, 0, it) for it in re.split(r"(\d+)", name) if it)
 
 
@@ -278,7 +275,7 @@ def verdict(verdict: Verdict, ax: Axes | None = None) -> Axes:
         ax = history_intervals(verdict.history, ax)
     ax.set_title(verdict._headline, fontsize=10, loc="left")
     if verdict.reason:
-        style.caption(ax, _wrapped(verdict.reason))
+        style.caption(ax, textwrap.fill(verdict.reason, 95))
     return ax
 
 
@@ -291,12 +288,6 @@ def _shown_rows(verdict: Verdict) -> list[int]:
     distance = np.abs(begin[rows] - begin[verdict.culprits[0] if verdict.culprits else -1])
     near = rows[np.argsort(distance, kind="stable")[:_NEAR]]
     return sorted(list(dict.fromkeys([*verdict.culprits[:LIMIT], *near.tolist()]))[:LIMIT])
-
-
-def _wrapped(text: str, width: int = 95) -> str:
-    import textwrap
-
-    return "\n".join(textwrap.wrap(text, width))
 
 
 def _linearization_points(history: History, order: Sequence[int]) -> dict[int, float]:
@@ -370,29 +361,28 @@ def transaction_cycle(verdict: Verdict, ax: Axes | None = None) -> Axes:
     ax.set_axis_off()
     name = f": {verdict.anomaly}" if verdict.anomaly else ""
     ax.set_title(f"{verdict.model} fails{name}", fontsize=10, loc="left")
-    style.caption(ax, _wrapped(verdict.reason))
+    style.caption(ax, textwrap.fill(verdict.reason, 95))
     return ax
 
 
 def _box(ax: Axes, history: History, row: int, at: tuple[float, float], on_cycle: bool) -> Text:
     op = history[row]
     status = {"ok": "", "fail": " (aborted)", "info": " (unknown)"}[op.status]
-    text = f"{history.native.name(row)}{status}\n" + _wrapped(short(op), 26)
+    text = f"{history.native.name(row)}{status}\n" + textwrap.fill(short(op), 26)
     box = {"boxstyle": "round,pad=0.4", "facecolor": "white", "edgecolor": style.BLACK if on_cycle else style.GREY}
-    return ax.text(*at, text, ha="center", va="center", fontsize=style.SMALL, bbox=box, zorder=3)
+    return style.centred(ax, *at, text, bbox=box, zorder=3)
 
 
 def _edge(ax: Axes, source: Text, target: Text, kind: str, bend: float) -> None:
     """Draw an arrow between the borders of two boxes. It is drawn after them, when their sizes are known."""
     colour = _EDGE.get(kind, style.BLACK)
     start, stop = source.get_position(), target.get_position()
-    ends = {"patchA": source.get_bbox_patch(), "patchB": target.get_bbox_patch(), "shrinkA": 2, "shrinkB": 2}
-    arrow = {"arrowstyle": "-|>", "color": colour, "linewidth": 1.4, "connectionstyle": f"arc3,rad={bend}"}
-    ax.annotate("", stop, start, arrowprops=arrow | ends, zorder=3.5)
+    ends = {"patchA": source.get_bbox_patch(), "patchB": target.get_bbox_patch()}
+    style.arrow(ax, start, stop, colour, gap=2, bend=bend, linewidth=1.4, **ends).set_zorder(3.5)
     (x0, y0), (x1, y1) = start, stop
     middle = ((x0 + x1) / 2 + bend * (y1 - y0) / 2, (y0 + y1) / 2 - bend * (x1 - x0) / 2)
     box = {"facecolor": "white", "edgecolor": "none", "pad": 1.5}
-    ax.text(*middle, kind, color=colour, fontsize=style.SMALL, ha="center", va="center", bbox=box, zorder=4)
+    style.centred(ax, *middle, kind, color=colour, bbox=box, zorder=4)
 
 
 #: The column and row of each consistency model in the plot of the hierarchy.
@@ -461,15 +451,14 @@ def ladder(classification: Classification, ax: Axes | None = None) -> Axes:
     for model, weaker in classification.implies.items():
         for other in weaker:
             if other in classification and _implies_directly(classification, model, other):
-                arrow = {"arrowstyle": "-|>", "color": style.GREY, "linewidth": 0.8, "shrinkA": 9, "shrinkB": 9}
-                ax.annotate("", _at(other), _at(model), arrowprops=arrow, zorder=1)
+                style.arrow(ax, _at(model), _at(other), style.GREY, gap=9, linewidth=0.8).set_zorder(1)
     colours = {"holds": style.GREEN, "fails": style.VERMILLION}
     signs = {"holds": "\N{CHECK MARK} ", "fails": "\N{BALLOT X} ", "unknown": "? ", "vacuous": "\N{EMPTY SET} "}
     for model, it in classification.items():
         colour = colours.get(it._outcome, style.GREY)
         box = {"boxstyle": "round,pad=0.3", "facecolor": colour, "edgecolor": "none", "alpha": 0.95}
         text = signs[it._outcome] + model
-        ax.text(*_at(model), text, color="white", fontsize=style.SMALL, ha="center", va="center", bbox=box, zorder=2)
+        style.centred(ax, *_at(model), text, color="white", bbox=box, zorder=2)
     xs = [_POSITIONS[model][0] for model in classification] or [0]
     ax.set(xlim=(min(xs) - 0.6, max(xs) + 0.6), ylim=(-rows - 0.5, 0.5))
     ax.set_axis_off()

@@ -175,8 +175,7 @@ class Lanes:
         room = (end - start) / (self.right - self.left) * style.characters(self.ax)
         words = next((it for it in (f"term {span.term}", str(span.term)) if room > 1.4 * len(it) + 1), None)
         if words is not None:
-            place: dict[str, Any] = {"ha": "center", "va": "center_baseline", "zorder": 6}
-            self.ax.text((start + end) / 2, row, words, color="white", fontsize=style.SMALL, **place)
+            style.centred(self.ax, (start + end) / 2, row, words, color="white", va="center_baseline", zorder=6)
 
     # -- partitions and cut links ---------------------------------------------------------------------
 

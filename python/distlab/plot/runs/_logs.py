@@ -154,4 +154,4 @@ def draw_boxes(
         if words:
             text = f"{text}\n{log.words(content)}"
         ink = style.ink_on(appearance["facecolor"])
-        ax.text(*middle, text, ha="center", va="center", color=ink, fontsize=fontsize, zorder=4)
+        style.centred(ax, *middle, text, color=ink, fontsize=fontsize, zorder=4)

@@ -367,8 +367,7 @@ def _write_labels(lanes: Lanes, bars: Sequence[_Bar], hidden_by: Collection[str]
         start, end = max(zip(edges[::2], edges[1::2], strict=True), key=lambda it: it[1] - it[0])
         text = _fitted(bar.phase.text, int((end - start) / per_character), lanes.pitch * BAR >= 15)
         if text:
-            place: dict[str, Any] = {"ha": "center", "va": "center", "linespacing": 0.95, "zorder": 6}
-            lanes.ax.text((start + end) / 2, row, text, fontsize=style.SMALL - 1, **place)
+            style.centred(lanes.ax, (start + end) / 2, row, text, fontsize=style.SMALL - 1, linespacing=0.95, zorder=6)
 
 
 def _fitted(text: str, room: int, has_two_lines: bool) -> str:

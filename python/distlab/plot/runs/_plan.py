@@ -122,12 +122,10 @@ def _draw_episodes(episodes: Sequence[tuple[float, float, Any]], ax: Axes | None
         lanes.setdefault(hit[0] if len(hit) == 1 else NETWORK, []).append((start, min(stop, end), kind))
     names = sorted(lanes, key=lambda name: (name == NETWORK, len(name), name))
     ax = style.axes(ax, (7.2, 0.9 + 0.42 * max(len(names), 2)))
-    ax.set(xlim=(0, end), ylim=(max(len(names), 1) - 0.4, -0.6), xlabel="time (s)")
+    ax.set(xlim=(0, end), xlabel="time (s)")
     for lane, name in enumerate(names):
         _lane(ax, lane, lanes[name])
-    ax.set_yticks(range(len(names)), names)
-    ax.tick_params(axis="y", length=0)
-    ax.spines["left"].set_visible(False)
+    style.name_rows(ax, names, has_spine=False)
     _draw_legend(ax, {kind for bars in lanes.values() for _, _, kind in bars})
     return ax
 
@@ -166,7 +164,7 @@ def _lane(ax: Axes, lane: int, bars: list[tuple[float, float, str]]) -> None:
         words = kind.replace("_", " ")
         if height > 0.3 and width / (right - left) * style.characters(ax) > len(words) + 1:
             centre = (start + width / 2, top + height / 2)
-            ax.text(*centre, words, ha="center", va="center", color="white", fontsize=style.SMALL - 1)
+            style.centred(ax, *centre, words, color="white", fontsize=style.SMALL - 1)
 
 
 def _draw_legend(ax: Axes, kinds: set[str]) -> None:
@@ -174,5 +172,4 @@ def _draw_legend(ax: Axes, kinds: set[str]) -> None:
 
     families = {_family(kind) for kind in kinds}
     handles = [Patch(color=colour, alpha=0.85, label=name) for name, (colour, _) in COLOURS.items() if name in families]
-    if handles:
-        style.legend(ax, handles=handles, loc="lower left", bbox_to_anchor=(0, 1), ncols=len(handles), handlelength=1)
+    style.legend(ax, handles=handles, loc="lower left", bbox_to_anchor=(0, 1), ncols=len(handles), handlelength=1)

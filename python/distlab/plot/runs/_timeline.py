@@ -19,7 +19,7 @@ from ..common import _style as style
 from ..common._empty import nothing_to_draw
 from ..common._records import column, columns_of
 from ..common._sources import NOT_RUN, TRACE_OFF
-from ..common._text import legend, literal_text
+from ..common._text import literal_text
 from ._lanes import MIN_VISIBLE_WIDTH, ROLE_STYLES, Lanes
 from ._run import DOWN, PAUSED, Run
 
@@ -210,15 +210,13 @@ def _of_roles(columns: Mapping[str, Any], ax: Axes | None, faults: Any, until: f
     end = last + max(0.05 * last, 1e-3) if until is None else until
     ax = style.axes(ax, (7.2, 0.9 + 0.36 * max(len(names), 2)))
     begin = float(time.min(initial=0.0))
-    ax.set(xlim=(begin, end if end > begin else begin + 1e-3), ylim=(max(len(names), 1) - 0.4, -0.6))
+    ax.set(xlim=(begin, end if end > begin else begin + 1e-3))
     colours = _role_styles(role)
     seen: set[str] = set()
     for lane, it in enumerate(lanes):
         mine = np.flatnonzero(node == it)
         seen |= _lane(ax, lane, time[mine], role[mine], term[mine], end, colours)
-    ax.set_yticks(range(len(names)), names)
-    ax.tick_params(axis="y", length=0)
-    ax.spines["left"].set_visible(False)
+    style.name_rows(ax, names, has_spine=False)
     ax.set(xlabel="time (s)")
     style.shade_faults(ax, faults)
     _draw_legend(ax, [name for name in colours if name in seen], colours)
@@ -279,15 +277,7 @@ def _write_term(ax: Axes, lane: int, start: float, stop: float, term: int, width
     room = (stop - start) / width * style.characters(ax)
     for words in (text, str(term)):
         if room > len(words) + 1:
-            ax.text(
-                (start + stop) / 2,
-                lane,
-                words,
-                color="white",
-                fontsize=style.SMALL,
-                ha="center",
-                va="center_baseline",
-            )
+            style.centred(ax, (start + stop) / 2, lane, words, color="white", va="center_baseline")
             return
     ax.text(start, lane - 0.38, str(term), color=style.BLUE, fontsize=style.SMALL - 1, ha="left", va="bottom")
 
@@ -296,5 +286,4 @@ def _draw_legend(ax: Axes, roles: list[str], styles: dict[str, dict[str, Any]]) 
     from matplotlib.patches import Patch
 
     patches = [Patch(**styles[name], label=name) for name in roles]
-    if patches:
-        legend(ax, handles=patches, frameon=False, fontsize=style.SMALL, loc="center left", bbox_to_anchor=(1.0, 0.5))
+    style.legend(ax, handles=patches, loc="center left", bbox_to_anchor=(1.0, 0.5))

@@ -82,8 +82,7 @@ def segments(segments: Sequence[Any] | Cluster, ax: Axes | None = None, *, seed:
         colour = (
             style.VERMILLION if lost else style.BLUE if it.bytes else style.GREY if it.flags == "A" else style.BLACK
         )
-        arrow = {"arrowstyle": "-" if lost else "->", "color": colour, "shrinkA": 0, "shrinkB": 0, "linewidth": 1.2}
-        ax.annotate("", tip, (begin, top), arrowprops=arrow)
+        style.arrow(ax, (begin, top), tip, colour, arrowstyle="-" if lost else "->")
         if lost:
             ax.plot(*tip, marker="x", color=colour, markersize=6)
         ack = "" if it.ack is None else f", ack {it.ack}"
@@ -206,10 +205,8 @@ def call_stack(stack: Sequence[Any], ax: Axes | None = None, *, seed: int | None
             ha="left" if edge == "start" else "right",
             va="center",
         )
-    ax.set(yticks=range(len(stack)), yticklabels=[f"{it.layer} ({it.side})" for it in stack], xlabel="time (ms)")
-    ax.set_ylim(len(stack) - 0.4, -0.6)
-    ax.spines["left"].set_visible(False)
-    ax.tick_params(axis="y", length=0)
+    style.name_rows(ax, [f"{it.layer} ({it.side})" for it in stack], has_spine=False)
+    ax.set_xlabel("time (ms)")
     style.caption(ax, getattr(stack, "name", None), style.seed_text(seed))
     if not any(it.end == it.end for it in stack):
         nothing_to_draw(ax, "No layer has finished with this call. Run the cluster until the call has a response.")

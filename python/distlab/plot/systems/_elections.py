@@ -106,7 +106,7 @@ def election_figure(
             label=label,
         )
     if points:
-        ax.plot([], [], "o", color=style.BLACK, markerfacecolor="white", markersize=6, label="published")
+        style.circles(ax, [], [], style.BLACK, 6, label="published")
     if not points and not any(np.isfinite(np.asarray(it, dtype=np.float64)).any() for it in curves.values()):
         ax.set_xlim(1e-2, 1)
         nothing_to_draw(ax, "No trial has elected a leader. Pass the times of some trials, or let them run longer.")

@@ -101,10 +101,8 @@ def suspicions(quality: Quality | DetectingCluster, ax: Axes | None = None) -> A
         top = names.index(str(subject)) - 0.4 + height * names.index(str(observer))
         colour = style.VERMILLION if wrong else style.BLUE
         _bar(ax, top, 0.8 * height, start, quality.until if np.isnan(end) else end, colour)
-    ax.set(xlim=(0, quality.until or 1), ylim=(len(names) - 0.4, -0.6), xlabel="time (s)")
-    ax.set_yticks(range(len(names)), names)
-    ax.tick_params(axis="y", length=0)
-    ax.spines["left"].set_visible(False)
+    ax.set(xlim=(0, quality.until or 1), xlabel="time (s)")
+    style.name_rows(ax, names, has_spine=False)
     _add_legend(ax)
     if not len(found["start"]) and not len(down["start"]):
         reason = f"No node has crashed or been suspected until {quality.until:g} s."

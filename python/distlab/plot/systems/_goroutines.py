@@ -107,10 +107,9 @@ def goroutines(found: Timeline, ax: Axes | None = None, *, by: str | None = None
         if by == "goroutine" and len(found) <= 2_000:
             _pauses(ax, row, start[in_row], end[in_row], found.why[in_row], span)
     names = [_name(found, by, int(it)) for it in kinds]
-    ax.set_yticks(range(len(kinds)), names)
+    style.name_rows(ax, names)
     label = "steps" if (found.why == "stepped").any() else "turns (logical time)" if timeless else "time (s)"
-    ax.set(xlabel=label, ylim=(max(len(kinds), 1) - 0.4, -0.6), xlim=(0 if timeless else -span / 100, span * 1.02 or 1))
-    ax.tick_params(axis="y", length=0)
+    ax.set(xlabel=label, xlim=(0 if timeless else -span / 100, span * 1.02 or 1))
     style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
     if not len(found):
         nothing_to_draw(ax, "The timeline is empty: no goroutine has had a turn. Run the program first.")
@@ -152,9 +151,8 @@ def _cores(found: Timeline, ax: Axes | None, title: str | None) -> Axes:
     for thread in np.unique(columns["thread"])[:12].tolist():
         colour = style.PALE if thread < 0 else style.PALETTE[thread % len(style.PALETTE)]
         ax.plot([], [], "s", color=colour, label="other programs" if thread < 0 else f"thread {thread}")
-    ax.set_yticks(range(len(kinds)), [f"core {it}" for it in kinds])
-    ax.set(xlabel="time (s)", ylim=(len(kinds) - 0.4, -0.6), xlim=(0, max(float(columns["end"].max()), 1e-9)))
-    ax.tick_params(axis="y", length=0)
+    style.name_rows(ax, [f"core {it}" for it in kinds])
+    ax.set(xlabel="time (s)", xlim=(0, max(float(columns["end"].max()), 1e-9)))
     style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
     entitle(ax, title)
     return ax
@@ -200,8 +198,8 @@ def interleaving(found: Interleaving, ax: Axes | None = None, *, title: str | No
         words = step.what.replace(" ", "\n", 1)
         style.write(ax, words, (column + 1, row), (0, 0), ha="center", va="center", color="white", fontsize=7)
     names = [f"{number} {functions.get(number, '')}".strip() if number else "timers" for number in rows]
-    ax.set_yticks(range(len(rows)), names)
-    ax.set(xlabel="step", xlim=(0.5, max(len(steps), 1) + 0.5), ylim=(max(len(rows), 1) - 0.4, -0.6))
+    style.name_rows(ax, names)
+    ax.set(xlabel="step", xlim=(0.5, max(len(steps), 1) + 0.5))
     ax.set_xticks(range(1, len(steps) + 1))
     ax.tick_params(length=0)
     if len(found) > len(steps):
@@ -256,9 +254,8 @@ def tasks(found: Threads, ax: Axes | None = None, *, title: str | None = None) -
     for run in found.runs if len(found.runs) <= _MAX_LABELS else ():
         middle = ((run.start + run.end) / 2, run.core)
         style.write(ax, run.task, middle, (0, 0), ha="center", va="center", color="white")
-    ax.set_yticks(range(found.cores), [f"core {it}" for it in range(found.cores)])
-    ax.set(xlabel="time (s)", ylim=(found.cores - 0.4, -0.6), xlim=(0, found.makespan or 1))
-    ax.tick_params(axis="y", length=0)
+    style.name_rows(ax, [f"core {it}" for it in range(found.cores)])
+    ax.set(xlabel="time (s)", xlim=(0, found.makespan or 1))
     style.caption(ax, f"{number_text(found.makespan)} s", f"{found.utilization:.0%} busy")
     if not found.runs:
         nothing_to_draw(ax, 'No task has used a core. Give the tasks steps such as ("cpu", "1s").')

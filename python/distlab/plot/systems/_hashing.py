@@ -104,7 +104,7 @@ def ring(
     for start, stop, name in arcs if named else ():
         if (stop - start) > 0.025:
             x, y = _at((start + stop) / 2, (_INNER + _OUTER) / 2)
-            ax.text(x, y, name, color="white", ha="center", va="center", fontsize=style.SMALL, fontweight="bold")
+            style.centred(ax, x, y, name, color="white", fontweight="bold")
     if before is not None:
         _draw_previous_owners(ax, ring, before, colours)
     if len(ring.positions) <= 16:
@@ -114,7 +114,7 @@ def ring(
     if not named:
         _draw_legend(ax, [name for name in known if name in ring], colours, title)
     elif title:
-        ax.text(0, 0, title, ha="center", va="center", fontsize=style.SMALL + 1)
+        style.centred(ax, 0, 0, title, fontsize=style.SMALL + 1)
     return ax
 
 
@@ -322,13 +322,7 @@ def vnode_balance(
         ax.plot(jitter, each, ".", color=style.SKY, markersize=3, zorder=2)
         # The root mean square matches the theory; the mean of the deviations would be slightly lower.
         mean = math.sqrt(float((each**2).mean()))
-        mark: dict[str, Any] = {
-            "color": style.BLUE,
-            "markerfacecolor": "white",
-            "markersize": 6,
-            "markeredgewidth": 1.4,
-        }
-        ax.plot(v, mean, "o", zorder=3, label=None if i else label or "rings", **mark)
+        style.circles(ax, v, mean, style.BLUE, 6, markeredgewidth=1.4, zorder=3, label=None if i else label or "rings")
     ax.set(xscale="log", yscale="log", xlabel="virtual nodes per server", ylabel="standard deviation / mean of load")
     ax.set_xticks(list(tables), [str(v) for v in tables])
     ax.minorticks_off()
@@ -427,16 +421,9 @@ def dynamo_efficiency(figure: DynamoFigure, ax: Axes | None = None) -> Axes:
         ax.plot(x, y, color=colour, linewidth=1.6, label=names[strategy])
         known = np.isfinite(figure.published[rows])
         has_published |= bool(known.any())
-        mark: dict[str, Any] = {
-            "color": colour,
-            "markerfacecolor": "white",
-            "markersize": 5.5,
-            "markeredgewidth": 1.4,
-            "zorder": 4,
-        }
-        ax.plot(x[known], figure.published[rows][known], "o", **mark)
+        style.circles(ax, x[known], figure.published[rows][known], colour, 5.5, markeredgewidth=1.4, zorder=4)
     if has_published:
-        ax.plot([], [], "o", color=style.BLACK, markerfacecolor="white", markersize=5.5, label="published")
+        style.circles(ax, [], [], style.BLACK, 5.5, label="published")
     ax.set(xscale="log", ylim=(0.4, 1.01), ylabel="efficiency (mean / highest load)")
     ax.set_xlabel("size of the metadata (tokens, or partitions)")
     sizes = sorted(set(figure.metadata.tolist()))
@@ -504,11 +491,10 @@ def comparison(found: Comparison, ax: Axes | None = None) -> Axes:
         panel.margins(x=0.12)
         panel.tick_params(axis="x", labelsize=style.SMALL)
     for panel in panels:
-        panel.set_yticks(rows, found.scheme)
-        panel.tick_params(axis="y", length=0, labelleft=panel is balance)
+        style.name_rows(panel, list(found.scheme))
+        panel.tick_params(axis="y", labelleft=panel is balance)
         panel.title.set_fontsize(style.SMALL + 2)
         panel.grid(axis="x", color="0.92")
-        panel.set_ylim(len(rows) - 0.4, -0.6)
     style.caption(memory, f"{found.nodes} servers", f"{found.keys:,} keys")
     return ax
 
@@ -642,15 +628,7 @@ def _pruned(
     for node, (x, y) in positions.items():
         if node[0] < depth and not compared[node]:
             ax.fill([x, x - 0.3, x + 0.3], [y, y + 0.62, y + 0.62], color=style.PALE, linewidth=0, zorder=0.5)
-            if depth - node[0] > 0:
-                count = 2 ** (depth - node[0])
-                offset: dict[str, Any] = {
-                    "ha": "center",
-                    "va": "center",
-                    "fontsize": style.SMALL - 1,
-                    "color": style.GREY,
-                }
-                ax.text(x, y + 0.5, f"{count:,}", **offset)
+            style.centred(ax, x, y + 0.5, f"{2 ** (depth - node[0]):,}", fontsize=style.SMALL - 1, color=style.GREY)
 
 
 def _nodes(
@@ -674,13 +652,7 @@ def _nodes(
             "edgecolor": "white",
             "linewidth": 0.6,
         }
-        appearance: dict[str, Any] = {
-            "ha": "center",
-            "va": "center",
-            "family": "monospace",
-            "fontsize": style.SMALL - 1,
-        }
-        ax.text(x, y, text, color=ink, bbox=box, zorder=2, **appearance)
+        style.centred(ax, x, y, text, color=ink, bbox=box, zorder=2, family="monospace", fontsize=style.SMALL - 1)
 
 
 def _leaf_keys(ax: Axes, positions: Mapping[_Node, tuple[float, float]], tree: MerkleTree, diff: TreeDiff) -> None:
@@ -699,12 +671,4 @@ def _descent_legend(ax: Axes, is_whole: bool) -> None:
         ax.plot([], [], "o", color=colour, markersize=6.5, label=name)
     rest = "not compared" if is_whole else "not compared (leaves)"
     ax.plot([], [], "o" if is_whole else "^", color=style.PALE, markersize=6.5, label=rest)
-    ax.legend(
-        frameon=False,
-        fontsize=style.SMALL,
-        loc="upper center",
-        bbox_to_anchor=(0.5, 0.0),
-        ncols=3,
-        handletextpad=0.1,
-        columnspacing=1.2,
-    )
+    style.legend(ax, loc="upper center", bbox_to_anchor=(0.5, 0.0), ncols=3, handletextpad=0.1, columnspacing=1.2)

@@ -98,16 +98,9 @@ def _by_machine(ax: Axes, tasks: Mapping[str, Any], nodes: Sequence[str], ends: 
         ax.barh(top - 0.2, end - start, 0.38, start, **appearance)
         room = 60 * (end - start) / max(float(np.max(ends)), 1e-9)
         if room > 0.7 * max(len(str(tasks["task"][at])), 2):
-            text: dict[str, Any] = {
-                "ha": "center",
-                "va": "center",
-                "fontsize": style.SMALL - 1,
-                "color": "white" if is_valid else "black",
-            }
-            ax.text((start + end) / 2, top - 0.2, str(tasks["task"][at]), clip_on=True, **text)
-    ax.set_yticks(range(len(nodes)), nodes)
-    ax.set_ylim(len(nodes) - 0.4, -0.6)
-    ax.tick_params(axis="y", length=0)
+            ink, name = "white" if is_valid else "black", str(tasks["task"][at])
+            style.centred(ax, (start + end) / 2, top - 0.2, name, fontsize=style.SMALL - 1, color=ink, clip_on=True)
+    style.name_rows(ax, nodes)
 
 
 def _mark_outages(ax: Axes, run: Run, nodes: Sequence[str], start: float, end: float) -> None:

@@ -83,23 +83,16 @@ def chunk_layout(
             }
             ax.bar(servers[server], 0.8, 0.8, row - 0.4, color=colours[path], zorder=3 if is_primary else 2, **edge)
             if len(servers) <= 30:
-                text: dict[str, Any] = {
-                    "ha": "center",
-                    "va": "center",
-                    "color": "white",
-                    "fontsize": style.SMALL,
-                    "zorder": 4,
-                }
-                ax.text(servers[server], row, str(chunk.version), **text)
+                style.centred(ax, servers[server], row, str(chunk.version), color="white", zorder=4)
     for server, index in servers.items():
         if not gfs.up(server):
             ax.axvspan(
                 index - 0.48, index + 0.48, facecolor="none", edgecolor=style.GREY, hatch="xx", linewidth=0, zorder=1
             )
-    ax.set(xlim=(-0.6, len(servers) - 0.4), ylim=(len(rows) - 0.4, -0.6), xlabel="chunkserver")
+    ax.set(xlim=(-0.6, len(servers) - 0.4), xlabel="chunkserver")
     step = max(1, len(servers) // 20)
     ax.set_xticks(range(0, len(servers), step), list(servers)[::step])
-    ax.set_yticks(range(len(rows)), [f"{path} {number}" for path, number, _ in rows])
+    style.name_rows(ax, [f"{path} {number}" for path, number, _ in rows])
     ax.tick_params(length=0)
     ax.spines[:].set_visible(False)
     others = f"{len(names) - len(shown):,} other chunkservers store none of these" if len(shown) < len(names) else None

@@ -8,6 +8,7 @@ import numpy as np
 
 from ..common import _arguments as given
 from ..common import _style as style
+from ..common._bars import entitle
 from ..common._empty import nothing_to_draw
 from ..common._text import literal_text
 
@@ -59,17 +60,15 @@ def timetable(found: Timetable, ax: Axes | None = None, *, title: str | None = N
             begin, end = columns["begin_ns"][chosen] / scale, columns["end_ns"][chosen] / scale
             bars = list(zip(begin.tolist(), (end - begin).tolist(), strict=True))
             ax.broken_barh(bars, (row - 0.36, 0.72), facecolors=colour, linewidth=0)
-    ax.set_yticks(range(len(names)), ["idle" if it is None else f"process {it}" for it in names])
-    ax.set(xlabel=f"time ({unit})", ylim=(len(names) - 0.4, -0.6), xlim=(0, max(found.total_ns / scale, 1e-9)))
-    ax.tick_params(axis="y", length=0)
+    style.name_rows(ax, ["idle" if it is None else f"process {it}" for it in names])
+    ax.set(xlabel=f"time ({unit})", xlim=(0, max(found.total_ns / scale, 1e-9)))
     for label, colour in (("runs", style.BLUE), ("waits for a transfer", style.PALE)):
         ax.plot([], [], "s", color=colour, label=label)
     style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5))
     style.caption(ax, f"{found.utilisation:.0%} busy" if np.isfinite(found.utilisation) else None)
     if not found.turns:
         nothing_to_draw(ax, "No turn was recorded: schedule at least one access, with turns above 0.")
-    if title:
-        ax.set_title(title, fontsize="medium")
+    entitle(ax, title)
     return ax
 
 
