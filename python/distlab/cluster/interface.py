@@ -257,6 +257,10 @@ class ClusterInterface(ReaderInterface):
         """Return the parts, whose own guarantees a fault run checks too."""
         return {}
 
+    def _part_named(self, name: str) -> Cluster:
+        """Return a part, or this cluster if the name is empty."""
+        return self._named_parts().get(name, cast("Cluster", self))
+
     # -- drawing faults, and setting up a fault run ---------------------------------------------------
 
     def _has_lossy_network(self) -> bool:

@@ -40,4 +40,4 @@ def excerpt_of(cluster: Cluster, error: BaseException | None, title: str) -> Exc
     """Return the whole of a run that has ended with an error. For a verdict on a system's part, it is that part."""
     if not isinstance(error, ConsistencyViolation):
         return Excerpt(cluster, title)
-    return Excerpt(cluster._named_parts().get(vars(error).get("_part", ""), cluster), title, verdict=error.verdict)
+    return Excerpt(cluster._part_named(vars(error).get("_part", "")), title, verdict=error.verdict)

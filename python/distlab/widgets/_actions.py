@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from types import MappingProxyType
+from operator import methodcaller
 from typing import TYPE_CHECKING, Any
 
 from ..cluster.nodes.portrait import FAULT_VERBS
@@ -15,14 +15,8 @@ from ._systems.pool import is_pool, rate_change
 if TYPE_CHECKING:
     from ..cluster import Cluster
 
-MESSAGE_VERBS: Mapping[str, Callable[[Any, int], object]] = MappingProxyType(
-    {
-        "deliver": lambda cluster, id: cluster.deliver(id),
-        "drop": lambda cluster, id: cluster.drop(id),
-        "duplicate": lambda cluster, id: cluster.duplicate(id),
-    }
-)
-"""The actions on a message in flight, by name."""
+MESSAGE_VERBS = ("deliver", "drop", "duplicate")
+"""The actions on a message in flight, which are methods of a cluster."""
 
 NamedAction = tuple[str, Callable[[Any], object]]
 
@@ -81,7 +75,7 @@ def _message_action(verb: str, recording: Recording, index: int) -> NamedAction:
     if verb not in MESSAGE_VERBS:
         raise ParameterError("verb", verb, f"one of {', '.join(MESSAGE_VERBS)}")
     id, words = recording.message(index)
-    return f"{verb} {words}", lambda cluster: MESSAGE_VERBS[verb](cluster, id)
+    return f"{verb} {words}", methodcaller(verb, id)
 
 
 def _pending_event(cluster: Cluster, node: str, label: str) -> int:

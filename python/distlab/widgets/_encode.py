@@ -198,7 +198,7 @@ def _encode_texts(parameter: str, given: Any, rows: int) -> dict[str, Any]:
             raise ParameterError(parameter, int(row), f"a row below {rows}")
     pairs.sort(key=lambda it: int(it[0]))
     table: dict[str, int] = {}
-    words = [table.setdefault(_truncate(str(it)), len(table)) for _, it in pairs]
+    words = [table.setdefault(truncated(str(it), TEXT_LIMIT), len(table)) for _, it in pairs]
     return {
         "rows": column(np.asarray([int(row) for row, _ in pairs], np.int64)),
         "words": column(np.asarray(words, np.int64)),
@@ -207,6 +207,6 @@ def _encode_texts(parameter: str, given: Any, rows: int) -> dict[str, Any]:
     }
 
 
-def _truncate(text: str) -> str:
-    over = len(text) - TEXT_LIMIT
-    return text if over <= 0 else f"{text[:TEXT_LIMIT]}… ({over:,} characters more)"
+def truncated(text: str, limit: int) -> str:
+    """Return the first ``limit`` characters of a text, and the number of those that are left out."""
+    return text if len(text) <= limit else f"{text[:limit]}… ({len(text) - limit:,} characters more)"

@@ -81,7 +81,7 @@ class TraceRecording(Recording):
             return super()._read_all(sent_ns)
         columns, names = self._trace.columns, self._driver.names
         self._cuts.append((0, self.tables.cuts.number("[]")))
-        for node in set(self._hosts()):
+        for node in set(map(self._number, names)):
             self._add_state(node, "start")
         rows = zip(*(columns[name].tolist() for name in ("time", "kind", "node", "peer", "label", "id")), strict=True)
         for time, code, node, peer, label, id in rows:

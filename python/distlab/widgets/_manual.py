@@ -50,6 +50,7 @@ class ManualRecording(Recording):
         self._edits: list[int] = []
         super().__init__(cluster, tables, {}, start * BEAT)
         self._codes = dict(zip(KINDS, range(len(ROW_KINDS), 256), strict=False))
+        self.begin(False)
 
     @property
     def now_ns(self) -> int:

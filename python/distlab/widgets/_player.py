@@ -297,9 +297,7 @@ class Player(Picture):
 
     def _first_recording(self, cluster: Cluster, end_ns: int | None, events: int) -> Recording:
         if cluster.manual:
-            steps = ManualRecording(cluster.fork(), Tables(), 0, events)
-            steps.begin(False)
-            return steps
+            return ManualRecording(cluster.fork(), Tables(), 0, events)
         return _recorded(cluster, Tables(), end_ns, events)
 
     def _prepare(self, time_ns: int) -> bool:
@@ -493,14 +491,11 @@ class Player(Picture):
 
     def _fork(self, name: str, act: Script, index: int, position: int, time_ns: int) -> None:
         cluster, sent_ns = self._moment(index, position, time_ns)
-        root = self._branches[0]
+        root, parent = self._branches[0], self._owner(index, position, time_ns)
         if self._manual:
             steps = ManualRecording(cluster, self._tables, position, root.max_events)
-            steps.begin(False)
             steps.perform(act)
-            self._branches.append(
-                Branch(name, self._owner(index, position, time_ns), position, steps, root.max_events, None)
-            )
+            self._branches.append(Branch(name, parent, position, steps, root.max_events, None))
             return
         recording = Recording(cluster, self._tables, sent_ns)
         recording.keys = dict(self._branches[index].recording.keys)
@@ -511,7 +506,6 @@ class Player(Picture):
         span = root.recording.end_ns - (self._start_ns if time_ns < self._present_ns else self._present_ns)
         until_ns = max(root.recording.end_ns, recording.start_ns + span // 4)
         recording.run(until_ns, root.max_events)
-        parent = self._owner(index, position, time_ns)
         self._branches.append(Branch(name, parent, position, recording, root.max_events, until_ns))
 
     @staticmethod

@@ -9,6 +9,7 @@ import json
 from bisect import bisect_right
 from collections.abc import Collection, Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import TYPE_CHECKING, Any, cast
 
 import numpy as np
@@ -39,6 +40,8 @@ A frozen clock's timers, and the events that a schedule controls, are due after 
 
 TEXT_LIMIT = 300
 """The maximum length of a message's text. A longer one is truncated, and ends with the number of omitted characters."""
+
+_truncate = partial(_encode.truncated, limit=TEXT_LIMIT)
 
 PAYLOAD_LIMIT = 60
 """The number of messages of a recording whose payloads are kept, for the still image."""
@@ -348,15 +351,12 @@ class Recording(Runner):
         tables = self.tables
         self._rows.append((self.position, code, node, tables.labels.number(label), tables.texts.number(sentence)))
 
-    def _hosts(self) -> list[int]:
-        """Return the number of the node at which each node is shown."""
-        numbers = {name: number for number, name in enumerate(self._driver.names)}
-        return [numbers[self.cluster._host_of(name)] for name in numbers]
-
     def _number(self, name: str | None) -> int:
+        """Return the number of the node at which a node is shown."""
         assert name is not None
         if name not in self._numbers:
-            self._numbers = dict(zip(self._driver.names, self._hosts(), strict=True))
+            own = {node: number for number, node in enumerate(self._driver.names)}
+            self._numbers = {node: own[self.cluster._host_of(node)] for node in own}
         return self._numbers[name]
 
     def _send(self, id: int, sent_ns: int, source: int, target: int, label: str) -> None:
@@ -595,8 +595,3 @@ def _compact(value: Any) -> str:
     if isinstance(value, list | tuple):
         return ", ".join(map(_compact, value)) or "none"
     return str(value)
-
-
-def _truncate(text: str) -> str:
-    over = len(text) - TEXT_LIMIT
-    return text if over <= 0 else f"{text[:TEXT_LIMIT]}… ({over:,} characters more)"

@@ -13,7 +13,6 @@ import warnings
 from collections.abc import Generator, Iterator, Sequence
 from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -31,8 +30,6 @@ if TYPE_CHECKING:
     from ...cluster.faults.plan import Plan
 
 Wrapper = Generator[None, Any, None]
-
-PACKAGE = Path(__file__).resolve().parents[2]
 
 UNEXPECTED_PASSES = ("[XPASS(strict)]", "Unexpected success", "Failed: Unexpected success")
 """Beginnings of the reports of tests that had to fail and passed."""

@@ -85,7 +85,7 @@ def _fails_serially(cluster: Cluster, model: str, known: set[str], ops: Sequence
     """Return whether a control run violates the model, if it reads all keys after each unknown request."""
     reads = {repr(op["call"]): op for op in ops if op["kind"] in _READS}
     with suppress(Exception), before_faults(cluster._whole) as whole:
-        control = whole._named_parts().get(cluster._part_name, whole)
+        control = whole._part_named(cluster._part_name)
         for op in ops:
             whole._run(max(op["called_ns"], whole._view.now_ns), False)
             for sent in [op] if op["kind"] in known else [op, *reads.values()]:

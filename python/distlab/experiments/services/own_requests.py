@@ -48,7 +48,7 @@ class Stream(NamedTuple):
         if self.nodes:
             node = self.nodes[turn % len(self.nodes)]
             return node, cluster._request_data(node, request, PARAMETER)
-        pairs = accepting_nodes(_part(cluster, self.part), [request], PARAMETER)
+        pairs = accepting_nodes(cluster._part_named(self.part), [request], PARAMETER)
         node, data = pairs[turn % len(pairs)]
         return _full_name(self.part, node), data
 
@@ -73,7 +73,7 @@ def constant_requests(cluster: Cluster, kinds: Sequence[str] | None = None) -> l
     """Return the listed requests, or those of some kinds, each with a node that may get it."""
     found = []
     for name, node, source in declared(cluster):
-        part = _part(cluster, name)
+        part = cluster._part_named(name)
         if callable(source) or not (calls := [call for call in source if kinds is None or kind_of(call) in kinds]):
             continue
         if node is not None:
@@ -161,7 +161,7 @@ def _streams(cluster: Cluster) -> list[Stream]:
             drawn = draw(MAX_DRAWN)
             split = len(drawn) - len(drawn) // 4
             streams.append(((part, function), stream := Stream(part, [], drawn[:split], drawn[split:], draw)))
-        nodes = _receivers(_part(cluster, part), function) if node is None else [node]
+        nodes = _receivers(cluster._part_named(part), function) if node is None else [node]
         stream.nodes.extend(_full_name(part, name) for name in nodes)
     found = [stream for _, stream in streams if stream.during]
     cluster._swarm.request_streams = functions, found
@@ -189,10 +189,6 @@ def _receivers(cluster: Cluster, requests: Any) -> list[str]:
         allowed = "a mapping of nodes to their requests, since no node of this cluster defines on_call"
         raise ParameterError(PARAMETER, requests, allowed)
     return nodes
-
-
-def _part(cluster: Cluster, name: str) -> Cluster:
-    return cluster._named_parts()[name] if name else cluster
 
 
 def _full_name(part: str, node: str) -> str:

@@ -134,11 +134,11 @@ class _Outage:
             )
 
     def _sent(self, cluster: Cluster, since_ns: int) -> list[Sent]:
-        sent = sent_since(cluster._named_parts().get(self.part, cluster), since_ns)
+        sent = sent_since(cluster._part_named(self.part), since_ns)
         return [op for op in sent if self.kind in ("", op.kind)]
 
     def _role(self, cluster: Cluster, node: str) -> str:
-        view = cluster._named_parts().get(self.part, cluster)._view
+        view = cluster._part_named(self.part)._view
         return str(view.present().status(node).get("role")) if view.is_up(node) else ""
 
     def _control(self, cluster: Cluster, nodes: list[str]) -> list[Sent]:

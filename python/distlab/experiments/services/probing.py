@@ -217,7 +217,7 @@ class Probes:
         with before_faults(cluster) as control:
             self.rerun(control, keeps)
             control._swarm.request_streams = cluster._swarm.request_streams
-            view, served = control._view, self._served(control)
+            view, served = control._view, control._part_named(self.part)
             begin_ns, first = view.now_ns + 1, view.operation_count()
             for number, _ in enumerate(self._rounds(control, begin_ns, kind)):
                 wait(control, partial(_are_answered, control, first), view.now_ns + _heals(control) // ROUNDS)
@@ -239,11 +239,8 @@ class Probes:
             return any(demand.successes(self._sent(fork)) for _ in self._rounds(fork, 0))
         return False
 
-    def _served(self, cluster: Cluster) -> Cluster:
-        return cluster._named_parts().get(self.part, cluster)
-
     def _sent(self, cluster: Cluster) -> list[Sent]:
-        sent = sent_since(self._served(cluster), self.since_ns)
+        sent = sent_since(cluster._part_named(self.part), self.since_ns)
         return sent if self.workloads else [op for op in sent if op.is_own]
 
     def _rounds(self, cluster: Cluster, begin_ns: int, kind: str = "") -> Iterator[None]:
@@ -267,7 +264,7 @@ class Probes:
             none = dict.fromkeys(load["mix"], 0.0)
             loads += [load | {"mix": none | {kind: 1.0}, "limit": limit} for kind in kinds] or [load]
         for _ in range(ROUNDS):
-            yield [partial(repeat, self._served(cluster), load) for load in loads]
+            yield [partial(repeat, cluster._part_named(self.part), load) for load in loads]
 
 
 def _of_own_requests(cluster: Cluster, listed: Sequence[str] | None, kind: str) -> Iterator[list[Callable[[], None]]]:

@@ -10,7 +10,7 @@ from ... import units
 from ...cluster.faults.event_schedule import EventSchedule, Step
 from ...cluster.run_view import RunView
 
-__all__ = ["Row", "evicted_rows", "recorded_schedule", "row_count", "rows_of"]
+__all__ = ["Row", "evicted_rows", "recorded_schedule", "rows_of"]
 
 
 class Row(NamedTuple):
@@ -32,11 +32,6 @@ def rows_of(view: RunView, start: int = 0) -> Iterator[Row]:
     columns = (trace[name].tolist() for name in Row._fields)  # type: ignore[literal-required]
     for time_ns, kind, node, peer, label, number, cause in zip(*columns, strict=True):
         yield Row(time_ns, kinds[kind], nodes[node], nodes[peer], labels[label], number, cause)
-
-
-def row_count(view: RunView) -> int:
-    """Return the number of rows that the trace has recorded, including evicted ones."""
-    return evicted_rows(view) + len(view.trace_from(0)["kind"])
 
 
 def evicted_rows(view: RunView) -> int:

@@ -13,7 +13,7 @@ from ...cluster.faults.plan import _describe
 from ...cluster.run_view import RunDriver
 from .differences import TEXT, differences
 from .fault_texts import fault_text
-from .recording import Row, evicted_rows, row_count, rows_of
+from .recording import Row, evicted_rows, rows_of
 
 __all__ = ["TEXT", "Observer", "Step", "fault_step", "numbered"]
 
@@ -93,7 +93,7 @@ class Observer:
 
     def _begin(self) -> None:
         self._states = {name: self._state(name) or {} for name in self.driver.names}
-        self._rows = row_count(self.driver)
+        self._rows = evicted_rows(self.driver) + len(self.driver.trace_from(0)["kind"])
         self.driver.take_inputs()
 
     def _observe(self, rows: list[Row]) -> None:

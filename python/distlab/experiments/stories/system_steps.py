@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from ...cluster import Cluster
     from ...systems.joined import System
 
-__all__ = ["call_steps", "failed_part", "local_numbers", "part_of", "stuck_part"]
+__all__ = ["Operations", "call_steps", "failed_part", "part_of", "stuck_part"]
 
 _EVENTS = {
     "miss": "has a cache miss for {request}",
@@ -60,14 +60,9 @@ def stuck_part(system: System, healed: int) -> str | None:
     return None
 
 
-def local_numbers(system: System) -> dict[int, int]:
-    """Return the number that each request of an outside client has in its part."""
-    return _Operations(system).local_numbers
-
-
 def call_steps(system: System, end_ns: int, error: Exception, detailed: set[str]) -> Iterator[Step]:
     """Yield the requests, calls and cache accesses of a traced run. Parts in ``detailed`` tell their own inputs."""
-    operations, latest, events = _Operations(system), dict[object, Step](), []
+    operations, latest, events = Operations(system), dict[object, Step](), []
     for position, row in enumerate(rows_of(system._view), evicted_rows(system._view)):
         if row.time_ns <= end_ns and (row.kind in ("call", "reply") or (row.kind == "remark" and row.label in _EVENTS)):
             place = part_of(row.node), row.id if row.kind == "remark" else operations.local_numbers[row.id]
@@ -108,7 +103,7 @@ def _behind(verdict: Verdict, events: list[_Event]) -> list[_Event]:
     return [event for event in events if event.root in roots]
 
 
-class _Operations:
+class Operations:
     """The operations of all parts, and the requests that have caused them."""
 
     def __init__(self, system: System) -> None:
@@ -118,7 +113,7 @@ class _Operations:
             name: list(zip(*(view.origins()[column].tolist() for column in ("caller", "parent")), strict=True))
             for name, view in self._views.items()
         }
-        self.local_numbers = {
+        self.local_numbers = {  # the number that each request of an outside client has in its part
             parent: number
             for origins in self._origins.values()
             for number, (caller, parent) in enumerate(origins)

@@ -17,6 +17,7 @@ from ..._core import nanoseconds
 from ..._parallel._progress import progress_bar
 from ..._support._expect import FLAG, INTEGER, expect
 from ..._support._lazy import homes
+from ..._support._tables import explanation
 from ...checkers.records import table
 from ...cluster import Cluster
 from ...cluster.faults.scenarios import Limit
@@ -94,10 +95,7 @@ class Promises(Savable):
         return [[it.system, it.survives, holds(it), it.beyond or "-", *_failure_cells(it)] for it in self.promises]
 
     def __repr__(self) -> str:
-        rows = [HEAD, *self._rows()]
-        widths = [max(len(row[column]) for row in rows) for column in range(len(HEAD))]
-        lines = ("  ".join(f"{it:<{width}}" for it, width in zip(row, widths, strict=True)) for row in rows)
-        return "\n".join(line.rstrip() for line in lines)
+        return str(explanation([HEAD, *self._rows()]))
 
     def _repr_html_(self) -> str:
         return table(HEAD, self._rows(), f"{len(self.promises)} systems")

@@ -176,7 +176,7 @@ def _innocent_cause(cluster: Cluster, rerun: Rerun, workloads: list[dict[str, An
         return ""
     with suppress(Exception), before_faults(cluster._whole) as control:
         rerun(control, lambda *_: True)
-        outcomes = control._named_parts().get(cluster._part_name, control)._view.outcomes()["outcome"]
+        outcomes = control._part_named(cluster._part_name)._view.outcomes()["outcome"]
         if len(outcomes) >= MANY and outcomes.all():
             return ". Nor does any succeed in a run without faults, as with a timeout that is too short"
         if len(outcomes) >= MANY and (share := np.mean(~np.isin(outcomes, (0, 1)))) >= FLAKY_SHARE:
@@ -184,7 +184,7 @@ def _innocent_cause(cluster: Cluster, rerun: Rerun, workloads: list[dict[str, An
     if has_default_heals(cluster._whole) and not cluster._traits.forks_by_replay:
         with suppress(Exception):  # the outage is the first failure
             whole = cluster._whole.fork()
-            later, most = whole._named_parts().get(cluster._part_name, whole), whole._view.event_count + GRACE_EVENTS
+            later, most = whole._part_named(cluster._part_name), whole._view.event_count + GRACE_EVENTS
             wait(whole, lambda: whole._view.event_count > most, whole._view.now_ns + GRACE)
             since_ns = whole._view.now_ns
             for workload in workloads:

@@ -27,7 +27,7 @@ from ..stories.node_steps import NodeObserver
 from ..stories.recording import rows_of
 from ..stories.selection import Clues, carry_clock_jumps, needed_steps, select, thread_of
 from ..stories.story_steps import Step, fault_step, numbered
-from ..stories.system_steps import call_steps, failed_part, is_system, local_numbers, part_of, stuck_part
+from ..stories.system_steps import Operations, call_steps, failed_part, is_system, part_of, stuck_part
 from .fault_run import repair_time, violated
 from .run import RECOVERY_CHECKS, Outcome, Run, raise_if_failed
 from .shrinking import _origin_of
@@ -194,7 +194,7 @@ def _steps(first: Outcome, window: _Window, calls: list[Step], nodes: set[str]) 
     if node_notes(first.error) and steps and steps[-1].label == "crash":
         steps.pop()  # it is no cause: a node is stopped after its handler has raised an exception
     if nodes:
-        numbers = local_numbers(first.cluster) if is_system(first.cluster) else {}
+        numbers = Operations(first.cluster).local_numbers if is_system(first.cluster) else {}
         with repetition(lambda: first.run.make(first.seed), traced=True) as cluster:
             cluster._swarm.after_step = observer = NodeObserver(cluster, window.begin_ns, window.end_ns, steps, numbers)
             first.run(first.seed, cluster, first.plan)

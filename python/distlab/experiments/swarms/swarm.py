@@ -24,6 +24,7 @@ from ...checkers.records import table
 from ...cluster import Cluster
 from ...cluster.faults.tolerance import canonical_hazards
 from ...cluster.invariants import Invariants, selection
+from ...cluster.value_text import counted
 from ...errors import BudgetExceeded, ParameterTypeError, PropertyViolation
 from ...errors.guesses import suggests_options
 from ...errors.vacuous import warn_at_caller, warn_vacuous
@@ -180,11 +181,7 @@ class Swarm(Savable):
 
     def _errors_text(self) -> str:
         count = sum(self.errors.values())
-        return (
-            f"; {count:,} unhandled error{'' if count == 1 else 's'}, such as {next(iter(self.errors))}"
-            if count
-            else ""
-        )
+        return f"; {counted(count, 'unhandled error')}, such as {next(iter(self.errors))}" if count else ""
 
     def _parts(self) -> dict[str, Any]:
         parts = super()._parts()
@@ -366,10 +363,9 @@ def search(
     within: Sequence[str] | None = None,
     beyond: Sequence[str] = (),
     max_failures: int | None = None,
-    strategies: Sequence[str] | None = None,
 ) -> Swarm:
     """Make the runs of :func:`swarm` for another experiment: no warning if they are vacuous, and Ctrl+C is raised."""
-    found, _ = _search(Search(run, within, beyond, {}, strategies), seeds, max_failures, False, None, math.inf)
+    found, _ = _search(Search(run, within, beyond, {}), seeds, max_failures, False, None, math.inf)
     if found.stopped:
         raise KeyboardInterrupt
     return found

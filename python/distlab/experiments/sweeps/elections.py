@@ -81,9 +81,8 @@ def election_times(
     fits(200 * units.count(count, "count"), "count", count)
     scenario = _Scenario.of(timeout, nodes, latency, sync, heartbeat, unequal_logs, units.seed(seed))
     first = seed * count
-    took = scenario.trials([it % 2**64 for it in range(first, first + count)], deadline)
-    crashed_after = np.random.Generator(np.random.PCG64(seed)).random(count) * scenario.beat_ns
-    return scenario.without_a_leader(took, crashed_after)
+    phases = np.random.Generator(np.random.PCG64(seed)).random(count)
+    return scenario.trials([it % 2**64 for it in range(first, first + count)], phases, deadline)
 
 
 @aliases(servers="nodes")
@@ -100,7 +99,7 @@ def _of_seeds(
 ) -> NDArray[np.float64]:
     """Run one trial per seed, for a sweep. Each seed also determines the time of the leader's crash."""
     scenario = _Scenario.of(timeout, nodes, latency, sync, heartbeat, unequal_logs)
-    return scenario.without_a_leader(scenario.trials(seeds, deadline), _uniform(seeds) * scenario.beat_ns)
+    return scenario.trials(seeds, _uniform(seeds), deadline)
 
 
 _of_seeds.unit = "s"  # type: ignore[attr-defined]
@@ -151,11 +150,10 @@ class _Scenario(NamedTuple):
         raft.crash(leader)
         return cls(raft, messages, beat)
 
-    def trials(self, seeds: Sequence[int], deadline: Duration) -> NDArray[np.int64]:
-        """Return for each seed the nanoseconds until a new leader is elected, or -1 if the deadline came first."""
-        return self.raft._driver.times_until_note("leader", seeds, nanoseconds(deadline, "deadline"), self.messages)
+    def trials(self, seeds: Sequence[int], phases: NDArray[np.float64], deadline: Duration) -> NDArray[np.float64]:
+        """Return for each seed the seconds from the crash to the election, or nan if the deadline came first.
 
-    @staticmethod
-    def without_a_leader(took: NDArray[np.int64], crashed_after: NDArray[np.float64]) -> NDArray[np.float64]:
-        """Return the seconds from the crash to the election, or nan if the deadline came first."""
-        return np.where(took < 0, np.nan, (took - crashed_after) / units.SECOND)
+        ``phases`` has the fraction of a heartbeat interval after which each leader crashes.
+        """
+        took = self.raft._driver.times_until_note("leader", seeds, nanoseconds(deadline, "deadline"), self.messages)
+        return np.where(took < 0, np.nan, (took - phases * self.beat_ns) / units.SECOND)

@@ -26,13 +26,8 @@ LOWER_BOUND = "lower bound: requests\nare unanswered"
 
 def quantile_text(latency: Latency, q: float, separator: str = " ") -> str:
     """Return a text such as "p99 12 ms", or "p99 ≥ 3 s" for a lower bound."""
-    bound = "≥ " if is_lower_bound(latency, q) else ""
+    bound = "≥ " if latency._is_lower_bound(q) else ""
     return f"p{100 * q:g}{separator}{bound}{style.duration(float(latency.quantile(q)))}"
-
-
-def is_lower_bound(latency: Latency, q: float) -> bool:
-    """Return whether the waits of unanswered requests decide a quantile."""
-    return latency._is_lower_bound(q)
 
 
 def draw_statistic(

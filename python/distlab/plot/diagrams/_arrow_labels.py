@@ -20,14 +20,13 @@ from numpy.typing import NDArray
 from ...cluster.value_text import counted
 from ..common import _style as style
 from ..common import _text
+from ..common._records import Floats
 from ._arrows import ADVICE
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
     from ._arrows import Lines
-
-Floats = NDArray[np.float64]
 
 FONT_SIZE = 7.0
 

@@ -80,10 +80,7 @@ def draw_chain(ax: Axes, chain: NDArray[np.int64], rows: Trace, order: Causality
     if not len(chain):
         return
     lane = {node: float(i) for i, node in enumerate(lanes)}
-    x, y = [], []
-    for row in chain.tolist():
-        x.append(float(rows.time[row]))
-        y.append(lane.get(int(rows.node[row]), np.nan))
+    x, y = rows.time[chain], [lane.get(node, np.nan) for node in rows.node[chain].tolist()]
     ax.plot(
         x, y, "-", color=CHAIN, linewidth=2.6, alpha=0.85, zorder=3.2, label="critical path", solid_capstyle="round"
     )

@@ -203,7 +203,8 @@ def spacetime(
     trace, nodes = at_hosts(recorded := trace_of(trace), nodes)
     rows, order = Trace.of(trace), None
     words = TraceWords(recorded, rows if trace is recorded else Trace.of(recorded))
-    limit = _limit(limit)
+    if (limit := int(limit)) < 0:
+        raise ParameterError("limit", limit, "a number of messages, 0 or more")
     axis = units.choice(axis, "axis", ("time", "order"))
     if axis == "order" or any(it is not None for it in (cut, cone, chain)):
         order = order_of(trace)
@@ -231,8 +232,7 @@ def spacetime(
     lines = lines_of(messages, lanes, (end - begin) / 20)
     faint = np.zeros(len(messages.sent), np.bool_) if around is None else ~around.touches(messages.row, messages.fate)
     draw_messages(ax, messages, lines, faint, colours, _legend_names(words))
-    size = 1.0 if len(messages.sent) <= DENSE else 0.6
-    has_marks = _draw_marks(ax, rows, lanes, (begin, end), kinds, noted, size)
+    has_marks = _draw_marks(ax, rows, lanes, (begin, end), kinds, noted, 1.0 if len(messages.sent) <= DENSE else 0.6)
     if around is not None:
         draw_cone(ax, around, rows, lanes)
     if order is not None:
@@ -406,14 +406,6 @@ def _explain(ax: Axes, trace: Any, rows: Trace, window: tuple[float, float], *, 
     if gap is not None and len(rows.time):
         reason = f"{gap} {reason}" if window[0] > rows.time.max() or not rows.time.any() else gap
     nothing_to_draw(ax, reason)
-
-
-def _limit(limit: Any) -> int:
-    if isinstance(limit, bool) or not isinstance(limit, int | np.integer):
-        raise ParameterTypeError("limit", limit, "a number of messages")
-    if limit < 0:
-        raise ParameterError("limit", int(limit), "a number of messages, 0 or more")
-    return int(limit)
 
 
 def _check_names(parameter: str, given: Any, known: Collection[str]) -> None:

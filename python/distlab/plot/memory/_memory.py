@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -190,7 +190,7 @@ def tlb_reach(
         label = f"pages of {size_text(page_size)}"
         ax.plot(sizes * page_size, values, "o-", color=colour, markersize=3, linewidth=1.4, label=label)
     ax.set_xscale("log", base=2)
-    ax.xaxis.set_major_formatter(_formatter(size_text))
+    ax.xaxis.set_major_formatter(lambda value, _: size_text(value))
     ax.set(xlabel="TLB reach", ylabel="TLB miss ratio")
     ax.set_ylim(bottom=0)
     if footprint is not None:
@@ -343,7 +343,7 @@ def reference_pattern(
     ax.set(xlabel="access", ylabel=f"page ({len(pages):,} of {size_text(1 << page_bits)})")
     ax.set_xlim(0, len(addresses))
     ax.locator_params(axis="x", nbins=5)
-    ax.xaxis.set_major_formatter(_formatter(_whole))
+    ax.xaxis.set_major_formatter(lambda value, _: f"{value:,.0f}")
     entitle(ax, title)
     if kinds is not None:
         style.legend(ax, loc="center left", bbox_to_anchor=(1.0, 0.5), markerscale=3)
@@ -370,31 +370,17 @@ def size_text(count: float) -> str:
     return f"{count:.4g} B"
 
 
-def _whole(value: float) -> str:
-    return f"{value:,.0f}"
-
-
-def _formatter(write: Callable[[float], str]) -> Any:
-    """Return a tick formatter that labels each tick with ``write(value)``."""
-    from matplotlib.ticker import FuncFormatter
-
-    def tick(value: float, _position: int | None = None) -> str:
-        return write(value)
-
-    return FuncFormatter(tick)
-
-
 def _plain_ticks(ax: Axes) -> None:
     """Label a logarithmic x axis with plain numbers instead of powers of ten."""
     from matplotlib.ticker import LogLocator
 
-    def minor_label(value: float) -> str:
+    def minor_label(value: float, _position: float) -> str:
         """Label a minor tick only on a short axis, which has too few powers of ten."""
         least, most = ax.get_xlim()
         has_default_ticks = isinstance(ax.xaxis.get_major_locator(), LogLocator)
         span = 100 if has_default_ticks and f"{value:.0e}"[0] in "25" else 12
-        return _whole(value) if most <= span * least else ""
+        return f"{value:,.0f}" if most <= span * least else ""
 
     ax.xaxis.set_major_locator(LogLocator(numticks=10))
-    ax.xaxis.set_major_formatter(_formatter(_whole))
-    ax.xaxis.set_minor_formatter(_formatter(minor_label))
+    ax.xaxis.set_major_formatter(lambda value, _: f"{value:,.0f}")
+    ax.xaxis.set_minor_formatter(minor_label)

@@ -199,10 +199,8 @@ def _draw_cuts(ax: Axes, cluster: Cluster, positions: Mapping[str, tuple[float, 
 def _draw_messages(
     ax: Axes, cluster: Cluster, positions: Mapping[str, tuple[float, float]], sent: Mapping[int, float]
 ) -> None:
-    waiting = cluster._view.pending()
-    in_flight: list[Any] = [
-        row for row in waiting if row["kind"] == "message" and positions[row["src"]] != positions[row["dst"]]
-    ]
+    waiting: list[Any] = cluster._view.pending()
+    in_flight = [row for row in waiting if row["kind"] == "message" and positions[row["src"]] != positions[row["dst"]]]
     colours = colours_of(np.asarray([row["label"] for row in in_flight], np.str_)) if in_flight else {}
     for row in in_flight:
         (x0, y0), (x1, y1) = positions[row["src"]], positions[row["dst"]]

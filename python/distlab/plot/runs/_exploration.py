@@ -181,14 +181,11 @@ def _levels(graph: Any) -> Any:
     following: dict[int, list[int]] = {}
     for a, b in zip(graph.source.tolist(), graph.target.tolist(), strict=True):
         following.setdefault(a, []).append(b)
-    while front:
-        after = []
-        for a in front:
-            for b in following.get(a, ()):
-                if level[b] < 0:
-                    level[b] = level[a] + 1
-                    after.append(b)
-        front = after
+    for a in front:  # breadth first: the list grows meanwhile
+        for b in following.get(a, ()):
+            if level[b] < 0:
+                level[b] = level[a] + 1
+                front.append(b)
     return level
 
 

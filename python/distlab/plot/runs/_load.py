@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import cycle
 from typing import TYPE_CHECKING, Any, Literal
 
 import numpy as np
@@ -18,7 +19,7 @@ from ...errors import ParameterError
 from ..common import _arguments as given
 from ..common import _style as style
 from ..common._empty import nothing_to_draw
-from ..common._latency import draw_statistic, is_lower_bound, quantile_text
+from ..common._latency import draw_statistic, quantile_text
 from ..common._named import is_load, named_loads
 from ..common._records import FAIL, INFO, OK, Floats, Load, rate
 from ..common._sources import why_no_operations
@@ -99,7 +100,7 @@ def latency_cdf(
     for prefix, whole in loads:
         kinds = [(f"{prefix}{kind}: ", part) for kind, part in _by_kind(whole)] if by else []
         groups += kinds or [(prefix, whole)]
-    for colour, (prefix, group) in zip(_cycle(), groups, strict=False):
+    for colour, (prefix, group) in zip(cycle(style.PALETTE), groups, strict=False):
         _cdf_curve(ax, group, prefix, colour, quantiles, alone=len(groups) == 1)
     hidden = _log_latencies(ax.xaxis, np.concatenate([it.latency for _, it in loads]), sources[0][1])
     if scale == "logit":
@@ -178,7 +179,7 @@ def _cdf_curve(ax: Axes, load: Load, prefix: str, colour: str, quantiles: Sequen
     _draw_distribution(ax, load, colour, f"{prefix}{load.answered.sum():,} operations{missing}{values}")
     for i, q in enumerate(marked):
         value = float(latency.quantile(q))
-        ax.plot([value], [q], ">" if is_lower_bound(latency, q) else "o", color=colour, markersize=4, zorder=3)
+        ax.plot([value], [q], ">" if latency._is_lower_bound(q) else "o", color=colour, markersize=4, zorder=3)
         if alone and value > 0:
             ax.axvline(value, color="0.75", linewidth=0.8, linestyle=(0, (2, 2)), zorder=0)
             at, words = (value, 0.03 + 0.3 * (i % 3)), quantile_text(latency, q, "  ")
@@ -252,7 +253,7 @@ def latency_steps(
         units.probability(quantile, "quantile")
     found = {str(name): _load_of(it, f"groups[{name!r}]") for name, it in groups.items()}
     ax = given.axes(ax)
-    for colour, (name, load) in zip(_cycle(), found.items(), strict=False):
+    for colour, (name, load) in zip(cycle(style.PALETTE), found.items(), strict=False):
         latency, unsuccessful = load.latencies(), np.count_nonzero(load.status[load.answered])
         at = math.nan if quantile is None else float(latency.quantile(quantile))
         details = [] if quantile is None or math.isnan(at) else [quantile_text(latency, quantile)]
@@ -261,7 +262,7 @@ def latency_steps(
         responses, share = _draw_distribution(ax, load, colour, f"{name}: {', '.join(details)}" if details else name)
         if quantile is not None and not math.isnan(at):
             height = np.append(0, share)[np.searchsorted(responses, at, "right")]
-            ax.plot([at], [height], ">" if is_lower_bound(latency, quantile) else "o", color=colour, markersize=4)
+            ax.plot([at], [height], ">" if latency._is_lower_bound(quantile) else "o", color=colour, markersize=4)
     hidden = _log_latencies(
         ax.xaxis, np.concatenate([it.latency for it in found.values()]), next(iter(groups.values()))
     )
@@ -353,12 +354,11 @@ def latency_series(
         raise ParameterError("bins", bins, f"at least 1 and at most {MAX_BINS:,}")
     ax = given.axes(ax, (7.2, 3.4))
     has_points = draw == "points" or (draw == "auto" and all(it.answered.sum() <= MAX_POINTS for it in loads))
-    for colour, (prefix, _), columns in zip(_cycle(), sources, loads, strict=False):
+    for colour, (prefix, _), columns in zip(cycle(style.PALETTE), sources, loads, strict=False):
         good = columns.pick(columns.answered)
         if has_points:
-            groups = (
-                [(colour, (prefix.removesuffix(": "), good))] if prefix else zip(_cycle(), _by_kind(good), strict=False)
-            )
+            by_kind = zip(cycle(style.PALETTE), _by_kind(good), strict=False)
+            groups = [(colour, (prefix.removesuffix(": "), good))] if prefix else by_kind
             for shade, (name, group) in groups:
                 ax.plot(group.invoked, group.latency, ".", color=shade, markersize=2.5, alpha=0.6, label=name)
         else:
@@ -387,7 +387,7 @@ def _offered(sources: list[tuple[str, Any]]) -> list[tuple[Floats, Floats, dict[
     """Return the times, rates and style of each changing offered rate. If all are equal, they share a line."""
     lines = [
         (*line, _OFFERED | {"color": colour, "label": f"{prefix}offered rate"})
-        for colour, (prefix, source) in zip(_cycle(), sources, strict=False)
+        for colour, (prefix, source) in zip(cycle(style.PALETTE), sources, strict=False)
         if (line := _changing_rate(source)) is not None
     ]
     is_shared = len(lines) == len(sources) and all(np.array_equal(it[:2], lines[0][:2]) for it in lines)
@@ -487,7 +487,7 @@ def throughput(
     edges = _edges(np.concatenate([*times, *(it[0] for it in offered)]), 100, width)
     if edges[-2] < (end := max(it.end for it in loads)) < edges[-1]:  # the rest of the last bin has not been observed
         edges[-1] = end
-    for colour, (prefix, _), columns in zip(_cycle(), sources, loads, strict=False):
+    for colour, (prefix, _), columns in zip(cycle(style.PALETTE), sources, loads, strict=False):
         ax.stairs(columns.throughput(edges), edges, color=colour, linewidth=1.3, label=f"{prefix}succeeded")
         for chosen, name, shade, dashes in (
             (columns.answered & (columns.status != OK), "failed or indeterminate", style.VERMILLION, ":"),
@@ -524,8 +524,3 @@ def _edges(times: Floats, bins: int, width: float | None = None) -> Floats:
 def _by_kind(load: Load) -> Iterator[tuple[str, Load]]:
     for name in np.unique(load.kind):
         yield str(name), load.pick(load.kind == name)
-
-
-def _cycle() -> Iterator[str]:
-    while True:
-        yield from style.PALETTE

@@ -6,7 +6,6 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
-from numpy.typing import NDArray
 
 from ... import units
 from ...cluster.base import Cluster
@@ -14,14 +13,14 @@ from ...cluster.nodes.node_load import AVERAGES, NO_SERVICE, NO_SIZES, QUANTITIE
 from ...errors import ParameterError, ParameterTypeError
 from ..common import _arguments as given
 from ..common import _style as style
+from ..common._bars import shortened
 from ..common._empty import nothing_to_draw
 from ..common._named import named_panels
+from ..common._records import Floats
 from ..common._text import literal_text
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
-
-Floats = NDArray[np.float64]
 
 MAX_ROWS = 24
 """The maximum number of nodes that all get a row of their own."""
@@ -199,17 +198,14 @@ def _why_empty(load: NodeLoad, quantity: str) -> str:
 
 def _rows(nodes: Sequence[str], values: Floats, means: Floats) -> tuple[list[str], Floats]:
     """Return the label and the values of each row: of every node, or of the busiest and of groups of the others."""
+    names = [shortened(it, MAX_NAME) for it in nodes]
     if len(nodes) <= MAX_ROWS:
-        return [_short(it) for it in nodes], values
+        return names, values
     order = np.argsort(-means, kind="stable")
     groups = np.array_split(np.arange(BUSIEST, len(nodes)), GROUPS)
-    labels = [_short(nodes[it]) for it in order[:BUSIEST]]
-    labels += [f"{it[0] + 1:,} to {it[-1] + 1:,}" if len(it) > 1 else _short(nodes[order[it[0]]]) for it in groups]
+    labels = [names[it] for it in order[:BUSIEST]]
+    labels += [f"{it[0] + 1:,} to {it[-1] + 1:,}" if len(it) > 1 else names[order[it[0]]] for it in groups]
     return labels, np.vstack([values[order[:BUSIEST]], *(values[order[it]].mean(axis=0) for it in groups)])
-
-
-def _short(name: str) -> str:
-    return name if len(name) <= MAX_NAME else f"{name[: MAX_NAME // 2]}…{name[1 - MAX_NAME // 2 :]}"
 
 
 def _draw_means(ax: Axes, means: Floats, begin: float, end: float, *, has_busiest: bool) -> None:
@@ -235,4 +231,4 @@ def _imbalance(nodes: Sequence[str], means: Floats) -> str:
     if ratio < BALANCED:
         return "no node is more than 5% above the mean"
     times = f"{ratio:.2g}" if ratio < 10 else f"{ratio:,.0f}"
-    return f"{_short(nodes[int(means.argmax())])} is busiest, at {times} times the mean"
+    return f"{shortened(nodes[int(means.argmax())], MAX_NAME)} is busiest, at {times} times the mean"

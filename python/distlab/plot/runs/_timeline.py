@@ -250,8 +250,6 @@ def _lane(
     styles: dict[str, dict[str, Any]],
 ) -> set[str]:
     """Draw one node's bars, merging consecutive rows of one role (and leader term). Return the visible roles."""
-    if not len(time):
-        return set()
     is_leader = role == "leader"
     new = (role[1:] != role[:-1]) | (is_leader[1:] & (term[1:] != term[:-1]))
     starts = np.flatnonzero(np.concatenate([[True], new]))

@@ -190,22 +190,15 @@ def _worst(runs: Mapping[str, ClockErrors], of: str, hardware: bool) -> list[Lin
     lines: list[Line] = []
     for name, run in runs.items():
         for is_hardware in (False, True) if hardware else (False,):
-            clocks = run.hardware if is_hardware else run.error
-            furthest = run.spread(hardware=is_hardware) if of == "pairs" else _max_abs(_where_up(clocks, run.up))
+            sizes = np.abs(_where_up(run.hardware if is_hardware else run.error, run.up))
+            largest = np.fmax.reduce(sizes, axis=1, initial=np.nan)  # unlike nanmax, silent if all nodes are down
+            furthest = run.spread(hardware=is_hardware) if of == "pairs" else largest
             lines.append((f"{name}, hardware" if is_hardware else name, run.time, furthest, is_hardware))
     return lines
 
 
 def _where_up(values: Floats, up: NDArray[np.bool_]) -> Floats:
     return np.where(up, values, np.nan)
-
-
-def _max_abs(clocks: Floats) -> Floats:
-    """Return the largest absolute value in each row, or nan for a row without values."""
-    found = np.full(len(clocks), np.nan)
-    known = ~np.isnan(clocks).all(axis=1)
-    found[known] = np.nanmax(np.abs(clocks[known]), axis=1)
-    return found
 
 
 def _log(values: Floats) -> Floats:
@@ -230,12 +223,10 @@ def _bounds(ax: Axes, run: ClockErrors, scale: Scale) -> None:
 
 
 def _label(ax: Axes, of: str, several: bool, scale: Scale) -> None:
-    from matplotlib.ticker import FuncFormatter
-
     what = "|Ci - Cj|" if of == "pairs" else "C - t" if scale == "linear" and not several else "|C - t|"
     ax.set(xlabel="true time in s", ylabel=f"largest {what}" if several or of == "pairs" else what)
     if scale == "log":
         style.log_durations(ax.yaxis)
     else:
-        ax.yaxis.set_major_formatter(FuncFormatter(lambda value, _: style.duration(value)))
+        ax.yaxis.set_major_formatter(lambda value, _: style.duration(value))
     ax.grid(axis="y", color=style.PALE, linewidth=0.6)

@@ -14,6 +14,7 @@ import numpy as np
 from ... import units
 from ...checkers._history_columns import STATUS
 from ...cluster import Cluster
+from ...cluster.value_text import counted
 from ...errors import ParameterTypeError
 from ...systems._past import MAX_CHANGES, SAMPLES, State, is_recorded, is_short, sample_count, thinned_period
 from ...systems._readable import ballot_text, short
@@ -81,10 +82,6 @@ def _merged(first: Past, second: Past) -> Past:
     return replace(first, changes=sorted([*first.changes, *second.changes], key=lambda it: it.time))
 
 
-def _counted(count: int, noun: str) -> str:
-    return f"{count:,} {noun}{'s' * (count != 1)}"
-
-
 def _with_requests(
     picture: Picture, past: Past, colours: Mapping[str, str], words: Mapping[str, str] | None = None
 ) -> Axes:
@@ -106,7 +103,7 @@ def _with_requests(
         for code, status in enumerate(STATUS)
     }
     hidden = len(clients) - len(shown) if picture.options["nodes"] is None else 0
-    remark = f"{_counted(hidden, 'more client')} not shown" if hidden else None
+    remark = f"{counted(hidden, 'more client')} not shown" if hidden else None
     colours = {**colours, **{kinds[name]: colour for name, colour in OUTCOMES.items()}}
     return picture.bars(_merged(past, waits), colours, ticks=ticks, remark=remark)
 
@@ -243,7 +240,7 @@ def draw_crdt(picture: Picture, crdt: Any) -> Axes:
     def read(state: State) -> tuple[str | None, Any]:
         size, *updates = state.integers
         if not state.values:
-            return f"size {size:,}, {_counted(updates[0], 'update')}" if updates else None, size
+            return f"size {size:,}, {counted(updates[0], 'update')}" if updates else None, size
         (value,) = state.values
         return short(value) if value not in (None, "", set()) else "", value if crdt.kind == "lww-register" else size
 
@@ -294,7 +291,7 @@ def _order_remark(logs: Mapping[str, list[Any]]) -> str | None:
     others = [node for node, order in orders.items() if order != sorted(order)]
     if not others:
         return f"no node's order differs from {longest}'s"
-    named = ", ".join(others) if len(others) <= 4 else _counted(len(others), "node")
+    named = ", ".join(others) if len(others) <= 4 else counted(len(others), "node")
     return f"the order at {named} differs from {longest}'s"
 
 
@@ -311,7 +308,7 @@ def draw_dsm(picture: Picture, dsm: Any) -> Axes:
         for access, (count, *first) in (("write", state.integers[:4]), ("read", state.integers[4:])):
             if count and state.is_up:
                 listed = " ".join(names[page] for page in first[:count])
-                lines[f"may {access}"] = f"{access} {listed if count <= len(first) else _counted(count, 'page')}"
+                lines[f"may {access}"] = f"{access} {listed if count <= len(first) else counted(count, 'page')}"
         return Phase(next(iter(lines), ""), "\n".join(lines.values()))
 
     return picture.bars(picture.past(read), {"may write": ORANGE, "may read": BLUE})
@@ -325,7 +322,7 @@ def draw_dynamo(picture: Picture, _: Any) -> Axes:
 
     def read(state: State) -> Phase:
         hints, _, keys = state.integers
-        lines = [_counted(count, noun) for count, noun in ((keys, "key"), (hints, "hint")) if count]
+        lines = [counted(count, noun) for count, noun in ((keys, "key"), (hints, "hint")) if count]
         return _first_of(colours, state, "\n".join(lines))
 
     return _with_requests(picture, picture.past(read), colours)
@@ -337,7 +334,7 @@ def draw_gfs(picture: Picture, _: Any) -> Axes:
     def read(state: State) -> Phase:
         replicas = state.integers[3]
         role = {-1: "master", -2: "shadow", -3: "coordinator"}.get(replicas)
-        return _first_of(colours, state, _counted(replicas, "chunk") if role is None else role if state.is_up else "")
+        return _first_of(colours, state, counted(replicas, "chunk") if role is None else role if state.is_up else "")
 
     return _with_requests(picture, picture.past(read), colours)
 
@@ -350,7 +347,7 @@ def draw_map_reduce(picture: Picture, cluster: Any) -> Axes:
         periods += zip(*(tasks[it] for it in ("node", "start", "end", "kind")), strict=True)
 
     def phase(active: Counter[str]) -> Phase:
-        return Phase(" and ".join(sorted(active)), "\n".join(_counted(active[it], it) for it in sorted(active)))
+        return Phase(" and ".join(sorted(active)), "\n".join(counted(active[it], it) for it in sorted(active)))
 
     return picture.bars(_of_periods(picture.rows, periods, phase), {"map": BLUE, "reduce": ORANGE}, to_scale=True)
 

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
+from ...cluster.value_text import counted
 from .drawing import CHARACTER, Point, arrow, diagram, fit, hue
 from .page import Html, fragment, join, note, tag
 
@@ -121,9 +122,6 @@ def _facts(parts: list[Any]) -> tuple[int, list[str]]:
     """Return the number of a box's colour, and up to three lines on its parts."""
     from ...systems.load_balancer import LoadBalancer
     from ...systems.load_balancer.policy import function_named, title_of
-
-    def counted(count: int, thing: str) -> str:
-        return f"{count:,} {thing}{'s' * (count != 1)}"
 
     part = parts[0]
     kind = type(part).__name__ if part._traits.protocol else "Python nodes"
