@@ -48,7 +48,7 @@ class Stream(NamedTuple):
         if self.nodes:
             node = self.nodes[turn % len(self.nodes)]
             return node, cluster._request_data(node, request, PARAMETER)
-        pairs = accepting_nodes(_part(cluster, self.part), [request], PARAMETER)
+        pairs = accepting_nodes(cluster._part_named(self.part), [request], PARAMETER)
         node, data = pairs[turn % len(pairs)]
         return _full_name(self.part, node), data
 
@@ -73,7 +73,7 @@ def constant_requests(cluster: Cluster, kinds: Sequence[str] | None = None) -> l
     """Return the listed requests, or those of some kinds, each with a node that may get it."""
     found = []
     for name, node, source in declared(cluster):
-        part = _part(cluster, name)
+        part = cluster._part_named(name)
         if callable(source) or not (calls := [call for call in source if kinds is None or kind_of(call) in kinds]):
             continue
         if node is not None:
@@ -91,7 +91,7 @@ def random_requests(cluster: Cluster, until_ns: int) -> EventSchedule | None:
     constants, streams = constant_requests(cluster), _streams(cluster)
     if not (sources := [*constants, *(stream for stream in streams for _ in stream.nodes or [""])]):
         return None
-    rng, begin = random.Random(f"requests {cluster.seed}"), cluster._world.now
+    rng, begin = random.Random(f"requests {cluster.seed}"), cluster._view.now_ns
     chosen = [
         (sources[int(rng.random() * len(sources))], begin + int(rng.random() * (until_ns - begin)))
         for _ in range(1 + int(2 * OWN_REQUESTS * rng.random()))
@@ -113,10 +113,10 @@ def for_adversary(cluster: Cluster, settings: Mapping[str, Any]) -> tuple[Mappin
         ranges.append({"nodes": nodes, "next": len(requests), "end": len(requests) + len(pairs)})
         requests.extend(pairs)
 
-    wanted = DRAWN_PER_SECOND * (settings["until"] - cluster._world.now) // units.SECOND
+    wanted = DRAWN_PER_SECOND * (settings["until"] - cluster._view.now_ns) // units.SECOND
     is_long = wanted > MAX_DRAWN and settings["strategy"] != "untimed"
     for stream in _streams(cluster):
-        if stream.nodes and set(stream.nodes) <= cluster._world.python_nodes().keys():
+        if stream.nodes and set(stream.nodes) <= cluster._view.python_nodes().keys():
             # The probes stay the same, since shrinking changes the length of a run.
             further = stream.draw(min(wanted, MAX_DRAWN + MAX_FURTHER))[MAX_DRAWN:] if is_long else []
             add(stream.nodes, [(stream.nodes[0], request) for request in stream.during + further])
@@ -161,7 +161,7 @@ def _streams(cluster: Cluster) -> list[Stream]:
             drawn = draw(MAX_DRAWN)
             split = len(drawn) - len(drawn) // 4
             streams.append(((part, function), stream := Stream(part, [], drawn[:split], drawn[split:], draw)))
-        nodes = _receivers(_part(cluster, part), function) if node is None else [node]
+        nodes = _receivers(cluster._part_named(part), function) if node is None else [node]
         stream.nodes.extend(_full_name(part, name) for name in nodes)
     found = [stream for _, stream in streams if stream.during]
     cluster._swarm.request_streams = functions, found
@@ -189,10 +189,6 @@ def _receivers(cluster: Cluster, requests: Any) -> list[str]:
         allowed = "a mapping of nodes to their requests, since no node of this cluster defines on_call"
         raise ParameterError(PARAMETER, requests, allowed)
     return nodes
-
-
-def _part(cluster: Cluster, name: str) -> Cluster:
-    return cluster._named_parts()[name] if name else cluster
 
 
 def _full_name(part: str, node: str) -> str:

@@ -14,6 +14,7 @@ from numpy.typing import NDArray
 from ... import units
 from ..._support._expect import FLAG, INTEGER, LIST, NONE, TEXT, expect
 from ...checkers import records
+from ...cluster.timeline import timed_faults, timeline_of
 from ...cluster.value_text import counted
 from ...cluster.words import Label
 from ...errors import DistlabError, ParameterError, ParameterTypeError
@@ -57,9 +58,6 @@ _OTHER_ENTRIES = frozenset({"crash", "duplicate", "in flight", "lost", *(name fo
 #: Above this number of notes, they are marked but not labelled.
 MAX_LABELLED_NOTES = 60
 MAX_LANE_LABELS = 100
-
-_FAULT = 2
-"""The kind of change in the simulator's timeline that is a fault."""
 
 MAX_CONTENTS = 60
 """Above this number of messages in the window, arrows are not labelled."""
@@ -205,7 +203,8 @@ def spacetime(
     trace, nodes = at_hosts(recorded := trace_of(trace), nodes)
     rows, order = Trace.of(trace), None
     words = TraceWords(recorded, rows if trace is recorded else Trace.of(recorded))
-    limit = _limit(limit)
+    if (limit := int(limit)) < 0:
+        raise ParameterError("limit", limit, "a number of messages, 0 or more")
     axis = units.choice(axis, "axis", ("time", "order"))
     if axis == "order" or any(it is not None for it in (cut, cone, chain)):
         order = order_of(trace)
@@ -233,8 +232,7 @@ def spacetime(
     lines = lines_of(messages, lanes, (end - begin) / 20)
     faint = np.zeros(len(messages.sent), np.bool_) if around is None else ~around.touches(messages.row, messages.fate)
     draw_messages(ax, messages, lines, faint, colours, _legend_names(words))
-    size = 1.0 if len(messages.sent) <= DENSE else 0.6
-    has_marks = _draw_marks(ax, rows, lanes, (begin, end), kinds, noted, size)
+    has_marks = _draw_marks(ax, rows, lanes, (begin, end), kinds, noted, 1.0 if len(messages.sent) <= DENSE else 0.6)
     if around is not None:
         draw_cone(ax, around, rows, lanes)
     if order is not None:
@@ -410,14 +408,6 @@ def _explain(ax: Axes, trace: Any, rows: Trace, window: tuple[float, float], *, 
     nothing_to_draw(ax, reason)
 
 
-def _limit(limit: Any) -> int:
-    if isinstance(limit, bool) or not isinstance(limit, int | np.integer):
-        raise ParameterTypeError("limit", limit, "a number of messages")
-    if limit < 0:
-        raise ParameterError("limit", int(limit), "a number of messages, 0 or more")
-    return int(limit)
-
-
 def _check_names(parameter: str, given: Any, known: Collection[str]) -> None:
     """Raise an error unless ``given`` is a collection of names that are all in ``known``."""
     if isinstance(given, str) or not isinstance(given, Collection):
@@ -476,12 +466,11 @@ def lane_breaks(rows: Trace, trace: Any = None) -> list[tuple[int, int, int, str
 
 def _earlier_outages(trace: Any) -> dict[str, str]:
     """Return the nodes that are down or paused where a trace begins, after it has dropped rows or was cleared."""
-    timeline, states = getattr(trace, "_timeline", None) or {}, {"crash": "down", "wipe": "down", "pause": "paused"}
+    timeline, states = timeline_of(trace), {"crash": "down", "wipe": "down", "pause": "paused"}
     if "faults" not in timeline or not (trace.dropped or trace._lapses):
         return {}
     outages: dict[str, str] = {}
-    rows = np.asarray(timeline["row"])[np.asarray(timeline["kind"]) == _FAULT]
-    for row, fault in zip(rows.tolist(), timeline["faults"], strict=True):
+    for _, row, fault in timed_faults(timeline):
         for kind, fields in fault.items() if row <= trace.dropped and isinstance(fault, dict) else ():
             if kind in states:
                 outages[fields["node"]] = states[kind]
@@ -548,6 +537,6 @@ def _draw_marks(
 
 def network_faults(trace: Any, end: float) -> list[FaultInterval]:
     """Return the faults other than crashes and pauses, which the nodes' lines already show."""
-    is_detailed = "faults" in (getattr(trace, "_timeline", None) or ())
+    is_detailed = "faults" in timeline_of(trace)
     faults = style.readable_faults(traced_faults(trace, end, detailed=is_detailed))
     return [FaultInterval(*it) for it in faults if not it[2].endswith((" crashed", " paused"))]

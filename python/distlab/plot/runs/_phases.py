@@ -19,13 +19,14 @@ from ..._core import nanoseconds
 from ..._support._expect import LIST, NONE, NUMBER, expect
 from ...checkers.records import Trace
 from ...cluster import Cluster
+from ...cluster.timeline import CHANGES
 from ...errors import ParameterError
 from ...systems._past import Recording, State, is_recorded, recording_of
 from ..common import _arguments as given
 from ..common import _style as style
 from ..common._records import Floats
 from ._lanes import BAR, Lanes
-from ._run import CHANGES, DOWN, PAUSED, Run
+from ._run import DOWN, PAUSED, Run
 from ._timeline import MAX_HEIGHT, _limits, _rows, timeline
 
 if TYPE_CHECKING:
@@ -119,7 +120,7 @@ class Picture:
         begin, end = _limits(window, until)
         if begin > 0 and begin >= cluster.now:
             raise ParameterError("window", window, f"a window that begins before the end of the run, {cluster.now:g} s")
-        self.now_ns = cluster._world.now
+        self.now_ns = cluster._view.now_ns
         self.window = begin, units.seconds(self.now_ns) if end is None else end
         self.is_axis_given = end is not None or bool(self.faults)
         self.window_ns = max(round(begin * units.SECOND), 0), self.now_ns
@@ -222,10 +223,11 @@ class Picture:
 
 def _has_changed(cluster: Cluster) -> bool:
     """Return whether anything may have happened but the starts of the nodes."""
-    world = cluster._world
-    states = [State(*state) for state in world.past_states(0, world.now, 0, world.node_count)]
+    view = cluster._view
+    states = [State(*state) for state in view.past_states(0, view.now_ns, len(view.names))]
     is_edited = len({state.node for state in states}) < len(states) or not is_recorded(cluster)
-    return bool(is_edited or world.events > world.node_count or cluster.metrics["calls"] or world.timeline()["faults"])
+    has_inputs = view.event_count > len(view.names) or cluster.metrics["calls"]
+    return bool(is_edited or has_inputs or cluster._timeline()["faults"])
 
 
 def _without_roles(cluster: Cluster) -> Run:
@@ -234,7 +236,7 @@ def _without_roles(cluster: Cluster) -> Run:
     if timeline["dropped"] or timeline["row"][:1].tolist() != [0]:
         return Run.of(cluster.trace)
     kept = timeline["kind"] != CHANGES.index("role")
-    trace = Trace._of(cluster._world.trace(sys.maxsize))
+    trace = Trace._of(cluster._view.trace_from(sys.maxsize))
     trace._timeline = {name: part[kept] if isinstance(part, np.ndarray) else part for name, part in timeline.items()}
     return Run.of(trace)
 
@@ -365,8 +367,7 @@ def _write_labels(lanes: Lanes, bars: Sequence[_Bar], hidden_by: Collection[str]
         start, end = max(zip(edges[::2], edges[1::2], strict=True), key=lambda it: it[1] - it[0])
         text = _fitted(bar.phase.text, int((end - start) / per_character), lanes.pitch * BAR >= 15)
         if text:
-            place: dict[str, Any] = {"ha": "center", "va": "center", "linespacing": 0.95, "zorder": 6}
-            lanes.ax.text((start + end) / 2, row, text, fontsize=style.SMALL - 1, **place)
+            style.centred(lanes.ax, (start + end) / 2, row, text, fontsize=style.SMALL - 1, linespacing=0.95, zorder=6)
 
 
 def _fitted(text: str, room: int, has_two_lines: bool) -> str:

@@ -10,13 +10,14 @@ from ..._core import nanoseconds
 from ..._support._expect import LIST, expect
 from ...cluster import Cluster
 from ...cluster.faults.plan import Plan, named
+from ...cluster.timeline import timed_faults
 from ...errors.assumption import warn_assumption
 from ...units import Duration, seconds
 from ..common import _arguments as given
 from ..common import _style as style
 from ..common._empty import nothing_to_draw
 from ..common._text import literal_text
-from ._run import CHANGES, UNKNOWN_FAULTS
+from ._run import UNKNOWN_FAULTS
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -121,12 +122,10 @@ def _draw_episodes(episodes: Sequence[tuple[float, float, Any]], ax: Axes | None
         lanes.setdefault(hit[0] if len(hit) == 1 else NETWORK, []).append((start, min(stop, end), kind))
     names = sorted(lanes, key=lambda name: (name == NETWORK, len(name), name))
     ax = style.axes(ax, (7.2, 0.9 + 0.42 * max(len(names), 2)))
-    ax.set(xlim=(0, end), ylim=(max(len(names), 1) - 0.4, -0.6), xlabel="time (s)")
+    ax.set(xlim=(0, end), xlabel="time (s)")
     for lane, name in enumerate(names):
         _lane(ax, lane, lanes[name])
-    ax.set_yticks(range(len(names)), names)
-    ax.tick_params(axis="y", length=0)
-    ax.spines["left"].set_visible(False)
+    style.name_rows(ax, names, has_spine=False)
     _draw_legend(ax, {kind for bars in lanes.values() for _, _, kind in bars})
     return ax
 
@@ -136,11 +135,9 @@ def _plan_of(cluster: Cluster) -> Plan:
     record = cluster._run_record()
     if record.made is not None:
         return record.plan
-    if (log := cluster._world.fault_log()) is None:
+    if (log := cluster._view.fault_log()) is None:
         warn_assumption(f"the plan is incomplete: {UNKNOWN_FAULTS}")
-        timeline = cluster._world.timeline()
-        times = timeline["time_ns"][timeline["kind"] == CHANGES.index("fault")].tolist()
-        log = list(zip(times, timeline["faults"], strict=True))
+        log = [(time_ns, fault) for time_ns, _, fault in timed_faults(cluster._timeline())]
     return Plan((seconds(time_ns), fault) for time_ns, fault in log)
 
 
@@ -167,7 +164,7 @@ def _lane(ax: Axes, lane: int, bars: list[tuple[float, float, str]]) -> None:
         words = kind.replace("_", " ")
         if height > 0.3 and width / (right - left) * style.characters(ax) > len(words) + 1:
             centre = (start + width / 2, top + height / 2)
-            ax.text(*centre, words, ha="center", va="center", color="white", fontsize=style.SMALL - 1)
+            style.centred(ax, *centre, words, color="white", fontsize=style.SMALL - 1)
 
 
 def _draw_legend(ax: Axes, kinds: set[str]) -> None:
@@ -175,5 +172,4 @@ def _draw_legend(ax: Axes, kinds: set[str]) -> None:
 
     families = {_family(kind) for kind in kinds}
     handles = [Patch(color=colour, alpha=0.85, label=name) for name, (colour, _) in COLOURS.items() if name in families]
-    if handles:
-        style.legend(ax, handles=handles, loc="lower left", bbox_to_anchor=(0, 1), ncols=len(handles), handlelength=1)
+    style.legend(ax, handles=handles, loc="lower left", bbox_to_anchor=(0, 1), ncols=len(handles), handlelength=1)
