@@ -122,9 +122,12 @@ class Rules:
 
     def check(self, given: Any, *used: str, of: str = "", once: tuple[Any, str] | None = None) -> None:
         """Warn of those ``used`` options that have no effect. ``of`` names their owner, and ``once`` is a scope."""
+        warn(NoEffectWarning, *self.reasons(given, *used, of=of), once=once)
+
+    def reasons(self, given: Any, *used: str, of: str = "") -> list[str]:
+        """Return the lines of that warning, as a worker does that cannot issue it."""
         idle = [(name, rule) for name in used if (rule := self._broken(name, given, is_error=False))]
-        reasons = (f"{name}={of} has no effect {rule.when}{rule.advice and '. '}{rule.advice}" for name, rule in idle)
-        warn(NoEffectWarning, *reasons, once=once)
+        return [f"{name}={of} has no effect {rule.when}{rule.advice and '. '}{rule.advice}" for name, rule in idle]
 
     def _broken(self, name: str, given: Any, *, is_error: bool) -> Rule | None:
         return next(

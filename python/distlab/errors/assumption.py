@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 from .base import DistlabError
-from .vacuous import QUIET, warn_at_caller
 
-__all__ = ["AssumptionWarning", "warn_assumption"]
+__all__ = ["AssumptionWarning"]
 
 
 class AssumptionWarning(DistlabError, RuntimeWarning, UserWarning):
@@ -22,9 +21,3 @@ class AssumptionWarning(DistlabError, RuntimeWarning, UserWarning):
     """
 
     __module__ = "distlab"
-
-
-def warn_assumption(message: str) -> None:
-    """Issue an :class:`AssumptionWarning`, attributed to the first caller outside this package."""
-    if not QUIET.get():
-        warn_at_caller(message, AssumptionWarning)

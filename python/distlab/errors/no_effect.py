@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 from .base import DistlabError
-from .vacuous import QUIET, warn_at_caller
 
-__all__ = ["NoEffectWarning", "warn_no_effect"]
+__all__ = ["NoEffectWarning"]
 
 
 class NoEffectWarning(DistlabError, RuntimeWarning):
@@ -25,9 +24,3 @@ class NoEffectWarning(DistlabError, RuntimeWarning):
     """
 
     __module__ = "distlab"
-
-
-def warn_no_effect(message: str) -> None:
-    """Issue a :class:`NoEffectWarning`, attributed to the first caller outside this package."""
-    if not QUIET.get():
-        warn_at_caller(message, NoEffectWarning)

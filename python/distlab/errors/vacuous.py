@@ -6,10 +6,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from ._warn import QUIET as QUIET
-from ._warn import warn
 from .base import DistlabError
 
-__all__ = ["VacuousWarning", "quietly", "warn_vacuous"]
+__all__ = ["VacuousWarning", "quietly"]
 
 
 class VacuousWarning(DistlabError, RuntimeWarning):
@@ -42,14 +41,3 @@ def quietly(is_quiet: bool = True) -> Iterator[None]:
         yield
     finally:
         QUIET.reset(token)
-
-
-def warn_vacuous(reason: str) -> None:
-    """Issue a :class:`VacuousWarning`, attributed to the first caller outside this package."""
-    if not QUIET.get():
-        warn_at_caller(reason, VacuousWarning)
-
-
-def warn_at_caller(message: str, category: type[Warning]) -> None:
-    """Issue a warning that is attributed to the first caller outside this package."""
-    warn(category, message)

@@ -85,7 +85,9 @@ class EmatParts(NamedTuple):
 
 _NEEDS_FAULTS = Rule(lambda terms: "p" not in terms, "without page faults", "Give fault_rate and S")
 _NEEDS_FAULT_TIME = Rule(
-    lambda terms: not np.any(terms.get("S", 0)), "without S", "Give the service time of a page fault, as in S='8ms'"
+    lambda terms: not np.any(terms.get("S", 0)),
+    "on the time of page faults without S",
+    "Give their service time, as in S='8ms'",
 )
 _NEEDS_MISSES = Rule(
     lambda terms: (terms["h"] == 1).all(),
@@ -94,7 +96,7 @@ _NEEDS_MISSES = Rule(
 )
 _RULES = Rules(
     fault_rate=[_NEEDS_MISSES, _NEEDS_FAULT_TIME],
-    p=_NEEDS_FAULT_TIME,
+    p=_NEEDS_FAULT_TIME._replace(holds=lambda terms: "S" not in terms),
     S=_NEEDS_FAULTS,
     form=harmless('as "no_walk_on_fault" without page faults'),
     dirty_fraction=_NEEDS_FAULTS,
@@ -235,8 +237,8 @@ class Emat:
         t: ArrayLike | None = None,
         m: ArrayLike | None = None,
         n: ArrayLike | None = None,
-        p: ArrayLike = 1.0,
-        S: ArrayLike = 0.0,  # noqa: N803
+        p: ArrayLike = _DEFAULTS["p"],
+        S: ArrayLike = _DEFAULTS["S"],  # noqa: N803
         *,
         hit_rate: ArrayLike | None = None,
         fault_rate: ArrayLike | None = None,
@@ -256,6 +258,10 @@ class Emat:
         for name in ("p", "h2", "t2", "cache_hit_rate", "cache_time"):  # Those that are given select the model.
             if isinstance(value := named[name], float) and value == _DEFAULTS[name]:
                 del named[name]
+        if p is not _DEFAULTS["p"] and "n" in named and fault_rate is None:  # p=1.0 states that there are no faults
+            named["p"] = p
+        if S is _DEFAULTS["S"]:  # and S=0.0 that they are free
+            del named["S"]
         columns, shape = _columns(_with_defaults(named, form))
         return _shaped(emat_times(_form(form), columns, _rows(shape)), shape)
 

@@ -15,6 +15,7 @@ from .._core import nanoseconds
 from .._support import _deferred
 from .._support._rules import Rules, needs
 from ..errors import ParameterError, ParameterTypeError
+from ..errors.vacuous import quietly
 from ..units import Duration
 
 __all__ = ["Detector", "PerfectDetector", "Phi", "Timeout", "Told"]
@@ -307,7 +308,8 @@ def detector_and_heartbeat(detector: Any, heartbeat: Duration | None) -> tuple[d
     if isinstance(detector, Told):
         return detector.to_data(), units.SECOND if wanted is None else wanted
     if wanted is not None and own is None:
-        detector = replace(detector, every=units.seconds(wanted))
+        with quietly():  # the original has issued its warnings
+            detector = replace(detector, every=units.seconds(wanted))
     data = detector.to_data()
     ((_, fields),) = data.items()
     return data, fields["every"]

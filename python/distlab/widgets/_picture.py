@@ -15,7 +15,7 @@ from typing import Any, ClassVar
 from .. import units
 from .._compat._saved import written
 from .._support._extras import MissingExtra, optional
-from ..errors.vacuous import warn_vacuous
+from ..errors import VacuousWarning, warn
 from ..plot.common._style import figure_of
 from . import _notebook
 from ._page import page
@@ -100,7 +100,7 @@ class Picture:
         True
         """
         if path is not None and (notice := self.payload.get("notice")):
-            warn_vacuous(notice)
+            warn(VacuousWarning, notice)
         text = page(source(self._module), self.payload | self._values(), self.payload["title"] or self._kind)
         return written(text, path)
 

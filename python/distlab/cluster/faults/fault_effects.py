@@ -16,6 +16,7 @@ from ..interface import ClusterInterface
 from ..nodes._context_use import context_use
 from ._verbs import LINKS
 from .plan import Fault, Plan, named
+from .variations import SLOW_SYNCS, named_variations
 
 if TYPE_CHECKING:
     from .injection import Hazard
@@ -174,8 +175,7 @@ class FaultEffects(ClusterInterface):
         # A fault model that names slow syncs gets them anyway. A plan varies all nodes in Python, so one part decides
         # for its whole system. The simulator itself keeps every sync time other than zero.
         owners = (self, *self._named_parts().values())
-        is_named = any("slow_syncs" in vars(owner.tolerance).get("variations", ()) for owner in owners)
-        return not is_named and any(owner._has_instant_disk for owner in owners)
+        return SLOW_SYNCS not in named_variations(self) and any(owner._has_instant_disk for owner in owners)
 
     def _check_disk(self) -> None:
         """Warn about the options of a disk that the nodes cannot notice."""

@@ -18,7 +18,7 @@ from ...units import Duration, choice, count, flag, listed
 from ..workloads.workload import frozen_arrivals
 from .injection import NAMED_HAZARDS, Hazard
 from .selection import OTHERS, selectors
-from .variations import variation_names
+from .variations import VARIATION_RULES, variation_names
 
 __all__ = ["Amid", "Tolerance", "under_leases"]
 
@@ -66,6 +66,7 @@ class Amid(Savable):
 
 
 @suggests_options
+@VARIATION_RULES.document
 @dataclass(frozen=True)
 class Tolerance(Savable):
     """A fault model: the faults that a protocol tolerates, and what must hold after they are repaired.

@@ -8,9 +8,11 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ... import units
+from ..._support._rules import Rule, Rules
 
 if TYPE_CHECKING:
     from ..base import Cluster
+    from ..interface import ClusterInterface
 
 __all__ = [
     "OF_DISKS",
@@ -56,6 +58,32 @@ def variations_of(cluster: Cluster) -> tuple[str, ...]:
     if hasattr(cluster._world, "vary"):
         return VARIATIONS
     return OF_DISKS if cluster._whole._world.python_nodes() else ()
+
+
+def named_variations(cluster: ClusterInterface) -> set[str]:
+    """Return the variations that the fault models of a cluster and of its parts ask for by name."""
+    owners = (cluster, *cluster._named_parts().values())
+    return {name for owner in owners for name in vars(owner.tolerance).get("variations", ())}
+
+
+def _lacks_unsynced_writes(cluster: Cluster) -> bool:
+    owners = (cluster, *cluster._named_parts().values())
+    return named_variations(cluster) == {PARTIAL_WRITES} and not any(
+        "sync" in (own._disk_options or ()) for own in owners
+    )
+
+
+VARIATION_RULES = Rules(
+    variations=[
+        Rule(
+            lambda cluster: any(name not in variations_of(cluster) for name in named_variations(cluster)),
+            "for a name that belongs to another kind of node",
+            'Nodes in Python have "slow_syncs" and "partial_writes", and Hosts have the others',
+        ),
+        Rule(_lacks_unsynced_writes, 'as "partial_writes" while syncs take no time', 'Add "slow_syncs"'),
+    ]
+)
+"""The rules of a fault model's option, which get the cluster that is tested."""
 
 
 def checked_variations(variations: Any) -> dict[str, int]:

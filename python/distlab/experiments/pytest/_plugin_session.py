@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import time
-import warnings
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
@@ -14,6 +13,7 @@ from ..._usercode.hidden_runs import RunLog, Skip
 from ..._usercode.quitting import is_quit
 from ..._usercode.tracebacks import frames_of, headline
 from ..._usercode.watchdog import was_stopped
+from ...errors import warn
 from ..stories.fault_texts import fault_text
 from ..stories.host_reports import report_lines
 from ._plugin_cache import FailedSeeds
@@ -75,7 +75,7 @@ class SeededTests:
             return self._runner.current.seed
         if run_count(item) > 1:
             advice = "it requests dl_seed while it runs; mark it with @pytest.mark.distlab to run it with more"
-            warnings.warn(pytest.PytestWarning(f"{item.name} runs with only one seed, because {advice}"), stacklevel=1)
+            warn(pytest.PytestWarning, f"{item.name} runs with only one seed, because {advice}")
         item.stash[LATE_SEED] = next(seeds(item, 1))
         return item.stash[LATE_SEED]
 

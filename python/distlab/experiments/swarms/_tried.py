@@ -11,7 +11,7 @@ from ...cluster.faults.groups import kinds_of, only_on_request, present_groups
 from ...cluster.faults.injection import Hazard
 from ...cluster.faults.plan import Plan
 from ...cluster.faults.tolerance import CRASHES
-from ...cluster.faults.variations import OF_DISKS, allowed_variations
+from ...cluster.faults.variations import OF_DISKS, VARIATION_RULES, allowed_variations
 from ..services.doubts import Doubts, unchecked_guarantee
 from ..stories.host_reports import is_hosts
 from ._lines import Lines, merged
@@ -66,6 +66,7 @@ class Tried:
         self.has_writing_commands = False
         self.unswitched_packages: set[str] = set()
         self.excluded_variations: set[str] = set()  # those of the disks of nodes in Python
+        self.idle_options: set[str] = set()  # the warnings about the fault model
 
     @classmethod
     def of(
@@ -98,6 +99,7 @@ class Tried:
         elif objects:
             tried.excluded_variations = set(OF_DISKS).difference(allowed_variations(tolerance, OF_DISKS))
             tried.has_instant_syncs = cluster._keeps_instant_syncs()
+        tried.idle_options = set(VARIATION_RULES.reasons(cluster, "variations"))
         tried.struck = _struck(cluster, activity["struck"], strategy, metrics)
         if any(isinstance(hazard, Hazard) for hazard in tolerance.hazards):
             for own, has_targets, has_struck in own_hazards(cluster, plan, tried.struck, activity):
@@ -169,6 +171,7 @@ class Tried:
         self.link_ends, self.longest_ns = max(self.link_ends, later.link_ends), max(self.longest_ns, later.longest_ns)
         self.run_lengths.update(later.run_lengths)
         self.may_fail |= later.may_fail
+        self.idle_options |= later.idle_options
         self.is_users |= later.is_users
         self.excluded_variations |= later.excluded_variations
         self.has_instant_syncs |= later.has_instant_syncs

@@ -12,6 +12,7 @@ from typing import Any, TypeVar
 
 from ... import units
 from ..._core import FaultRun, nanoseconds
+from ..._support._rules import Rules, not_with, refused
 from ..._usercode.hidden_runs import hidden_runs
 from ..._usercode.quitting import ending_on_quit
 from ...checkers.history import History
@@ -20,6 +21,7 @@ from ...cluster.faults.event_schedule import EventSchedule, from_adversary
 from ...cluster.faults.injection import Hazard
 from ...cluster.faults.plan import LOAD_AFTER_REPAIR, Plan, _from_core
 from ...cluster.faults.tolerance import Tolerance, canonical_hazards
+from ...cluster.faults.variations import VARIATION_RULES
 from ...cluster.faults.watching import planned
 from ...cluster.invariants import Invariants, Selection
 from ...cluster.run_view import Decisions, Timed
@@ -30,9 +32,11 @@ from ...errors import (
     InvariantViolation,
     ParameterError,
     ParameterTypeError,
+    VacuousWarning,
+    warn,
 )
 from ...errors.guesses import suggests_options
-from ...errors.vacuous import quietly, warn_vacuous
+from ...errors.vacuous import quietly
 from ...exploring.clusters import PREFIX_CLOSED
 from ...units import Duration
 from ..services.clients import do_recorded, latest_workloads, repeat
@@ -59,6 +63,7 @@ AT_CRASH_POINT = "host crashed at a file operation"
 
 
 @suggests_options
+@Rules(strategies=refused(not_with("plan")), within=not_with("plan"), beyond=not_with("plan"))
 def endure(
     cluster: _Cluster,
     plan: Iterable[Any] | None = None,
@@ -142,14 +147,13 @@ def endure(
     healed = healed if given is None else repair_time(given, healed)
     invariants = validate_setup(cluster, healed, invariants)
     chosen, eventually = checked_strategies(strategies), checked_eventually(eventually)
-    if given is not None and chosen is not None:
-        raise ParameterError("strategies", strategies, "no strategies together with a plan")
     within, beyond = canonical_hazards(within), canonical_hazards(beyond)
     drawn = attempt(cluster, healed, within, beyond, chosen) if given is None else Attempt("", given)
     faults, adversary = drawn.plan, drawn.adversary
     # An explicit plan is never vacuous for being empty: shrinking and replays can end with an empty plan.
     expects_faults = given is None and wants_faults(within, beyond) and not faults
     faults._warn_of_unused_variations(cluster)
+    VARIATION_RULES.check(cluster, "variations")
     applied, coverage = planned(faults), dict[str, int]()
     schedule = applied.schedule if applied is given else None
     with (
@@ -160,19 +164,27 @@ def endure(
     ):
         adversary = adversary if applied is faults else None
         run_and_check(cluster, applied, healed, invariants, coverage.update, adversary=adversary, eventually=eventually)
-    if unproven := sorted(doubts.outages.union(text for text, is_made in doubts.checked.items() if not is_made)):
-        warn_vacuous(f"endure passed, but {'; '.join(unproven)}")
-    if applied is given and is_hosts(cluster):
-        for point in list(cluster._site.crash_points.waiting)[:1]:
-            warn_vacuous(f"endure passed, but never reached the crash point {point.fields} (try a later until=)")
-    if applied is given and has_lasting_faults(cluster):
-        _warn_unless_lasting(applied, coverage)
+    unproven = sorted(doubts.outages.union(text for text, is_made in doubts.checked.items() if not is_made))
+    if applied is given:
+        unproven += _unreached(cluster, applied, coverage)
     has_check = given is not None or bool(eventually)
-    if gaps := Evidence.of(cluster).gaps(cluster, expects_faults=expects_faults, has_check=has_check):
-        if given is not None and not given.after_repair[0]:  # shrinking has left only the requests that it needs
-            return cluster
-        warn_vacuous(f"endure is vacuous: {gaps}")
+    gaps = Evidence.of(cluster).gaps(cluster, expects_faults=expects_faults, has_check=has_check)
+    if given is not None and not given.after_repair[0]:  # shrinking has left only the requests that it needs
+        gaps = None
+    warn(VacuousWarning, *(f"endure passed, but {text}" for text in unproven), gaps and f"endure is vacuous: {gaps}")
     return cluster
+
+
+def _unreached(cluster: Cluster, plan: Plan, coverage: Mapping[str, int]) -> Iterator[str]:
+    """Yield the checks that a user's plan is meant for, and that its run has not come to."""
+    if is_hosts(cluster):
+        for point in list(cluster._site.crash_points.waiting)[:1]:
+            yield f"never reached the crash point {point.fields} (try a later until=)"
+    if has_lasting_faults(cluster) and SERVED not in coverage and any(end == math.inf for _, end, _ in plan.episodes):
+        yield (
+            "serves_despite was not checked: the faults without a repair must be among those that it names, follow a "
+            "successful request, and precede all other faults"
+        )
 
 
 def checked_eventually(eventually: Any) -> Mapping[str, Callable[..., object]] | None:
@@ -182,14 +194,6 @@ def checked_eventually(eventually: Any) -> Mapping[str, Callable[..., object]] |
     from ..services.eventually import named_predicates
 
     return named_predicates(eventually)
-
-
-def _warn_unless_lasting(plan: Plan, coverage: Mapping[str, int]) -> None:
-    if SERVED not in coverage and any(end == math.inf for _, end, _ in plan.episodes):
-        warn_vacuous(
-            "serves_despite was not checked: the faults without a repair must be among those that it names, follow a "
-            "successful request, and precede all other faults"
-        )
 
 
 def repair_time(plan: Plan, healed: int) -> int:

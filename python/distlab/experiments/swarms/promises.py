@@ -22,9 +22,8 @@ from ...checkers.records import table
 from ...cluster import Cluster
 from ...cluster.faults.scenarios import Limit
 from ...cluster.faults.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
-from ...errors import ParameterTypeError
+from ...errors import ParameterTypeError, VacuousWarning, merges_warnings, warn
 from ...errors.runs import property_title
-from ...errors.vacuous import warn_vacuous
 from ...units import Duration
 from .failure import Failure, Run
 from .swarm import Swarm, search
@@ -109,6 +108,7 @@ def _failure_cells(promise: Promise) -> tuple[str, str]:
     return (property_title(promise.failure.broken), ", ".join(faults) or "none")
 
 
+@merges_warnings
 def promises(*systems: type[Cluster], runs: int = 10, until: Duration = "5s", progress: bool = False) -> Promises:
     """Test that systems tolerate the faults of their fault model, and that they break just beyond it.
 
@@ -149,7 +149,7 @@ def promises(*systems: type[Cluster], runs: int = 10, until: Duration = "5s", pr
                 found.undecided[promise.system] = reason
             done()
     if found.vacuous:
-        warn_vacuous(f"some fault models were not tested: {found.vacuous}")
+        warn(VacuousWarning, f"some fault models were not tested: {found.vacuous}")
     return found
 
 

@@ -18,9 +18,8 @@ from ..._support._expect import FLAG, INTEGER, LIST, NONE, expect
 from ...checkers.records import table
 from ...cluster import Cluster
 from ...cluster.faults.scenarios import MutantScenario
-from ...errors import ParameterError, ParameterTypeError
+from ...errors import ParameterError, ParameterTypeError, VacuousWarning, merges_warnings, warn
 from ...errors.runs import property_title
-from ...errors.vacuous import warn_vacuous
 from ...units import Duration
 from .failure import Failure, Run
 from .fault_run import violated
@@ -107,6 +106,7 @@ def _outcome(score: Score) -> str:
     return f"not found in {seeds}" if score.found is None else f"{property_title(score.found)}, after {seeds}"
 
 
+@merges_warnings
 def scorecard(
     protocol: type[Cluster] | Callable[..., Cluster],
     *,
@@ -155,7 +155,7 @@ def scorecard(
             card.vacuous = card.vacuous or vacuous
             done()
     if card.vacuous:
-        warn_vacuous(f"the scorecard is vacuous: {card.vacuous}")
+        warn(VacuousWarning, f"the scorecard is vacuous: {card.vacuous}")
     return card
 
 

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 
 from ...cluster import Cluster
 from ...cluster.faults.event_schedule import IS_SHRINKING, EventSchedule, _ns
-from ...errors.vacuous import warn_vacuous
+from ...errors import VacuousWarning, warn
 
 __all__ = ["warning_if_stale"]
 
@@ -34,7 +34,10 @@ def warning_if_stale(cluster: Cluster, schedule: EventSchedule | None) -> Iterat
     finally:
         cluster._scheduled[:] = [entry for entry in cluster._scheduled if entry[1] is not count]
     if counts and (problem := _problem(schedule, counts)):
-        warn_vacuous(f"endure passed, but {problem}: the plan no longer fits the code. Find a new one with a swarm")
+        warn(
+            VacuousWarning,
+            f"endure passed, but {problem}: the plan no longer fits the code. Find a new one with a swarm",
+        )
 
 
 def _problem(schedule: EventSchedule, counts: Mapping[str, int]) -> str | None:

@@ -25,9 +25,8 @@ from ...cluster import Cluster
 from ...cluster.faults.tolerance import canonical_hazards
 from ...cluster.invariants import Invariants, selection
 from ...cluster.value_text import counted
-from ...errors import BudgetExceeded, ParameterTypeError, PropertyViolation
+from ...errors import BudgetExceeded, NoEffectWarning, ParameterTypeError, PropertyViolation, VacuousWarning, warn
 from ...errors.guesses import suggests_options
-from ...errors.vacuous import warn_at_caller, warn_vacuous
 from ...units import Duration
 from . import _lines
 from ._placement import Placement
@@ -344,7 +343,7 @@ def swarm(
     if tried is not None:
         _report_untried(found, tried, settings, is_length_fixed=until is not None)
     if found.vacuous:
-        warn_vacuous(f"the swarm is vacuous: {found.vacuous}{found._errors_text()}")
+        warn(VacuousWarning, f"the swarm is vacuous: {found.vacuous}{found._errors_text()}")
     return found
 
 
@@ -353,8 +352,9 @@ def _report_untried(found: Swarm, tried: Tried, settings: Search, *, is_length_f
 
     report = Report(tried, settings.within, settings.beyond)
     found.untried = report.untried()
+    warn(NoEffectWarning, *sorted(tried.idle_options))
     if found.ok and not found.vacuous and (gaps := "; ".join(report.gaps(found.strategies, is_length_fixed))):
-        warn_vacuous(f"the swarm passed, but {gaps}")
+        warn(VacuousWarning, f"the swarm passed, but {gaps}")
 
 
 def search(
@@ -422,7 +422,7 @@ def _on_executor(settings: Search, runner: Runner, executor: Any) -> Generator[T
 def _warn_if_duplicate(fingerprint: tuple[int, int], known: set[tuple[int, int]]) -> None:
     if fingerprint in known:
         text = "runs of this swarm are identical: make(seed) must pass its seed on, as in dl.Raft(5, seed=seed)"
-        warn_at_caller(text, RuntimeWarning)
+        warn(RuntimeWarning, text)
     elif len(known) < MAX_FINGERPRINTS:
         known.add(fingerprint)
 

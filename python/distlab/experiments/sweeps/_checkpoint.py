@@ -19,8 +19,7 @@ from ... import units
 from ..._core import __version__
 from ..._support._platform import HAS_FILE_LOCKS, sync_file
 from ..._usercode.digests import bytecode_identity, identity_of, name_of, text_of
-from ...errors import ParameterError, SaveFileError
-from ...errors.vacuous import warn_at_caller
+from ...errors import ParameterError, SaveFileError, warn
 from ._keys import is_told_by_text, keys_of, text_key
 from ._rows import Row
 
@@ -144,10 +143,10 @@ class Checkpoint:
                     problem = f"{type(error).__name__}: {error}"
                     raise SaveFileError(f"{path}: damaged in line {number} ({problem}): delete that line") from error
         if self.rows and head.get("distlab") != __version__:
-            warn_at_caller(
+            warn(
+                RuntimeWarning,
                 f"{path} was started by distlab {head.get('distlab')}, and this is {__version__}. Its rows are used, "
                 "but the same seed may give another run now. Use a new file to repeat all runs",
-                RuntimeWarning,
             )
         return True
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ...errors.vacuous import warn_vacuous
+from ...errors import VacuousWarning, warn
 from . import _style as style
 
 if TYPE_CHECKING:
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 def nothing_to_draw(ax: Axes, reason: str) -> None:
     """Write ``reason`` on the axes and issue it as a ``VacuousWarning``. It says why, and what to do."""
     style.notice(ax, reason)
-    warn_vacuous(reason)
+    warn(VacuousWarning, reason)
 
 
 def outside_window(window: tuple[float, float], first: float, last: float, what: str) -> str:

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any, get_args
 import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
-from ...errors import ParameterError, ParameterTypeError
-from ...errors.assumption import warn_assumption
+from ...errors import AssumptionWarning, ParameterError, ParameterTypeError, warn
+from ...errors.vacuous import quietly
 from ...memory import EmatParts, Replay, emat
 from ...memory.access_time import _DEFAULTS, _TIMES, Form, _numbers, _with_hit_rate_as_h
 from ...units import canonical, choice, flag, text
@@ -168,9 +168,10 @@ def _warn_of_assumed_tlb(named: set[str], form: Form) -> None:
     if "m" in named and (has_paging or has_cache) and not named & {"h", "hit_rate", "t", "h2", "t2"}:
         levels = "" if "n" in named else f", n={int(form == 'definition')}"
         advice = f"h=0, t=0{levels}" if has_paging else "h=1, t=0"
-        warn_assumption(
+        warn(
+            AssumptionWarning,
             f"the plot assumes a TLB with h={_EXAMPLE['h']:g} and t={_EXAMPLE['t']:g}, but emat() with these terms "
-            f"has none; give h and t, or for no TLB {advice}"
+            f"has none; give h and t, or for no TLB {advice}",
         )
 
 
@@ -221,7 +222,8 @@ def _x_values(against: str, values: dict[str, _Floats], measured: list[float]) -
     if own.size > 1:
         return np.sort(own)
     if own.size and against != "fault_rate":
-        _parts_of("example", _EXAMPLE | {against: own})  # validates the value
+        with quietly():
+            _parts_of("example", _EXAMPLE | {against: own})  # validates the value
     known = [*own.tolist(), *measured]
     if against == "fault_rate":
         positive = [it for it in known if it > 0]

@@ -11,7 +11,7 @@ from ..._support._expect import LIST, expect
 from ...cluster import Cluster
 from ...cluster.faults.plan import Plan, named
 from ...cluster.timeline import timed_faults
-from ...errors.assumption import warn_assumption
+from ...errors import AssumptionWarning, warn
 from ...units import Duration, seconds
 from ..common import _arguments as given
 from ..common import _style as style
@@ -136,7 +136,7 @@ def _plan_of(cluster: Cluster) -> Plan:
     if record.made is not None:
         return record.plan
     if (log := cluster._view.fault_log()) is None:
-        warn_assumption(f"the plan is incomplete: {UNKNOWN_FAULTS}")
+        warn(AssumptionWarning, f"the plan is incomplete: {UNKNOWN_FAULTS}")
         log = [(time_ns, fault) for time_ns, _, fault in timed_faults(cluster._timeline())]
     return Plan((seconds(time_ns), fault) for time_ns, fault in log)
 

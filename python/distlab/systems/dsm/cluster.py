@@ -31,7 +31,7 @@ from ...cluster.running import PROGRAMS
 from ...cluster.workload_options import Clients, WorkloadOptions, calling_nodes, workload_method, workload_of
 from ...cluster.workloads.operation import Op
 from ...cluster.workloads.workload import Load, Workload, think_time
-from ...errors import AssumptionWarning, ParameterError, ParameterTypeError, warn
+from ...errors import AssumptionWarning, ParameterError, ParameterTypeError, merges_warnings, warn
 from ...exploring.exploration import Exploration
 from ...units import Bandwidth, Duration, Size
 from . import speed
@@ -836,6 +836,7 @@ def _layout(variables: Any, page_size: int) -> tuple[list[str], dict[str, int]]:
     return list(pages), {name: at for at, name in names.items()}
 
 
+@merges_warnings
 @aliases(machines="nodes")
 def speed_up(
     program: str | Callable[..., Any],

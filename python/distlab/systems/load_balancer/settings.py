@@ -181,6 +181,7 @@ def _backlog(argument: Argument) -> tuple[int | None, Backlog | None]:
     return data["limit"], Backlog(data["limit"], _in_seconds(data["timeout"]), data["connections"])
 
 
+@quietly()  # the original has issued its warnings
 def _redispatch(argument: Argument) -> Redispatch | None:
     if (value := argument.value) is None or isinstance(value, bool | np.bool_):
         return Redispatch() if value else None
