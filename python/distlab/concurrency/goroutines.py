@@ -14,6 +14,7 @@ from .._support._expect import CALLABLE, FLAG, INTEGER, NONE, TEXT, expect
 from .._support._platform import search_memory
 from .._support._process import cores
 from .._support._room import fits
+from .._support._rules import Rules, not_with
 from ..errors import ConcurrencyError, ParameterError, ParameterTypeError, VacuousWarning, warn
 from ..errors.guesses import suggests_options
 from ..units import Duration, choice, count, exact_choice, flag, number_text, positive, seconds, size, text
@@ -50,6 +51,7 @@ class Printed(NamedTuple):
 
 
 @suggests_options
+@Rules(order=not_with(processors=1))
 class Goroutines:
     r"""A concurrent program, run on a deterministic model of Go's scheduler.
 

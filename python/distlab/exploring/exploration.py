@@ -20,7 +20,7 @@ from .._support._extras import optional, tqdm_class
 from .._support._platform import search_memory
 from .._support._process import cores
 from .._support._room import search_guard
-from .._support._rules import Rules, harmless, needs
+from .._support._rules import Rules, harmless, needs, not_with
 from ..checkers.records import table
 from ..distributions import plain_numbers
 from ..errors import BudgetExceeded, ParameterError, ParameterTypeError, PropertyViolation, VacuousWarning, warn
@@ -313,7 +313,14 @@ class Exploration(Savable):
 
 
 @suggests_options
-@Rules(walks=needs(strategy="walks"), seed=harmless('without strategy="walks"'))
+@Rules(
+    max_states=not_with(strategy="walks", advice="Limit walks= or max_depth="),
+    hash_bits=not_with(strategy="walks"),
+    symmetry=harmless('with eventually= or strategy="walks"'),
+    reduction=harmless('with eventually=, graph=True or strategy="walks"'),
+    walks=needs(strategy="walks"),
+    seed=harmless('without strategy="walks"'),
+)
 def explore(
     system: Any,
     *,
@@ -377,8 +384,7 @@ def explore(
         specification, its method ``representative(state)`` decides. For a cluster, give the groups of interchangeable
         nodes: they must differ only in their names, and no other node may be configured with an order of them.
     reduction : bool
-        Whether to try only one order of independent actions (partial-order reduction). Switched off automatically where
-        it would be unsound.
+        Whether to try only one order of independent actions (partial-order reduction).
     deadlock : bool
         Whether a state in which no action is possible is a counterexample.
     all_violations : bool

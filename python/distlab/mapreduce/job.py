@@ -17,6 +17,7 @@ from .._compat._saved import Savable
 from .._core import Content, nanoseconds
 from .._support import _deferred
 from .._support._platform import cannot_run
+from .._support._rules import Rules, not_with
 from ..errors import ParameterError, ParameterTypeError
 from ..units import Duration, Size
 from .builtin import JOBS, built_in
@@ -351,6 +352,7 @@ class Job(Savable):
         """Whether the functions are nondeterministic, so that the output depends on which attempts win."""
         return not self.deterministic
 
+    @Rules(chunk_size=not_with(format=("file", "pairs")))
     def local(
         self,
         data: Any,

@@ -99,7 +99,7 @@ _RULES = Rules(
     p=_NEEDS_FAULT_TIME._replace(holds=lambda terms: "S" not in terms),
     S=_NEEDS_FAULTS,
     form=harmless('as "no_walk_on_fault" without page faults'),
-    dirty_fraction=_NEEDS_FAULTS,
+    dirty_fraction=[_NEEDS_FAULTS, _NEEDS_FAULT_TIME],
     write_back=Rule(lambda terms: not np.any(terms.get("dirty_fraction", 0)), "without dirty_fraction"),
 )
 

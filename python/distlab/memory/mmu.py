@@ -11,7 +11,7 @@ from numpy.typing import ArrayLike
 
 from .. import _core
 from .._compat._saved import Savable
-from .._support._rules import Rules, needs
+from .._support._rules import Rule, Rules, needs, not_with
 from ..distributions import Distribution
 from ..errors import (
     MemoryFault,
@@ -111,7 +111,11 @@ class Nested(Savable):
 
 @suggests_options
 @Rules(
-    policy=needs("frames", advice="It replaces pages. For TLBs, give Tlb a policy"), walk_cache_time=needs("walk_cache")
+    policy=needs("frames", advice="It replaces pages. For TLBs, give Tlb a policy"),
+    swap=needs("frames"),
+    t=not_with(tlb=None),
+    t2=Rule(lambda given: not (given.self._config["tlb"] or {}).get("second"), "without a second level in tlb="),
+    walk_cache_time=needs("walk_cache"),
 )
 class Mmu:
     """A memory management unit (MMU), with the physical memory and the operating system behind it.
@@ -143,7 +147,7 @@ class Mmu:
         The options of the policy, by name, as in that function. A ``tick`` counts accesses.
     tlb : TlbHierarchy, Tlb, str or None
         The TLBs. A single :class:`Tlb` serves instructions and data; a name is one of :meth:`TlbHierarchy.preset`.
-        None: there is no TLB, and ``t`` is not charged. By default there is one for instructions and one for data, each
+        None: there is no TLB. By default there is one for instructions and one for data, each
         with 64 entries and 4 ways.
     walk_cache : WalkCache, Tlb, str, optional
         A cache that lets walks begin below the root; a name is one of :meth:`WalkCache.preset`. By default there is

@@ -10,6 +10,7 @@ from typing import Any, ClassVar, Literal, Self, Unpack
 from .. import units
 from .._compat._aliases import aliases
 from .._core import nanoseconds
+from .._support._rules import Rules, not_with
 from ..cluster.faults.plan import Plan
 from ..cluster.faults.scenarios import Limit, MutantScenario
 from ..cluster.faults.tolerance import ALL, CRASHES, DELAYS, LOSSES, Tolerance
@@ -53,6 +54,7 @@ MUTANT_SCENARIOS = {
 }
 
 
+@Rules(beta=not_with(confirmations=0))
 class Swim(DetectingCluster):
     """SWIM membership: members probe each other in turn, and piggyback membership updates on the probes.
 

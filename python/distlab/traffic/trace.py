@@ -35,6 +35,7 @@ TraceSource = Any
 """A :class:`RequestTrace`, the path of a log or CSV file, a data frame or dict of columns, or a sequence of times."""
 
 
+@Rules(rename=needs("kinds"))
 @dataclass(frozen=True, init=False, repr=False)
 class RequestTrace(Savable):
     """Recorded requests for ``workload(trace=...)``: arrival times, and optionally keys, kinds, clients and costs.
@@ -157,7 +158,7 @@ class RequestTrace(Savable):
         vars(self).update(vars(self._made_of(fields)))
 
     @classmethod
-    @Rules(delimiter=refused(not_with("log_format")))
+    @Rules(rename=not_with(kind=None), delimiter=refused(not_with("log_format")))
     def read(
         cls,
         path: Any,
@@ -243,6 +244,7 @@ class RequestTrace(Savable):
     from_csv = read
 
     @classmethod
+    @Rules(rename=not_with(kind=None))
     def from_columns(
         cls,
         columns: Any,

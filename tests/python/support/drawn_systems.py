@@ -69,6 +69,7 @@ def paxos(seed):
     )
 
 
+@quietly()  # here and below, some drawn options leave others without effect
 def dynamo(seed):
     draw = Draw(seed)
     nodes = draw.of(1, 2, 3, 3, 4, 5, 8)
@@ -142,6 +143,7 @@ def active_replication(seed):
     return dl.ActiveReplication(detector=_detector(draw, None), seed=seed, **_replicated(draw))
 
 
+@quietly()
 def transactions(seed):
     draw = Draw(seed)
     retry = draw.of(("50ms", "100ms"), "20ms", "300ms", None)
@@ -162,6 +164,7 @@ def transactions(seed):
     )
 
 
+@quietly()
 def two_phase_commit(seed):
     draw = Draw(seed)
     retry = draw.of("500ms", "20ms", None)
@@ -404,6 +407,7 @@ def own_jobs_are_right(mr):
             assert job.reason in (None, "forgotten", "before"), job
 
 
+@quietly()
 def drawn_dsm(seed):
     draw = Draw(seed)
     protocol, retry = draw.of(*PROTOCOLS), draw.of("1s", "20ms", "2ms", None)
@@ -445,6 +449,7 @@ def programs_have_ended(dsm):
     assert dsm.run_until(lambda: all(run.status == "ok" for run in dsm.runs)), dsm.runs
 
 
+@quietly()
 def swim(seed):
     draw = Draw(seed)
     nodes = draw.of(1, 2, 3, 5, 10, 20)
@@ -465,6 +470,7 @@ def swim(seed):
     )
 
 
+@quietly()
 def heartbeats(seed):
     draw = Draw(seed)
     phi = dl.Phi(
@@ -497,6 +503,7 @@ def _discipline(draw):
     }
 
 
+@quietly()
 def ntp(seed):
     draw = Draw(seed)
     widths, tolerance = draw.of((1, 1), (1, 2, 4), (3, 2), (2, 2, 2, 2), (1,) * 6), draw.of(0, 15, 500)
@@ -514,6 +521,7 @@ def ntp(seed):
     )
 
 
+@quietly()
 def cristian(seed):
     draw = Draw(seed)
     clients, tolerance = draw.of(1, 2, 6), draw.of(0, 15, 500)
@@ -529,6 +537,7 @@ def cristian(seed):
     )
 
 
+@quietly()
 def berkeley(seed):
     draw = Draw(seed)
     members = draw.of(1, 3, 8)
@@ -543,6 +552,7 @@ def berkeley(seed):
     )
 
 
+@quietly()
 def truetime(seed):
     draw = Draw(seed)
     daemons, centres, tolerance = draw.of(1, 3, 5), draw.of(1, 1, 2, 3), draw.of(0, 200, 2_000)
@@ -567,7 +577,7 @@ def shortest(request, servers):
     return min(servers, key=lambda name: (servers[name].outstanding, request.rng.random()))
 
 
-@quietly()  # some drawn options leave others without effect
+@quietly()
 def drawn_pool(seed):
     """Return a pool with options, and changes of its servers, that are drawn from the seed."""
     draw = Draw(seed)

@@ -204,17 +204,16 @@ class FaultEffects(ClusterInterface):
     ) -> None:
         """Warn about hazards of which no fault can act. The text is the same for all seeds, so it is shown once."""
         self._check_extra_times(plan)
-        for problem, advice in self._idle_faults(plan, everywhere=True):
-            warn(NoEffectWarning, f"nemesis: {problem} on its nodes: {advice}")
+        idle = [f"{problem} on its nodes: {advice}" for problem, advice in self._idle_faults(plan, everywhere=True)]
         if plan:  # most_down limits only the hazards that stop nodes
             has_stops = any(_parts(fault)[0] in _STOPS for _, fault in plan)
             hazards = [] if has_stops else [it for it in hazards if _parts(it.to_data()["strike"])[0] in _STOPS]
         if hazards and not any(draw(hazards, seed) for seed in range(_OTHER_SEEDS)):
-            warn(
-                NoEffectWarning,
-                f"nemesis: no fault is scheduled for {', '.join(repr(it.strike) for it in hazards)}. Set a later "
-                "until=, a shorter Hazard(every=...), or most_down=, which is a minority of the nodes by default",
+            idle.append(
+                f"no fault is scheduled for {', '.join(repr(it.strike) for it in hazards)}. Set a later "
+                "until=, a shorter Hazard(every=...), or most_down=, which is a minority of the nodes by default"
             )
+        warn(NoEffectWarning, *(f"nemesis: {reason}" for reason in idle))
 
     def _check_overlap(self, subjects: Sequence[str], start: int, end: int) -> None:
         """Warn if a fault that lasts from ``start`` to ``end`` (in ns) meets another of the same kind and target."""

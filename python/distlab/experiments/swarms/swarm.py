@@ -340,21 +340,21 @@ def swarm(
     if found.failures:  # only now, since the probes of lines have replaced the code of handlers
         versions = run.versions()
         found.failures = [replace(failure, _versions=versions) for failure in found.failures]
-    if tried is not None:
-        _report_untried(found, tried, settings, is_length_fixed=until is not None)
-    if found.vacuous:
-        warn(VacuousWarning, f"the swarm is vacuous: {found.vacuous}{found._errors_text()}")
+    gaps = None if tried is None else _report_untried(found, tried, settings, is_length_fixed=until is not None)
+    warn(VacuousWarning, f"the swarm is vacuous: {found.vacuous}{found._errors_text()}" if found.vacuous else gaps)
     return found
 
 
-def _report_untried(found: Swarm, tried: Tried, settings: Search, *, is_length_fixed: bool) -> None:
+def _report_untried(found: Swarm, tried: Tried, settings: Search, *, is_length_fixed: bool) -> str | None:
+    """Record what the runs have left untried, and return the warning that a pass needs for it."""
     from .untried import Report  # a search for the first failure does not need it
 
     report = Report(tried, settings.within, settings.beyond)
     found.untried = report.untried()
     warn(NoEffectWarning, *sorted(tried.idle_options))
     if found.ok and not found.vacuous and (gaps := "; ".join(report.gaps(found.strategies, is_length_fixed))):
-        warn(VacuousWarning, f"the swarm passed, but {gaps}")
+        return f"the swarm passed, but {gaps}"
+    return None
 
 
 def search(

@@ -9,6 +9,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ..._support._expect import NONE, TEXT, expect, instance_of
+from ..._support._rules import Rule, Rules
 from ...errors import ParameterError
 from ...experiments.sweeps._results import Runs, axis_label, default_result, one_of, value_indices, value_texts
 from . import _arguments as given
@@ -35,6 +36,10 @@ _TARGET: dict[str, Any] = {"color": style.BLACK, "linestyle": "--", "linewidth":
 
 
 @literal_text
+@Rules(
+    value=Rule(lambda given: given.y not in (None, *given.found.grid), "if y= names a result"),
+    by=Rule(lambda given: given.y in given.found.grid, "in a heat map"),
+)
 def sweep(
     found: Sweep,
     x: str | None = None,

@@ -12,6 +12,7 @@ from numpy.typing import NDArray
 
 from ... import units
 from ..._support._expect import INTEGER, LIST, MAPPING, NONE, NUMBER, expect
+from ..._support._rules import Rules, not_with
 from ...checkers.records import Latency
 from ...cluster import Cluster
 from ...cluster.workloads.workload import Load as RunningLoad
@@ -296,6 +297,7 @@ def _thin(count: int) -> NDArray[np.int64]:
 
 
 @literal_text
+@Rules(bins=not_with(draw="points"))
 def latency_series(
     load: Any,
     ax: Axes | None = None,

@@ -18,7 +18,7 @@ from ..._compat._aliases import aliases, with_new_names
 from ..._core import Content, World, nanoseconds
 from ..._support import _deferred
 from ..._support._expect import CALLABLE, LIST, MAPPING, NONE, TEXT, expect
-from ..._support._rules import Rules, needs, refused
+from ..._support._rules import Rules, needs, not_with, refused
 from ...checkers.history import History
 from ...cluster import Cluster, Traits
 from ...cluster.faults.scenarios import Limit, MutantScenario
@@ -82,7 +82,11 @@ MUTANT_SCENARIOS = {
 }
 
 
-@Rules(causal=refused(needs(protocol="treadmarks")), mutant=refused(needs(protocol="treadmarks")))
+@Rules(
+    collect_above=[needs(protocol="treadmarks"), not_with(causal=False)],
+    causal=refused(needs(protocol="treadmarks")),
+    mutant=refused(needs(protocol="treadmarks")),
+)
 class Dsm(Cluster):
     """Distributed shared memory: programs on several machines read and write one page-based address space.
 

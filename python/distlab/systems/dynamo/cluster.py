@@ -61,6 +61,7 @@ _NO_HINTS = Rule(lambda given: given.has(hints="off"), 'with hints="off", except
 
 
 @Rules(
+    sloppy=harmless('with hints="off", where no node is a substitute'),
     hint_window=_NO_HINTS,
     hint_limit=not_with(hints="off"),
     hint_rate=_NO_HINTS,

@@ -8,7 +8,7 @@ from typing import Any
 
 from ... import units
 from ..._compat._setting import Setting
-from ..._support._rules import Rule, Rules
+from ..._support._rules import Rule, Rules, not_with
 from ...errors import ParameterError
 from ...errors.guesses import suggests_options
 from ...units import Duration
@@ -141,6 +141,7 @@ class Redispatch(Setting):
 
 
 @suggests_options
+@Rules(queued=not_with(deep=True))
 @dataclass(frozen=True)
 class HealthCheck(Setting):
     """Active health checks: each balancer probes every server, and avoids those that do not respond.
@@ -165,7 +166,7 @@ class HealthCheck(Setting):
         The largest fraction of the servers that is removed at once; unlimited by default. One server may always be
         removed, unless it is the last available one.
     deep : bool
-        Whether a probe is served as a request, whatever ``queued`` says: it waits, takes the ``work``, and can fail. It
+        Whether a probe is served as a request: it waits, takes the ``work``, and can fail. It
         skips the cache, and sends ``("read", "health")`` to the ``backend``, so a failing one fails every server.
         Its time counts in the utilization, but the server's counts of requests leave it out.
 

@@ -344,6 +344,7 @@ def _red(argument: Argument) -> tuple[int, int] | None:
     return lengths[0], lengths[1]
 
 
+@quietly()  # the original has issued its warnings
 def _health_check(argument: Argument) -> HealthCheck | None:
     if (value := argument.value) is None:
         return None

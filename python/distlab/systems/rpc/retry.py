@@ -9,7 +9,8 @@ from typing import Any
 from ... import units
 from ..._compat._setting import Setting
 from ..._core import nanoseconds
-from ...errors import NoEffectWarning, ParameterError, ParameterTypeError, warn
+from ..._support._rules import Rule, Rules
+from ...errors import ParameterError, ParameterTypeError
 from ...errors.guesses import suggests_options
 from ...units import Duration
 
@@ -23,7 +24,15 @@ _DEFAULT_FIRST_NS = 100_000_000
 _LONGEST_NS = 2**62
 
 
+_TOO_FEW_TOKENS = Rule(
+    lambda given: given.self._budget()["full"] <= 2 * _THOUSAND and given.hedge is None,
+    "as a share: it is a number of tokens, and 2 or fewer allow no retry after a failure",
+    "For retries of 10 % of the requests, pass (10, 0.1)",
+)
+
+
 @suggests_options
+@Rules(budget=_TOO_FEW_TOKENS)
 @dataclass(frozen=True)
 class Retry(Setting):
     """A retry policy: exponential backoff, jitter, hedged requests, retryable errors and a retry budget.
@@ -81,12 +90,6 @@ class Retry(Setting):
         if isinstance(self.on, list):
             object.__setattr__(self, "on", tuple(self.on))  # keeps the policy hashable
         super().__post_init__()
-        if (budget := self._budget()) is not None and budget["full"] <= 2 * _THOUSAND and self.hedge is None:
-            warn(
-                NoEffectWarning,
-                f"budget={self.budget!r} allows no retry after a failure: it is a number of tokens, not a share, and "
-                "must be above 2. For retries of 10 % of the requests, pass (10, 0.1)",
-            )
 
     def waits(self, count: int) -> list[float]:
         """Return the first ``count`` backoff intervals (at most 1,000,000) in seconds, without jitter."""

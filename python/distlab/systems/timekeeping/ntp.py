@@ -11,6 +11,7 @@ from typing import Any, ClassVar, Unpack
 from ... import units
 from ..._compat._aliases import aliases
 from ..._core import nanoseconds
+from ..._support._rules import Rules, needs, not_with
 from ...cluster.faults.scenarios import Limit
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...units import Duration
@@ -22,6 +23,7 @@ from .words import BERKELEY_WORDS, CRISTIAN_WORDS, NTP_WORDS
 __all__ = ["Berkeley", "Cristian", "Ntp"]
 
 
+@Rules(slew_ppm=not_with(step=0.0))
 class Ntp(ClockCluster):
     """A hierarchy of NTP servers, with reference clocks at the top.
 
@@ -171,6 +173,7 @@ class Ntp(ClockCluster):
         return {**_in_seconds(status), "time": self.clock(node).time}
 
 
+@Rules(slew_ppm=not_with(step=0.0), retry=needs("max_delay"))
 class Cristian(ClockCluster):
     """Cristian's algorithm: clients query a time server, and add half the round-trip time to its response.
 
@@ -279,6 +282,7 @@ class Cristian(ClockCluster):
         return _in_seconds(super().status(node))
 
 
+@Rules(slew_ppm=not_with(step=0.0))
 class Berkeley(ClockCluster):
     """The Berkeley algorithm: a master synchronizes all clocks to their average.
 

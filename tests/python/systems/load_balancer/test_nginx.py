@@ -16,7 +16,7 @@ WEB, DB = (dl.Empirical(np.random.default_rng(0).gamma(4, mean / 4, 500)) for me
 def nginx(read_timeout=60, next_upstream=True, fail_timeout=10, **options):
     failures, ejected = ["refused", "reset", "timeout"], fail_timeout + 0.5
     return options | {
-        "redispatch": dl.Redispatch(2 * next_upstream, failures, read_timeout, abort_on_close=True),
+        "redispatch": dl.Redispatch(2 * next_upstream, failures * next_upstream, read_timeout, abort_on_close=True),
         "ejection": dl.OutlierEjection(1, ejected, 1, ejected, keep_last=False, half_open=True, count_errors=False),
     }
 

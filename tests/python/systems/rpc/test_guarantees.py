@@ -458,7 +458,7 @@ def test_semantics_over_tcp_hold_under_model_checking():
     rpc.client("ann").call("Counter.Add", 1)
     for budget in ({"drops": 1}, {"duplicates": 1}, {"crashes": 1}):
         faults = dl.Budget(timeouts=1, **budget)  # bounds the retransmissions
-        found = rpc.explore(faults=faults, crashable=["server"])
+        found = rpc.explore(faults=faults, crashable=["server"] if faults.crashes else None)
         assert found.ok and found.complete and found.distinct > 100
 
 
