@@ -114,7 +114,7 @@ class Nested(Savable):
     policy=needs("frames", advice="It replaces pages. For TLBs, give Tlb a policy"),
     swap=needs("frames"),
     t=not_with(tlb=None),
-    t2=Rule(lambda given: not (given.self._config["tlb"] or {}).get("second"), "without a second level in tlb="),
+    t2=Rule(lambda given: not given.self._config["tlb"].get("second"), "without a second level in tlb="),
     walk_cache_time=needs("walk_cache"),
 )
 class Mmu:

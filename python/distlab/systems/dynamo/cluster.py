@@ -10,7 +10,7 @@ import numpy as np
 
 from ... import units
 from ..._support import _deferred
-from ..._support._rules import Rule, Rules, needs, not_with, refused
+from ..._support._rules import Rule, Rules, harmless, needs, not_with, refused
 from ...checkers._history_columns import STATUS
 from ...checkers.history import History, Operation
 from ...checkers.staleness import StaleRead

@@ -26,7 +26,7 @@ _LONGEST_NS = 2**62
 
 _TOO_FEW_TOKENS = Rule(
     lambda given: given.self._budget()["full"] <= 2 * _THOUSAND and given.hedge is None,
-    "as a share: it is a number of tokens, and 2 or fewer allow no retry after a failure",
+    "as a share: it is a number of tokens, and one of at most 2 allows no retry after a failure",
     "For retries of 10 % of the requests, pass (10, 0.1)",
 )
 
