@@ -553,6 +553,7 @@ class History(Savable):
         return cls._from_rows(sources.of_events(events), initial)
 
     @classmethod
+    @merges_warnings
     @advises_on_tla
     def from_jsonl(
         cls, source: str | bytes | Path, initial: Any = None, *, nil: Nil = "nothing", keyed: bool | None = None

@@ -143,7 +143,7 @@ def workload_method(
                 if trace._distinct("clients") and not is_given and can_add_clients:
                     arguments = () if after == 2 else arguments
                     options["clients"] = list(trace._distinct("clients"))
-            given = Arguments(options, default_values)
+            given = Arguments(options, default_values | {"rate": None})  # a default rate makes an open loop too
             WORKLOAD_RULES.check(given, *filter(given.has, WORKLOAD_RULES.rules))
             return method(self, *arguments, **options)
 

@@ -11,7 +11,7 @@ from typing import Any, Literal, overload
 import numpy as np
 import numpy.typing as npt
 
-from .._support._rules import Rules, not_with
+from .._support._rules import Rules, harmless
 from ..units import choice
 from ._servers import whole
 
@@ -31,7 +31,7 @@ def sample_keys(kind: Literal["integers"], n: int | None = None, seed: int = 0) 
 def sample_keys(kind: Literal["uuids"], n: int | None = None, seed: int = 0) -> list[uuid.UUID]: ...
 
 
-@Rules(seed=not_with(kind="words"))
+@Rules(seed=harmless('with kind="words"')).document
 def sample_keys(kind: str = "words", n: int | None = None, seed: int = 0) -> Any:
     """Return distinct sample keys. The same arguments always give the same keys.
 

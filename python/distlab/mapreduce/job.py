@@ -17,8 +17,9 @@ from .._compat._saved import Savable
 from .._core import Content, nanoseconds
 from .._support import _deferred
 from .._support._platform import cannot_run
-from .._support._rules import Rules, not_with
+from .._support._rules import Rules, needs, not_with
 from ..errors import ParameterError, ParameterTypeError
+from ..errors.vacuous import quietly
 from ..units import Duration, Size
 from .builtin import JOBS, built_in
 from .checks import Checks
@@ -103,6 +104,7 @@ class LocalRun(Savable):
         return f"<LocalRun: {pairs} pairs in {len(self.output)} partitions, from {len(self.records)} map tasks>"
 
 
+@Rules(tries=needs(deterministic=False))
 class Job(Savable):
     """A MapReduce job: a map function, a reduce function, and their options.
 
@@ -333,7 +335,8 @@ class Job(Savable):
             )
         mapper: Any = data["built_in"] or functions[0]
         partition: Any = functions[3] or data["table"]
-        job = cls(mapper, functions[1], combine=functions[2], partition=partition, **data["options"])
+        with quietly():  # the original has issued its warnings
+            job = cls(mapper, functions[1], combine=functions[2], partition=partition, **data["options"])
         job.model = None if data["model"] is None else Model(*data["model"])
         return job
 

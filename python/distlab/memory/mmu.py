@@ -11,7 +11,7 @@ from numpy.typing import ArrayLike
 
 from .. import _core
 from .._compat._saved import Savable
-from .._support._rules import Rule, Rules, needs, not_with
+from .._support._rules import Rule, Rules, needs
 from ..distributions import Distribution
 from ..errors import (
     MemoryFault,
@@ -113,7 +113,7 @@ class Nested(Savable):
 @Rules(
     policy=needs("frames", advice="It replaces pages. For TLBs, give Tlb a policy"),
     swap=needs("frames"),
-    t=not_with(tlb=None),
+    t=Rule(lambda given: given.tlb is None and given.t != 0, "with tlb=None"),
     t2=Rule(lambda given: not given.self._config["tlb"].get("second"), "without a second level in tlb="),
     walk_cache_time=needs("walk_cache"),
 )

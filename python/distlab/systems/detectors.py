@@ -115,7 +115,10 @@ class Timeout(_HeartbeatDetector):
         return {"timeout": {"every": every, "timeout": timeout}}
 
 
-@Rules(min_deviation=needs(model="normal"))
+_PHI_RULES = Rules(min_deviation=needs(model="normal"))
+
+
+@_PHI_RULES.document
 @dataclass(frozen=True, init=False, repr=False)
 class Phi(_HeartbeatDetector):
     """The phi accrual failure detector, whose timeout adapts to the intervals between past heartbeats.
@@ -174,6 +177,7 @@ class Phi(_HeartbeatDetector):
     model: Literal["normal", "exponential"] = "normal"
 
     @aliases(every="heartbeat", least="min_deviation")
+    @_PHI_RULES  # inside, since aliases must see that dataclasses.replace is its caller
     def __init__(
         self,
         threshold: float = threshold,

@@ -11,7 +11,7 @@ from .. import units
 from .._compat._aliases import aliases
 from .._core import nanoseconds
 from .._support import _deferred
-from .._support._rules import Rules, needs
+from .._support._rules import Rules, harmless
 from ..checkers._trace_gaps import Gap
 from ..clocks import Lamport
 from ..cluster import Cluster, Op, Traits
@@ -64,7 +64,7 @@ MUTANT_SCENARIOS = {
 }
 
 
-@Rules(unsafe=needs(algorithm="lamport"))
+@Rules(unsafe=harmless('without algorithm="lamport"')).document
 class MutualExclusion(Cluster):
     """Distributed mutual exclusion: nodes enter a critical section one at a time, in the order of their requests.
 

@@ -564,7 +564,7 @@ def validate(
 @overload
 def validate(transactions: str, *, timestamps: Mapping[str, float] | None = None) -> TransactionSchedule: ...
 @suggests_options
-@Rules(policy=refused(not_with("timestamps", advice="they decide which transactions abort")))
+@Rules(policy=refused(not_with("timestamps", advice="the timestamps decide which transactions abort")))
 def validate(
     transactions: Mapping[str, str] | str,
     policy: str = "all",

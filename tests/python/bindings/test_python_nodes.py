@@ -8,6 +8,7 @@ import inspect
 import operator
 import pickle
 import random
+import re
 import threading
 import warnings
 from collections.abc import KeysView
@@ -19,6 +20,7 @@ import distlab as dl
 from distlab._core import World
 from distlab._usercode import set_warnings, shared_lists
 from distlab._usercode.sorted_sets import SortedFrozenSet, SortedSet, sorted_elements
+from distlab.errors._warn import _warned_of_code
 
 SECOND = 1_000_000_000
 
@@ -668,23 +670,26 @@ class OrderDependent:
         cx.reply(op, (total, len(set(call)), all(name in call for name in {sender[:9] for sender in call})))
 
 
+def lines_of(warning):
+    """Return the line of each reason of a warning."""
+    return [warning.lineno, *map(int, re.findall(r"\.py:(\d+): ", str(warning.message)))]
+
+
 def test_iteration_over_a_new_set_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     lines, start = inspect.getsourcelines(OrderDependent)
     marked = [start + at for at, line in enumerate(lines) if line.rstrip().endswith("# !")]
     assert sorted({place.line for place in set_warnings.places(OrderDependent)}) == marked
     monkeypatch.setattr(set_warnings._hash_seed, "fixed", lambda: None)
-    set_warnings._KNOWN.discard(OrderDependent)
+    _warned_of_code.pop(OrderDependent, None)
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
         world({"a": OrderDependent(), "b": OrderDependent()})
-    assert sorted(it.lineno for it in caught) == marked and {it.filename for it in caught} == {__file__}
-    messages = [str(it.message) for it in caught]
-    assert any(
-        it.startswith("OrderDependent.tell iterates over self.peers, ") and "sorted(...)" in it for it in messages
-    )
+    assert sorted(lines_of(*caught)) == marked and {it.filename for it in caught} == {__file__}
+    messages = str(caught[0].message).splitlines()
+    assert any("OrderDependent.tell iterates over self.peers, " in it and "sorted(...)" in it for it in messages)
     world({"a": OrderDependent()})  # the warning is issued only once; a second one would be an error here
     monkeypatch.setattr(set_warnings._hash_seed, "fixed", lambda: "0")
-    set_warnings._KNOWN.discard(OrderDependent)
+    _warned_of_code.pop(OrderDependent, None)
     world({"a": OrderDependent()})
 
 
@@ -715,7 +720,7 @@ def test_mutated_class_attributes_are_reported() -> None:
         with warnings.catch_warnings(record=True) as caught:
             warnings.simplefilter("always")
             make()
-        assert [it.lineno for it in caught] == marked
+        assert lines_of(*caught) == marked
         marked = []  # the warning is issued only once
     assert sorted(shared_lists.changes(Sharing)) == ["counts", "log"]
 

@@ -150,7 +150,7 @@ def test_timeout_and_tries_of_rpc_set_its_retry_policy():
     assert make(timeout="7ms", tries=2) == make(retry=dl.Retry("7ms", factor=2, tries=2)) != make()
     for options, message in [
         ({"timeout": 0}, "timeout: "),
-        ({"timeout": "1s", "transport": "tcp"}, "timeout: expected None over TCP"),
+        ({"timeout": "1s", "transport": "tcp"}, "timeout: expected None with transport=.tcp"),
         ({"tries": 3}, "tries: expected None, since calls are retried until a reply arrives"),
         ({"tries": 3, "retry": dl.Retry("1s")}, "tries: expected None if retry is given"),
     ]:

@@ -83,6 +83,7 @@ def test_the_simulated_parts_equal_those_of_the_formula():
     assert all(simulated == pytest.approx(formula) for simulated, formula in bars.values())
 
 
+@pytest.mark.filterwarnings("ignore::distlab.NoEffectWarning")  # some drawn options leave others without effect
 def test_the_parts_of_any_replay_add_up_to_its_measured_time():
     for seed in range(scaled(20, 500)):
         rng = np.random.default_rng(seed)

@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
+from distlab.errors.vacuous import quietly
 from support.mmu_reference import Reference
 from support.tiers import scaled
 
@@ -212,6 +213,7 @@ def both(rng):
         tlb = memory.TlbHierarchy(named["dtlb"], named.get("itlb"), named.get("second"), tagged=tagged)
     t, t2, w, m, fault, write_back, minor = times
 
+    @quietly()  # some drawn options leave others without effect
     def make():
         return memory.Mmu(
             geometry,

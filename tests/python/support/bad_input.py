@@ -7,6 +7,7 @@ valid too. Every other value must raise a distlab error that names the parameter
 from __future__ import annotations
 
 import inspect
+import warnings
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
@@ -94,7 +95,8 @@ class Call:
 
     def _try(self, parameter: str, value: Any, is_valid: bool) -> str | None:
         try:
-            result = self.who(**{**self.right, parameter: value})
+            with warnings.catch_warnings(action="ignore", category=dl.NoEffectWarning):  # it may need another option
+                result = self.who(**{**self.right, parameter: value})
             if hasattr(result, "__next__"):
                 list(result)
         except (dl.UnknownNode, dl.MissingKey) as error:

@@ -264,14 +264,12 @@ def _commands(machine: type, given: Commands | None, limit: int | None, rng: ran
 
 WORKLOAD_RULES = Rules(
     arrivals=Rule(
-        lambda given: given.rate is None and given.trace is None,
+        lambda given: not given.has("rate", "trace"),
         "in a closed loop",
         "Set rate=, or pace the clients with think=",
     ),
     think=Rule(
-        lambda given: (
-            (given.rate, given.trace) != (None, None) and distribution(given.think or 0, "think") != {"constant": 0}
-        ),
+        lambda given: given.has("rate", "trace") and distribution(given.think or 0, "think") != {"constant": 0},
         "in an open loop",
         "Leave out rate= and trace=, so that clients wait",
     ),

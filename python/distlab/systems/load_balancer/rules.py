@@ -240,7 +240,11 @@ PRIORITY_RULES = Rules(priority=[NOT_WITH_SHARING, NO_REQUEST_WAITS])
 """The rules of a workload's option."""
 
 DEADLINE_RULES = Rules(
-    drop_expired=Rule(lambda pool: pool.timeout is None, "without a timeout=, or a deadline that a system propagates")
+    drop_expired=Rule(
+        lambda pool: pool.timeout is None,
+        "without a timeout=, or a deadline that a system propagates",
+        "So no request expires",
+    )
 )
 """Checked only when it is known that no system passes deadlines to the pool."""
 

@@ -85,7 +85,7 @@ LOOK_ALIKE = {
     "long array": spike,
     "rounded array": lambda it: np.array([1 + it * 1e-12]),
     "job": lambda it: dl.Job(words, lambda word, ones: it),
-    "job option": lambda it: dl.Job(words, tries=it),
+    "job option": lambda it: dl.Job(words, tries=it, deterministic=False),
     "class": kind,
     "instance": lambda it: kind(it)(),
     "hidden field": Hidden,

@@ -24,7 +24,7 @@ SILENT = {
     "lifts a refusal of a network that reorders": "MutualExclusion:unsafe Cluster.snapshot:unsafe",
     "needs messages between nodes, or clients that are nodes": "Register:network Register.workload:clients",
     "needs lost messages, or a crash at the right moment": """Tcp:syn_retries FaultVerbs.crash:torn
-        FaultVerbs.crash:corrupt Raft:conf_effective&network""",
+        FaultVerbs.crash:corrupt Raft:conf_effective&network Transactions:tries&control=none""",
     "needs other errors, or more outages": """Retry(Rpc):on OutlierEjection:keep_last LoadBalancer:redispatch
         OutlierEjection:max_duration&count_errors=False""",
     "needs hit_work= or a slow server, so that a request takes time": "LoadBalancer:cache&work=0 LoadBalancer:codel&work=0",

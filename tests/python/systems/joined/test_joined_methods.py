@@ -181,7 +181,7 @@ def test_a_deadline_frees_the_callers_of_a_store_without_a_quorum():
         run(call_timeout={"web": "1s"})
     with pytest.raises(dl.ParameterError, match=r"call_timeout\['db'\]"):
         run(call_timeout={"db": 0})
-    with pytest.warns(dl.NoEffectWarning, match="name others"):
+    with pytest.warns(dl.NoEffectWarning, match="Name them"):
         run(call_timeout="100ms")
 
 

@@ -208,7 +208,7 @@ def test_a_server_runs_out_of_memory_while_all_its_workers_wait():
     alone = dl.LoadBalancer(1, work="1s", capacity=2, crash_when_full="1s", check_invariants=True)
     requests = [alone.request() for _ in range(3)]
     assert sorted(request.error for request in requests if alone.run_until(request)) == ["refused", "reset", "reset"]
-    with pytest.raises(dl.ParameterError, match=r"crash_when_full: .*unless capacity="):
+    with pytest.raises(dl.ParameterError, match=r"crash_when_full: .*without capacity="):
         dl.LoadBalancer(1, crash_when_full="1s")
 
 

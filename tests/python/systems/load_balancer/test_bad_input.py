@@ -34,7 +34,7 @@ NAN = float("nan")
         ({"cache": 1, "hit_work": dl.Mixture((0, "1ms"))}, "hit_work: weights is 0"),
         ({"work": -1}, "work: "),
         ({"errors": {"s0": 2}}, r"errors\['s0'\]: "),
-        ({"nodes": 3}, "nodes: expected None if servers is given"),
+        ({"nodes": 3}, "nodes: expected None with servers="),
         ({"servers": 0}, "servers: "),
         ({"servers": 10**9}, "servers: .*10,000"),
         ({"servers": ["a", "a"]}, "servers: "),
@@ -98,7 +98,9 @@ def test_an_option_changes_the_run_or_is_refused(policy, name, value, users):
     if policy in users:
         assert run(**{name: 3 if name == "choices" else value}) != run()
     else:
-        with pytest.raises(dl.ParameterError, match=f"^{name}: expected None, since the policy '{policy}'"):
+        with pytest.raises(
+            dl.ParameterError, match=f"^{name}: expected None (unless the policy is|with policy=.{policy})"
+        ):
             run(**{name: value})
 
 

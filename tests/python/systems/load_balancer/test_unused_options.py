@@ -98,6 +98,7 @@ def test_an_option_that_warns_changes_no_request(name, value, others):
 
 def test_every_warning_of_every_option_has_a_case():
     texts = [text for name, value, others in WARNED for text in caught(lambda: requests(others | {name: value}, 9))[1]]  # noqa: B023
+    texts = "\n".join(texts).splitlines()
     entries = [(name, rule.when) for name, option in OPTIONS.items() for rule in option.rules if not rule.is_error]
     entries.append(("priority", NO_REQUEST_WAITS.when))
     assert [

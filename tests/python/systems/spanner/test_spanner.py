@@ -511,7 +511,7 @@ def test_invalid_calls_are_rejected() -> None:
         (lambda: ann.read("A"), "keys: expected a key that belongs to a group"),
         (lambda: ann.read([]), "keys"),
         (lambda: ann.read("B", at=bank.now + 1), "at: expected no time in the future"),
-        (lambda: ann.read("B", at=0.1, staleness=1), "staleness: expected None when at is given"),
+        (lambda: ann.read("B", at=0.1, staleness=1), "staleness: expected None with at="),
         (lambda: ann.read("B", staleness="2h"), "staleness: expected a time within the last 3600 s"),
         (lambda: bank.client(bank.nodes[0]), "name"),
         (lambda: bank.leader("g9"), "group: expected one of g0, g1"),
