@@ -22,8 +22,8 @@ QUIET = ContextVar("quiet", default=False)
 _OWN_FRAMES = ("distlab", "contextlib", "dataclasses", "functools")
 """This package, and the standard modules through which it calls itself."""
 
-_Reasons = dict[str, tuple[str, int] | None]
-"""The reasons of a warning, each with the file and line that it is about, or None for the caller's."""
+_Reasons = dict[tuple[str, tuple[str, int] | None], None]
+"""The distinct reasons of a warning in order, each with the file and line that it is about; None for the caller's."""
 
 _held: dict[FrameType, dict[type[Warning], _Reasons]] = {}  # by the frame of `merges_warnings` that will issue them
 _warned_of_code: WeakKeyDictionary[Any, set[str]] = WeakKeyDictionary()
@@ -50,7 +50,7 @@ def warn(
     """
     if not any(reasons) or (QUIET.get() and issubclass(category, DistlabError)) or (once and not is_new(*once)):
         return
-    found = dict.fromkeys(filter(None, reasons), at)
+    found = {(reason, at): None for reason in reasons if reason}
     calls = [frame for frame in _own_frames() if frame.f_code is _MERGING_CODE]
     if calls and not is_urgent:
         _held.setdefault(calls[-1], {}).setdefault(category, {}).update(found)
@@ -103,8 +103,8 @@ def _own_frames() -> list[FrameType]:
 
 
 def _issue(category: type[Warning], reasons: _Reasons) -> None:
-    first = next(iter(reasons.values()))
-    text = "\n".join(f"{at[0]}:{at[1]}: {reason}" if at and at != first else reason for reason, at in reasons.items())
+    _, first = next(iter(reasons))
+    text = "\n".join(f"{at[0]}:{at[1]}: {reason}" if at and at != first else reason for reason, at in reasons)
     if first:
         warnings.warn_explicit(text, category, *first)
     else:

@@ -27,6 +27,8 @@ def own_work(trace: Any, cache: Any, ttl: Any, backend: Any) -> Empirical:
     """Implement :meth:`distlab.RequestTrace.own_work`."""
     cache = None if cache is None else units.count(cache, "cache")
     lifetime = math.inf if ttl is None else units.seconds(units.positive(ttl, "ttl"))
+    if cache is not None and backend is not None:
+        raise ParameterError("backend", backend, "None together with cache=, since a hit does not call the backend")
     is_chosen = trace._statuses == 0
     if cache is not None:
         is_chosen &= _hits(trace, cache, lifetime)

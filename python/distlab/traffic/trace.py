@@ -375,7 +375,7 @@ class RequestTrace(Savable):
         """
         return _deferred.logged_summary.summary_of(self, start, end, against)
 
-    @Rules(ttl=refused(needs("cache")), backend=refused(not_with("cache", advice="a hit does not call the backend")))
+    @Rules(ttl=refused(needs("cache")))
     def own_work(self, *, cache: int | None = None, ttl: Duration | None = None, backend: Any = None) -> Empirical:
         """Return the distribution of a tier's own service time, for the ``work`` of a :class:`LoadBalancer`.
 

@@ -720,7 +720,7 @@ def test_mutated_class_attributes_are_reported() -> None:
         with warnings.catch_warnings(record=True) as caught:
             warnings.simplefilter("always")
             make()
-        assert lines_of(*caught) == marked
+        assert [line for warning in caught for line in lines_of(warning)] == marked
         marked = []  # the warning is issued only once
     assert sorted(shared_lists.changes(Sharing)) == ["counts", "log"]
 

@@ -152,7 +152,7 @@ def test_timeout_and_tries_of_rpc_set_its_retry_policy():
         ({"timeout": 0}, "timeout: "),
         ({"timeout": "1s", "transport": "tcp"}, "timeout: expected None with transport=.tcp"),
         ({"tries": 3}, "tries: expected None, since calls are retried until a reply arrives"),
-        ({"tries": 3, "retry": dl.Retry("1s")}, "tries: expected None if retry is given"),
+        ({"tries": 3, "retry": dl.Retry("1s")}, "tries: expected None with retry="),
     ]:
         with pytest.raises(dl.ParameterError, match=f"^{message}"):
             dl.Rpc(**options)

@@ -253,6 +253,7 @@ DIRECT_READERS = {
     "experiments/stories/recording.py": "reads a repetition with a full trace; the story reports dropped rows",
     "exploring/counterexample.py": "keeps the rows of a replay, and checks them when it draws",
     "hosts/differences.py": "compares two traces only if both are complete",
+    "cluster/run_view.py": "gives the player the rows of a run that it records itself",
     "cli/demo.py": "passes the trace of its own run to plots",
     "assignments/handouts/": "programs of users, which have the public methods of Trace",
     "plot/": "a plot writes Trace._lacks on its axes",

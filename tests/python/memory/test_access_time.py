@@ -91,7 +91,7 @@ def test_solving_broadcasts():
         ({"h": 1.2}, ValueError, "h: expected a rate from 0 to 1, got 1.2"),
         ({"h": [0.5, -0.1]}, ValueError, "h: expected a rate from 0 to 1, got -0.1"),
         ({"m": -1}, ValueError, "m: expected a finite number of at least 0, got -1"),
-        ({"S": float("nan")}, ValueError, "S: expected a finite number"),
+        ({"S": float("nan"), "p": 0.9}, ValueError, "S: expected a finite number"),
         ({"n": float("inf")}, ValueError, "n: expected a finite number"),
         ({"cache_hit_rate": 7}, ValueError, "cache_hit_rate: expected a rate"),
         ({"n": "5 ns"}, TypeError, "n: expected a number"),

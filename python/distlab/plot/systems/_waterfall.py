@@ -10,11 +10,10 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ... import units
-from ..._support._rules import Rules, not_with, refused
 from ...cluster.workloads.breakdown import INSIDE, LOST, NETWORK, RETRIES, WAITING, WORK, rows_of, total
 from ...cluster.workloads.load_summary import LoadSummary
 from ...cluster.workloads.workload import Load
-from ...errors import ParameterTypeError
+from ...errors import ParameterError, ParameterTypeError
 from ..common import _arguments as given
 from ..common import _style as style
 from ..common._empty import nothing_to_draw
@@ -45,7 +44,6 @@ MAX_ROWS = 45
 
 
 @literal_text
-@Rules(request=refused(not_with("quantile", "window")))
 def waterfall(
     system: System, request: Any = None, ax: Axes | None = None, *, quantile: float | None = None, window: Any = None
 ) -> Axes:
@@ -59,6 +57,8 @@ def waterfall(
     if request is None:
         found = request_at(system, rank, times)
         title = "The slowest request: " if rank == 1 else f"The request at p{100 * rank:g}: "
+    elif quantile is not None or window is not None:
+        raise ParameterError("request", request, "None together with quantile= or window=, which choose a request")
     else:
         found, title = request_named(system, request), ""
     if found is None:

@@ -8,7 +8,7 @@ SILENT = {
     # ---- by design
     "is documented as harmless, so that a loop may pass it to every variant": """explore:seed compare_policies:keys
         Cluster.explore:eventual_repair memory.emat:form=no_walk_on_fault memory.paging.simulate:seed
-        explore:symmetry&* explore:reduction&* Dynamo:sloppy&hints=off""",
+        explore:symmetry&* explore:reduction&* Dynamo:sloppy&hints=off hashing.sample_keys:seed*""",
     "stands beside an argument that asks for nothing at all, which the result shows": """FaultVerbs.lie:*&rate=0
         FaultVerbs.disk_full:duration&full=False FaultVerbs.disk_lies:duration&probability=0
         FaultVerbs.wander:*&step_ppm=0 election_times:*&deadline=0 mapreduce.sample_text:*&words=0

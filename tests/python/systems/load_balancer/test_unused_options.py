@@ -24,11 +24,11 @@ EJECTION = dl.OutlierEjection(2, "50ms")
 
 
 def caught(action):
-    """Return the result of an action, and the texts of its warnings."""
+    """Return the result of an action, and the reasons of its warnings."""
     with warnings.catch_warnings(record=True, action="always") as issued:
         result = action()
     assert all(warning.filename == __file__ for warning in issued)
-    return result, [str(warning.message) for warning in issued]
+    return result, [line for warning in issued for line in str(warning.message).splitlines()]
 
 
 def requests(options, rate=2_400, *, has_faults=False, seed=1, keys=40):
@@ -98,7 +98,6 @@ def test_an_option_that_warns_changes_no_request(name, value, others):
 
 def test_every_warning_of_every_option_has_a_case():
     texts = [text for name, value, others in WARNED for text in caught(lambda: requests(others | {name: value}, 9))[1]]  # noqa: B023
-    texts = "\n".join(texts).splitlines()
     entries = [(name, rule.when) for name, option in OPTIONS.items() for rule in option.rules if not rule.is_error]
     entries.append(("priority", NO_REQUEST_WAITS.when))
     assert [
