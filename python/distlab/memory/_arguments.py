@@ -16,6 +16,7 @@ from ..distributions import Constant, Distribution, Mixture
 from ..errors import AssumptionWarning, ParameterError, ParameterTypeError, warn
 from ..units import choice as choice
 from ..units import flag as flag
+from ..units import name as name
 from ..units import real as real
 from ..units import seed as seed
 from ..units import size as size
@@ -114,7 +115,8 @@ def row(values: Any, parameter: str, allowed: str) -> NDArray[Any]:
         found: NDArray[Any] = np.asarray(values)
         listed = found.dtype.kind == "O" or (found.dtype.kind == "f" and not isinstance(values, np.ndarray))
         if found.ndim == 1 and listed:
-            found = _exact(list(values), parameter, allowed)
+            exact = [whole(value, f"{parameter}[{at}]", allowed) for at, value in enumerate(values)]
+            found = np.array(exact, np.uint64)  # without the loss of a conversion to floats
     except (TypeError, ValueError, OverflowError) as error:
         if isinstance(error, ParameterError | ParameterTypeError):
             raise
@@ -129,13 +131,6 @@ def row(values: Any, parameter: str, allowed: str) -> NDArray[Any]:
         at = int(np.argmin(found))
         raise ParameterError(f"{parameter}[{at}]", int(found[at]), allowed)
     return found
-
-
-def _exact(values: list[Any], parameter: str, allowed: str) -> NDArray[Any]:
-    """Validate the values one by one, and convert them to uint64 without loss."""
-    for at, value in enumerate(values):
-        whole(value, f"{parameter}[{at}]", allowed)
-    return np.array(values, np.uint64)
 
 
 def integers(values: ArrayLike, parameter: str, dtype: type[np.unsignedinteger[Any]], allowed: str) -> NDArray[Any]:

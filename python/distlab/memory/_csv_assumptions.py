@@ -37,7 +37,8 @@ class _Head:
         self.columns: tuple[list[str], int] | None = None
         self.rows = self.read()
 
-    def _read(self, changes: dict[str, Any]) -> Any:
+    def read(self, **changes: Any) -> Any:
+        """Return the addresses, kinds and sizes with changed options; None if these do not fit the file."""
         begin = None if isinstance(self.path, str | os.PathLike) else self.path.tell()
         options: dict[str, Any] = {**self.options, **changes, "page_bits": None}
         try:
@@ -45,16 +46,11 @@ class _Head:
             rows = reader.next(_ROWS)
             self.columns = self.columns or reader.detected_columns()
             return rows
+        except ParameterError:
+            return None
         finally:
             if begin is not None:
                 self.path.seek(begin)
-
-    def read(self, **changes: Any) -> Any:
-        """Return the addresses, kinds and sizes with changed options; None if these do not fit the file."""
-        try:
-            return self._read(changes)
-        except ParameterError:
-            return None
 
     def is_same(self, **changes: Any) -> bool:
         """Return whether the changed options give the same addresses."""

@@ -24,6 +24,7 @@ class _Memory:
     """Base class of both allocators, which makes them copyable, comparable and picklable."""
 
     _core: Any
+    _native: type[Contiguous | Paged]  # the class of _core
 
     def copy(self) -> Self:
         """Return an independent copy."""
@@ -39,10 +40,7 @@ class _Memory:
         return state
 
     def __setstate__(self, state: bytes) -> None:
-        self._restore(state)
-
-    def _restore(self, state: bytes) -> None:
-        raise NotImplementedError
+        self._core = self._native.from_state(state)
 
 
 class ContiguousMemory(_Memory):
@@ -82,11 +80,10 @@ class ContiguousMemory(_Memory):
     distlab.AllocationError: cannot allocate 2 for 'C': 2 free, but at most 1 in one piece (2 holes)
     """
 
-    def __init__(self, size: Size, fit: Fit = "first") -> None:
-        self._core: Contiguous = Contiguous(_units(size, "size"), canonical(_name(fit, "fit"), get_args(Fit)))
+    _native = Contiguous
 
-    def _restore(self, state: bytes) -> None:
-        self._core = Contiguous.from_state(state)
+    def __init__(self, size: Size, fit: Fit = "first") -> None:
+        self._core: Contiguous = Contiguous(_units(size, "size"), canonical(arguments.name(fit, "fit"), get_args(Fit)))
 
     @property
     def size(self) -> int:
@@ -108,7 +105,7 @@ class ContiguousMemory(_Memory):
         ParameterError
             If the owner already has memory, or the size is below 1.
         """
-        return self._core.allocate(_name(owner, "owner"), _units(size, "size"))
+        return self._core.allocate(arguments.name(owner, "owner"), _units(size, "size"))
 
     def free(self, owner: str) -> None:
         """Free the memory of ``owner``.
@@ -118,7 +115,7 @@ class ContiguousMemory(_Memory):
         ParameterError
             If the owner has no memory.
         """
-        self._core.free(_name(owner, "owner"))
+        self._core.free(arguments.name(owner, "owner"))
 
     def compact(self) -> int:
         """Move all allocations together, so that one hole is left. Returns how many units were moved.
@@ -234,11 +231,10 @@ class PagedMemory(_Memory):
     548
     """
 
+    _native = Paged
+
     def __init__(self, size: Size, page_size: Size) -> None:
         self._core: Paged = Paged(_units(size, "size"), _units(page_size, "page_size"))
-
-    def _restore(self, state: bytes) -> None:
-        self._core = Paged.from_state(state)
 
     @property
     def size(self) -> int:
@@ -260,7 +256,7 @@ class PagedMemory(_Memory):
         ParameterError
             If the owner already has frames, or the size is below 1.
         """
-        return self._core.allocate(_name(owner, "owner"), _units(size, "size"))
+        return self._core.allocate(arguments.name(owner, "owner"), _units(size, "size"))
 
     def free(self, owner: str) -> None:
         """Free the frames of ``owner``.
@@ -270,7 +266,7 @@ class PagedMemory(_Memory):
         ParameterError
             If the owner has no frames.
         """
-        self._core.free(_name(owner, "owner"))
+        self._core.free(arguments.name(owner, "owner"))
 
     @property
     def page_table(self) -> dict[str, list[int]]:
@@ -323,12 +319,6 @@ def _units(value: Any, name: str) -> int:
     if isinstance(value, str):
         return arguments.size(value, name)
     return arguments.whole(value, name, "a whole number of units, from 1 to 2^63 - 1", least=1, most=2**63 - 1)
-
-
-def _name(value: Any, parameter: str) -> str:
-    if not arguments.text(value, parameter, "a name"):
-        raise ParameterError(parameter, value, "a name that is not empty")
-    return str(value)
 
 
 def _strip(extents: list[tuple[int, int, str | None]], size: int, title: str) -> str:

@@ -91,9 +91,8 @@ class _Comparison(Savable):
         return varied | {name: getattr(self, name).ravel() for name in _MEASURED}
 
     def __repr__(self) -> str:
-        (first, rows), (second, columns) = ((name, it.shape) for name, it in self._varied().items())
-        assert rows == columns
-        return f"<{type(self).__name__} of {rows[0]} {first} x {rows[1]} {second}, {self.accesses:,} accesses>"
+        (first, second), (rows, columns) = self._varied(), self.emat_ns.shape
+        return f"<{type(self).__name__} of {rows} {first} x {columns} {second}, {self.accesses:,} accesses>"
 
     def _repr_html_(self) -> str:
         columns = self.columns()
@@ -382,9 +381,8 @@ def _measure(
     codes = arguments.kinds(kinds, len(column))
     owners = arguments.processes(processes, len(column))
     count = 1 if owners is None or not len(owners) else int(owners.max()) + 1
-    configs = [
-        configuration(layout, **(defaults | options | overrides), processes=count) for layout, overrides in machines
-    ]
+    shared = defaults | options | {"processes": count}
+    configs = [configuration(layout, shared | overrides) for layout, overrides in machines]
     arguments.warn_of_seconds(options)
     warn_of_pages(addresses, column, page_bits)
     found = _core.mmu_compare(configs, column, codes, owners)
@@ -404,7 +402,7 @@ def _measure(
     doubts = []
     if any(machine.doubt for machine in steady):
         doubts.append("the steady EMAT includes the misses that filled the TLBs; use a longer trace, or Mmu.replay")
-    if _any_memory_is_filling([layout for layout, _ in machines], configs, counted, (column, codes, owners)):
+    if _any_memory_is_filling(configs, counted, (column, codes, owners)):
         doubts.append(FILLING_MEMORY.replace("frames=None", "memory=None") if "frames" in varied else FILLING_MEMORY)
     columns = {
         "steady_ns": np.array([machine.emat_ns for machine in steady]),
@@ -419,13 +417,13 @@ def _measure(
 
 
 def _any_memory_is_filling(
-    layouts: list[Geometry], configs: list[dict[str, Any]], counted: list[Counters], columns: tuple[Any, Any, Any]
+    configs: list[dict[str, Any]], counted: list[Counters], columns: tuple[Any, Any, Any]
 ) -> bool:
     """Return whether a machine with a limited memory has evicted nothing, and still takes first page faults."""
     # Without evictions, the page faults depend only on the page size, so one machine stands for all of its size.
     limited = {
-        layout.page_bits: config
-        for layout, config, counters in zip(layouts, configs, counted, strict=True)
+        config["geometry"]["page_bits"]: config
+        for config, counters in zip(configs, counted, strict=True)
         if config["frames"] is not None and not counters.evictions
     }
     return any(_memory_is_filling(config, columns) for config in limited.values())

@@ -170,17 +170,15 @@ def _seed(seed: Any) -> int:
 def _number(answer: Any) -> float:
     """Convert an answer to a number. Integers, also as text, are kept exact."""
     allowed = "a number, or the text of one"
+    number: float = math.nan
     if isinstance(answer, str):
-        for read in (lambda it: int(it, 0), float):
+        for read in (float, lambda it: int(it, 0)):  # the exact form wins
             with contextlib.suppress(ValueError):
-                return _not_nan(read(answer), answer, allowed)
-        raise ParameterError("answer", answer, allowed)
-    if isinstance(answer, bool | np.bool_) or not isinstance(answer, int | float | np.integer | np.floating):
+                number = read(answer)
+    elif isinstance(answer, bool | np.bool_) or not isinstance(answer, int | float | np.integer | np.floating):
         raise ParameterTypeError("answer", answer, allowed)
-    return _not_nan(answer.item() if isinstance(answer, np.generic) else answer, answer, allowed)
-
-
-def _not_nan(number: float, answer: Any, allowed: str) -> float:
+    else:
+        number = answer.item() if isinstance(answer, np.generic) else answer
     if isinstance(number, float) and math.isnan(number):
         raise ParameterError("answer", answer, allowed)
     return number
@@ -212,11 +210,12 @@ def _translation(rng: Random) -> _Parts:
     digits = (used + 3) // 4
     groups = " + ".join(str(it) for it in bits)
     indices = table.indices(address)
+    path = " -> ".join(f"[{index:#x}]" for index in indices)
     shape = "one level" if levels == 1 else f"{levels} levels"
     question = (
         f"A machine has virtual addresses of {used} bits and pages of {1 << page_bits:,} bytes. Its page table has "
         f"{shape}, indexed by {groups} bits{'' if levels == 1 else ', the highest ones first'}.\n"
-        f"The entry {_path(indices)} holds frame {frame:#x}. Which physical address is {address:#0{digits + 2}x}?"
+        f"The entry {path} holds frame {frame:#x}. Which physical address is {address:#0{digits + 2}x}?"
     )
     offset = table.offset(address)
     lines = [f"{address:#0{digits + 2}x} in binary: {_split(address, (*bits, page_bits))}"]
@@ -228,10 +227,6 @@ def _translation(rng: Random) -> _Parts:
     data = {"levels": levels, "bits_per_level": bits, "page_bits": page_bits, "address": address, "frame": frame}
     assert found.physical_address is not None
     return question, found.physical_address, "\n".join(lines), data
-
-
-def _path(indices: tuple[int, ...]) -> str:
-    return " -> ".join(f"[{index:#x}]" for index in indices)
 
 
 def _split(address: int, groups: tuple[int, ...]) -> str:

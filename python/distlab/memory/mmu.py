@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -227,7 +227,7 @@ class Mmu:
     ) -> None:
         given = {name: value for name, value in locals().items() if name not in ("self", "geometry")}
         self.geometry = Geometry.of(getattr(geometry, "geometry", geometry), "geometry")
-        self._config = configuration(self.geometry, **given)
+        self._config = configuration(self.geometry, given)
         arguments.warn_of_seconds(given)
         self._core = _core.Mmu(self._config)
 
@@ -565,7 +565,7 @@ class Mmu:
             If something is mapped there already, the frame is not free, or sizes do not fit. Pages before the one that
             failed stay mapped.
         """
-        mapping = self._mapping(page_size, writable, user, executable, global_, shared, backing)
+        mapping = self._mapping(page_size, (writable, user, executable), global_, shared, backing)
         if frame is not None:
             frame = arguments.whole(frame, "frame", "the number of a free frame, from 0 to 2^30 - 1", most=2**30 - 1)
         count = mapping["page_size"] or self.geometry.page_size
@@ -609,7 +609,7 @@ class Mmu:
         >>> mmu.translate(heap + 5000, kind="write").fault
         'minor'
         """
-        mapping = self._mapping(page_size, writable, user, executable, False, shared, backing)
+        mapping = self._mapping(page_size, (writable, user, executable), False, shared, backing)
         at = None if address is None else arguments.address(address)
         return self._core.reserve(self._process(process), at, arguments.size(length, "length"), mapping)
 
@@ -644,7 +644,7 @@ class Mmu:
     ) -> None:
         """Change the access rights of pages and regions. Parameters are as for :meth:`unmap` and :meth:`map`."""
         count = self._length(address, length, process)
-        rights = _rights(writable, user, executable)
+        rights = _rights((writable, user, executable))
         self._core.protect(self._process(process), arguments.address(address), count, rights)
 
     def share(
@@ -679,7 +679,7 @@ class Mmu:
         target_address = start if at is None else arguments.address(at, "at")
         if rights is not None and (not isinstance(rights, tuple | list) or len(rights) != 3):
             raise ParameterTypeError("rights", rights, "three booleans: writable, user, executable")
-        allowed = None if rights is None else _rights(*rights, names=("rights[0]", "rights[1]", "rights[2]"))
+        allowed = None if rights is None else _rights(rights, names=("rights[0]", "rights[1]", "rights[2]"))
         self._core.share((self._process(process), start, count), (arguments.process(to, "to"), target_address), allowed)
 
     def entry(self, address: int, *, process: int | None = None) -> PageTableEntry | None:
@@ -788,20 +788,13 @@ class Mmu:
         return self.geometry.page_size if found is None else self.geometry.span(found[1])
 
     def _mapping(
-        self,
-        page_size: int | str | None,
-        writable: bool,
-        user: bool,
-        executable: bool,
-        global_: bool,
-        shared: bool,
-        backing: str,
+        self, page_size: int | str | None, rights: Sequence[bool], global_: bool, shared: bool, backing: str
     ) -> dict[str, Any]:
         size = None if page_size is None else arguments.size(page_size, "page_size")
         if size is not None and size not in self.geometry.page_sizes:
             known = ", ".join(arguments.show_size(it) for it in self.geometry.page_sizes)
             raise ParameterError("page_size", page_size, f"a page size of this geometry: {known}")
-        writable, user, executable = _rights(writable, user, executable)
+        writable, user, executable = _rights(rights)
         return {
             "rights": {"writable": writable, "user": user, "executable": executable},
             "global_": arguments.flag(global_, "global_"),
@@ -811,23 +804,10 @@ class Mmu:
         }
 
 
-def configuration(
-    geometry: Geometry,
-    *,
-    frames: Any,
-    policy: Any,
-    policy_options: Any,
-    tlb: Any,
-    walk_cache: Any,
-    swap: Any,
-    processes: Any,
-    demand: Any,
-    nested: Any,
-    seed: Any,
-    **times: Any,
-) -> dict[str, Any]:
+def configuration(geometry: Geometry, given: Mapping[str, Any]) -> dict[str, Any]:
     """Validate the arguments of :class:`Mmu`, and return them as the native module's configuration."""
-    swap = Swap() if swap is None else swap
+    frames, policy, demand, nested = given["frames"], given["policy"], given["demand"], given["nested"]
+    swap = Swap() if given["swap"] is None else given["swap"]
     if not isinstance(swap, Swap):
         raise ParameterTypeError("swap", swap, "a Swap, or None")
     if frames is not None:
@@ -835,39 +815,38 @@ def configuration(
     if isinstance(policy, str) and policy.lower() == "opt":
         raise ParameterError("policy", policy, f"one of {', '.join(_POLICIES)} (opt would need to know the future)")
     policy = _policies.policy(policy, known=_POLICIES)
-    tlbs, cache = TlbHierarchy.of(tlb), WalkCache.of(walk_cache)
+    tlbs, cache = TlbHierarchy.of(given["tlb"]), WalkCache.of(given["walk_cache"])
     no_tlb = {"data": [], "instruction": [], "second": [], "tagged": True}
     if nested is not None and not isinstance(nested, Nested):
         nested = Nested(Geometry.of(nested, "nested"))
     return {
         "geometry": geometry.to_data(),
-        "processes": arguments.whole(processes, "processes", "from 1 to 65,536", least=1, most=2**16),
+        "processes": arguments.whole(given["processes"], "processes", "from 1 to 65,536", least=1, most=2**16),
         "frames": frames,
         "policy": policy,
-        "policy_options": _policies.options(policy_options, [policy]),
+        "policy_options": _policies.options(given["policy_options"], [policy]),
         "tlb": no_tlb if tlbs is None else tlbs.to_data(geometry),
         "walk_cache": [] if cache is None else cache.to_data(geometry),
         "swap_slots": swap.slots,
         "demand": None if demand is None else arguments.choice(demand, "demand", ("disk", "zero")),
         "nested": None if nested is None else nested._to_data(),
         "times": {
-            "tlb": arguments.time(times["t"], "t"),
-            "second_tlb": arguments.time(times["t2"], "t2"),
-            "memory": arguments.time(times["m"], "m"),
-            "fault": arguments.service(times["S"], "S"),
+            "tlb": arguments.time(given["t"], "t"),
+            "second_tlb": arguments.time(given["t2"], "t2"),
+            "memory": arguments.time(given["m"], "m"),
+            "fault": arguments.service(given["S"], "S"),
             "write_back": arguments.service(swap.write_back_time, "write_back_time"),
-            "minor_fault": arguments.time(times["minor_fault"], "minor_fault"),
-            "walk_cache": arguments.time(times["walk_cache_time"], "walk_cache_time"),
-            "context_switch": arguments.time(times["context_switch"], "context_switch"),
+            "minor_fault": arguments.time(given["minor_fault"], "minor_fault"),
+            "walk_cache": arguments.time(given["walk_cache_time"], "walk_cache_time"),
+            "context_switch": arguments.time(given["context_switch"], "context_switch"),
         },
-        "seed": arguments.whole(seed, "seed", "an integer from 0 to 2^64 - 1"),
+        "seed": arguments.whole(given["seed"], "seed", "an integer from 0 to 2^64 - 1"),
     }
 
 
 def _rights(
-    writable: bool, user: bool, executable: bool, names: tuple[str, str, str] = ("writable", "user", "executable")
+    given: Sequence[bool], names: Sequence[str] = ("writable", "user", "executable")
 ) -> tuple[bool, bool, bool]:
-    given = (writable, user, executable)
     writable, user, executable = (arguments.flag(it, name) for it, name in zip(given, names, strict=True))
     return writable, user, executable
 

@@ -132,9 +132,7 @@ class PageTable:
     @classmethod
     def preset(cls, name: str) -> PageTable:
         """Create an empty page table with the geometry of a known architecture: see :meth:`Geometry.preset`."""
-        found = cls.__new__(cls)
-        found._initialize(Geometry.preset(name))
-        return found
+        return cls.of(Geometry.preset(name))
 
     @classmethod
     def of(cls, geometry: Geometry | str) -> PageTable:

@@ -64,13 +64,10 @@ _MAX_HTML_SIZE = 60
 class _Equal(Savable):
     """Base class of results that are equal if all their fields are. Arrays are compared by content."""
 
-    def _compared(self) -> tuple[Any, ...]:
-        return tuple(getattr(self, it.name) for it in fields(self) if it.compare)  # type: ignore[arg-type]
-
     def __eq__(self, other: object) -> bool:
-        if type(self) is not type(other) or not isinstance(other, _Equal):
+        if type(self) is not type(other):
             return NotImplemented
-        pairs = zip(self._compared(), other._compared(), strict=True)
+        pairs = ((getattr(self, it.name), getattr(other, it.name)) for it in fields(self) if it.compare)  # type: ignore[arg-type]
         return all(np.array_equal(a, b) if isinstance(a, np.ndarray) else bool(a == b) for a, b in pairs)
 
     __hash__ = None  # type: ignore[assignment]
@@ -173,7 +170,8 @@ class Simulation(_Equal):
         frames: list[int | str | None] = [None] * self.frames
         where: dict[int, int] = {}
         found = []
-        for page, code, victim in zip(self._numbers(), self.outcomes.tolist(), self.victims.tolist(), strict=True):
+        pages = (self._pages >> np.uint64(self._page_bits)).tolist()
+        for page, code, victim in zip(pages, self.outcomes.tolist(), self.victims.tolist(), strict=True):
             name = names[page] if names else page
             evicted = frames[where[victim]] if code > 1 else None
             if code:
@@ -211,9 +209,6 @@ class Simulation(_Equal):
             raise ParameterError("outcomes", False, "True when simulating")
         pages = self._pages >> np.uint64(self._page_bits)
         return {"page": pages, "outcome": np.asarray(OUTCOMES)[self.outcomes], "victim": self.victims}
-
-    def _numbers(self) -> list[int]:
-        return (self._pages >> np.uint64(self._page_bits)).tolist()  # type: ignore[no-any-return]
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
         """Plot the page faults over the run: see :func:`distlab.plot.page_faults`.

@@ -452,9 +452,8 @@ class Timetable(Savable):
         )
 
 
-def emat_terms(counters: Counters, times: dict[str, Any]) -> dict[str, float]:
+def emat_terms(count: Counters, times: dict[str, Any]) -> dict[str, float]:
     """Derive the arguments of :func:`emat` from the counters of a replay: see :meth:`Mmu.emat_terms`."""
-    count = counters
     events = {"walk_cache": count.walk_cache_hits + count.walk_cache_misses, "context_switch": count.context_switches}
     second = count.second_tlb_hits + count.second_tlb_misses
     unmodelled = next((name for name, many in events.items() if many and times[name]), None)

@@ -250,17 +250,12 @@ class WalkCache(Savable):
     def to_data(self, geometry: Geometry) -> list[dict[str, Any] | None]:
         """Return the walk cache in the native module's format."""
         above = geometry.levels - 1
-        shapes: list[dict[str, Any] | None]
-        if isinstance(self.levels, Tlb):
-            shapes = [self.levels._shape()]
-            return shapes * above
+        levels: Sequence[Tlb | None] = [self.levels] * above if isinstance(self.levels, Tlb) else self.levels
         if self == WALK_CACHES["champsim"]:  # Compare by value, because an unpickled preset is a different object.
-            chosen = self.levels[max(len(self.levels) - above, 0) :]
-            shapes = [None if it is None else it._shape() for it in chosen]
-            return [None for _ in range(above - len(chosen))] + shapes
-        if len(self.levels) != above:
-            raise ParameterError("walk_cache", f"{len(self.levels)} levels", f"one for each of {above} upper levels")
-        return [None if it is None else it._shape() for it in self.levels]
+            levels = [*[None] * (above - len(levels)), *levels[max(len(levels) - above, 0) :]]
+        if len(levels) != above:
+            raise ParameterError("walk_cache", f"{len(levels)} levels", f"one for each of {above} upper levels")
+        return [None if it is None else it._shape() for it in levels]
 
 
 TLBS = {

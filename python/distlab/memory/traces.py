@@ -119,9 +119,8 @@ class MemoryTrace(Savable):
         if codes is None:
             codes = np.zeros(count, np.uint8)
         skipped = arguments.whole(skipped, "skipped", "an integer, 0 or more")
-        columns = {"addresses": starts, "kinds": codes, "sizes": _uint32_column(sizes, count, "sizes", 1)}
-        for name, value in (*columns.items(), ("skipped", skipped)):
-            object.__setattr__(self, name, value)
+        sizes = _uint32_column(sizes, count, "sizes", 1)
+        vars(self).update(addresses=starts, kinds=codes, sizes=sizes, skipped=skipped)
 
     def _assuming(self, assumed: dict[str, str]) -> MemoryTrace:
         if assumed:
@@ -275,10 +274,6 @@ class MemoryTrace(Savable):
 
     __hash__ = None  # type: ignore[assignment]
 
-    def _counts(self) -> list[tuple[int, str]]:
-        counts = np.bincount(self.kinds, minlength=3).tolist()
-        return [(count, name) for count, name in zip(counts, ("read", "write", "fetch"), strict=True)]
-
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
         """Plot the pages that are accessed over time: see :func:`distlab.plot.reference_pattern`.
 
@@ -291,7 +286,7 @@ class MemoryTrace(Savable):
         return _deferred.plot.reference_pattern(self, ax, **options)
 
     def __repr__(self) -> str:
-        counts = ", ".join(_counted(*it) for it in self._counts())
+        counts = ", ".join(map(_counted, np.bincount(self.kinds, minlength=3).tolist(), arguments.KINDS))
         skipped = f", {_counted(self.skipped, 'line')} skipped" if self.skipped else ""
         guesses = f"; {self._guesses()}" if self._guesses() else ""
         return f"MemoryTrace({_counted(len(self), 'reference')}: {counts}{skipped}{guesses})"
@@ -356,8 +351,7 @@ class RequestTrace(Savable):
         count = len(object_ids)
         following = _core.requests_next(object_ids) if next is None else _signed(next, count, "next")
         small = {"sizes": _uint32_column(sizes, count, "sizes", 1), "times": _uint32_column(times, count, "times", 0)}
-        for name, column in ({"objects": object_ids, "next": following} | small).items():
-            object.__setattr__(self, name, column)
+        vars(self).update(objects=object_ids, next=following, **small)
 
     def save(
         self,
@@ -618,12 +612,7 @@ def iter_oracle_general(path: TracePath, *, chunk: int = _CHUNK) -> Iterator[Req
     """Read a trace like :func:`read_oracle_general`, but in chunks of ``chunk`` requests."""
     size = arguments.whole(chunk, "chunk", "a positive integer", least=1, most=_ALL)
     reader = _core.RequestReader(path)
-
-    def chunks() -> Iterator[RequestTrace]:
-        while (columns := reader.next(min(size, sys.maxsize))) is not None:
-            yield _requests(columns)
-
-    return chunks()
+    return (_requests(columns) for columns in iter(lambda: reader.next(min(size, sys.maxsize)), None))
 
 
 def _requests(columns: tuple[Any, Any, Any, Any]) -> RequestTrace:
