@@ -11,11 +11,12 @@ import symtable
 import sys
 import textwrap
 from collections import Counter, OrderedDict, defaultdict, deque, namedtuple
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import fields, is_dataclass
 from enum import Enum
 from functools import partial
+from itertools import count
 from types import BuiltinFunctionType, FunctionType, MethodType, ModuleType
 from typing import Any
 
@@ -78,6 +79,10 @@ class Definitions:
             return self._callable(value)
         return self._scalar(value.item() if isinstance(value, np.generic) else value)
 
+    def arguments(self, arguments: Iterable[Any], options: Mapping[str, Any]) -> str:
+        """Return the argument list of a call."""
+        return ", ".join([*map(self.code, arguments), *(f"{name}={self.code(it)}" for name, it in options.items())])
+
     def _mapping(self, value: Mapping[Any, Any]) -> str:
         plain = f"{{{', '.join(f'{self.code(key)}: {self.code(it)}' for key, it in value.items())}}}"
         if isinstance(value, defaultdict):
@@ -86,16 +91,19 @@ class Definitions:
 
     def _callable(self, value: Any) -> str:
         if isinstance(value, partial):
-            named = (f"{name}={self.code(it)}" for name, it in value.keywords.items())
-            return f"{self.use(partial)}({', '.join([*map(self.code, (value.func, *value.args)), *named])})"
+            return f"{self.use(partial)}({self.arguments((value.func, *value.args), value.keywords)})"
         if isinstance(value, MethodType):
             return f"{self.code(value.__self__)}.{value.__name__}"
         if not isinstance(value, type | FunctionType | BuiltinFunctionType):
             return self._lacking(value)
         if value.__name__.isidentifier():
             return self.use(value)
-        names = ("holds" if number == 1 else f"holds_{number}" for number in range(1, len(self._known) + 2))
-        return self.use(value, next(it for it in names if self._known.get(it, value) is value))
+        return self.use(value, self._free_name("holds", value))
+
+    def _free_name(self, name: str, value: Any) -> str:
+        """Return a name, with a number if it already stands for another value."""
+        names = (name if number == 1 else f"{name}_{number}" for number in count(1))
+        return next(free for free in names if self._known.get(free, value) is value)
 
     def _scalar(self, value: Any) -> str:
         if isinstance(value, float) and not math.isfinite(value):

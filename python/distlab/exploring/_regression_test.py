@@ -23,7 +23,7 @@ def source(found: Counterexample, name: str) -> str:
     """Return the code of a test function with this name, after the definitions that it needs."""
     of_spec = _built_in_test if isinstance(found.system, BuiltIn) else _spec_test
     write, needed = _cluster_test if found._is_cluster else of_spec, Definitions()
-    body = [*_comment(found._headline()), *write(found, needed)]
+    body = [*(f"# {line}" for line in found._headline().splitlines()), *write(found, needed)]
     refusal = []
     if needed.missing:
         message = f"fill in what could not be written as code, then delete this line: {'; '.join(needed.missing)}"
@@ -135,9 +135,8 @@ def _spec_code(spec: Spec, needed: Definitions) -> list[str]:
     public = {name: it for name, it in vars(spec).items() if not name.startswith("_")}
     with suppress(Exception):  # the user's constructor may not accept these arguments
         if vars(type(spec)(**public)) == vars(spec):
-            return [f"spec = {kind}({', '.join(f'{name}={needed.code(it)}' for name, it in public.items())})"]
-    listed = ", ".join(f"{name}={needed.code(it)}" for name, it in vars(spec).items())
-    return [f"spec = {kind}.__new__({kind})", f"vars(spec).update({listed})"]
+            return [f"spec = {kind}({needed.arguments((), public)})"]
+    return [f"spec = {kind}.__new__({kind})", f"vars(spec).update({needed.arguments((), vars(spec))})"]
 
 
 def _claim(found: Counterexample, needed: Definitions) -> str:
@@ -154,10 +153,6 @@ def _holds(found: Counterexample, needed: Definitions) -> str:
     needed.missing.append(f"the predicate of {found.property!r}, which a saved counterexample does not have")
     needed.lines += ["", "def holds(state):", "    ...  # the property, as it was given to explore()", ""]
     return "holds"
-
-
-def _comment(text: str) -> list[str]:
-    return [f"# {line}" for line in text.splitlines()]
 
 
 def _indented(lines: Sequence[str]) -> list[str]:

@@ -133,7 +133,8 @@ def with_slow_syncs(
     allowed = vars(getattr(cluster, "tolerance", cluster)).get("variations", _OF_DISKS)
     if not (found["depends_on_syncs"] and options["faults"]["crashes"] != 0 and "slow_syncs" in allowed):
         return found
-    if found["stopped"] in ("time", "memory", "cancelled") or _has_violation(found):
+    has_violation = any(each["claim"] != "sometimes" for each in found["counterexamples"])
+    if found["stopped"] in ("time", "memory", "cancelled") or has_violation:
         return found
     is_stepwise = "partial_writes" in allowed
     cluster._world.vary_disks(1, None, is_stepwise)
@@ -144,10 +145,6 @@ def with_slow_syncs(
         for fields in islice((fields for step in steps if isinstance(step, dict) for fields in step.values()), 1):
             fields["variations"] = list(_OF_DISKS[: 1 + is_stepwise])
     return found
-
-
-def _has_violation(found: Mapping[str, Any]) -> bool:
-    return any(each["claim"] != "sometimes" for each in found["counterexamples"])
 
 
 def _without_variations(cluster: Explorable, step: Any) -> Any:

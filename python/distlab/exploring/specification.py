@@ -201,7 +201,12 @@ class Spec:
             given = given()
         allowed = "a mapping of names to predicates of a state, or a method that returns one"
         if not isinstance(given, Mapping):
-            given = {getattr(it, "__name__", repr(it)): it for it in _functions(given, allowed)}
+            if isinstance(given, str) or not isinstance(given, Iterable):
+                raise ParameterTypeError("invariants", given, allowed)
+            functions = list(given)
+            if bad := [it for it in functions if not callable(it)]:
+                raise ParameterTypeError("invariants", bad[0], allowed)
+            given = {getattr(it, "__name__", repr(it)): it for it in functions}
         for name, predicate in given.items():
             if not callable(predicate):
                 raise ParameterTypeError(f"invariants[{name!r}]", predicate, "a predicate of a state")
@@ -241,15 +246,6 @@ def _one_of(check: Callable[[Any], Any], name: Any, state: Any) -> object:
         return check(state)[name]
     except AssertionError as error:  # it belongs to no single property
         raise AssertionError(f"invariants() failed an assertion before it returned this one: {error}") from error
-
-
-def _functions(given: Any, allowed: str) -> list[Callable[[Any], object]]:
-    if isinstance(given, str) or not isinstance(given, Iterable):
-        raise ParameterTypeError("invariants", given, allowed)
-    functions = list(given)
-    if bad := [it for it in functions if not callable(it)]:
-        raise ParameterTypeError("invariants", bad[0], allowed)
-    return functions
 
 
 def parts(spec: Spec, more: Iterable[tuple[str, str, Callable[[Any], object]]] = ()) -> dict[str, Any]:

@@ -10,12 +10,11 @@ import math
 import pickle
 import re
 import sys
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import MISSING, fields, is_dataclass
 from datetime import timedelta
 from enum import Enum
-from itertools import count
 from pathlib import Path
 from typing import Any
 
@@ -138,10 +137,6 @@ class Source(Definitions):
             self.lines += ["import asyncio", _ATTEMPT]
         return f"attempt(lambda: {call})"
 
-    def arguments(self, arguments: Iterable[Any], options: Mapping[str, Any]) -> str:
-        """Return the argument list of a call."""
-        return ", ".join([*map(self.code, arguments), *(f"{name}={self.code(it)}" for name, it in options.items())])
-
     def use(self, thing: Any, name: str = "") -> str:
         own_name = thing.__name__
         if str(thing.__module__).startswith("distlab") and getattr(self._known["dl"], own_name, None) is thing:
@@ -154,11 +149,6 @@ class Source(Definitions):
             return self.code(function)
         is_taken = name in function.__globals__ or name in closure_of(function)
         return self.use(function, self._free_name(f"{name}_cluster" if is_taken else name, function))
-
-    def _free_name(self, name: str, value: Any) -> str:
-        """Return a name, with a number if it already stands for another value."""
-        names = (name if number == 1 else f"{name}_{number}" for number in count(1))
-        return next(free for free in names if self._known.get(free, value) is value)
 
     def _callable(self, value: Any) -> str:
         if inspect.isfunction(value) and self._has_sibling(value) and value.__name__.isidentifier():
