@@ -24,7 +24,7 @@ from .._support._room import has_room, require
 from ..errors import ParameterTypeError, warn
 from ..errors._tla import advises_on_tla
 from ..errors.assumption import AssumptionWarning
-from ..mapreduce.functions import is_task_object
+from ..mapreduce.functions import is_task_object, required_arguments
 from ..mapreduce.registry import remember, with_given_functions
 from .nodes.programs import give
 from .workloads._changes import expected_end_ns
@@ -37,14 +37,7 @@ __all__ = ["opened", "progress_bar", "save_to", "saved_bytes", "without_argument
 
 def without_arguments(condition: Callable[..., object], cluster: Cluster) -> Callable[[], object]:
     """Return the condition as a callable without arguments, by passing the cluster if it needs an argument."""
-    try:
-        parameters = inspect.signature(condition).parameters.values()
-    except (TypeError, ValueError):
-        return condition
-    needed = [
-        it for it in parameters if it.default is it.empty and it.kind in (it.POSITIONAL_ONLY, it.POSITIONAL_OR_KEYWORD)
-    ]
-    return (lambda: condition(cluster)) if needed else condition
+    return (lambda: condition(cluster)) if required_arguments(condition) else condition
 
 
 @contextmanager

@@ -81,6 +81,15 @@ def warn_of_unused_hooks(given: Any, role: str) -> None:
         )
 
 
+def required_arguments(function: Callable[..., Any]) -> int:
+    """Return the number of positional parameters without a default, or 0 if the function has no signature."""
+    try:
+        parameters = inspect.signature(function).parameters.values()
+    except (TypeError, ValueError):
+        return 0
+    return sum(own.default is own.empty and own.kind <= own.POSITIONAL_OR_KEYWORD for own in parameters)
+
+
 def _method_name(given: Any, role: str) -> str:
     """Return the name of an object's method for a role; empty if it has none."""
     return next((it for it in METHODS[role] if callable(getattr(given, it, None))), "")

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import inspect
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
-from contextlib import ExitStack
+from contextlib import nullcontext
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeVar
 
@@ -23,7 +22,7 @@ from ..errors.vacuous import quietly
 from ..units import Duration, Size
 from .builtin import JOBS, built_in
 from .checks import Checks
-from .functions import is_task_object, warn_of_unused_hooks
+from .functions import is_task_object, required_arguments, warn_of_unused_hooks
 from .inputs import FORMATS, MAX_TASKS, File, Split, check_input_size, given_pairs, splits_of
 from .keys import Pair, copied
 from .registry import find_function, remember
@@ -402,8 +401,7 @@ class Job(Savable):
     def _task_results(self, splits: list[Split], executor: Any, seed: int = 0) -> tuple[list[Mapped], list[Reduced]]:
         """Run all map and reduce tasks, and check that a job that is declared deterministic is so."""
         self._check_size(splits)
-        with ExitStack() as stack:
-            checks = stack.enter_context(Checks(self.program, splits)) if self.deterministic else None
+        with Checks(self.program, splits) if self.deterministic else nullcontext() as checks:
             mapped = self._mapped(splits, executor, seed)
             reduced = [self._reduced(it, [task.pieces[it] for task in mapped], seed) for it in range(self.reduces)]
             if checks is not None:
@@ -506,12 +504,7 @@ def _key_partitioner(partition: Any, reduces: int) -> Any:
     """Return a partition function or table that takes only the key."""
     if not callable(partition):
         return None if partition is None else dict(partition)
-    try:
-        needed = [it for it in inspect.signature(partition).parameters.values() if it.default is it.empty]
-    except (TypeError, ValueError):
-        return partition
-    takes_both = len([it for it in needed if it.kind in (it.POSITIONAL_ONLY, it.POSITIONAL_OR_KEYWORD)]) == 2
-    return partial(_with_count, partition, reduces) if takes_both else partition
+    return partial(_with_count, partition, reduces) if required_arguments(partition) == 2 else partition
 
 
 def _with_count(partition: Callable[[Any, int], int], reduces: int, key: Any) -> int:

@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple, TypeVar, cast
 
 from .. import units
 from .._compat._aliases import aliases
@@ -314,8 +314,7 @@ def _call(
     try:
         result = function(key, given)
         if is_trusted(function):
-            trusted: list[Pair] = result
-            return trusted
+            return cast("list[Pair]", result)
         if result is None and functions.is_object:  # it may keep its results until the cleanup hook
             return []
         if name == "map" or isinstance(result, Iterator):
@@ -337,14 +336,9 @@ def _pairs(result: Any, name: str) -> list[Pair]:
     """Return the pairs that a function yields or returns, each copied at once: a generator may modify it later."""
     if isinstance(result, set | frozenset):
         result = sorted(result, key=repr)  # the same order in every process
-    if not isinstance(result, Iterator) and not _has_members(result):
+    if not isinstance(result, Iterable) or isinstance(result, str | bytes | bytearray | Mapping):
         raise _UsageError(ParameterTypeError(name, result, PAIRS))
     return [_checked_pair(pair, name) for pair in result]
-
-
-def _has_members(result: Any) -> bool:
-    """Return True if a result is a collection that may contain pairs, such as a list or the items of a dict."""
-    return isinstance(result, Iterable) and not isinstance(result, str | bytes | bytearray | Mapping)
 
 
 def _checked_pair(pair: Any, name: str) -> Pair:

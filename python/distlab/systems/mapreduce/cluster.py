@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
-from functools import lru_cache
+from functools import cache, lru_cache
 from itertools import zip_longest
 from typing import Any, Unpack
 
@@ -365,44 +365,31 @@ class MapReduce(Gfs):
         options = {"input": input, "output": output, "after": after, "format": format}
         recorded = {name: given for name, given in options.items() if given is not None}
         with self._written("submit", (submitted,), recorded):
-            return self._submit(submitted, input, output, after, format, executor)
-
-    def _submit(
-        self,
-        submitted: Submitted,
-        input: Any,  # noqa: A002
-        output: str | None,
-        after: JobOp | None,
-        format: str | None,  # noqa: A002
-        executor: Any,
-    ) -> JobOp:
-        """Check the arguments of :meth:`submit`, fill in the submission's input and results, and send the job."""
-        job = submitted.job
-        if isinstance(input, JobOp) and after is None:
-            input, after = None, input  # noqa: A001
-        if after is not None:
-            units.instance(after, "after", JobOp)
-            if after.number not in self._saved_jobs or not self._shares_lineage(after._cluster):
-                raise ParameterError("after", after, "a job of this cluster")
-            if output is None and isinstance(input, str):
-                input, output = None, input  # noqa: A001
-        if not self.up("coordinator"):
-            raise ParameterError("job", job, "", "expected a coordinator that is up, but it is down")
-        form = None if format is None else units.choice(format, "format", FORMATS)
-        if job.model is not None:
-            for name, it in (("format", format), ("executor", executor)):
-                if it is not None:
-                    raise ParameterError(name, it, "None, for a job without data")
-            return self._submit_model(submitted, input, output, after)
-        if executor is not None:
-            checked_executor(executor)
-        folder = self._free_folder(output)
-        data = self._output_of(after) if input is None and after is not None else self._resolve_input(input)
-        if form not in (None, "pairs") and (isinstance(data, int) or not all(isinstance(it, str) for it in data)):
-            raise ParameterError("format", format, '"pairs", if the input does not consist of files')
-        submitted.data, submitted.form = data, form
-        submitted.plan = self._computed(submitted, executor)
-        return self._send_job(submitted, self._spec_with_output(submitted, folder, after))
+            if isinstance(input, JobOp) and after is None:
+                input, after = None, input  # noqa: A001
+            if after is not None:
+                units.instance(after, "after", JobOp)
+                if after.number not in self._saved_jobs or not self._shares_lineage(after._cluster):
+                    raise ParameterError("after", after, "a job of this cluster")
+                if output is None and isinstance(input, str):
+                    input, output = None, input  # noqa: A001
+            if not self.up("coordinator"):
+                raise ParameterError("job", submitted.job, "", "expected a coordinator that is up, but it is down")
+            form = None if format is None else units.choice(format, "format", FORMATS)
+            if submitted.job.model is not None:
+                for name, it in (("format", format), ("executor", executor)):
+                    if it is not None:
+                        raise ParameterError(name, it, "None, for a job without data")
+                return self._submit_model(submitted, input, output, after)
+            if executor is not None:
+                checked_executor(executor)
+            folder = self._free_folder(output)
+            data = self._output_of(after) if input is None and after is not None else self._resolve_input(input)
+            if form not in (None, "pairs") and (isinstance(data, int) or not all(isinstance(it, str) for it in data)):
+                raise ParameterError("format", format, '"pairs", if the input does not consist of files')
+            submitted.data, submitted.form = data, form
+            submitted.plan = self._computed(submitted, executor)
+            return self._send_job(submitted, self._spec_with_output(submitted, folder, after))
 
     def _planned_job(self, job: Job, data: Any) -> Submitted:
         """Return a job with its input and the results of its tasks."""
@@ -609,7 +596,7 @@ class MapReduce(Gfs):
     def _contents(self, paths: Sequence[str]) -> dict[str, Content]:
         """Return the contents of files, reading each chunk from its first replica."""
         known = self._master_state({"names": {"names": dict.fromkeys(paths, True)}, "places": True})
-        held: dict[str, dict[int, Any]] = {}
+        replicas_on = cache(self._replicas_on)
         size, found = self._config["chunk_size"], dict[str, Content]()
         for path in paths:
             if path not in known["names"]["names"]:
@@ -619,9 +606,7 @@ class MapReduce(Gfs):
                 places = known["places"][handle] if handle < len(known["places"]) else []
                 if not places:
                     raise ParameterError("input", path, "a file with at least one replica of every chunk")
-                data = held.setdefault(places[0], self._replicas_on(places[0]) if places[0] not in held else {})[
-                    handle
-                ]["data"]
+                data = replicas_on(places[0])[handle]["data"]
                 last = place == len(handles) - 1
                 whole = whole + data if last else whole + data + Content.zeros(size - data.size)
             found[path] = whole
@@ -674,10 +659,8 @@ class MapReduce(Gfs):
 
 def _bytes_of(text: str, parameter: str) -> Content:
     """Encode a text. Short texts are cached, so that clusters with the same input share the bytes."""
-    try:
-        return _cached_bytes_of(text) if len(text) < MAX_CACHED_TEXT else Content(text.encode())
-    except UnicodeEncodeError:
-        return Content(units.text(text, parameter).encode())  # raises an error that names the parameter
+    units.text(text, parameter)
+    return _cached_bytes_of(text) if len(text) < MAX_CACHED_TEXT else Content(text.encode())
 
 
 @lru_cache(maxsize=256)

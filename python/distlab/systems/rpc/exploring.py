@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-import inspect
 import json
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, cast
 
 from ..._core import World, decode, machine_class
 from ...exploring.exploration import Budget
+from ...mapreduce.functions import required_arguments
 from ...units import canonical
 from .service import Service, methods
 
@@ -35,19 +35,13 @@ def example(service: Mapping[str, Any]) -> list[Any] | None:
     for name in methods(kind):
         instance = object.__new__(kind)
         vars(instance).update(decode(service["state"]))
-        before, arguments = dict(vars(instance)), [1] * _required(getattr(instance, name))
+        before, arguments = dict(vars(instance)), [1] * required_arguments(getattr(instance, name))
         end, _ = instance.__apply__([name, json.dumps(arguments), "[]"])
         call = [f"{service['name']}.{name}", *arguments]
         if end == "asks" or (end == "done" and vars(instance) != before):
             return call
         found = found or (call if end == "done" else None)
     return found
-
-
-def _required(method: Callable[..., Any]) -> int:
-    """Return the number of required positional arguments of a method."""
-    parameters = [it for it in inspect.signature(method).parameters.values() if it.default is it.empty]
-    return sum(it.kind in (it.POSITIONAL_ONLY, it.POSITIONAL_OR_KEYWORD) for it in parameters)
 
 
 def ends(options: Mapping[str, Any]) -> dict[str, Any]:
