@@ -653,7 +653,8 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, GoingLive)
         """Guess from the first node's disk whether a file that names no system holds a cluster of this class."""
         first = cluster._world.names[0]
         _, disk = cluster._world.state(first)
-        return isinstance(disk, dict) and cls._protocol in disk and not _has_python_node(cluster)
+        python_objects = map(cluster.node, cluster._world.python_nodes())
+        return isinstance(disk, dict) and cls._protocol in disk and all(node is None for node in python_objects)
 
     def _restore(self) -> None:
         """Rebuild the Python-side state that is not saved. Subclasses override this."""
@@ -922,18 +923,6 @@ def _guessed_class(cluster: Cluster) -> type[Cluster]:
     """Guess the class of a saved cluster whose file does not name its system, as in version 0.1.0."""
     _deferred.systems.import_all()
     return next((it for it in _classes.values() if it._is_saved(cluster)), Cluster)
-
-
-def _has_python_node(cluster: Cluster) -> bool:
-    """Return whether any node is written in Python and is up."""
-
-    def is_python(node: str) -> bool:
-        try:
-            return cluster.node(node) is not None
-        except ParameterError:
-            return False
-
-    return any(map(is_python, cluster._world.names))
 
 
 list_methods(Cluster)

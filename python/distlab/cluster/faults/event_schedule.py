@@ -5,6 +5,7 @@ from __future__ import annotations
 import ast
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import suppress
 from contextvars import ContextVar
 from dataclasses import dataclass, replace
 from functools import partial
@@ -25,8 +26,6 @@ CONTROLS = ("requests", "messages", "timers")
 
 IS_SHRINKING = ContextVar("is_shrinking", default=False)
 """Whether parts of a schedule are being tried, in which many steps are impossible."""
-
-_KINDS = ("deliver", "fire", "call")
 
 _DEFAULT_FIELDS = {"index": 0, "duplicate": False, "load": None}
 
@@ -191,7 +190,7 @@ def _step(entry: Any) -> Step:
         raise ParameterTypeError("steps", entry, _STEPS)
     ((kind, fields),) = entry[1].items()
     needed = {"deliver": ("from", "to", "kind", "sent"), "fire": ("node",), "call": ("node", "call")}
-    required = needed[units.exact_choice(kind, "steps", _KINDS)]
+    required = needed[units.exact_choice(kind, "steps", tuple(needed))]
     names = [fields.get(name) for name in required if name in ("node", "from", "to")]
     is_known = set(required) <= fields.keys() <= {*required, *_DEFAULT_FIELDS}
     if not is_known or not all(isinstance(name, str) for name in names):
@@ -211,11 +210,9 @@ def _with_call(step: Mapping[str, Any], convert: Callable[[Any], Any]) -> Mappin
 
 
 def _literal(call: Any) -> str:
-    try:
+    with suppress(ValueError, SyntaxError):
         if ast.literal_eval(text := repr(call)) == call:
             return text
-    except (ValueError, SyntaxError):
-        pass
     raise ParameterError("schedule", call, "requests that are Python literals, for a file; use to_code() or pickle")
 
 

@@ -406,10 +406,7 @@ def draw_plan(
     data: dict[str, Any] = {
         "hazards": [with_stand_in(index, hazard) for index, hazard in enumerate(given)],
         "most_down": None if most_down is None else units.count(most_down, "most_down", least=0),
-        "zones": [
-            units.members(it, "zones", "lists of names of nodes")
-            for it in units.listed(zones, "zones", "lists of names of nodes")
-        ],
+        "zones": list(map(list, zones)),
         "from": start_ns,
         "until": until_ns,
     }

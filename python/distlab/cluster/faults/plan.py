@@ -7,6 +7,7 @@ import os
 from bisect import bisect_right
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import wraps
+from math import inf
 from operator import itemgetter
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, Self, SupportsIndex, TypeVar, overload
@@ -608,15 +609,11 @@ class Plan(Savable, list[tuple[float, Any]]):
 
     def _only(self, parts: Sequence[PlanPart]) -> Plan:
         """Return the plan of some of this plan's parts, with its other settings."""
-        return self._of_parts(parts, self.schedule)._varied(self._variations)._followed_by(*self._after_repair_ns)
-
-    @staticmethod
-    def _of_parts(parts: Sequence[PlanPart], schedule: EventSchedule | None) -> Plan:
-        """Return the plan of some parts. Its schedule is like the given one, but has their steps."""
         entries = dict(entry for part in parts for entry in part.faults)  # several faults can share one repair
         plan = _as_is(entries[index] for index in sorted(entries))
         steps = tuple(part.step for part in sorted(parts, key=itemgetter(1)) if part.step)
-        return plan._with(None if schedule is None else schedule._with(steps=steps))
+        schedule = None if self.schedule is None else self.schedule._with(steps=steps)
+        return plan._like(self)._with(schedule)
 
     # -- inspecting -----------------------------------------------------------------------------------
 
@@ -636,7 +633,7 @@ class Plan(Savable, list[tuple[float, Any]]):
         >>> dl.Plan([(1, {"pause": {"node": "a"}}), (2, {"resume": {"node": "a"}})]).episodes
         [(1.0, 2.0, {'pause': {'node': 'a'}})]
         """
-        return [(self[i][0], float("inf") if j is None else self[j][0], self[i][1]) for i, j in self._pairs()]
+        return [(self[i][0], inf if j is None else self[j][0], self[i][1]) for i, j in self._pairs()]
 
     @property
     def strikes(self) -> list[tuple[float, float, Any]]:
@@ -678,7 +675,7 @@ class Plan(Savable, list[tuple[float, Any]]):
         return f"Plan({super().__repr__()}{'' if self.schedule is None else f', {self.schedule!r}'}{options})"
 
     def _repr_html_(self) -> str:
-        rows = [[f"{at:g}", _end(end), *_describe(fault)] for at, end, fault in self.episodes]
+        rows = [[f"{at:g}", "" if end == inf else f"{end:g}", *_describe(fault)] for at, end, fault in self.episodes]
         steps = "" if self.schedule is None else f", and a schedule of {len(self.schedule):,} steps"
         variations = f", with {', '.join(self._variations)}" if self._variations else ""
         return table(["from (s)", "to (s)", "fault", "nodes"], rows, f"{len(rows)} faults{steps}{variations}")
@@ -851,10 +848,6 @@ def _from_core(faults: Iterable[tuple[int, Any]]) -> Plan:
     plan = _as_is(sorted(((units.seconds(at), from_core(fault)) for at, fault in faults), key=_TIME))
     plan._is_normal = True
     return plan
-
-
-def _end(seconds: float) -> str:
-    return "" if seconds == float("inf") else f"{seconds:g}"
 
 
 def _describe(fault: Any) -> tuple[str, str]:

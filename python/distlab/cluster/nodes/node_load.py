@@ -126,11 +126,7 @@ class NodeLoad(Savable):
 
         load = object.__new__(cls)
         load._sums = {
-            "requests": merged(raw["requests"]),
-            "received": merged(raw["received"]),
-            "sent": merged(raw["sent"]),
-            "bytes_received": merged(raw["bytes_received"]),
-            "bytes_sent": merged(raw["bytes_sent"]),
+            **{name: merged(raw[name]) for name in ("requests", "received", "sent", "bytes_received", "bytes_sent")},
             "queue_length": merged(raw["queued_ns"]) / units.SECOND,
             "utilization": merged(raw["busy_ns"]) / units.SECOND,
         }

@@ -211,17 +211,16 @@ class Journal:
     ) -> Iterator[None]:
         """Record a method that runs the cluster, and whose exceptions are results. ``start`` repeats its beginning."""
         index, is_nested = len(self.calls), self.is_recording
-        has_raised = True
         try:
             with self.recording(world, name, arguments, options, start):
                 if not is_nested and index < len(self.calls):
                     self.calls[index] = self.calls[index]._replace(is_method=True)
                 yield
-            has_raised = False
-        finally:
-            if has_raised and not is_nested and index < len(self.calls):
+        except BaseException:
+            if not is_nested and index < len(self.calls):
                 call = self.calls[index]
                 self.calls[index] = call._replace(ended_ns=world.now, events_after=world.events, has_raised=True)
+            raise
 
     @contextmanager
     def recording_nested_calls(self) -> Iterator[None]:
