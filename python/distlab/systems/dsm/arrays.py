@@ -85,6 +85,10 @@ class Array(Savable):
             raise ParameterError("rows", index, f"{_SLICES}: there are {size} rows")
         return replace(self, at=self.at + index % size * row, shape=self.shape[1:], values=None)
 
+    def _check_among(self, arrays: Mapping[str, Any]) -> None:
+        if not belongs(self, arrays):
+            raise ParameterError("place", self, "an array of this memory")
+
     def _check_access(self, parameter: str = "place") -> None:
         """Raise an error if the array is too large to copy into real memory."""
         if self.nbytes > MAX_ACCESS_BYTES:

@@ -35,7 +35,7 @@ from ...errors import AssumptionWarning, ParameterError, ParameterTypeError, mer
 from ...exploring.exploration import Exploration
 from ...units import Bandwidth, Duration, Size
 from . import speed
-from .arrays import Array, belongs
+from .arrays import Array
 from .costs import TREADMARKS, Costs
 from .histories import AT_ONCE, build_history
 from .machine import DsmMachine, known, word
@@ -75,7 +75,7 @@ MUTANT_SCENARIOS = {
             "locks": ["L0", "L1", "L2"],
             "timeout": "20ms",
         },
-        begin=lambda dsm: _share_variables(dsm),
+        begin=lambda dsm: dsm.start(_exercise, dsm.seed),  # all machines access variables under locks
         within=(),
     )
     for name in MUTANTS
@@ -303,7 +303,7 @@ class Dsm(Cluster):
         dimensions = tuple(units.count(it, "shape") for it in sizes)
         size = self._config["page_size"]
         at = len(self._pages) * size
-        made = Array(name, at, dimensions, kind.str, speed.copy_of(values))
+        made = Array(name, at, dimensions, kind.str, None if values is None else np.array(values))
         pages = -(-made.nbytes // size)
         if pages > (free := MAX_PAGES // len(self.nodes) - len(self._pages)):
             raise ParameterError("shape", shape, f"an array of at most {free:,} pages")
@@ -336,10 +336,6 @@ class Dsm(Cluster):
 
     def _client_at(self, node: str) -> DsmMachine:
         return self.machine(node)
-
-    def _call_now(self, node: str, call: Any) -> None:
-        """Execute a call on one machine immediately, in no simulated time."""
-        self._execute_now([(node, {"shared_memory": call})])
 
     def _call_all(self, call: Any) -> None:
         """Execute a call on all machines immediately, in no simulated time."""
@@ -381,13 +377,6 @@ class Dsm(Cluster):
 
     def _lock(self, name: Any) -> str:
         return known(name, "lock", self._declared, "a lock")
-
-    def _check_place(self, place: Array) -> None:
-        if not belongs(place, self._arrays):
-            raise ParameterError("place", place, "an array of this memory")
-
-    def _names_by_address(self) -> dict[int, str]:
-        return dict(sorted(self._named.items()))
 
     # -- inspection -----------------------------------------------------------------------------------------
 
@@ -436,23 +425,20 @@ class Dsm(Cluster):
         logs = (self._memory(it, {"log": True})["log"][0] if self.up(it) else b"" for it in self.nodes)
         return [memoryview(it).nbytes // EVENT.itemsize for it in logs]
 
-    def _totals(self) -> dict[str, int]:
-        found = [self.status(name) for name in self.nodes if self.up(name)]
-        return {name: sum(it[name] for it in found) for name in ("messages", "payload", "diffs")}
-
     def counts(self) -> dict[str, int]:
         """Return the numbers of ``messages`` sent, bytes of page data in them (``payload``), and ``diffs`` made."""
-        return self._totals()
+        found = [self.status(name) for name in self.nodes if self.up(name)]
+        return {name: sum(it[name] for it in found) for name in ("messages", "payload", "diffs")}
 
     @property
     def payload(self) -> int:
         """The bytes of page data sent so far. A page counts in full, and a diff by its changed words."""
-        return self._totals()["payload"]
+        return self.counts()["payload"]
 
     @property
     def diffs(self) -> int:
         """The number of diffs made so far."""
-        return self._totals()["diffs"]
+        return self.counts()["diffs"]
 
     @property
     def history(self) -> History:
@@ -599,7 +585,9 @@ class Dsm(Cluster):
         return bool(self._loaded or self._scheduled or {*self._world.history()["kinds"]} - {*AT_ONCE})
 
     def _check_results(self) -> None:
-        _check_no_pages_lost(self)  # no consistency model holds for a memory that has lost pages
+        """Raise an error if a machine has lost its pages in a crash, after which no consistency model holds."""
+        if lost := [name for name in self.nodes if self.status(name)["lost"] == self.nodes.index(name)]:
+            raise self._violation("the memory is complete", f"the pages of {', '.join(lost)} are gone")
 
     def _consistency_model(self) -> str | None:
         if self.tolerance.consistent is not None:
@@ -684,7 +672,7 @@ class Dsm(Cluster):
             self._started = {**self._started, kind: program}
             value = {"foreign": {"kind": kind, "given": encoded, "limit": self._config["replay_limit"]}}
             self._world.call_out()
-        lengths, begin = self._lengths(), self._totals()
+        lengths, begin = self._lengths(), self.counts()
         ops = [self.call(it, {"shared_memory": {"run": {"program": value}}}).number for it in self.nodes]
         # Replace the list instead of modifying it, because forks share it.
         kept = {"name": name, "ops": ops, "begin": begin, "end": None, "first": lengths, "lengths": None}
@@ -713,12 +701,13 @@ class Dsm(Cluster):
     def _stop(self, run: Run, why: str) -> None:
         """Abort a program that can never continue."""
         for number in run._open:
-            self._call_now(self._world.op(number)["node"], {"stop": {"op": number, "why": why}})
+            stop = {"shared_memory": {"stop": {"op": number, "why": why}}}
+            self._execute_now([(self._world.op(number)["node"], stop)])
         self._end(run, why)
 
     def _end(self, run: Run, why: str | None = None) -> None:
         """Record the costs of a program, and the reason why it was aborted, if it was."""
-        ended = {**run._kept, "end": self._totals(), "lengths": self._lengths(), "why": why}
+        ended = {**run._kept, "end": self.counts(), "lengths": self._lengths(), "why": why}
         self._runs = [*self._runs[: run._index], ended, *self._runs[run._index + 1 :]]
 
     def explore(self, depth: int | None = None, **options: Any) -> Exploration:
@@ -883,17 +872,6 @@ def speed_up(
     expect(MAPPING, NONE, sizes=sizes)
     options = {"costs": costs, **options}
     return speed.measure(Dsm, program, arguments, nodes, timeout, sizes or {}, options)
-
-
-def _check_no_pages_lost(dsm: Dsm) -> None:
-    """Raise an error if a machine has lost its pages in a crash."""
-    if lost := [name for name in dsm.nodes if dsm.status(name)["lost"] == dsm.nodes.index(name)]:
-        raise dsm._violation("the memory is complete", f"the pages of {', '.join(lost)} are gone")
-
-
-def _share_variables(dsm: Dsm) -> None:
-    """Start a program in which all machines access variables under locks."""
-    dsm.start(_exercise, dsm.seed)
 
 
 def _exercise(m: ProgramMachine, seed: int) -> Any:

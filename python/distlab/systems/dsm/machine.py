@@ -81,7 +81,7 @@ class DsmMachine(NodeHandle["Dsm"]):
     def read(self, place: str | Array) -> DsmOp:
         """Read a variable, an array, or some rows of an array."""
         if isinstance(place, Array):
-            self._cluster._check_place(place)
+            place._check_among(self._cluster._arrays)
             place._check_access()
             return self._request({"get": {"at": place.at, "len": place.nbytes, "name": place.name}}, place)
         return self._request({"read": {"key": self._cluster._variable(place)}})
@@ -97,7 +97,7 @@ class DsmMachine(NodeHandle["Dsm"]):
             A 64-bit integer for a variable, or an array of the same shape for an array.
         """
         if isinstance(place, Array):
-            self._cluster._check_place(place)
+            place._check_among(self._cluster._arrays)
             data = Content(place._to_bytes(value).tobytes())
             return self._request({"put": {"at": place.at, "data": data, "name": place.name}}, place)
         return self._request({"write": {"key": self._cluster._variable(place), "value": word(value)}})

@@ -15,7 +15,7 @@ from ... import units
 from ..._core import Request, nanoseconds
 from ...errors import ParameterError, ParameterTypeError, ProgramError
 from ...units import Duration
-from .arrays import MAX_ACCESS_BYTES, Array, belongs
+from .arrays import MAX_ACCESS_BYTES, Array
 from .machine import known, part, word
 
 if TYPE_CHECKING:
@@ -74,10 +74,6 @@ class ProgramMachine:
         if last is not None and not last.done and getrefcount(last) <= 3:
             raise ProgramError(f"{self.name} made a request without yield: use yield m.write(...), and so on")
 
-    def _check_place(self, place: Array) -> None:
-        if not belongs(place, self._arrays):
-            raise ParameterError("place", place, "an array of this memory")
-
     def _variable(self, name: str) -> int:
         if not isinstance(name, str) or name not in self._places:
             known(name, "place", self._places, "a variable")
@@ -86,7 +82,7 @@ class ProgramMachine:
     def read(self, place: str | Array) -> Request:
         """Read a variable, an array, or some rows of an array. The result is an integer or a numpy array."""
         if isinstance(place, Array):
-            self._check_place(place)
+            place._check_among(self._arrays)
             place._check_access()
             found = np.empty(place.shape, place.dtype)
             return self._request(2, place.at, 0, found.reshape(-1).view(np.uint8), found)
@@ -95,7 +91,7 @@ class ProgramMachine:
     def write(self, place: str | Array, value: Any) -> Request:
         """Write a variable, an array, or some rows of an array."""
         if isinstance(place, Array):
-            self._check_place(place)
+            place._check_among(self._arrays)
             return self._request(3, place.at, 0, place._to_bytes(value))
         at = self._variable(place)
         try:
@@ -132,7 +128,7 @@ def encode_arguments(dsm: Dsm, arguments: Sequence[Any]) -> str:
     encoded = []
     for place, argument in enumerate(arguments):
         if isinstance(argument, Array):
-            dsm._check_place(argument)
+            argument._check_among(dsm._arrays)
             encoded.append({"array": argument._as_data()})
             continue
         try:

@@ -136,7 +136,7 @@ class Run(Op):
 
     def _count(self, name: str) -> int:
         kept = self._kept
-        now = kept["end"] or self._cluster._totals()
+        now = kept["end"] or self._cluster.counts()
         return int(now[name] - kept["begin"][name])
 
     @property
@@ -175,7 +175,7 @@ class Run(Op):
         earlier = [cluster._log(name)[:end] for name, end in zip(cluster.nodes, self._kept["first"], strict=True)]
         before = [int(np.isin(it["kind"], [logs.RELEASE, logs.ARRIVE]).sum()) for it in earlier]
         barriers = [int((it["kind"] == logs.ARRIVE).sum()) for it in earlier]
-        return logs.find_races(self._logs(), before, cluster._names_by_address(), cluster.nodes, barriers)
+        return logs.find_races(self._logs(), before, dict(sorted(cluster._named.items())), cluster.nodes, barriers)
 
     def accesses(self, machine: str) -> MemoryTrace:
         """Return all reads and writes of a machine as a trace, with an access for every 8 bytes.

@@ -8,8 +8,6 @@ from dataclasses import dataclass
 from typing import Any
 from weakref import WeakKeyDictionary
 
-import numpy as np
-
 from ... import units
 from ..._compat._saved import Savable
 from ..._support import _deferred
@@ -99,8 +97,3 @@ def measure(
     name = program if isinstance(program, str) else program.__name__
     times, messages, payload = ([runs[count][it] for count in counts] for it in range(3))
     return SpeedUp(name, counts, times, messages, payload, runs[1][0])
-
-
-def copy_of(values: Any) -> Any:
-    """Return a private copy of an array, or None."""
-    return None if values is None else np.array(values)
