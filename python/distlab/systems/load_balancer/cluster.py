@@ -19,6 +19,7 @@ from ...checkers.records import table
 from ...cluster import Cluster, Traits
 from ...cluster.faults.fault_effects import NO_DISK, Uses
 from ...cluster.faults.scenarios import Limit
+from ...cluster.faults.tolerance import require_one_argument
 from ...cluster.nodes.portrait import NodeSummary, Tone
 from ...cluster.options import ClusterOptions
 from ...cluster.replay.journal import journaled
@@ -36,7 +37,6 @@ from .changes import PoolChanges
 from .client import LoadBalancerClient, PoolRequest, request_call
 from .demands import FROM_TRACE, Demands, of_keys, of_trace, with_literal_keys
 from .fault_model import MUTANT_SCENARIOS, TOLERANCE, tolerance_of
-from .logic import check_signature
 from .measurements import Measured
 from .nodes import (
     PROTOCOL,
@@ -336,10 +336,11 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
         given = dict(locals())
         if mutant is not None:
             given["mutant"] = units.choice(mutant, "mutant", self.mutants)
-        names = _server_names(servers, nodes)
+        size, parameter = (servers, "servers") if nodes is None else (nodes, "nodes")
+        names = limited_names(DEFAULT_SERVERS if size is None else size, parameter, "s", MAX_SERVERS)
         self._settings = settings = self._as_part(validated(names, given))
         if inspect.isgeneratorfunction(backend):
-            check_signature(backend)
+            require_one_argument(backend, "backend", "a generator function of one request")
             self._settings = settings = replace(settings, logic=register(backend))
         self._scale, self._added_ns = weight_scale(settings.weights), {}
         machine = machine_of(policy, self._scale) if settings.policy == CUSTOM else None
@@ -794,9 +795,3 @@ class LoadBalancer(PoolChanges, Measured, Cluster):
             for it in self.servers
         ]
         return table(["server", "state", "weight", *counts, "utilization"], rows, repr(self))
-
-
-def _server_names(servers: Any, nodes: Any) -> list[str]:
-    if nodes is None:
-        return limited_names(DEFAULT_SERVERS if servers is None else servers, "servers", "s", MAX_SERVERS)
-    return limited_names(nodes, "nodes", "s", MAX_SERVERS)

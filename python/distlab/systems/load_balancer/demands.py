@@ -81,7 +81,7 @@ def of_keys(keys: Mapping[str, Any], cost: Any, priority: Any) -> Demands:
             named |= known
     cost_of, priority_of = _rule(cost, "cost", in_seconds), _rule(priority, "priority", read_priority)
     others = (None if callable(cost) else cost_of(None, None), 0 if callable(priority) else priority_of(None, None))
-    classes = _Classes([others])
+    classes = _Classes(*others)
     by_key = {key: classes.index(cost_of(key, None), priority_of(key, None)) for key in sorted(named)}
     shares = key_shares(kind, fields, np.array([_key_number(key) for key in by_key], dtype=np.int64))
     indices = np.array([0, *by_key.values()])
@@ -99,7 +99,7 @@ def of_trace(trace: RequestTrace, cost: Any, priority: Any, *, uses_column: bool
             _check_names(given, parameter, set(names), f"kinds or keys of the trace ({listing(names) or 'none'})")
     cost_of, priority_of = _rule(cost, "cost", in_seconds), _rule(priority, "priority", read_priority)
     pairs, rows = np.unique(key_rows.astype(np.int64) * len(kinds) + kind_rows, return_inverse=True)
-    classes, found = _Classes([(None, 0)]), []
+    classes, found = _Classes(None, 0), []
     for pair in pairs.tolist():
         key, kind = keys[pair // len(kinds)], kinds[pair % len(kinds)]
         own = cost_of(key, kind)
@@ -124,11 +124,10 @@ def of_trace(trace: RequestTrace, cost: Any, priority: Any, *, uses_column: bool
 class _Classes:
     """The distinct pairs of a cost and a priority."""
 
-    def __init__(self, first: list[tuple[Distribution | None, int | None]]) -> None:
+    def __init__(self, cost: Distribution | None, priority: int | None) -> None:
         self._all: list[tuple[Distribution | None, int]] = []
         self._indices: dict[str, int] = {}
-        for cost, priority in first:
-            self.index(cost, priority)
+        self.index(cost, priority)
 
     def __len__(self) -> int:
         return len(self._all)

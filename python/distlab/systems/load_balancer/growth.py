@@ -20,20 +20,15 @@ _EXACT = 128
 """The number of requests up to which the function is called for each number. Then it is called in steps of 5 %."""
 
 
-def work_alone(function: Callable[[int], Any]) -> Distribution:
-    """Return the work of a request that has its server to itself."""
-    return _work_at(function, 1)
-
-
 def tabulated(function: Callable[[int], Any], most: int | None) -> Growth:
     """Return the growth of the work in a server that holds at most this many requests."""
-    alone, most = moments(work_alone(function), "work(1)")[0], min(most or MAX_HELD, MAX_HELD)
+    alone, most = moments(work_at(function, 1), "work(1)")[0], min(most or MAX_HELD, MAX_HELD)
     if not 0 < alone < math.inf:
         raise ParameterError("work(1)", function(1), "a service time with a finite mean above 0")
-    points, held, shape = [(1, 1.0)], 1, _shape(work_alone(function))
+    points, held, shape = [(1, 1.0)], 1, _shape(work_at(function, 1))
     while held < most and points[-1][1] < MAX_FACTOR:
         held = min(held + 1 if held < _EXACT else math.ceil(1.05 * held), most)
-        work = _work_at(function, held)
+        work = work_at(function, held)
         points.append((held, min(moments(work, f"work({held})")[0] / alone, MAX_FACTOR)))
         if abs(_shape(work) - shape) > _SAME_SHAPE * shape:
             shape = math.nan
@@ -51,7 +46,8 @@ def _shape(work: Distribution) -> float:
     return square / mean / mean if mean else math.nan
 
 
-def _work_at(function: Callable[[int], Any], held: int) -> Distribution:
+def work_at(function: Callable[[int], Any], held: int) -> Distribution:
+    """Return the service time of a request in a server that holds this many."""
     try:
         value = function(held)
     except Exception as error:

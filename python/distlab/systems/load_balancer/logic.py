@@ -6,7 +6,6 @@ again from its start with them, as the methods of a ``Service`` are.
 
 from __future__ import annotations
 
-import inspect
 import random
 from collections.abc import Iterator
 from contextlib import closing
@@ -267,11 +266,3 @@ def _warn_of_state(function: Any) -> None:
         "state. Take random numbers from request.rng, or keep state in a dl.Node",
         once=(function, "state"),
     )
-
-
-def check_signature(function: Any) -> None:
-    """Refuse a function that cannot be called with a request."""
-    try:
-        inspect.signature(function).bind(None)
-    except TypeError:
-        raise ParameterTypeError("backend", function, "a generator function of one request") from None

@@ -38,10 +38,6 @@ def failures_named(value: Any, parameter: str, allowed: Sequence[str]) -> tuple[
     return tuple(dict.fromkeys(units.choice(name, parameter, allowed) for name in names))
 
 
-def _optional_ns(value: Duration | None, parameter: str) -> int | None:
-    return None if value is None else units.positive(value, parameter)
-
-
 @suggests_options
 @dataclass(frozen=True)
 class Backlog(Setting):
@@ -80,7 +76,7 @@ class Backlog(Setting):
 
         return {
             "limit": count(self.length, "length", 0),
-            "timeout": _optional_ns(self.timeout, "backlog.timeout"),
+            "timeout": None if self.timeout is None else units.positive(self.timeout, "backlog.timeout"),
             "connections": count(self.connections, "connections", 1),
         }
 
@@ -136,7 +132,7 @@ class Redispatch(Setting):
         if self.timeout is None and ("timeout" in self.on if retries else not aborts):
             allowed = "a duration, since on= has 'timeout'" if retries else "a duration, since retries is 0"
             raise ParameterError("redispatch.timeout", None, allowed)
-        timeout = _optional_ns(self.timeout, "redispatch.timeout")
+        timeout = None if self.timeout is None else units.positive(self.timeout, "redispatch.timeout")
         return {"retries": retries, "on": list(self.on), "timeout": timeout, "abort_on_close": aborts}
 
 

@@ -126,7 +126,8 @@ class TraceComparison(Savable):
 
     def _rows(self) -> list[list[str]]:
         def duration(seconds: float) -> str:
-            return "-" if math.isnan(seconds) else f"{1e3 * seconds:.3g} ms" if seconds < 0.9995 else _seconds(seconds)
+            text = f"{1e3 * seconds:.3g} ms" if seconds < 0.9995 else units.duration_text(seconds)
+            return "-" if math.isnan(seconds) else text
 
         def cell(name: str, quantity: str) -> str:
             low, high = self.intervals[quantity][name]
@@ -176,7 +177,3 @@ def replay_variants(
         latency[name], later[name], tries[name] = series[0], list(series[1:]), float(np.mean(counts)) / len(trace)
     seed = seeds[0] if seeds else units.seed(points[-1].variant.pool.seed)
     return TraceComparison(trace.times, latency, tries, seed, seeds, later)
-
-
-def _seconds(seconds: float) -> str:
-    return f"{seconds:.3g} s" if seconds < 999.5 else f"{seconds:,.0f} s"

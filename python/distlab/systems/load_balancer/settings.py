@@ -9,7 +9,7 @@ Each field of ``PoolSettings``, at the end of this file, names the function that
 from __future__ import annotations
 
 from collections import ChainMap
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, fields
 from datetime import timedelta
 from typing import Any, NamedTuple, TypeVar
@@ -27,7 +27,7 @@ from ..rpc.retry import DEFAULT_TRIES, Retry
 from ..sizes import MAX_PEERS, limited_names
 from . import rules
 from .backends import read_backend, read_placement
-from .growth import Growth, tabulated, work_alone
+from .growth import Growth, tabulated, work_at
 from .protection import (
     FAILURES,
     MAX_COUNT,
@@ -90,7 +90,7 @@ def _count(least: int, most: int) -> Callable[[Argument], int | None]:
 
 
 def _work(argument: Argument) -> tuple[dict[str, Distribution], Distribution | None]:
-    work = work_alone(argument.value) if callable(argument.value) else argument.value
+    work = work_at(argument.value, 1) if callable(argument.value) else argument.value
     return _by_server(work, "work", argument.servers, in_seconds, None)
 
 
@@ -229,11 +229,7 @@ def _by_server(
     value: Any, parameter: str, servers: Sequence[str], read: Callable[[Any, str], T], default: T | None
 ) -> tuple[dict[str, T], T | None]:
     """Return the value of each server, and the default, given one for all, or a mapping with an optional ``"*"``."""
-    if not isinstance(value, Mapping):
-        common = read(value, parameter)
-        return dict.fromkeys(servers, common), common
-    _check_servers(value, parameter, servers)
-    found = {name: read(it, f"{parameter}[{name!r}]") for name, it in value.items()}
+    found = _entries(value, parameter, servers, read)
     others = found.get("*", default)
     if others is not None:
         return {name: found.get(name, others) for name in servers}, others
@@ -245,20 +241,19 @@ def _by_server(
 
 def _with_exceptions(argument: Argument, read: Callable[[Any, str], T], default: T) -> tuple[T, dict[str, T]]:
     """Return the value of most servers, and those of the servers that differ."""
-    parameter, value, servers, _ = argument
-    if not isinstance(value, Mapping):
-        return read(value, parameter), {}
-    _check_servers(value, parameter, servers)
-    found = {name: read(it, f"{parameter}[{name!r}]") for name, it in value.items()}
+    found = _entries(argument.value, argument.name, argument.servers, read)
     common = found.pop("*", default)
     return common, {name: it for name, it in found.items() if it != common}
 
 
-def _check_servers(names: Iterable[Any], parameter: str, servers: Sequence[str]) -> None:
+def _entries(value: Any, parameter: str, servers: Sequence[str], read: Callable[[Any, str], T]) -> dict[str, T]:
+    """Read a mapping of servers and ``"*"`` to values. A single value is that of ``"*"``."""
+    if not isinstance(value, Mapping):
+        return {"*": read(value, parameter)}
     known = {*servers, "*"}
-    for name in names:
-        if name not in known:
-            raise ParameterError(parameter, name, f"names of servers as keys ({listing(servers)})")
+    if unknown := [name for name in value if name not in known]:
+        raise ParameterError(parameter, unknown[0], f"names of servers as keys ({listing(servers)})")
+    return {name: read(it, f"{parameter}[{name!r}]") for name, it in value.items()}
 
 
 def listing(names: Sequence[str]) -> str:
