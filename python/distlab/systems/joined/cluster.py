@@ -47,7 +47,7 @@ from . import latency, names, views
 from .description import PROPAGATE_RULES, Description, callees_of, callers_of, describe_all, propagated
 from .fault_load import start_loads
 from .fault_model import DerivedTolerance, fault_groups
-from .graph import changes_around
+from .graph import changes_around, reachable
 from .initial_state import with_initial_state
 from .invariants import predicates_of
 from .part import Part, attributes_of, part_of
@@ -545,10 +545,7 @@ class System(Cluster):
 
     def _reached(self, name: str) -> list[str]:
         """Return a part, and all parts that its requests reach unchanged."""
-        found = [name]
-        for part in found:
-            found += [backend for backend in self._backends(part) if backend not in found]
-        return found
+        return reachable([name], self._backends)
 
     def _spec_behind(self, name: str) -> str | type | None:
         """Return the state machine of the stores that a part's requests reach, if they have the same."""

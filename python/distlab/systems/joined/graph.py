@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import TYPE_CHECKING
 
 import numpy as np
@@ -40,14 +40,17 @@ def calls_of(system: System, window: tuple[int, int] | None = None) -> Calls:
     return {**dict.fromkeys(call for call in possible if call[1] != system.parts[0]), **counts}
 
 
+def reachable(sources: Iterable[str], neighbors: Callable[[str], Iterable[str]]) -> list[str]:
+    """Return the sources, and the parts that they lead to, in breadth-first order."""
+    found = list(sources)
+    for name in found:
+        found += [other for other in neighbors(name) if other not in found]
+    return found
+
+
 def connected(callees: Mapping[str, Collection[str]], part: str) -> list[str]:
     """Return a part, and the parts that can affect it, because calls in either direction connect them."""
-    found = [part]
-    for name in found:
-        found += [
-            other for other in callees if other not in found and (other in callees[name] or name in callees[other])
-        ]
-    return found
+    return reachable([part], lambda name: [it for it in callees if it in callees[name] or name in callees[it]])
 
 
 def changes_around(system: System, part: str, load: int | None) -> tuple[float, ...] | None:

@@ -8,12 +8,11 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from ...checkers._history_sources import accessed_keys
+from .graph import OUTSIDE, reachable
 
 if TYPE_CHECKING:
     from ...checkers.history import History
     from .cluster import System
-
-_OUTSIDE = ""
 
 
 def with_initial_state(system: System, history: History, front: str, entries: Collection[str] = ()) -> History:
@@ -21,15 +20,13 @@ def with_initial_state(system: System, history: History, front: str, entries: Co
 
     The history has the outside requests to ``entries``, or without those all requests to ``front``.
     """
-    part_of = np.array([*(node.partition(".")[0] for node in system._world.names), _OUTSIDE])
+    part_of = np.array([*(node.partition(".")[0] for node in system._world.names), OUTSIDE])
     callers = {name: system[name]._world.origins()["caller"] for name in system.parts}
     sources = {name: set(part_of[np.unique(nodes)].tolist()) for name, nodes in callers.items()}
-    reached = list(entries or [front])
-    for caller in reached:
-        reached += [name for name in system._callees[caller] if caller in sources[name] and name not in reached]
+    reached = reachable(entries or [front], lambda name: [it for it in system._callees[name] if name in sources[it]])
     history._with_facts(is_sharded=sum(system._is_store(system[name]) for name in reached) > 1)
     for name in reached if entries else reached[1:]:
-        if foreign := sources[name].difference(reached, [_OUTSIDE] if name in entries else []):
+        if foreign := sources[name].difference(reached, [OUTSIDE] if name in entries else []):
             rows = np.flatnonzero(np.isin(part_of, list(foreign))[callers[name]]).tolist()
             part = system[name]
             written = accessed_keys(part._world.history(), rows, part._traits.administration, only_writes=True)

@@ -11,7 +11,7 @@ from ...cluster.faults.injection import Call
 from ...errors import NoEffectWarning, is_new, warn
 from ..load_balancer import LoadBalancer
 from ..load_balancer.settings import listing
-from .graph import calls_of
+from .graph import calls_of, reachable
 from .records import requests_of
 
 if TYPE_CHECKING:
@@ -73,13 +73,7 @@ def _is_idle(part: Any) -> bool:
 
 def _reachable(system: System, sources: list[str], silent: Collection[str]) -> set[str]:
     """Return the parts that requests to these may reach, if users' code in the ``silent`` ones calls nothing."""
-    found, waiting = set(sources), list(sources)
-    while waiting:
-        name = waiting.pop()
-        new = set(system._backends(name) if name in silent else system._callees[name]) - found
-        found |= new
-        waiting += new
-    return found
+    return set(reachable(sources, lambda name: system._backends(name) if name in silent else system._callees[name]))
 
 
 def _is_left_out(system: System, name: str, is_possible: bool, is_expected: bool) -> bool:
