@@ -1,10 +1,12 @@
-"""The base class of the objects through which users send the requests of one node."""
+"""The base class of the objects through which users send the requests of one node, and how they wait."""
 
 from __future__ import annotations
 
 from typing import Generic, TypeVar
 
 from ..cluster import Cluster
+from ..cluster.workloads.operation import Op
+from ..units import Duration
 
 _Cluster = TypeVar("_Cluster", bound=Cluster)
 
@@ -18,3 +20,10 @@ class NodeHandle(Generic[_Cluster]):
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.name} of {self._cluster!r}>"
+
+
+def awaited(op: Op, timeout: Duration = "60s") -> Op:
+    """Run the cluster until ``op`` completes, unless it is in manual mode."""
+    if not op._cluster.manual:
+        op._cluster.run_until(op, timeout)
+    return op

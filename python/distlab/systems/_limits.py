@@ -12,7 +12,7 @@ from ..cluster import Cluster
 from ..cluster.network import Network
 from ..errors import ParameterError
 
-__all__ = ["MAX_NODES", "allow_recovery", "identical", "limited_names", "loss_of", "narrow"]
+__all__ = ["MAX_NODES", "allow_recovery", "identical", "limited_names", "loss_of", "narrow", "positive_span"]
 
 MAX_NODES = 100_000
 """Maximum number of nodes of one kind. The simulator needs a few kilobytes for each."""
@@ -29,6 +29,14 @@ def limited_names(value: int | Sequence[str], parameter: str, most: int = MAX_NO
     if len(names) > most:
         raise ParameterError(parameter, len(names), f"at most {most:,} names")
     return names
+
+
+def positive_span(value: units.Duration | tuple[units.Duration, units.Duration], parameter: str) -> dict[str, int]:
+    """Validate a positive duration or range of durations, and convert it for the simulator."""
+    span = units.span(value, parameter)
+    if span["min"] == 0:
+        raise ParameterError(parameter, value, "durations above 0")
+    return span
 
 
 def identical(names: Sequence[str], node: Any) -> dict[str, Any]:

@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Mapping
 from typing import Any, NamedTuple
+
+import numpy as np
 
 from .. import units
 from ..cluster import Cluster
@@ -91,3 +94,9 @@ def _missing(cluster: Cluster, begin_ns: int, end_ns: int) -> list[str]:
         first, last = map(units.seconds, thinned)
         remarks.append(f"only samples are kept of {units.number_text(first)} s to {units.number_text(last)} s")
     return remarks
+
+
+def columns_of(kinds: Mapping[str, Any], rows: list[list[Any]]) -> dict[str, Any]:
+    """Convert rows, such as past events, to numpy columns with the given types."""
+    columns = list(zip(*rows, strict=True)) if rows else [()] * len(kinds)
+    return {name: np.array(column, kind) for (name, kind), column in zip(kinds.items(), columns, strict=True)}

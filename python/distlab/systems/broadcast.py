@@ -242,7 +242,7 @@ class Broadcast(ReadableCluster):
 
     def _content_text(self, kind: str, fields: Any) -> str:
         if kind not in REQUEST_KINDS:
-            return "" if kind == "ack" else super()._content_text(kind, fields)
+            return ""
         after = f", after {' '.join(map(id_text, fields['after']))}" if fields["after"] else ""
         return f"{id_text(fields['id'])} {short(fields['payload'])}{after}"
 

@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Mapping
 from typing import Any, ClassVar
 
 import numpy as np
-from numpy.typing import NDArray
 
 from .._support import _deferred
 from ..checkers._trace_gaps import Gap
 from ..cluster import Cluster, Traits
 from ..frames import Columns
 from ..units import number_text
+from ._past import columns_of
 
 __all__ = ["DetectingCluster", "Quality"]
 
@@ -58,15 +59,15 @@ class Quality(Columns):
         self.suspicions, self.crashes = Columns(suspicions), Columns(crashes)
         self.until, self.messages = until, messages
 
-    def _mean(self, name: str) -> float:
-        column = np.asarray(self[name])
-        known = column[~np.isnan(column)]
+    @staticmethod
+    def _mean(values: Any) -> float:
+        known = np.asarray(values)[~np.isnan(values)]
         return float(known.mean()) if len(known) else float("nan")
 
     @property
     def detection(self) -> float:
         """The mean time from a crash to a suspicion, in seconds; nan if no crash was detected."""
-        return self._mean("detection")
+        return self._mean(self["detection"])
 
     @property
     def missed(self) -> int:
@@ -81,14 +82,12 @@ class Quality(Columns):
     @property
     def mistake_duration(self) -> float:
         """The mean duration of the false suspicions that have ended, in seconds; nan if there were none."""
-        length = (self.suspicions["end"] - self.suspicions["start"])[self.suspicions["wrong"]]
-        known = length[~np.isnan(length)]
-        return float(known.mean()) if len(known) else float("nan")
+        return self._mean((self.suspicions["end"] - self.suspicions["start"])[self.suspicions["wrong"]])
 
     @property
     def accuracy(self) -> float:
         """The fraction of time in which an observer's view of a subject was correct, averaged over all pairs."""
-        return self._mean("right")
+        return self._mean(self["right"])
 
     @property
     def mistaken(self) -> float:
@@ -194,7 +193,7 @@ class _Replay:
         self.detections: dict[tuple[int, int], list[float]] = {}
         self.open: dict[tuple[int, int], int] = {}
         self.undetected: set[tuple[int, int]] = set()  # (observer, subject) for each crash that is still undetected
-        self.missed: dict[tuple[int, int], int] = {}
+        self.missed = Counter[tuple[int, int]]()
         self.found: list[list[Any]] = []
         self.downs: list[list[Any]] = []
         self.open_downs: dict[int, list[Any]] = {}
@@ -256,8 +255,7 @@ class _Replay:
     def miss(self, pairs: set[tuple[int, int]]) -> None:
         """Count the undetected crashes of these pairs as missed."""
         self.undetected -= pairs
-        for pair in pairs:
-            self.missed[pair] = self.missed.get(pair, 0) + 1
+        self.missed.update(pairs)
 
     def begin(self, observer: int, subject: int) -> None:
         if self.suspects[observer, subject] or not (self.in_group[observer] and self.in_group[subject]):
@@ -279,10 +277,10 @@ class _Replay:
             self.found[place][3] = self.now
 
     def quality(self, sent: int) -> Quality:
-        suspicions = _columns(
+        suspicions = columns_of(
             {"observer": np.str_, "subject": np.str_, "start": float, "end": float, "wrong": bool}, self.found
         )
-        crashes = _columns({"node": np.str_, "start": float, "end": float}, self.downs)
+        crashes = columns_of({"node": np.str_, "start": float, "end": float}, self.downs)
         self.miss(self.undetected.copy())
         for observer in range(len(self.names)):
             self.accumulate(observer, slice(None))
@@ -300,16 +298,10 @@ class _Replay:
             "observer": np.array([self.names[a] for a, _ in pairs], np.str_),
             "subject": np.array([self.names[b] for _, b in pairs], np.str_),
             "detection": np.array([np.mean(self.detections.get(it, [np.nan])) for it in pairs], float),
-            "missed": np.array([self.missed.get(it, 0) for it in pairs], np.int64),
+            "missed": np.array([self.missed[it] for it in pairs], np.int64),
             "mistakes": np.array([mistakes[it] for it in pairs], np.int64),
             "mistaken": np.array([lasted[it] for it in pairs], float),
             "right": np.array([right[it] for it in pairs], float),
         }
         messages = sent / len(self.nodes) / self.now if self.now else 0.0
         return Quality(table, suspicions, crashes, self.now, messages)
-
-
-def _columns(kinds: Mapping[str, Any], rows: list[list[Any]]) -> dict[str, NDArray[Any]]:
-    """Convert rows to numpy columns with the given types."""
-    columns = list(zip(*rows, strict=True)) if rows else [()] * len(kinds)
-    return {name: np.array(column, kind) for (name, kind), column in zip(kinds.items(), columns, strict=True)}

@@ -352,11 +352,9 @@ class Generals(Cluster):
             here = f"{behaviors:,}" if behaviors < 2**64 else "more than 2**64"
             raise ParameterError("rounds", rounds, f"at most {MAX_BEHAVIORS:,} ways to lie; here are {here}")
         choices = itertools.combinations(names, count)
-        return [verdict for traitors in choices for verdict in self._verdicts_for(traitors, message_counts, config)]
+        return [verdict for traitors in choices for verdict in self._verdicts_for(traitors, message_counts)]
 
-    def _verdicts_for(
-        self, traitors: tuple[str, ...], message_counts: Mapping[str, int], config: dict[str, Any]
-    ) -> Iterator[Verdict]:
+    def _verdicts_for(self, traitors: tuple[str, ...], message_counts: Mapping[str, int]) -> Iterator[Verdict]:
         """Yield the outcome of every behavior of these traitors."""
         loyal = self.nodes[0] not in traitors
         for order in ORDERS if loyal else (None,):
@@ -364,11 +362,9 @@ class Generals(Cluster):
                 rest, lies = iter(scripts), {}
                 for name in traitors:
                     lies[name] = list(itertools.islice(rest, message_counts[name]))
-                yield self._verdict(order, lies, {**config, "order": order, "traitors": list(traitors)})
-
-    def _verdict(self, order: str | None, lies: dict[str, list[str]], config: dict[str, Any]) -> Verdict:
-        run = self._with_config(config, lies, as_data(trace="off")).run()
-        return Verdict(order, lies, run.decisions, run.agree, run.obeyed)
+                config = {**self._config, "order": order, "traitors": list(traitors)}
+                run = self._with_config(config, lies, as_data(trace="off")).run()
+                yield Verdict(order, lies, run.decisions, run.agree, run.obeyed)
 
     def expected_messages(self) -> list[int]:
         """Return the number of oral messages in each round if no general is down, starting with the commander's.

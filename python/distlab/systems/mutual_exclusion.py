@@ -31,6 +31,7 @@ from ..cluster.workload_options import (
 from ..cluster.workloads.workload import Load
 from ..errors import ParameterError
 from ..units import Duration
+from ._past import columns_of
 from ._words.mutual_exclusion import WORDS
 from .sizes import limited_names
 
@@ -231,10 +232,7 @@ class MutualExclusion(Cluster):
                 found.append(inside[node])
             elif (row["label"] == "leaves" or row["kind"] == "crash") and node in inside:
                 inside.pop(node)[3] = row["time"]
-        columns = list(zip(*found, strict=True)) if found else [()] * 4
-        kinds = (np.str_, np.uint64, np.float64, np.float64)
-        names = ("node", "counter", "start", "end")
-        return {name: np.array(column, kind) for name, column, kind in zip(names, columns, kinds, strict=True)}
+        return columns_of({"node": np.str_, "counter": np.uint64, "start": float, "end": float}, found)
 
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot when each node waits for the critical section and is inside, with the timestamp of its request.

@@ -16,7 +16,7 @@ from ..cluster.faults.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Toleranc
 from ..cluster.options import ClusterOptions
 from ..errors import ParameterError
 from ..units import Duration
-from ._limits import allow_recovery
+from ._limits import allow_recovery, positive_span
 from ._words.pbft import WORDS
 from .sizes import limited_names
 from .store import StoreCluster, contents, machine_kind
@@ -177,9 +177,7 @@ class Pbft(StoreCluster):
         count, faulty = len(names), (len(names) - 1) // 3
         if quorum is not None and units.count(quorum, "quorum") > count:
             raise ParameterError("quorum", quorum, f"at most {count}, the number of replicas")
-        retry_span = units.span(retry, "retry")
-        if retry_span["min"] == 0:
-            raise ParameterError("retry", retry, "durations above 0")
+        retry_span = positive_span(retry, "retry")
         equivocation = _equivocation(equivocate, names)
         config = {
             "replicas": names,
@@ -249,15 +247,12 @@ class Pbft(StoreCluster):
         >>> pbft.requests("n0")
         [{'put': {'key': 'x', 'value': 1}}]
         """
-        _, disk = self._world.state(self._replica(node), {"disk": {"pbft": {"slots": True}}})
+        if node not in self._servers:
+            raise ParameterError("node", node, f"a replica: one of {', '.join(self._servers)}")
+        _, disk = self._world.state(node, {"disk": {"pbft": {"slots": True}}})
         slots = disk["pbft"]["slots"]
         agreed = [it["committed"] for _, it in sorted((int(at), it) for at, it in slots.items()) if it["committed"]]
         return [None if (it := found["proposal"]) is None else it["command"]["effect"]["op"] for found in agreed]
-
-    def _replica(self, node: Any) -> str:
-        if node not in self._servers:
-            raise ParameterError("node", node, f"a replica: one of {', '.join(self._servers)}")
-        return str(node)
 
     def state(self, node: str) -> dict[str, Any]:
         """Return the whole state of a node.

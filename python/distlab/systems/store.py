@@ -22,6 +22,17 @@ MACHINES = ("kv", "counter", "lock", "queue", "list")
 MAX_PAIRS = 100_000_000
 """Maximum of clients times servers in a workload. It bounds memory, since every client stores a list of the servers."""
 
+_FIELDS: Mapping[str, tuple[str, ...]] = {
+    "read": (),
+    "add": ("by",),
+    "cas": ("key", "expected", "value"),
+    "scan": ("key", "count"),
+    **dict.fromkeys(("get", "delete", "holder", "dequeue", "peek"), ("key",)),
+    **dict.fromkeys(("put", "append", "swap", "enqueue"), ("key", "value")),
+    **dict.fromkeys(("acquire", "release"), ("key", "owner")),
+    **dict.fromkeys(("apply", "query"), ("command",)),
+}
+
 
 class StoreClient(NodeHandle["StoreCluster"]):
     """A client of a cluster. It runs on its own node, and retries each request until it gets a response.
@@ -278,23 +289,8 @@ def operation(command: Any) -> Any:
     """Return an operation as a dict: ``("put", "x", 5)`` is short for ``{"put": {"key": "x", "value": 5}}``."""
     if not isinstance(command, tuple):
         return command
-    one, two = (
-        ("get", "delete", "add", "holder", "dequeue", "peek", "apply", "query"),
-        ("put", "append", "swap", "scan"),
-    )
-    fields = {"read": 0, "cas": 3, "acquire": 2, "release": 2, "enqueue": 2}
-    fields |= dict.fromkeys(one, 1) | dict.fromkeys(two, 2)
     allowed = "a dict such as {'put': {'key': 'x', 'value': 5}}, or a tuple such as ('put', 'x', 5)"
-    if not command or not isinstance(command[0], str) or fields.get(command[0]) != len(command) - 1:
+    kind, *values = command or (None,)
+    if not isinstance(kind, str) or kind not in _FIELDS or len(values) != len(_FIELDS[kind]):
         raise ParameterError("command", command, allowed)
-    kind, *values = command
-    names = {
-        "add": ["by"],
-        "cas": ["key", "expected", "value"],
-        "scan": ["key", "count"],
-        "acquire": ["key", "owner"],
-        "release": ["key", "owner"],
-        "apply": ["command"],
-        "query": ["command"],
-    }.get(kind, ["key", "value"])
-    return {kind: dict(zip(names, values, strict=False))} if values else kind
+    return {kind: dict(zip(_FIELDS[kind], values, strict=True))} if values else kind

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import replace
 from itertools import pairwise
 from typing import Any, ClassVar, Literal, NamedTuple, Self, SupportsIndex, Unpack, overload
 
@@ -29,7 +28,7 @@ from ..exploring.exploration import Exploration
 from ..traffic.rates import changing
 from ..traffic.trace import trace_of
 from ..units import Duration, Size
-from ._limits import MAX_RECOVERY
+from ._limits import allow_recovery, narrow
 from ._tcp_probes import next_useful_event, run_while_useful
 from ._words.tcp import WORDS
 from .tcp_congestion import CongestionWindow, window_columns
@@ -393,8 +392,7 @@ class Tcp(Cluster):
                 self.call(name, {"tcp": step})
         self._journal.calls.clear()  # the programs belong to the constructor, not to the journal
         self._has_default_programs, self._settings = a is None, config
-        if (tolerance := _narrowed(self.tolerance, config, initial["estimate"])) != self.tolerance:
-            self.tolerance = tolerance
+        _fit_tolerance(self, config, initial["estimate"])
 
     def _start_fault_workload(self, start: float, until: float) -> None:
         """Append a second connection to the default programs, which end before most faults begin."""
@@ -563,21 +561,19 @@ class Tcp(Cluster):
         return super().explore(None if depth is None else units.count(depth, "depth"), **options)
 
 
-def _narrowed(tolerance: Tolerance, config: Mapping[str, Any], estimate: tuple[int, int] | None) -> Tolerance:
-    """Return the subset of the fault model under which both programs finish with this configuration."""
-    needed_ns = min(2 * config["window"] * config["most"], MAX_RECOVERY)  # a timeout for each lost segment
-    if config["congestion"] == "none" and needed_ns > nanoseconds(tolerance.heals, "heals"):
-        tolerance = replace(tolerance, heals=units.seconds(needed_ns))
+def _fit_tolerance(tcp: Tcp, config: Mapping[str, Any], estimate: tuple[int, int] | None) -> None:
+    """Narrow the fault model to the subset under which both programs finish with this configuration."""
+    if config["congestion"] == "none":
+        allow_recovery(tcp, 2 * config["window"] * config["most"])  # a timeout for each lost segment
 
     def persists(first: int, retransmissions: int) -> bool:
         return bool(sum(min(first << it, config["most"]) for it in range(retransmissions + 1)) >= _OUTLASTS)
 
     first_ns = units.SECOND if estimate is None else max(estimate[0] + 4 * estimate[1], config["least"])
     if not persists(min(first_ns, units.SECOND), config["tries"]) or not persists(config["least"], config["repeats"]):
-        return replace(tolerance, hazards=("duplicates",))  # a host that gives up does not notify its peer
-    if config["counts"] == "segments":
-        return replace(tolerance, hazards=tuple(it for it in tolerance.hazards if it not in LOSSES))
-    return tolerance
+        narrow(tcp, hazards=("duplicates",))  # a host that gives up does not notify its peer
+    elif config["counts"] == "segments":
+        narrow(tcp, hazards=tuple(it for it in tcp.tolerance.hazards if it not in LOSSES))
 
 
 def _window_options(config: Mapping[str, Any], ssthresh: Size | None, receive_window: Size | None) -> dict[str, int]:

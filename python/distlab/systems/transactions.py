@@ -30,7 +30,7 @@ from ..cluster.options import ClusterOptions
 from ..cluster.replay.journal import journaled
 from ..cluster.workload_options import Clients, WorkloadOptions, workload_method, workload_of
 from ..cluster.workloads.workload import YCSB, Load, Zipf
-from ..errors import ParameterError, ParameterTypeError, UnknownNode, merges_warnings, warn
+from ..errors import ParameterError, ParameterTypeError, merges_warnings, warn
 from ..errors.guesses import suggests_options
 from ..frames import wide_array
 from ..units import Duration
@@ -352,13 +352,9 @@ class Transactions(Cluster):
 
     _kept = ("_config",)
 
-    @staticmethod
-    def _is_server(cluster: Cluster, name: str) -> bool:
-        return cluster.status(name).get("part") == "server"
-
     @classmethod
     def _is_saved(cls, cluster: Cluster) -> bool:
-        return any(cls._is_server(cluster, name) for name in cluster._world.names)
+        return any(cluster.status(name).get("part") == "server" for name in cluster._world.names)
 
     def _restore(self) -> None:
         if "_config" not in vars(self):  # files of version 0.1.0 lack it: read it from a node that was up
@@ -404,12 +400,8 @@ class Transactions(Cluster):
                 return item["value"]
         return None
 
-    def _disk(self, server: str) -> dict[str, Any]:
-        if server not in self._servers:
-            raise UnknownNode(server, tuple(self._servers))
-        _, disk = self._world.state(server)
-        found: dict[str, Any] = disk["concurrency_control"]
-        return found
+    def _disk(self, server: str) -> Any:
+        return self._world.state(server)[1]["concurrency_control"]
 
     def values(self) -> dict[str, Any]:
         """Return the current value of every key that has one, read from the disks of the servers."""

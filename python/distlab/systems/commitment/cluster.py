@@ -26,6 +26,7 @@ from ...cluster.workloads.workload import Load
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...units import Duration
 from .._clients import NodeHandle
+from .._past import columns_of
 from ..sizes import MAX_CLIENTS, client_names, limited_names, new_clients
 from ..transactions import name_of, without_retries
 from .doubts import DECIDED, doubts
@@ -452,10 +453,7 @@ class AtomicCommit(Cluster):
         """
         rows = self._recorded("doubts", refuse=Gap.LEVEL)._rows_of("note", "crash")
         found = doubts(rows, self._in_doubt_on_disk())
-        columns = list(zip(*found, strict=True)) if found else [()] * 5
-        kinds = (np.str_, np.uint64, np.float64, np.float64, np.str_)
-        names = ("node", "txn", "start", "end", "outcome")
-        return {name: np.array(column, kind) for name, column, kind in zip(names, columns, kinds, strict=True)}
+        return columns_of({"node": np.str_, "txn": np.uint64, "start": float, "end": float, "outcome": np.str_}, found)
 
     def _in_doubt_on_disk(self) -> set[tuple[str, int]]:
         """Return (participant, transaction id as in the trace) for each transaction that is in doubt on disk."""

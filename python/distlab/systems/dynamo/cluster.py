@@ -23,6 +23,7 @@ from ...cluster.options import ClusterOptions
 from ...cluster.replay.journal import journaled
 from ...errors import ParameterError, ParameterTypeError
 from ...units import Duration, Rate
+from .._clients import awaited
 from .._limits import allow_recovery, identical, limited_names, narrow
 from ..store import ClientCluster
 from .client import DynamoClient
@@ -331,13 +332,6 @@ class Dynamo(ClientCluster):
         """Return the client with this name. The first call with a name adds it to the cluster."""
         return DynamoClient(self, self._client_node(name))
 
-    def _admin_call(self, node: str, call: Any) -> Any:
-        """Make an administrative call to a server, run until it replies, and return the reply."""
-        op = self.call(node, {"dynamo": call})
-        if not self.manual:
-            self.run_until(op)
-        return op.reply["dynamo"]
-
     def preference_list(self, key: str, count: int | None = None) -> list[str]:
         """Return the preference list of a key: its ``n`` owners in order, followed by their substitutes.
 
@@ -358,8 +352,8 @@ class Dynamo(ClientCluster):
         units.text(key, "key", "the name of a key")
         most = self._client_config["ring"]["n"] if count is None else units.count(count, "count", least=0)
         cluster, node = self._responder(self._servers)
-        found: list[str] = cluster._admin_call(node, {"owners": {"key": key}})["owners"]["nodes"]
-        return found[:most]
+        op = awaited(cluster.call(node, {"dynamo": {"owners": {"key": key}}}))
+        return list(op.reply["dynamo"]["owners"]["nodes"][:most])
 
     def view(self, node: str) -> dict[str, list[str]]:
         """Return a node's view of the membership.

@@ -10,17 +10,6 @@ from ...cluster.network import Disk
 
 __all__ = ["MUTANTS", "PROVOKED"]
 
-MUTANTS = (
-    "reap_early",
-    "same_actor",
-    "count_twice",
-    "one_clock",
-    "hasty_ring",
-    "drop_hint",
-    "unmarked",
-    "ack_before_sync",
-)
-
 
 def _delete_while_an_owner_is_down(shop: Any) -> None:
     """Schedule a delete that one owner misses, so that the others remove the tombstone while that owner is down."""
@@ -52,3 +41,4 @@ PROVOKED = {
     "unmarked": MutantScenario({"nodes": 3, "anti_entropy": "0.2s"}, within=()),
     "ack_before_sync": MutantScenario({"nodes": 3, "w": 3, "disk": Disk(sync="20ms")}, within=("crash",)),
 }
+MUTANTS = tuple(PROVOKED)

@@ -21,7 +21,7 @@ from ...cluster.options import ClusterOptions
 from ...cluster.replay.journal import journaled
 from ...errors import ParameterError
 from ...units import Duration
-from .._limits import allow_recovery, narrow
+from .._limits import allow_recovery, identical, narrow
 from ..leader import LeaderCluster
 from ..store import contents, machine_kind, operation
 from .client import Client
@@ -169,6 +169,7 @@ class Raft(LeaderCluster):
     mutants = MUTANTS
     tolerance = TOLERANCE
     _kept = ("_client_config", "_server_config", "_ticks")
+    _ticks: dict[str, tuple[float, dict[int, float]]]  # each server's clock for tick(), and its timers' deadlines on it
 
     @aliases(retry="timeout")
     def __init__(
@@ -221,11 +222,10 @@ class Raft(LeaderCluster):
         }
         if units.flag(unsafe_skip_sync, "unsafe_skip_sync"):
             options["disk"] = Disk(sync=(options.get("disk") or Disk(sync="100ms")).sync, fsync=False)
-        self._servers, self._ticks = (servers := voters + learner_names), _no_ticks()
+        self._servers, self._ticks = (servers := voters + learner_names), {}
         self._server_config: dict[str, Any] = config
         self._client_config = client_config(servers, timeout, read_mode, session_limit is not None)
-        server = {"raft": {"server": {"config": config}}}
-        super().__init__(dict.fromkeys(servers, server), **options)  # one shared object is parsed only once
+        super().__init__(identical(servers, self._server_data()), **options)
         allow_recovery(self, 30 * (election["max"] + self._client_config["retry"]["max"]))
         if not sessions and max_entries < SMALL_BATCH:
             # Without a no-op, reads wait for the first write of a term, which a closed loop would never send.
@@ -265,7 +265,7 @@ class Raft(LeaderCluster):
     def _restore(self) -> None:
         names = self._world.names
         self._servers = [name for name in names if self._is_server(self, name)]
-        self._ticks = getattr(self, "_ticks", _no_ticks())
+        self._ticks = getattr(self, "_ticks", {})
         if "_server_config" not in vars(self):  # a file of version 0.1.0: take it from a server that was up
             states = [state for name in self._servers if (state := self._world.state(name)[0]) is not None]
             self._server_config = states[0]["raft"]["server"]["config"] if states else {}
@@ -780,11 +780,6 @@ def _command(command: Any) -> tuple[Any, dict[str, Any] | None]:
     if "configure" in command:
         return Membership(**command["configure"]["membership"]), None
     return command["apply"]["op"], command["apply"]["session"]
-
-
-def _no_ticks() -> dict[str, tuple[float, dict[int, float]]]:
-    """Return an empty table of each server's clock for ``tick``, and of its timers' deadlines on that clock."""
-    return {}
 
 
 def _voters(membership: Membership) -> set[str]:

@@ -34,11 +34,6 @@ def _members(value: Any, parameter: str) -> tuple[Any, ...]:
     return tuple(sorted(items))
 
 
-def _index(value: Any, parameter: str) -> int:
-    """Validate and return a log index."""
-    return units.whole(value, parameter, "an index from 0 to 2**64 - 1")
-
-
 def _numbered(*sets: Iterable[Any]) -> dict[Any, int]:
     """Assign consecutive numbers to the members of all sets, in sorted order."""
     all_members = {member for members in sets for member in members}
@@ -85,11 +80,9 @@ def committed_index(voters: Iterable[Member], acked: Mapping[Any, int], outgoing
     if not isinstance(acked, Mapping):
         raise ParameterTypeError("acked", acked, "a mapping of members to indices")
     numbers = _numbered(incoming, before)
-    reached = [0] * len(numbers)
-    for member, index in acked.items():
-        index = _index(index, f"acked[{member!r}]")
-        if member in numbers:
-            reached[numbers[member]] = index
+    allowed = "an index from 0 to 2**64 - 1"
+    indices = {member: units.whole(index, f"acked[{member!r}]", allowed) for member, index in acked.items()}
+    reached = [indices.get(member, 0) for member in numbers]
     return _core.quorum_index([numbers[it] for it in incoming], [numbers[it] for it in before], reached)
 
 
@@ -131,11 +124,8 @@ def vote_result(voters: Iterable[Member], votes: Mapping[Any, bool | None], outg
     if not isinstance(votes, Mapping):
         raise ParameterTypeError("votes", votes, "a mapping of members to votes")
     numbers = _numbered(incoming, before)
-    replies: list[bool | None] = [None] * len(numbers)
-    for member, vote in votes.items():
-        reply = None if vote is None else units.flag(vote, f"votes[{member!r}]")
-        if member in numbers:
-            replies[numbers[member]] = reply
+    given = {member: units.flag(vote, f"votes[{member!r}]") for member, vote in votes.items() if vote is not None}
+    replies = [given.get(member) for member in numbers]
     return _core.quorum_vote([numbers[it] for it in incoming], [numbers[it] for it in before], replies)
 
 

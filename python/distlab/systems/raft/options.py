@@ -8,6 +8,7 @@ from typing import Any
 from ... import units
 from ...errors import ParameterError
 from ...units import Duration
+from .._limits import positive_span
 from ..store import MACHINES as MACHINES
 from ..store import machine_kind as machine_kind
 from ..store import machine_spec as machine_spec
@@ -65,9 +66,7 @@ def client_config(
     servers: list[str], timeout: Duration | tuple[Duration, Duration], read_mode: str, register: bool
 ) -> dict[str, Any]:
     """Return the settings of a client."""
-    wait = units.span(timeout, "timeout")
-    if wait["min"] == 0:
-        raise ParameterError("timeout", timeout, "durations above 0")
+    wait = positive_span(timeout, "timeout")
     return {"servers": servers, "retry": wait, "read_mode": read_mode, "register": register}
 
 

@@ -8,6 +8,7 @@ from ... import units
 from ...cluster import Op
 from ...errors import ParameterError
 from ...units import Duration
+from .._clients import awaited
 from ..store import operation
 
 if TYPE_CHECKING:
@@ -125,18 +126,16 @@ class Session:
         (['ok', 'ok', 'info'], True)
         """
         op = operation(command)
+        client = self._idle_client("command")
         if serial is not None or server is not None:
-            client = self._idle_client("command")
             self._set_server(client, server)
             if serial is not None:
                 self._set_serial(client, units.count(serial, "serial"))
             self._edit(client)
-        else:
-            self._idle_client("command")
         with units.called("command", "call.raft.execute.op"):
             self.last = self._cluster.call(self.name, {"raft": {"execute": {"op": op}}})
         self._command = op
-        return self._wait(self.last, timeout)
+        return awaited(self.last, timeout)
 
     def retry(self, server: str | None = None, *, timeout: Duration = "60s") -> Op:
         """Send the last command again with the same serial number, and wait for the response.
@@ -169,13 +168,13 @@ class Session:
         if lane["asking"] is not None:
             target = self._cluster._target(server)
             self._cluster.inject(self.name, target, {"raft": lane["asking"]["msg"]})
-            return self._wait(self.last, timeout)
+            return awaited(self.last, timeout)
         self._set_server(client, server)
         lane["seq"] -= 1
         lane["registered"] = True  # a retry belongs to the old session, even if that has expired
         self._edit(client)
         again = self._cluster.call(self.name, {"raft": {"propose": {"op": self._command}}})
-        return self._wait(again, timeout)
+        return awaited(again, timeout)
 
     def _client(self) -> Any:
         """Return the volatile state of the session's node."""
@@ -213,11 +212,6 @@ class Session:
 
     def _edit(self, client: Any) -> None:
         self._cluster.edit(self.name, state={"raft": {"client": client}})
-
-    def _wait(self, op: Op, timeout: Duration) -> Op:
-        if not self._cluster.manual:
-            self._cluster.run_until(op, timeout)
-        return op
 
     def __repr__(self) -> str:
         return f"<Session {self.name} of {self._cluster!r}: serial {self.serial}>"

@@ -17,7 +17,7 @@ from ...cluster.options import ClusterOptions
 from ...cluster.replay.journal import journaled
 from ...errors import AssumptionWarning, ParameterError, warn
 from ...units import Duration
-from .._limits import allow_recovery, identical, limited_names
+from .._limits import allow_recovery, identical, limited_names, positive_span
 from ..detectors import Detector, Timeout, Told, detection_ns, detector_data
 from ..store import StoreClient, StoreCluster, contents, machine_kind, operation
 from .outages import JOINING, LEFT_OUT, SERVING, outages
@@ -126,9 +126,7 @@ class ReplicatedCluster(StoreCluster):
         mutant = None if mutant is None else units.choice(mutant, "mutant", self.mutants)
         if detector is None:
             detector = Told() if arbiter is not None else Timeout()
-        wait = units.span(timeout, "timeout")
-        if wait["min"] == 0:
-            raise ParameterError("timeout", timeout, "durations above 0")
+        wait = positive_span(timeout, "timeout")
         detector_config = detector_data(detector)
         shared: dict[str, Any] = {
             "servers": names,
@@ -207,16 +205,9 @@ class ReplicatedCluster(StoreCluster):
         found = [
             (it["told"]["config"]["epoch"], name)
             for name in self._servers
-            if (it := self._role_state_at_end(name, first))
+            if (it := self._role_state(name)) and it["at"] == (0 if first else len(it["told"]["config"]["serving"]) - 1)
         ]
         return max(found)[1] if found else None
-
-    def _role_state_at_end(self, node: str, first: bool) -> Any:
-        role_state = self._role_state(node)
-        if role_state is None or role_state["at"] is None:
-            return None
-        last = len(role_state["told"]["config"]["serving"]) - 1
-        return role_state if role_state["at"] == (0 if first else last) else None
 
     def sent(self, node: str) -> list[Any]:
         """Return a server's Sent list: the forwarded requests that are not acknowledged yet, oldest first.
@@ -260,27 +251,21 @@ class ReplicatedCluster(StoreCluster):
         state, disk = self._world.state(node)
         log = disk[self._protocol]["own"]["log"]
         entries = [it["effect"].get("op", it["effect"]) for it in log["entries"]]
-        found: dict[str, Any] = {
-            "role": "down",
-            "epoch": None,
-            "applied": 0,
-            "machine": None,
-            "above": None,
-            "below": [],
+        durable = {"log": entries, "log_first": log["before"] + 1}
+        if state is None:
+            return {"role": "down", "epoch": None, "applied": 0, "machine": None, "above": None, "below": [], **durable}
+        server = state[self._protocol]["server"]
+        role_state = server["office"] or {"above": None, "below": []}
+        facts = self.status(node)
+        return {
+            "role": facts["role"],
+            "epoch": facts["epoch"],
+            "applied": server["applied"],
+            "machine": contents(server["replica"]["machine"]),
+            "above": role_state["above"],
+            "below": [it["member"]["node"] for it in role_state["below"]],
+            **durable,
         }
-        if state is not None:
-            server = state[self._protocol]["server"]
-            role_state = server["office"] or {"above": None, "below": []}
-            facts = self.status(node)
-            found = {
-                "role": facts["role"],
-                "epoch": facts["epoch"],
-                "applied": server["applied"],
-                "machine": contents(server["replica"]["machine"]),
-                "above": role_state["above"],
-                "below": [it["member"]["node"] for it in role_state["below"]],
-            }
-        return {**found, "log": entries, "log_first": log["before"] + 1}
 
     # -- manual control -------------------------------------------------------------------------------
 

@@ -182,7 +182,10 @@ class RpcClient(NodeHandle["Rpc"]):
             "attempt": None if timeout is None else units.positive(timeout, "timeout"),
         }
         if reply is not None:
-            request["wants"] = _shape(reply)
+            if not isinstance(reply, type) or reply not in SHAPES:
+                types = ", ".join(it.__name__ for it in SHAPES)
+                raise ParameterTypeError("reply", reply, f"one of the types {types}, or None")
+            request["wants"] = SHAPES[reply]
         return RpcCall(self._cluster, self._cluster.call(self.name, {"rpc": {"call": request}}).number)
 
     go = call
@@ -508,7 +511,10 @@ class Rpc(Cluster):
         if self._known(server) not in self.servers:
             raise ParameterError("server", server, f"a node with a service: {', '.join(self.servers)}")
         _, disk = self._world.state(server, {"disk": {"rpc": {"service": True}}})
-        return _service_state(disk["rpc"]["service"])
+        if isinstance(service := disk["rpc"]["service"], str):
+            return None
+        ((kind, content),) = service.items()
+        return state_of(machine_class(content["kind"]), decode(content["state"])) if kind == "custom" else content
 
     @property
     def segments(self) -> Segments:
@@ -583,21 +589,13 @@ def _json_size(text: str) -> int:
     return len(written.encode()) + sum(5 * (it in "<>&") + 3 * (it in "\u2028\u2029") for it in written)
 
 
-def _shape(reply: Any) -> str:
-    if not isinstance(reply, type) or reply not in SHAPES:
-        raise ParameterTypeError("reply", reply, f"one of the types {', '.join(it.__name__ for it in SHAPES)}, or None")
-    return SHAPES[reply]
-
-
 def _services_by_node(service: Any) -> dict[str, tuple[str, Any]]:
     """Return the name and initial state of each service, keyed by the name of its node."""
     if isinstance(service, Mapping):
         by_node = {node: _service_data(it, f"services[{node!r}]") for node, it in service.items()}
     elif isinstance(service, Sequence) and not isinstance(service, str):
-        by_node = {}
-        for index, it in enumerate(service):
-            entry = _service_data(it, f"services[{index}]")
-            by_node[entry[0].lower()] = entry
+        entries = (_service_data(it, f"services[{index}]") for index, it in enumerate(service))
+        by_node = {name.lower(): (name, state) for name, state in entries}
     else:
         return {"server": _service_data(service, "services")}
     count = len(service)
@@ -628,13 +626,6 @@ def _service_data(service: Any, parameter: str) -> tuple[str, Any]:
     return kind.__name__, {"custom": {"name": kind.__name__, "kind": name, "state": state}}
 
 
-def _service_state(service: Any) -> Any:
-    if isinstance(service, str):
-        return None
-    ((kind, content),) = service.items()
-    return state_of(machine_class(content["kind"]), decode(content["state"])) if kind == "custom" else content
-
-
 def _retry(retry: Any, timeout: Any, tries: Any, semantics: str) -> tuple[dict[str, Any], dict[str, Any]]:
     """Return the retry policy and its node options as data. Reject a policy that contradicts the semantics."""
     prefix = "" if retry is None else "retry."
@@ -649,14 +640,10 @@ def _retry(retry: Any, timeout: Any, tries: Any, semantics: str) -> tuple[dict[s
     if semantics == "maybe" and options["retry_on"]:
         raise ParameterError("retry.on", retry.on, "no errors, since requests are never retried (maybe)")
     retries_forever = semantics in ("at-least-once", "exactly-once")
+    why = "calls are retried until a reply arrives" if retries_forever else "requests are never retried"
     for name in ("tries", "budget") if retries_forever else ("hedge", "budget") if semantics == "maybe" else ():
         if data[name] is not None:
-            why = (
-                f"calls are retried until a reply arrives ({semantics})"
-                if retries_forever
-                else "requests are never retried (maybe)"
-            )
-            raise ParameterError(prefix + name, getattr(retry, name), f"None, since {why}")
+            raise ParameterError(prefix + name, getattr(retry, name), f"None, since {why} ({semantics})")
     if semantics == "maybe" and data["tries"] not in (None, 1):
         raise ParameterError(f"{prefix}tries", retry.tries, "None, since requests are never retried (maybe)")
     if semantics == "at-most-once" and data["tries"] is None:

@@ -10,6 +10,7 @@ import numpy as np
 from ... import units
 from ..._compat._saved import Savable, savable
 from ..._support import _deferred
+from ..._support._tables import explanation
 from ...checkers._trace_gaps import Gap
 from ...checkers.records import Trace, table
 
@@ -70,12 +71,10 @@ class CallStack(Savable, list[Layer]):
         return [[it.side, it.layer, time(it.start), time(it.end), f"{it.bytes or ''}"] for it in self]
 
     def __repr__(self) -> str:
-        lines = [["side", "layer", "start", "end", "bytes"], *self._texts()]
-        widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
-        return "\n".join("  ".join(map(str.ljust, line, widths)).rstrip() for line in lines)
+        return str(explanation([Layer._fields, *self._texts()]))
 
     def _repr_html_(self) -> str:
-        return table(["side", "layer", "start", "end", "bytes"], self._texts(), self.name)
+        return table(Layer._fields, self._texts(), self.name)
 
 
 def traced(

@@ -6,10 +6,10 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from ..._core import World
+from ...units import SECOND
 
 __all__ = ["Waiting"]
 
-_SECOND = 10**9
 _CHECK_DIVISOR = 8
 
 _ENDS = ("work", "layers", "deadline", "abandon", "cancel")
@@ -39,7 +39,7 @@ class Waiting:
         """Return whether the run should continue. Called after every event."""
         now = self._world.now
         if now >= self._next:
-            self._next = now + max(_SECOND, (now - self._begun) // _CHECK_DIVISOR)
+            self._next = now + max(SECOND, (now - self._begun) // _CHECK_DIVISOR)
             self.found = self._find_blocked()
         return self.found is None
 

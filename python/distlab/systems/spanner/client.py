@@ -12,7 +12,7 @@ from ..._support._rules import Rules, not_with, refused
 from ...cluster import Op
 from ...errors import ManualModeError, ParameterError, TransactionAborted, TransactionPending
 from ...units import Duration
-from .._clients import NodeHandle
+from .._clients import NodeHandle, awaited
 from ..transactions import _operation, _TransactionOp
 from ..transactions import name_of as name_of
 
@@ -146,12 +146,6 @@ class SpannerSteps:
     def _submit(self, call: Any) -> Op:
         return self._cluster.call(self._client, {"spanner": call})
 
-    def _wait(self, op: Op) -> Op:
-        """Run the cluster until ``op`` completes, unless it is in manual mode."""
-        if not self._cluster.manual:
-            self._cluster.run_until(op)
-        return op
-
     def get(self, key: str) -> Any:
         """Read a key, and lock it. Runs the cluster until the value has arrived, for a minute at most.
 
@@ -174,7 +168,7 @@ class SpannerSteps:
         elif self._cluster.manual:
             raise ManualModeError("get() must wait for a response, but manual mode delivers no messages by itself")
         else:
-            op = self._wait(self._submit({"get": {"txn": self._txn, "key": key}}))
+            op = awaited(self._submit({"get": {"txn": self._txn, "key": key}}))
             reply = op.reply["spanner"] if op.reply else {}
             if "got" not in reply:
                 self._ended = "been aborted" if "aborted" in reply else "received no response"
@@ -207,13 +201,13 @@ class SpannerSteps:
             raise ParameterError("transaction", self, "one that has read or written something")
         op = self._submit({"commit": {"txn": self._txn, "ops": self._ops}})
         self._ended = "ended"
-        return SpannerTransaction(self._cluster, self._wait(op).number)
+        return SpannerTransaction(self._cluster, awaited(op).number)
 
     def rollback(self) -> None:
         """Abort the transaction, and release its locks."""
         self._check_open()
         self._ended = "been rolled back"
-        self._wait(self._submit({"rollback": {"txn": self._txn}}))
+        awaited(self._submit({"rollback": {"txn": self._txn}}))
 
     def __enter__(self) -> SpannerSteps:
         return self
@@ -283,9 +277,7 @@ class SpannerClient(NodeHandle["Spanner"]):
 
     def begin(self) -> SpannerSteps:
         """Begin an interactive transaction, whose reads and writes you issue one by one."""
-        op = self._cluster.call(self.name, {"spanner": "begin"})
-        if not self._cluster.manual:
-            self._cluster.run_until(op)
+        op = awaited(self._cluster.call(self.name, {"spanner": "begin"}))
         if op.reply is None:
             raise ParameterError("client", self.name, "a client that is up")
         return SpannerSteps(self._cluster, self.name, op.reply["spanner"]["begun"]["txn"])

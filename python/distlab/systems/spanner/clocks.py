@@ -9,8 +9,9 @@ from ... import units
 from ..._compat._aliases import renamed
 from ..._core import nanoseconds
 from ...errors import ParameterError, ParameterTypeError
+from .._limits import positive_span
 from ..sizes import MAX_PEERS
-from ..timekeeping.cluster import interval, tolerance
+from ..timekeeping.cluster import tolerance
 
 __all__ = ["masters"]
 
@@ -46,8 +47,8 @@ def masters(options: Mapping[str, Any], zones: Sequence[str]) -> tuple[dict[str,
     if (gps + atomic) * len(zones) > MAX_PEERS:
         raise ParameterError("truetime", dict(options), f"at most {MAX_PEERS:,} masters in total")
     common = {
-        "poll": interval(given["poll"], "truetime['poll']"),
-        "patience": interval(given["timeout"], f"truetime[{spelled!r}]"),
+        "poll": positive_span(given["poll"], "truetime['poll']"),
+        "patience": positive_span(given["timeout"], f"truetime[{spelled!r}]"),
         "epsilon": nanoseconds(given["epsilon"], "truetime['epsilon']"),
     }
     slow = tolerance(given["atomic_tolerance_ppm"], "truetime['atomic_tolerance_ppm']")

@@ -10,21 +10,6 @@ from ...cluster.network import Disk, Network
 
 __all__ = ["MUTANTS", "PROVOKED"]
 
-MUTANTS = (
-    "ignore_votes",
-    "keep_last",
-    "answer_early",
-    "show_early",
-    "unsafe_time",
-    "ignore_lease",
-    "leave_early",
-    "forget_prepared",
-    "ignore_term",
-    "wound_prepared",
-    "abort_unwritten",
-    "last_outcome_counts",
-)
-
 _SHORT = {"lease": "150ms", "heartbeat": "30ms", "promise": "100ms", "skewed": "all"}
 _CLOCKS = {**_SHORT, "epsilon": "20ms", "network": Network(latency=("50us", "200us"))}
 
@@ -88,3 +73,4 @@ PROVOKED = {
         within=(),
     ),
 }
+MUTANTS = tuple(PROVOKED)

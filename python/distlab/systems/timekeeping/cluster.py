@@ -61,8 +61,7 @@ class ClockCluster(Cluster):
     ) -> None:
         # `_join` applies these skews before the nodes start and first read their clocks.
         self._skews: list[tuple[str, dict[str, Any]]] = []
-        for parameter, given in (("offset", offsets), ("drift_ppm", drift_ppm)):
-            name = "offsets" if parameter == "offset" else parameter
+        for name, parameter, given in (("offsets", "offset", offsets), ("drift_ppm", "drift_ppm", drift_ppm)):
             if given is None:
                 continue
             if not isinstance(given, Mapping):
@@ -85,10 +84,10 @@ class ClockCluster(Cluster):
         self._skews = []
         super()._restore()
 
-    def _live(self, node: str) -> dict[str, Any] | None:
-        """Return a node's volatile state, or None while it is down."""
+    def _names_in_state(self, node: str, field: str) -> list[str]:
+        """Return the names in a field of a node's state; none if the node is down."""
         state, _ = self._world.state(self._known(node))
-        return None if state is None else dict(state[self._protocol])
+        return [] if state is None else list(state[self._protocol][field])
 
     def clock(self, node: str) -> ClockReading:
         """Return the reading of a node's clock, with its error from true time.
@@ -137,11 +136,3 @@ def tolerance(drift: float, parameter: str) -> int:
     if found >= units.SECOND:
         raise ParameterError(parameter, drift, allowed)
     return found
-
-
-def interval(value: Duration | tuple[Duration, Duration], parameter: str) -> dict[str, int]:
-    """Validate a positive duration or range of durations, and convert it for the simulator."""
-    span = units.span(value, parameter)
-    if span["min"] == 0:
-        raise ParameterError(parameter, value, "durations above 0")
-    return span

@@ -15,8 +15,7 @@ from ...errors import ParameterError
 
 __all__ = ["BerkeleyAverage", "CristianEstimate"]
 
-_SECOND_NS = 10**9
-_DAY_NS = 86_400 * _SECOND_NS
+_DAY_NS = 86_400 * units.SECOND
 
 
 @dataclass(frozen=True)
@@ -73,7 +72,7 @@ def cristian(round_trips: Any, times: Any, min_delay: Any) -> CristianEstimate:
         (_ms(trip), time, setting, f"{_ms(trip / 2)} - {_ms(least)} = {_ms(trip / 2 - least)}")
         for trip, time, setting in zip(trips, times, settings, strict=True)
     ]
-    return CristianEstimate(settings[trips.index(min(trips))], (min(trips) / 2 - least) / _SECOND_NS, rows)
+    return CristianEstimate(settings[trips.index(min(trips))], (min(trips) / 2 - least) / units.SECOND, rows)
 
 
 def berkeley(times: Any, round_trips: Any, gamma: Any) -> BerkeleyAverage:
@@ -91,7 +90,7 @@ def berkeley(times: Any, round_trips: Any, gamma: Any) -> BerkeleyAverage:
         width = nanoseconds(gamma, "gamma")
         group = max(([clock for clock in clocks if 0 <= clock - low <= width] for low in sorted(clocks)), key=len)
     mean = sum(group) // len(group)
-    adjustments = {name: (mean - clock) / _SECOND_NS for name, clock in zip(names, clocks, strict=True)}
+    adjustments = {name: (mean - clock) / units.SECOND for name, clock in zip(names, clocks, strict=True)}
     rows: list[tuple[object, ...]] = [
         (
             name,
@@ -120,7 +119,8 @@ def readings_ns(times: list[Any], parameter: str) -> list[int]:
         if not parts:
             raise ParameterError(parameter, time, "only times of day, such as '3:25' or '16:54:23.674'")
         hours, minutes, seconds, fraction = parts.groups("0")
-        found.append((3600 * int(hours) + 60 * int(minutes) + int(seconds)) * _SECOND_NS + int(fraction.ljust(9, "0")))
+        whole = 3600 * int(hours) + 60 * int(minutes) + int(seconds)
+        found.append(whole * units.SECOND + int(fraction.ljust(9, "0")))
     earliest = found[0] - _DAY_NS // 2
     return [earliest + (reading - earliest) % _DAY_NS for reading in found]
 
@@ -144,8 +144,8 @@ def _trips_ns(round_trips: Any, count: int) -> list[int]:
 
 def _shown(time_ns: int, like: Any) -> str | float:
     if not is_time_of_day(like):
-        return time_ns / _SECOND_NS
-    seconds, fraction = divmod(time_ns % _DAY_NS, _SECOND_NS)
+        return time_ns / units.SECOND
+    seconds, fraction = divmod(time_ns % _DAY_NS, units.SECOND)
     decimals = f".{fraction:09}".rstrip("0").ljust(4, "0") if fraction else ""
     return f"{seconds // 3600}:{seconds // 60 % 60:02}:{seconds % 60:02}{decimals}"
 
@@ -155,4 +155,4 @@ def _ms(time_ns: float) -> str:
 
 
 def _signed(time_ns: int) -> str:
-    return f"{time_ns / _SECOND_NS:+.12g} s"
+    return f"{time_ns / units.SECOND:+.12g} s"

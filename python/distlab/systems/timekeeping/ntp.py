@@ -15,8 +15,8 @@ from ..._support._rules import Rules, needs, not_with
 from ...cluster.faults.scenarios import Limit
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...units import Duration
-from .._limits import identical, limited_names
-from .cluster import ClockCluster, ClockOptions, check_size, discipline, interval, tolerance
+from .._limits import identical, limited_names, positive_span
+from .cluster import ClockCluster, ClockOptions, check_size, discipline, tolerance
 from .estimates import BerkeleyAverage, CristianEstimate, berkeley, cristian
 from .words import BERKELEY_WORDS, CRISTIAN_WORDS, NTP_WORDS
 
@@ -112,8 +112,8 @@ class Ntp(ClockCluster):
     ) -> None:
         mutant = None if mutant is None else units.choice(mutant, "mutant", self.mutants)
         config = {
-            "poll": interval(poll, "poll"),
-            "burst": interval(burst, "burst"),
+            "poll": positive_span(poll, "poll"),
+            "burst": positive_span(burst, "burst"),
             "discipline": discipline(slew_ppm, step),
             "stepout": nanoseconds(stepout, "stepout"),
             "drift_ppb": tolerance(tolerance_ppm, "tolerance_ppm"),
@@ -146,8 +146,7 @@ class Ntp(ClockCluster):
 
     def falsetickers(self, node: str) -> list[str]:
         """Return the servers that a node rejects because they contradict the majority."""
-        state = self._live(node)
-        return [] if state is None else list(state["falsetickers"])
+        return self._names_in_state(node, "falsetickers")
 
     def status(self, node: str) -> dict[str, Any]:
         """Return a node's stratum, upstream, measurements and estimate of the time.
@@ -236,8 +235,8 @@ class Cristian(ClockCluster):
         if "server" in names:
             raise ParameterError("nodes", names, "names other than server, which is reserved for the time server")
         config = {
-            "poll": interval(poll, "poll"),
-            "retry": interval(retry, "retry"),
+            "poll": positive_span(poll, "poll"),
+            "retry": positive_span(retry, "retry"),
             "most_delay": None if max_delay is None else units.positive(max_delay, "max_delay"),
             "least_way": nanoseconds(min_delay, "min_delay"),
             "discipline": discipline(slew_ppm, step),
@@ -343,8 +342,8 @@ class Berkeley(ClockCluster):
         if "master" in names:
             raise ParameterError("nodes", names, "names other than master, which is reserved for the master")
         config = {
-            "poll": interval(poll, "poll"),
-            "patience": interval(timeout, "timeout"),
+            "poll": positive_span(poll, "poll"),
+            "patience": positive_span(timeout, "timeout"),
             "gamma": nanoseconds(gamma, "gamma"),
             "discipline": discipline(slew_ppm, step),
         }

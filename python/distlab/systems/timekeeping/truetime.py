@@ -25,8 +25,8 @@ from ...cluster.workload_options import (
 from ...cluster.workloads.workload import Load, think_time
 from ...errors import ClockError, ParameterError
 from ...units import Duration
-from .._limits import allow_recovery, identical
-from .cluster import ClockCluster, ClockOptions, check_size, interval, tolerance
+from .._limits import allow_recovery, identical, positive_span
+from .cluster import ClockCluster, ClockOptions, check_size, tolerance
 from .words import TRUETIME_WORDS
 
 __all__ = ["TrueTime", "WaitOp"]
@@ -163,8 +163,8 @@ class TrueTime(ClockCluster):
         _check_counts(nodes, gps, atomic, datacenters)
         centres = [f"dc{i}" for i in range(datacenters)]
         common: dict[str, Any] = {
-            "poll": interval(poll, "poll"),
-            "patience": interval(timeout, "timeout"),
+            "poll": positive_span(poll, "poll"),
+            "patience": positive_span(timeout, "timeout"),
             "epsilon": nanoseconds(epsilon, "epsilon"),
             "mutant": mutant,
         }
@@ -286,8 +286,7 @@ class TrueTime(ClockCluster):
 
     def liars(self, node: str) -> list[str]:
         """Return the masters that a node rejected at its last poll because they contradicted the majority."""
-        state = self._live(node)
-        return [] if state is None else list(state["liars"])
+        return self._names_in_state(node, "liars")
 
     def evicted(self) -> list[str]:
         """Return the nodes that have found their own clocks to be wrong."""
