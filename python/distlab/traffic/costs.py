@@ -29,13 +29,9 @@ AWS_NAMES = ("requestprocessingtime", "targetprocessingtime", "responseprocessin
 
 def checked_cost_unit(cost_unit: Any) -> int | None:
     """Return the nanoseconds that one unit of cost stands for: a duration, or the name of a unit."""
-    if cost_unit is None:
-        return None
-    return (
-        UNITS[cost_unit]
-        if isinstance(cost_unit, str) and cost_unit in UNITS
-        else units.positive(cost_unit, "cost_unit")
-    )
+    if isinstance(cost_unit, str) and cost_unit in UNITS:
+        return UNITS[cost_unit]
+    return None if cost_unit is None else units.positive(cost_unit, "cost_unit")
 
 
 def fill_missing(seconds: NDArray[np.float64], column: str, purpose: str) -> str:
@@ -56,7 +52,6 @@ class CostColumn:
 
     def add(self, column: Column) -> None:
         """Append rows, or raise ``BadCell``."""
-        is_array = isinstance(column, np.ndarray)
         if isinstance(column, np.ndarray) and column.dtype.kind == "m":
             found, plain = column.astype("m8[ns]") / np.timedelta64(1, "s"), np.zeros(len(column), bool)
         elif isinstance(column, np.ndarray) and column.dtype.kind in "iuf":
@@ -71,7 +66,7 @@ class CostColumn:
                 except BadCell as error:
                     raise BadCell(int(np.flatnonzero(is_other)[error.row]), _ALLOWED) from None
         else:
-            found, plain = _read(list(column) if is_array else column)
+            found, plain = _read(list(column) if isinstance(column, np.ndarray) else column)
         if (bad := np.flatnonzero((found < 0) | np.isinf(found))).size:
             raise BadCell(int(bad[0]), _ALLOWED)
         self._parts.append(found)

@@ -114,10 +114,8 @@ def _columns(variables: Sequence[Variable]) -> dict[str, tuple[str, int]]:
         if variable.shape == "request":
             columns |= {part: (part, index) for part in ("method", "url", "path")}
         elif variable.name:
-            columns[f"{variable.name}{index + 1}" if is_coarser or variable.name in columns else variable.name] = (
-                "whole",
-                index,
-            )
+            name = f"{variable.name}{index + 1}" if is_coarser or variable.name in columns else variable.name
+            columns[name] = ("whole", index)
     if urls := [name for name in URL_NAMES if name in columns]:
         columns.setdefault("path", ("path", columns[urls[0]][1]))
     return columns

@@ -88,17 +88,11 @@ class LabelColumn:
         return None
 
 
-def _merged(texts: Iterable[str]) -> tuple[tuple[str, ...], NDArray[np.uint32]]:
-    """Return the distinct texts, and the index of each text among them."""
-    distinct: dict[str, int] = {}
-    found = np.array([distinct.setdefault(it, len(distinct)) for it in texts], "<u4")
-    return tuple(distinct), found
-
-
 def renamed(labels: Labels, names: Iterable[str]) -> Labels:
     """Return labels with a new name for each distinct value. Those with the same new name are merged."""
-    distinct, merged = _merged(names)
-    return distinct, merged[indices(labels)].tobytes()
+    distinct: dict[str, int] = {}
+    merged = np.array([distinct.setdefault(name, len(distinct)) for name in names], "<u4")
+    return tuple(distinct), merged[indices(labels)].tobytes()
 
 
 def indices(labels: Labels | None) -> NDArray[np.uint32]:
