@@ -2,16 +2,16 @@
 //!
 //! A [`Protocol`] is the state of one node, with a handler for each input: a start, a message, a timer or a client's
 //! request. A handler acts only through its context [`Cx`], which sends messages, arms timers, writes to the disk and
-//! responds. A [`World`] holds the nodes and a queue of events in virtual time. Its loop (`world/run.rs`) takes the
-//! next event and calls the handler of its node. Its backend (`world/port.rs`) turns the handler's effects into later
+//! responds. A [`World`] holds the nodes and a queue of events in virtual time. In `world/event_loop/`, `run.rs`
+//! takes the next event and calls the handler of its node, and `port.rs` turns the handler's effects into later
 //! events. The world is a plain value, so cloning it forks a run, and the same seed gives the same run.
 //!
-//! To write a protocol, read [`Protocol`] and [`Cx`]. To change the simulator, start at `world/run.rs`.
+//! To write a protocol, read [`Protocol`] and [`Cx`]. To change the simulator, start at `world/event_loop/run.rs`.
 //!
 //! | folder | contents | main types |
 //! |---|---|---|
 //! | `interface` | the traits that a protocol implements, and its context | [`Protocol`], [`Cx`], [`Storage`], [`Monitor`] |
-//! | `world` | the event loop; a file each for faults, manual mode, joined parts and so on | [`World`], [`Config`] |
+//! | `world` | the engine: `event_loop`, `clients`, `faults`, `recording`, `joining`, `control`, `external` | [`World`], [`Config`] |
 //! | `machine` | the machine around one protocol's state: clock, timers and disk | [`Node`], [`Clock`], [`DiskModel`] |
 //! | `network` | the latency, loss and bandwidth of links | [`Network`] |
 //! | `faults` | faults as data, and random plans of them | [`Fault`], [`Nemesis`] |

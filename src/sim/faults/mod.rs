@@ -1,6 +1,6 @@
 //! Faults as data, and their sources: random plans, falsified messages, and schedules of events.
 //!
-//! The world applies them, in `world/faults.rs`.
+//! The world applies them, in `world/faults/`.
 pub(crate) mod fault;
 pub mod lie;
 pub(crate) mod nemesis;

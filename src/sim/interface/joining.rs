@@ -1,7 +1,7 @@
 //! The interface of joined worlds, whose nodes form named parts that call each other.
 //!
 //! A request between parts is a list such as `["write", key, value]`, and its result is an [`Outcome`] with a value. So
-//! no part knows the protocol of another. `world/parts.rs` and `world/calls.rs` are the engine's side.
+//! no part knows the protocol of another. `world/joining/` is the engine's side.
 use std::sync::{Arc, LazyLock};
 
 use distlab_data::{Deserialize, Serialize};

@@ -333,7 +333,7 @@ mod tests {
         #[test]
         fn fires_the_same_timers_as_a_plain_map(names in 1u8..60, script in prop::collection::vec((0u8..60, prop::option::of(0u64..20)), 1..300)) {
             use std::collections::BTreeMap;
-            let (mut timers, mut queue, mut plain) = (Timers::default(), crate::world::queue::Queue::default(), BTreeMap::new());
+            let (mut timers, mut queue, mut plain) = (Timers::default(), crate::world::event_loop::queue::Queue::default(), BTreeMap::new());
             for (now, (name, ahead)) in (0u64..).zip(script) {
                 let name = name % names;
                 while queue.next_at().is_some_and(|at| at <= now) {

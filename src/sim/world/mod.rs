@@ -2,57 +2,32 @@
 //!
 //! Time is virtual, in integer nanoseconds. Events are ordered only by (time, sequence number), so runs are
 //! deterministic. Clone the world to fork a run, and serialize it to save a checkpoint.
-mod activity;
-mod background;
-mod callers;
-mod calls;
-mod calm;
-mod details;
-mod expired;
+mod clients;
+mod control;
+pub(crate) mod event_loop;
 mod external;
-mod fault_log;
 mod faults;
-mod invariants;
-mod killed;
-mod kinds;
-mod lies;
-mod manual;
-mod notices;
-mod parts;
-mod port;
-pub(crate) mod queue;
-mod remote;
-mod restore;
-mod roles;
-mod run;
-mod scheduled;
-mod service;
-mod snapshot;
-mod steps;
+mod joining;
+mod recording;
 #[cfg(test)]
 mod tests;
-mod timeline;
-mod transit;
-mod trials;
-mod variations;
-mod workloads;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-pub use activity::{Activity, TimerKind};
+pub use control::manual::{Pending, PendingKind};
+pub use control::restore::Restored;
+pub use control::snapshot::{ArmedTimer, NodeSnapshot, WorldSnapshot};
+pub use control::trials::{Plan, Trial, cancellable_trials, trials};
 use distlab_data::{Deserialize, Serialize};
+pub use event_loop::port::size_of_message;
+pub use event_loop::service::Service;
 pub use external::{Delivery, Handoff};
-use invariants::Watch;
-pub use invariants::{Invariants, with_node_names};
-pub use manual::{Pending, PendingKind};
-use notices::Watchers;
-pub use parts::WorldPart;
-pub use port::size_of_message;
-pub use restore::Restored;
-pub use service::Service;
-pub use snapshot::{ArmedTimer, NodeSnapshot, WorldSnapshot};
-pub use trials::{Plan, Trial, cancellable_trials, trials};
+use faults::notices::Watchers;
+pub use joining::parts::WorldPart;
+pub use recording::activity::{Activity, TimerKind};
+use recording::invariants::Watch;
+pub use recording::invariants::{Invariants, with_node_names};
 
 use crate::error::{Error, Violation};
 use crate::faults::fault::Fault;
@@ -68,7 +43,7 @@ use crate::recorders::metrics::Metrics;
 use crate::recorders::node_load::{NodeLoad, Recorder};
 use crate::recorders::trace::{NO_NODE, Row, RowKind, Trace, TraceLevel};
 use crate::workload::Generator;
-use crate::world::queue::{MAX_PENDING, Queue};
+use crate::world::event_loop::queue::{MAX_PENDING, Queue};
 use crate::{Chunked, Payloads, SortedMap, SortedSet, States};
 use crate::{Input, NodeId, OpId, Protocol, Storage, Time};
 
@@ -144,7 +119,7 @@ impl Limits {
 /// An entry of the event queue.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
-enum Event<P: Protocol> {
+pub(crate) enum Event<P: Protocol> {
     /// A message arrives over the network.
     Arrive {
         from: NodeId,
@@ -197,7 +172,7 @@ enum Event<P: Protocol> {
 /// node is borrowed.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound = "")]
-struct Core<P: Protocol> {
+pub(crate) struct Core<P: Protocol> {
     now: Time,
     /// The id of the input being handled, or 0 if there is none.
     cause: u64,
@@ -242,10 +217,10 @@ struct Core<P: Protocol> {
     activity: Option<Box<Activity<P::Timer>>>,
     /// An index of the expired timers in `queue`. It is `None` after loading, until it is first needed.
     #[serde(skip, default = "Option::default")]
-    expired: Option<expired::ExpiredTimers<P>>,
+    expired: Option<event_loop::expired::ExpiredTimers<P>>,
     /// The schedule that is being executed.
     #[serde(default = "Option::default")]
-    scheduled: Option<Box<scheduled::Scheduled<P>>>,
+    scheduled: Option<Box<control::scheduled::Scheduled<P>>>,
     /// The inputs that nodes have handled, if the caller collects them.
     #[serde(skip, default = "Option::default")]
     inputs: Option<Vec<(NodeId, u64, Input<P>)>>,
@@ -254,7 +229,7 @@ struct Core<P: Protocol> {
     #[serde(default)]
     states: States,
     #[serde(default = "Option::default")]
-    joined: Option<Box<parts::Joined<P>>>,
+    joined: Option<Box<joining::parts::Joined<P>>>,
     /// The faults and repairs so far. It is `None` if an earlier version saved the world without a record of them.
     #[serde(default)]
     fault_log: Option<Chunked<(Time, Fault)>>,
@@ -283,7 +258,7 @@ pub struct World<P: Protocol> {
     at_this_instant: u64,
     /// The faults that were aimed at a role, such as the leader, and are not yet repaired.
     #[serde(default = "Vec::new")]
-    struck: Vec<roles::RoleFault>,
+    struck: Vec<faults::roles::RoleFault>,
     /// The events that the caller must execute, or `None` if no node is external.
     #[serde(skip, default = "Option::default")]
     handoffs: Option<VecDeque<Handoff<P>>>,

@@ -35,7 +35,7 @@ def selectors(value: Any, parameter: str) -> tuple[str, ...]:
 
 
 class Target(NamedTuple):
-    """A node or a role in a plan, with conditions that the simulator checks (``src/sim/world/roles.rs``)."""
+    """A node or a role in a plan, with conditions that the simulator checks (``src/sim/world/faults/roles.rs``)."""
 
     name: str
     rank: str = ""

@@ -1,7 +1,7 @@
 //! Runs a handler for the model checker: records its effects, and resolves its random choices from a given
 //! list of options (the script).
 //!
-//! Effects are ordered as in the simulator (`sim/world/port.rs`, `sim/machine/disk.rs`): a message or response that
+//! Effects are ordered as in the simulator (`sim/world/event_loop/port.rs`, `sim/machine/disk.rs`): a message or response that
 //! follows a write is held back until that write is durable.
 use std::cell::Cell;
 use std::collections::BTreeSet;

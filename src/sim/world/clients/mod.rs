@@ -1,0 +1,3 @@
+//! The requests of clients: workloads, and retries after a failure.
+mod callers;
+mod workloads;

@@ -1,0 +1,46 @@
+//! Background activity, such as keep-alive probes on idle connections. It never ends, so a run without a
+//! deadline stops when nothing else is left.
+use crate::world::{Event, World};
+use crate::{Input, NodeId, Protocol, Time};
+
+impl<P: Protocol> World<P> {
+    /// Returns `true` if the next event is a background timer, and all other events are background activity too.
+    #[inline]
+    pub(super) fn only_background_remains(&mut self) -> bool {
+        match self.core.queue.peek() {
+            Some(Event::Timer { node, timer }) if self.is_background_timer(*node, timer) => {
+                !self.has_foreground_event()
+            }
+            Some(event @ Event::CallTimeout(_)) if !self.is_foreground(event) => !self.has_foreground_event(),
+            _ => false,
+        }
+    }
+
+    fn is_background_timer(&self, node: NodeId, timer: &P::Timer) -> bool {
+        self.nodes[node.index()].state().is_some_and(|it| it.is_background_timer(timer))
+    }
+
+    #[cold]
+    fn has_foreground_event(&mut self) -> bool {
+        let found = self.core.queue.find_slot(|event| self.is_foreground(event));
+        self.core.queue.search_from = found.unwrap_or(0);
+        found.is_some()
+    }
+
+    fn is_foreground(&self, event: &Event<P>) -> bool {
+        match event {
+            Event::Timer { node, timer } => {
+                let due = self.nodes[node.index()].machine.timers.deadline(timer);
+                due.is_some_and(|at| at < Time::MAX) && !self.is_background_timer(*node, timer)
+            }
+            Event::Arrive { msg, .. } | Event::Transit { msg, .. } => !P::is_background_message(msg),
+            Event::Served { input, .. } => {
+                !matches!(&**input, Input::Message(_, msg) if P::is_background_message(msg))
+            }
+            Event::CallTimeout(id) => {
+                self.core.joined().is_some_and(|joined| joined.caller_of(*id).is_some())
+            }
+            _ => true,
+        }
+    }
+}

@@ -1,0 +1,568 @@
+//! The event loop: pops the next event, dispatches it to its node, and checks the invariants.
+use std::cell::Cell;
+use std::hash::Hash;
+
+use super::calm::ends_calm;
+use super::port::{Port, size_of_message};
+use super::transit::Route;
+use crate::error::Error;
+use crate::machine::timers::Due;
+use crate::recorders::fingerprint::HasherPair;
+use crate::recorders::states::Handled;
+use crate::recorders::timeline::RoleChanges;
+use crate::recorders::trace::{NO_NODE, RowKind};
+use crate::values::label::label;
+use crate::world::{Core, Event, World};
+use crate::{Clock, Cx, Input, Label, NodeId, OpId, Protocol, StepKind, Time};
+
+/// The arguments of [`World::run_while`].
+struct Run<'a, P: Protocol> {
+    deadline: Time,
+    /// Number of events that may still be executed.
+    left: u64,
+    events: &'a mut u64,
+    proceed: &'a mut dyn FnMut(&World<P>) -> bool,
+}
+
+impl<P: Protocol> World<P> {
+    /// Executes the next event, advancing time to it. Returns `false` if there is none, or if only
+    /// [background activity](Protocol::is_background_timer) remains.
+    ///
+    /// # Errors
+    /// Returns [`Error::Manual`] in manual mode, [`Error::Invariant`] for a new or earlier violation,
+    /// [`Error::Livelock`] if simulated time stops advancing, and [`Error::Budget`] if a resource limit is
+    /// exceeded.
+    pub fn step(&mut self) -> Result<bool, Error> {
+        self.ensure_runnable()?;
+        while !self.only_background_remains()
+            && let Some((at, number, event)) = self.core.queue.pop()
+        {
+            if self.execute(at, number, event)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Executes all events up to and including `deadline`, and advances time to `deadline`. Returns the
+    /// number of events. With `Time::MAX`, stops when only [background activity](Protocol::is_background_timer)
+    /// remains.
+    ///
+    /// # Errors
+    /// See [`step`](Self::step).
+    pub fn run_until(&mut self, deadline: Time) -> Result<u64, Error> {
+        let mut events = 0;
+        // After a fault, only a new call finds that the world is calm again.
+        while self.run_some(deadline, 1 << 16, &mut events)? {}
+        Ok(events)
+    }
+
+    /// Like [`run_until`](Self::run_until), but executes at most `max_events` events and adds their number to
+    /// `events`. Returns `false` if it reached `deadline`.
+    ///
+    /// # Errors
+    /// See [`step`](Self::step).
+    pub fn run_some(&mut self, deadline: Time, max_events: u64, events: &mut u64) -> Result<bool, Error> {
+        self.run_while(deadline, max_events, events, |_| true)
+    }
+
+    /// Like [`run_some`](Self::run_some), but also calls `proceed` after each event, and stops when that
+    /// returns `false`. Returns `true` if it stopped for this reason or after `max_events` events.
+    ///
+    /// # Errors
+    /// See [`step`](Self::step).
+    pub fn run_while(
+        &mut self,
+        deadline: Time,
+        max_events: u64,
+        events: &mut u64,
+        mut proceed: impl FnMut(&Self) -> bool,
+    ) -> Result<bool, Error> {
+        self.ensure_runnable()?;
+        let mut run = Run { deadline, left: max_events, events, proceed: &mut proceed };
+        let is_calm = max_events > self.nodes.len() as u64 && self.is_calm();
+        if (is_calm && self.run_events::<true>(&mut run)?) || self.run_events::<false>(&mut run)? {
+            return Ok(true);
+        }
+        if deadline < Time::MAX {
+            self.core.now = self.core.now.max(deadline); // without a deadline, time stays at the last event
+        }
+        Ok(false)
+    }
+
+    /// Executes events until the deadline, and with `CALM` only while the world stays [calm](super::calm). Returns
+    /// `true` if the caller has stopped it.
+    #[inline(never)]
+    fn run_events<const CALM: bool>(&mut self, run: &mut Run<'_, P>) -> Result<bool, Error> {
+        while self.core.queue.next_at().is_some_and(|at| at <= run.deadline) {
+            if (run.deadline == Time::MAX && self.only_background_remains())
+                || (CALM && self.core.queue.peek().is_some_and(ends_calm))
+            {
+                break;
+            }
+            let (at, number, event) = self.core.queue.pop().expect("there is a next event");
+            let is_step = match CALM {
+                true => self.execute_as::<true>(at, number, event)?,
+                false => self.execute(at, number, event)?,
+            };
+            if is_step {
+                *run.events += 1;
+                run.left -= 1;
+                if run.left == 0 || !(run.proceed)(self) {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
+    }
+
+    fn ensure_runnable(&self) -> Result<(), Error> {
+        match &self.violation {
+            Some(violation) => Err(Error::Invariant(Box::new(violation.clone()))),
+            None if self.manual => Err(Error::Manual),
+            None => Ok(()),
+        }
+    }
+
+    /// Executes one event. Returns `false` if it does not count as a step, such as a stale timer entry or an
+    /// intermediate hop of a message.
+    #[inline(never)]
+    pub(crate) fn execute(&mut self, at: Time, number: u64, event: Event<P>) -> Result<bool, Error> {
+        self.execute_as::<false>(at, number, event)
+    }
+
+    #[inline(always)] // a call would copy the event
+    fn execute_as<const CALM: bool>(
+        &mut self,
+        at: Time,
+        number: u64,
+        event: Event<P>,
+    ) -> Result<bool, Error> {
+        if at > self.core.now {
+            self.core.now = at;
+            self.at_this_instant = 0;
+        }
+        self.core.cause = number;
+        self.core.lasted = 0;
+        match event {
+            Event::Arrive { from, to, msg, .. } if CALM && self.nodes[to.index()].is_up() => {
+                self.core.count_delivered(to);
+                self.dispatch_in::<CALM>(to, Input::Message(from, msg))?;
+            }
+            Event::Arrive { from, to, msg, lasted } => self.arrive((from, to), from, msg, number, lasted)?,
+            Event::Transit { from, to, msg, transit } => {
+                return self.in_transit(number, (from, to), msg, transit);
+            }
+            Event::Timer { node, timer } => return self.timer::<CALM>(at, number, node, timer),
+            Event::Loopback { node, incarnation, msg } => {
+                if self.is_current(node, incarnation) {
+                    self.dispatch(node, Input::Message(node, msg))?;
+                }
+            }
+            Event::Served { node, incarnation, input, in_processor } => {
+                self.served(number, (node, incarnation), *input, in_processor)?;
+            }
+            Event::Sync { node, boot } => self.synced(node, boot)?,
+            Event::Start { node } => return self.start(node),
+            Event::Call { node, op } => {
+                self.core.set_invoked(node, op);
+                self.on_call_event(node, op)?;
+            }
+            Event::Fault(fault) => self.apply_fault(&fault)?,
+            Event::Next { load, client }
+                if self.core.scheduled.as_ref().is_some_and(|it| it.control.requests) =>
+            {
+                self.core.skip_request(load, client);
+                self.core.cause = 0;
+                return Ok(false);
+            }
+            Event::Local { from, to, msg } => self.dispatch_in::<CALM>(to, Input::Message(from, msg))?,
+            Event::CallTimeout(id) => return self.time_out_call(id),
+            Event::Step(step) => return self.take_step(*step),
+            Event::Next { load, client } => match self.next_request(load, client) {
+                Some((op, call)) if CALM && self.nodes[client.index()].is_up() => {
+                    self.dispatch_in::<CALM>(client, Input::Call(op, call))?;
+                }
+                Some((op, call)) => self.deliver_call(client, op, call)?,
+                None => {}
+            },
+            Event::Wander { node, turn } => self.wander(node, turn),
+            Event::Notice { node, incarnation, of, life } => {
+                if self.is_current(node, incarnation) {
+                    self.core.record(RowKind::Notice, node, of, number, || "down");
+                    self.dispatch(node, Input::Down(of, life))?;
+                }
+            }
+        }
+        self.core.cause = 0;
+        Ok(true)
+    }
+
+    /// Handles an input whose service time has passed.
+    #[inline(always)]
+    fn served(
+        &mut self,
+        number: u64,
+        (node, incarnation): (NodeId, u32),
+        input: Input<P>,
+        in_processor: bool,
+    ) -> Result<(), Error> {
+        if let Input::Timer(timer) = &input {
+            self.core.forget_expired(node, timer, number);
+        }
+        if self.is_current(node, incarnation) {
+            if in_processor {
+                self.core.node_load.leave_processor(node, self.core.now);
+            }
+            self.restore_transfer_time(node, number);
+            self.dispatch(node, input)?;
+        } else {
+            self.core.trace.steps.take_origin(number);
+        }
+        Ok(())
+    }
+
+    pub(crate) fn is_current(&self, node: NodeId, incarnation: u32) -> bool {
+        let node = &self.nodes[node.index()];
+        node.takes_inputs() && node.machine.incarnation == incarnation
+    }
+
+    #[inline] // a call would copy the message
+    pub(crate) fn arrive(
+        &mut self,
+        (sender, to): Route,
+        from: NodeId,
+        msg: P::Msg,
+        number: u64,
+        lasted: Time,
+    ) -> Result<(), Error> {
+        let receiver = &self.nodes[to.index()];
+        let is_down = !receiver.takes_inputs();
+        let lost = if self.core.links.blocked(from, to) {
+            self.core.count(to, |metrics| metrics.cut += 1);
+            Some("cut")
+        } else if !receiver.machine.omissions.is_empty()
+            && !self.nodes[from.index()].machine.always_reachable
+            && self.nodes[to.index()].machine.omits(&msg, self.core.links.host(from), false)
+        {
+            self.core.count(to, |metrics| metrics.omitted += 1);
+            Some("omitted")
+        } else if is_down {
+            self.core.count(to, |metrics| metrics.unheard += 1);
+            Some("down")
+        } else {
+            None
+        };
+        if let Some(why) = lost {
+            self.core.record(RowKind::Drop, to, sender, number, || why);
+            if why == "down" && self.nodes[to.index()].machine.killed {
+                self.refuse_after_kill(sender, to, &msg);
+            }
+            return Ok(());
+        }
+        self.core.count_delivered(to);
+        if self.core.links.network.needs_sizes() {
+            let usage = self.core.node_load.usage(to, self.core.now);
+            usage.bytes_received = usage.bytes_received.saturating_add(size_of_message::<P>(&msg));
+        }
+        if self.core.trace.full() && !self.nodes[to.index()].machine.remote {
+            self.core.row(RowKind::Deliver, to, sender, number, label(&msg));
+        }
+        self.serve(to, Input::Message(sender, msg), lasted)
+    }
+
+    #[inline(always)] // a part of `execute`
+    fn timer<const CALM: bool>(
+        &mut self,
+        at: Time,
+        number: u64,
+        node: NodeId,
+        timer: P::Timer,
+    ) -> Result<bool, Error> {
+        match self.nodes[node.index()].machine.timers.on_entry_popped(&timer, at, number) {
+            Due::Stale => Ok(false),
+            Due::Later(at, number) => {
+                self.core.queue.push_numbered(at, number, Event::Timer { node, timer });
+                Ok(false)
+            }
+            Due::Now => self.dispatch_in::<CALM>(node, Input::Timer(timer)).map(|()| true),
+        }
+    }
+
+    /// Completes a disk sync, even if the process that requested it has crashed.
+    fn synced(&mut self, id: NodeId, boot: u32) -> Result<(), Error> {
+        if !self.nodes[id.index()].machine.disk.is_syncing(boot) {
+            return Ok(());
+        }
+        self.core.count(id, |metrics| metrics.syncs += 1);
+        self.core.record(RowKind::Sync, id, NO_NODE, 0, || "sync");
+        let count = self.nodes.len() as u32;
+        let machine = &mut self.nodes[id.index()].machine;
+        machine.disk.end_sync();
+        Port { id, core: &mut self.core, machine, count, effects: 0, is_calm: false }.settle();
+        self.check_released_responses(id);
+        Ok(())
+    }
+
+    /// Starts a node, or has it start when it resumes if it is paused. Returns `false` if it is already running
+    /// or has crashed before its start.
+    pub(crate) fn start(&mut self, id: NodeId) -> Result<bool, Error> {
+        let node = &mut self.nodes[id.index()];
+        node.machine.first_start = None;
+        if node.takes_inputs() || node.machine.down {
+            return Ok(false);
+        }
+        node.machine.incarnation += 1;
+        if node.machine.paused && !node.machine.remote {
+            node.machine.starts_on_resume = true;
+        } else {
+            node.machine.boots_paused = node.machine.paused;
+            self.run_start_handler(id)?;
+        }
+        Ok(true)
+    }
+
+    /// Returns `true` if a node is up and its start handler has run. Only a remote node can be up before that,
+    /// while its process boots.
+    #[doc(hidden)]
+    pub fn has_started(&self, id: NodeId) -> bool {
+        let node = &self.nodes[id.index()];
+        node.is_up() && (!node.machine.remote || self.remote_roles.contains_key(&id))
+    }
+
+    /// Returns `true` if a node is up as users see it. Unlike [`Node::is_up`](crate::Node::is_up), this is `false`
+    /// for a remote node that was started during the current pause, as it is for a simulated one.
+    #[doc(hidden)]
+    pub fn is_running(&self, id: NodeId) -> bool {
+        let node = &self.nodes[id.index()];
+        node.is_up() && !node.machine.boots_paused
+    }
+
+    /// Converts a world that version 0.3.0 or earlier has saved, where a node that was started during a pause is
+    /// up although its start handler has not run.
+    #[doc(hidden)]
+    pub fn postpone_paused_starts(&mut self) {
+        for node in &mut self.nodes {
+            if matches!(node.machine.waiting.front(), Some(Input::Start)) {
+                node.machine.waiting.pop_front();
+                (node.state, node.machine.starts_on_resume) = (None, true);
+            }
+        }
+    }
+
+    /// Gives a node its initial state and calls its start handler, so that nothing sees the one without the
+    /// other.
+    pub(crate) fn run_start_handler(&mut self, id: NodeId) -> Result<(), Error> {
+        let node = &mut self.nodes[id.index()];
+        node.state = Some(node.spawned.clone());
+        self.record_start(id);
+        self.core.summarize(RowKind::Start, id, 0, "start");
+        self.dispatch(id, Input::Start)
+    }
+
+    pub(super) fn on_call_event(&mut self, node: NodeId, op: OpId) -> Result<(), Error> {
+        let call = self.core.history.get(op).expect("the operation is in the history").call.clone();
+        self.deliver_call(node, op, call)
+    }
+
+    /// Delivers a client request to its node.
+    pub(crate) fn deliver_call(&mut self, node: NodeId, op: OpId, call: P::Call) -> Result<(), Error> {
+        self.core.record(RowKind::Call, node, NO_NODE, op.0, || label(&call));
+        if !self.nodes[node.index()].takes_inputs() {
+            self.core.count(node, |metrics| metrics.unheard += 1);
+            return Ok(());
+        }
+        self.serve(node, Input::Call(op, call), 0)
+    }
+
+    /// Calls the handler for `input`. The input is dropped if the node is down, and queued if it is paused.
+    #[inline(never)]
+    pub(crate) fn dispatch(&mut self, id: NodeId, input: Input<P>) -> Result<(), Error> {
+        self.dispatch_as::<false>(id, input)
+    }
+
+    /// Like [`dispatch`](Self::dispatch). In a calm world it is inlined, so that no test of the input's kind remains.
+    #[inline(always)]
+    fn dispatch_in<const CALM: bool>(&mut self, id: NodeId, input: Input<P>) -> Result<(), Error> {
+        if CALM { self.dispatch_as::<true>(id, input) } else { self.dispatch(id, input) }
+    }
+
+    /// Every call of an input handler goes through this function.
+    #[inline(always)]
+    fn dispatch_as<const CALM: bool>(&mut self, id: NodeId, input: Input<P>) -> Result<(), Error> {
+        let (count, kind, starts) = (self.nodes.len() as u32, kind_of(&input), matches!(input, Input::Start));
+        let node = &mut self.nodes[id.index()];
+        if !CALM && node.machine.paused && !node.machine.remote && node.takes_inputs() {
+            self.hold_until_resume(id, input);
+            return Ok(());
+        }
+        let Some(state) = &mut node.state else { return Ok(()) };
+        let (resumed_at, backlog) = node.machine.resumed;
+        let overtakes = !CALM && self.core.now == resumed_at && (1..backlog).contains(&self.core.cause);
+        if overtakes && !starts {
+            // It is due at the instant of the resume, and must not overtake the inputs that the pause held.
+            self.core.requeue(id, node.machine.incarnation, input);
+            return Ok(());
+        }
+        let step = (!CALM && self.core.records_steps()).then(|| self.core.begin_step(id, &input));
+        self.core.count(id, |metrics| metrics.events += 1);
+        self.last_node = Some(id);
+        self.core.count_input::<CALM>(id, &input);
+        let mut both = HasherPair(self.fingerprint, node.fingerprint);
+        (self.core.now, id).hash(&mut both);
+        hash_input(&input, &mut both);
+        HasherPair(self.fingerprint, node.fingerprint) = both;
+        if !CALM && node.machine.external {
+            self.hand_off(id, input);
+            return self.check_limits(id, 0, kind);
+        }
+        let now = if CALM { Clock::default() } else { node.machine.clock }.reading(self.core.now);
+        let (rows, earlier_writes) = (self.core.trace.recorded(), self.core.metrics.writes);
+        let (core, machine) = (&mut self.core, &mut node.machine);
+        let mut port = Port { id, core, machine, count, effects: 0, is_calm: CALM };
+        let writes = Cell::new(0);
+        let counted = (CALM || port.needs_no_undo()).then_some(&writes);
+        if const { P::CARRIERS.is_some() } && port.core.joined.is_some() {
+            if !port.handle_in_part((state, &mut node.content), now, counted, input)? {
+                return self.check_limits(id, 0, kind); // a monitor would read the node's previous step again
+            }
+        } else {
+            let cx = &mut Cx::new(id, now, &mut node.content, &mut port).count_writes(counted);
+            call_handler(state, cx, input);
+        }
+        let effects = port.end_handler::<CALM>(writes.get(), step.is_some());
+        match state.role_changes() {
+            RoleChanges::AtStart if !starts => {}
+            RoleChanges::WithNotes if !starts && self.core.trace.recorded() == rows => {}
+            _ => self.record_role(id),
+        }
+        if starts {
+            self.record_state(id);
+        } else if P::TRACES_DETAILS && self.core.states.tracks(id) && self.core.trace.summary() {
+            let has_written = self.core.metrics.writes != earlier_writes;
+            self.read_state(id, Some(Handled { rows, has_written }));
+        }
+        if let Some(step) = step {
+            self.core.mark_changes(step);
+        }
+        self.check_limits(id, effects, kind)?;
+        if self.core.watchers.has_new() {
+            self.notify_new_watchers();
+        }
+        if !CALM && self.watch.is_some() { self.check_invariants(id, StepKind::Handler) } else { Ok(()) }
+    }
+
+    #[cold]
+    fn hold_until_resume(&mut self, id: NodeId, input: Input<P>) {
+        if matches!(input, Input::Call(..)) || matches!(input, Input::Message(from, _) if from != id) {
+            let is_background = matches!(&input, Input::Message(_, msg) if P::is_background_message(msg));
+            let levels = self.core.node_load.levels(id, self.core.now);
+            levels.held += u32::from(!(is_background && levels.has_queue));
+        }
+        let waiting = &mut self.nodes[id.index()].machine.waiting;
+        if self.core.records_steps() {
+            self.core.note_paused(id, waiting.len());
+        }
+        waiting.push_back(input);
+    }
+
+    /// Returns an error if the world has exceeded one of its resource limits.
+    #[inline(always)]
+    fn check_limits(&mut self, id: NodeId, effects: u64, kind: &'static str) -> Result<(), Error> {
+        self.at_this_instant += 1;
+        let limits = self.core.limits;
+        let waiting = self.core.queue.len() as u64;
+        if self.at_this_instant <= limits.instant && effects <= limits.effects && waiting <= limits.pending {
+            return Ok(());
+        }
+        Err(self.limit_error(id, effects, kind))
+    }
+
+    #[cold]
+    fn limit_error(&mut self, id: NodeId, effects: u64, kind: &'static str) -> Error {
+        let (time, limits, name) = (self.core.now, self.core.limits, self.nodes[id.index()].name.clone());
+        let event = Label::Borrowed(kind);
+        let budget = |what: &str, limit| Error::Budget {
+            time,
+            what: what.into(),
+            limit,
+            event: event.clone(),
+            name: name.clone(),
+        };
+        if effects > limits.effects {
+            return budget("effects of one handler", limits.effects);
+        }
+        if self.core.queue.len() as u64 > limits.pending {
+            return budget("pending events", limits.pending);
+        }
+        let events = std::mem::take(&mut self.at_this_instant);
+        Error::Livelock { time, events, event, name }
+    }
+}
+
+impl<P: Protocol> Core<P> {
+    #[inline(always)]
+    fn count_delivered(&mut self, to: NodeId) {
+        self.count(to, |metrics| metrics.delivered += 1);
+        self.node_load.usage(to, self.now).received += 1;
+    }
+
+    /// Counts an input that a node is about to handle. A timer is counted and traced only now, because it can be
+    /// cancelled while it waits.
+    #[inline(always)] // a part of `dispatch`, which a build for size would otherwise call
+    fn count_input<const CALM: bool>(&mut self, node: NodeId, input: &Input<P>) {
+        match input {
+            Input::Call(..) => self.node_load.count_call(node, self.now),
+            Input::Timer(_) if CALM => self.count(node, |metrics| metrics.timers += 1),
+            Input::Timer(timer) => {
+                if let Some(activity) = &mut self.activity {
+                    activity.count_fired(node, timer);
+                }
+                self.count(node, |metrics| metrics.timers += 1);
+                self.record(RowKind::Timer, node, NO_NODE, self.cause, || label(timer));
+            }
+            _ => {}
+        }
+        if !CALM && let Some(inputs) = &mut self.inputs {
+            inputs.push((node, self.cause, input.clone()));
+        }
+    }
+}
+
+#[inline(always)] // a part of `dispatch`, which a build for size would otherwise call
+fn call_handler<P: Protocol>(state: &mut P, cx: &mut Cx<'_, P>, input: Input<P>) {
+    match input {
+        Input::Message(from, msg) => state.on_message(cx, from, msg),
+        Input::Timer(timer) => state.on_timer(cx, timer),
+        Input::Call(op, call) => state.on_call(cx, op, call),
+        Input::Start => state.on_start(cx),
+        Input::Down(node, incarnation) => state.on_down(cx, node, incarnation),
+    }
+}
+
+/// Does what the derived `Hash` does. Inlined, it tests no kind that its caller knows.
+#[inline(always)]
+fn hash_input<P: Protocol>(input: &Input<P>, hasher: &mut HasherPair) {
+    std::mem::discriminant(input).hash(hasher);
+    match input {
+        Input::Start => {}
+        Input::Message(from, msg) => {
+            from.hash(hasher);
+            msg.hash(hasher);
+        }
+        Input::Timer(timer) => timer.hash(hasher),
+        Input::Call(op, call) => (op, call).hash(hasher),
+        Input::Down(node, incarnation) => (node, incarnation).hash(hasher),
+    }
+}
+
+#[inline(always)]
+fn kind_of<P: Protocol>(input: &Input<P>) -> &'static str {
+    match input {
+        Input::Start => "start",
+        Input::Message(..) => "message",
+        Input::Timer(_) => "timer",
+        Input::Call(..) => "call",
+        Input::Down(..) => "notice of a crash",
+    }
+}

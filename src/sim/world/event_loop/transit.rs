@@ -1,0 +1,131 @@
+//! Moves messages through bandwidth-limited hops: the sender's interface, the backbone and the receiver's
+//! interface.
+//!
+//! Each hop is a FIFO queue that a message joins when its first byte arrives, so no message waits for one
+//! that has not arrived yet. A message passes an idle hop without an extra event.
+use crate::machine::node::Machine;
+use crate::network::links::Fate;
+use crate::network::transfer::{Stage, Transfer, Transit, transfer_time};
+use crate::recorders::metrics::Metrics;
+use crate::recorders::trace::RowKind;
+use crate::values::label::label;
+use crate::world::{Core, Event, World};
+use crate::{NodeId, Protocol};
+
+/// The claimed sender and the receiver of a message.
+pub(crate) type Route = (NodeId, NodeId);
+
+impl<P: Protocol> Core<P> {
+    /// Starts the transfer of a message of `size` bytes from `from`. Used if the network has shared bandwidth
+    /// or the sender is spoofed.
+    pub(super) fn start_transfer(
+        &mut self,
+        (sender, to): Route,
+        from: NodeId,
+        msg: P::Msg,
+        size: u64,
+        mut left: Transfer,
+        machine: &mut Machine<P>,
+    ) {
+        if let Some(rate) = self.links.network.interface {
+            left = left.through(&mut machine.interface.sends_until, transfer_time(size, rate));
+        }
+        let number = self.queue.number();
+        self.record(RowKind::Send, sender, to, number, || label(&msg));
+        let transit =
+            Transit { from, to, stage: Stage::Waits, size, passing: left, left_at: left.last, torn: false };
+        if left.first > self.now && self.links.network.backbone_between(from, to).is_some() {
+            return self.schedule_hop(number, sender, msg, transit);
+        }
+        self.send_over_link(number, sender, msg, transit);
+    }
+
+    /// Sends a message over its link, once it has started to leave the sender's interface.
+    fn send_over_link(&mut self, number: u64, sender: NodeId, msg: P::Msg, transit: Transit) {
+        let Transit { from, to, size, .. } = transit;
+        let stage = match self.links.network.interface {
+            Some(_) => Stage::Reaches,
+            None => Stage::Whole,
+        };
+        let (counter, why): (fn(&mut Metrics) -> &mut u64, _) =
+            match self.links.send(transit.passing, from, to, size) {
+                Fate::Arrives(passing) => {
+                    return self.schedule_hop(number, sender, msg, Transit { passing, stage, ..transit });
+                }
+                Fate::Twice(passing, again) => {
+                    self.count(from, |metrics| metrics.duplicated += 1);
+                    let copy = self.queue.number();
+                    self.record_payload(copy, &msg);
+                    self.record(RowKind::Duplicate, sender, to, copy, || label(&msg));
+                    self.schedule_hop(number, sender, msg.clone(), Transit { passing, stage, ..transit });
+                    return self.schedule_hop(
+                        copy,
+                        sender,
+                        msg,
+                        Transit { passing: again, stage, ..transit },
+                    );
+                }
+                Fate::Cut => (|metrics| &mut metrics.cut, "cut"),
+                Fate::Lost => (|metrics| &mut metrics.lost, "lost"),
+                Fate::Corrupt => (|metrics| &mut metrics.corrupt, "corrupt"),
+            };
+        self.count(from, |metrics| *counter(metrics) += 1);
+        self.record(RowKind::Drop, to, sender, number, || why);
+    }
+
+    /// Schedules the next event of a message: at its first byte for an intermediate hop, and at its last byte
+    /// for delivery.
+    fn schedule_hop(&mut self, number: u64, sender: NodeId, msg: P::Msg, transit: Transit) {
+        let Transfer { first, last } = transit.passing;
+        if transit.stage == Stage::Whole
+            && transit.left_at <= self.now
+            && sender == transit.from
+            && self.links.network.interface.is_none()
+        {
+            // A crash of the sender can no longer cut the transfer short, so it needs no transit record.
+            let arrive =
+                Event::Arrive { from: sender, to: transit.to, msg, lasted: transit.passing.duration() };
+            return self.queue.push_numbered(last.max(self.now), number, arrive);
+        }
+        let at = if transit.stage == Stage::Whole { last } else { first };
+        let (to, transit) = (transit.to, self.transits.add(transit));
+        self.queue.push_numbered(at.max(self.now), number, Event::Transit { from: sender, to, msg, transit });
+    }
+}
+
+impl<P: Protocol> World<P> {
+    /// Handles a message that has reached its next hop. Returns `true` if it reached its receiver or was lost
+    /// because its sender lost power, and `false` if it has further hops to pass or was dropped on the link.
+    pub(super) fn in_transit(
+        &mut self,
+        number: u64,
+        (sender, to): Route,
+        msg: P::Msg,
+        transit: u32,
+    ) -> Result<bool, crate::Error> {
+        let mut it = self.core.transits.take(transit);
+        if it.torn {
+            self.core.count(it.from, |metrics| metrics.lost += 1);
+            self.core.record(RowKind::Drop, to, sender, number, || "cut short");
+            return Ok(true);
+        }
+        match (it.stage, self.core.links.network.interface) {
+            (Stage::Waits, _) => {
+                self.core.send_over_link(number, sender, msg, it);
+                return Ok(false);
+            }
+            (Stage::Reaches, Some(rate)) => {
+                let interface = &mut self.nodes[to.index()].machine.interface;
+                it.passing = it.passing.through(&mut interface.receives_until, transfer_time(it.size, rate));
+                if it.passing.last > self.core.now {
+                    it.stage = Stage::Whole;
+                    self.core.schedule_hop(number, sender, msg, it);
+                    return Ok(false);
+                }
+            }
+            _ => {}
+        }
+        self.arrive((sender, to), it.from, msg, number, it.passing.duration())?;
+        Ok(true)
+    }
+}

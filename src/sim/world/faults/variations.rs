@@ -1,0 +1,56 @@
+//! Gives the disks of nodes the [variations](crate::machine::disk_variations) of a search.
+use crate::recorders::trace::{NO_NODE, RowKind};
+use crate::world::{Core, World};
+use crate::{Monitor, NodeId, Protocol, Purpose, Rng, Time};
+
+impl<P: Protocol> Core<P> {
+    pub(crate) fn note_timer_length(&mut self, length: Time) {
+        self.shortest_timer = self.shortest_timer.into_iter().chain((length > 0).then_some(length)).min();
+    }
+}
+
+/// All of these panic if the node does not exist.
+#[doc(hidden)]
+impl<P: Protocol> World<P> {
+    /// Adds variations to a node's disk. Syncs that took no time take up to `sync`. With a `seed`, a power loss keeps a
+    /// random prefix of the writes that are not durable. With `is_stepwise`, each sync covers only one write.
+    pub fn vary_disk(&mut self, id: NodeId, sync: Option<Time>, seed: Option<u64>, is_stepwise: bool) {
+        let node = &mut self.nodes[id.index()];
+        node.timers().for_each(|(_, due)| self.core.note_timer_length(due.saturating_sub(self.core.now)));
+        let variations = node.machine.disk.variations.get_or_insert_default();
+        variations.sync = variations.sync.or(sync);
+        variations.is_stepwise |= is_stepwise;
+        if let (None, Some(seed)) = (&variations.prefixes, seed) {
+            variations.prefixes = Some(Rng::stream(self.seed ^ seed.rotate_left(32), Purpose::Disk, id.0, 1));
+        }
+    }
+
+    /// Returns `true` if the monitor must forget a handler of this node that a crash interrupts.
+    pub fn forgets_interrupted_handlers(&self, id: NodeId) -> bool {
+        self.monitor().is_some_and(Monitor::expects_atomic_handlers)
+            && self.nodes[id.index()].machine.disk.is_only_varied(self.core.disk_of(id))
+    }
+
+    /// Returns `true` if each sync of a node's disk covers only one write.
+    pub fn syncs_stepwise(&self, id: NodeId) -> bool {
+        self.nodes[id.index()].machine.disk.variations.as_ref().is_some_and(|varied| varied.is_stepwise)
+    }
+}
+
+impl<P: Protocol> World<P> {
+    /// Decides which writes of a disk with variations survive a power loss, and records the numbers for the story.
+    pub(super) fn keep_prefix(&mut self, id: NodeId) {
+        let disk = &mut self.nodes[id.index()].machine.disk;
+        if disk.variations.is_none() {
+            return;
+        }
+        let unsynced = disk.volatile();
+        disk.keep_prefix(self.core.disk_of(id));
+        let lost = disk.volatile();
+        for (label, count) in [("unsynced writes kept", unsynced - lost), ("unsynced writes lost", lost)] {
+            if count > 0 {
+                self.core.record(RowKind::Remark, id, NO_NODE, count as u64, || label);
+            }
+        }
+    }
+}

@@ -1,0 +1,3 @@
+//! Joined worlds: their parts, and the calls between them.
+mod calls;
+pub(super) mod parts;

@@ -1,0 +1,93 @@
+//! Records the kinds of timers that were set and that fired, and the faults that struck, for the report of a swarm.
+//!
+//! The record is off by default, is not saved, and does not affect the run.
+use crate::faults::fault::Fault;
+use crate::machine::node::Machine;
+use crate::world::World;
+use crate::{Label, NodeId, Protocol, Span, Time};
+
+/// The maximum number of kinds of timers of one node. All further ones count as the kind `*`.
+const MAX_KINDS: usize = 64;
+
+/// A function that returns the kind of a timer. It also gets the sorted names of the nodes, without their parts.
+type KindOf<T> = fn(&T, &[String]) -> Label;
+
+/// The timers of one kind that one node has set.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct TimerKind {
+    /// The name of the kind.
+    pub name: Label,
+    /// The shortest length of these timers, in nanoseconds.
+    pub shortest: Time,
+    /// Whether one of them has fired.
+    pub has_fired: bool,
+}
+
+/// The timers, of type `T`, and the faults of a run.
+#[derive(Clone, Debug)]
+pub struct Activity<T> {
+    kind_of: KindOf<T>,
+    names: Vec<String>,
+    /// The kinds of timers, by node.
+    pub timers: Vec<Vec<TimerKind>>,
+    /// The faults and repairs in the order of their injection. One that was aimed at a role has the node that it hit.
+    pub faults: Vec<(Time, Fault)>,
+    /// The faults that were aimed at a role, each with that role and with whether a node had it.
+    pub aimed: Vec<(Fault, String, bool)>,
+}
+
+impl<T> Activity<T> {
+    #[inline(never)]
+    pub(crate) fn count_set(&mut self, node: NodeId, timer: &T, span: Span) {
+        let kind = self.kind(node, timer);
+        kind.shortest = kind.shortest.min(span.min);
+    }
+
+    #[inline(never)]
+    pub(crate) fn count_fired(&mut self, node: NodeId, timer: &T) {
+        self.kind(node, timer).has_fired = true;
+    }
+
+    fn kind(&mut self, node: NodeId, timer: &T) -> &mut TimerKind {
+        if self.timers.len() <= node.index() {
+            self.timers.resize(node.index() + 1, Vec::new());
+        }
+        entry(&mut self.timers[node.index()], (self.kind_of)(timer, &self.names))
+    }
+}
+
+fn entry(kinds: &mut Vec<TimerKind>, name: Label) -> &mut TimerKind {
+    let index = kinds.iter().position(|kind| kind.name == name).unwrap_or(kinds.len().min(MAX_KINDS));
+    if index == kinds.len() {
+        let name = if index < MAX_KINDS { name } else { Label::Borrowed("*") };
+        kinds.push(TimerKind { name, shortest: Time::MAX, has_fired: false });
+    }
+    &mut kinds[index]
+}
+
+impl<P: Protocol> World<P> {
+    /// Begins a new record of timers and faults. A timer that is already set counts with its remaining time.
+    #[doc(hidden)]
+    pub fn record_activity(&mut self, kind_of: KindOf<P::Timer>) {
+        let local = self.nodes.iter().filter_map(|node| node.name().rsplit('.').next());
+        let mut names: Vec<String> = local.map(str::to_owned).collect();
+        names.sort_unstable();
+        let mut activity =
+            Activity { kind_of, names, timers: Vec::new(), faults: Vec::new(), aimed: Vec::new() };
+        for (id, node) in (0..).map(NodeId).zip(&self.nodes) {
+            let Machine { timers, clock, .. } = &node.machine;
+            for (timer, (earliest, _), _) in timers.spans().filter(|(timer, ..)| !timers.awaits_work(timer)) {
+                let left = earliest.saturating_sub(clock.counter_at(self.core.now)).max(0);
+                activity.count_set(id, timer, Span::exactly(left as Time));
+            }
+        }
+        self.core.activity = Some(Box::new(activity));
+    }
+
+    /// Ends the record of timers and faults, and returns it.
+    #[doc(hidden)]
+    pub fn take_activity(&mut self) -> Option<Box<Activity<P::Timer>>> {
+        self.core.activity.take()
+    }
+}

@@ -1,0 +1,7 @@
+//! Feeds the recorders and the invariant monitor during a run.
+pub(super) mod activity;
+mod details;
+mod fault_log;
+pub(super) mod invariants;
+mod steps;
+mod timeline;

@@ -1,0 +1,120 @@
+//! Records the [steps](crate::Steps) of a full trace. Callers check [`Core::records_steps`] first.
+use crate::recorders::steps::{TracedStep, Trigger, Waiting};
+use crate::values::label::label;
+use crate::world::{Core, World};
+use crate::{Input, NodeId, Protocol};
+
+/// The number of a step that is being recorded, and the sizes of the other recorders before it.
+#[derive(Clone, Copy)]
+pub(crate) struct OpenStep {
+    number: u64,
+    states: (u64, usize),
+    roles: u64,
+}
+
+impl<P: Protocol> Core<P> {
+    #[inline(always)] // a part of `dispatch`, which a build for size would otherwise call
+    pub(crate) fn records_steps(&self) -> bool {
+        P::TRACES_DETAILS && self.trace.full()
+    }
+
+    /// Begins the step in which `node` handles the input of the current event.
+    #[inline(never)]
+    pub(crate) fn begin_step(&mut self, node: NodeId, input: &Input<P>) -> OpenStep {
+        let origin = self.trace.steps.take_origin(self.cause);
+        let (trigger, origin) = match input {
+            Input::Start => (Trigger::Start, 0),
+            Input::Message(..) => (Trigger::Message, origin),
+            Input::Timer(_) => (Trigger::Timer, origin),
+            Input::Call(op, _) => (Trigger::Call, op.0),
+            Input::Down(..) => (Trigger::Notice, origin),
+        };
+        let own_message = match input {
+            Input::Message(from, msg) if *from == node => Some(self.trace.number_of(label(msg))),
+            _ => None,
+        };
+        self.push_step(node, trigger, origin, own_message);
+        let (states, roles) = (self.states.position(), self.trace.timeline().recorded());
+        OpenStep { number: self.trace.steps.latest(), states, roles }
+    }
+
+    /// Begins the step in which the disk of `node` releases the oldest of its `len` outputs.
+    #[inline(never)]
+    pub(crate) fn begin_release(&mut self, node: NodeId, len: usize) {
+        let origin = self.trace.steps.dequeue((node, Waiting::Disk), len);
+        self.push_step(node, Trigger::Release, origin, None);
+    }
+
+    #[inline(always)]
+    fn push_step(&mut self, node: NodeId, trigger: Trigger, input: u64, own_message: Option<u32>) {
+        let step = TracedStep {
+            time: self.now,
+            node,
+            trigger,
+            input,
+            own_message,
+            first_row: self.trace.recorded(),
+            rows: 0,
+            first_event: self.queue.next_number(),
+            events: 0,
+            changes_state: false,
+            changes_role: false,
+        };
+        self.trace.steps.push(step, self.limits.trace_rows);
+    }
+
+    /// Gives the latest step the rows and events since its beginning.
+    #[inline(never)]
+    pub(crate) fn end_step(&mut self) {
+        let (rows, events) = (self.trace.recorded(), self.queue.next_number());
+        if let Some(step) = self.trace.steps.last_mut() {
+            (step.rows, step.events) = ((rows - step.first_row) as u32, (events - step.first_event) as u32);
+        }
+    }
+
+    /// Marks a step that has changed the recorded state or role. Those are read after the disk's releases.
+    #[inline(never)]
+    pub(crate) fn mark_changes(&mut self, open: OpenStep) {
+        let (states, roles) = (self.states.position(), self.trace.timeline().recorded());
+        if let Some(step) = self.trace.steps.get_mut(open.number) {
+            (step.changes_state, step.changes_role) = (states != open.states, roles != open.roles);
+        }
+    }
+
+    /// Records that the input of the current event now waits as the event `id`.
+    #[inline(never)]
+    pub(crate) fn note_requeued(&mut self, id: u64) {
+        let origin = self.trace.steps.take_origin(self.cause);
+        self.trace.steps.requeue(origin, id);
+    }
+
+    /// Records that the input of the current event waits for a paused node, behind `len` others.
+    #[inline(never)]
+    pub(crate) fn note_paused(&mut self, node: NodeId, len: usize) {
+        let origin = self.trace.steps.take_origin(self.cause);
+        self.trace.steps.enqueue((node, Waiting::Resume), len, origin);
+    }
+
+    /// Records that the oldest of the `len` inputs of a resumed node now waits as the event `id`.
+    #[inline(never)]
+    pub(crate) fn note_resumed(&mut self, node: NodeId, len: usize, id: u64) {
+        let origin = self.trace.steps.dequeue((node, Waiting::Resume), len);
+        self.trace.steps.requeue(origin, id);
+    }
+
+    /// Records that an output of the latest step waits for the disk, behind `len` others.
+    #[inline(never)]
+    pub(crate) fn note_held(&mut self, node: NodeId, len: usize) {
+        let step = self.trace.steps.latest();
+        self.trace.steps.enqueue((node, Waiting::Disk), len, step);
+    }
+}
+
+impl<P: Protocol> World<P> {
+    /// Returns `true` if the steps refer to the rows by their numbers. The rows of other processes arrive late, and
+    /// are inserted between the others.
+    #[doc(hidden)]
+    pub fn has_steps(&self) -> bool {
+        self.handoffs.is_none()
+    }
+}
