@@ -1,4 +1,6 @@
 //! The event loop: pops the next event, dispatches it to its node, and checks the invariants.
+//!
+//! Start at [`World::dispatch_as`], which tells a step from its input to the check of the invariants.
 use std::cell::Cell;
 use std::hash::Hash;
 
@@ -131,6 +133,7 @@ impl<P: Protocol> World<P> {
         self.execute_as::<false>(at, number, event)
     }
 
+    /// Advances time to an event, and routes it: to a node as the input of [a step](Self::dispatch_as), or to the engine.
     #[inline(always)] // a call would copy the event
     fn execute_as<const CALM: bool>(
         &mut self,
@@ -145,30 +148,36 @@ impl<P: Protocol> World<P> {
         self.core.cause = number;
         self.core.lasted = 0;
         match event {
+            // Inputs of nodes. Unless the world is calm, a fault may drop them, or a service time delay them.
             Event::Arrive { from, to, msg, .. } if CALM && self.nodes[to.index()].is_up() => {
                 self.core.count_delivered(to);
-                self.dispatch_in::<CALM>(to, Input::Message(from, msg))?;
+                self.dispatch_as::<CALM>(to, Input::Message(from, msg))?;
             }
             Event::Arrive { from, to, msg, lasted } => self.arrive((from, to), from, msg, number, lasted)?,
-            Event::Transit { from, to, msg, transit } => {
-                return self.in_transit(number, (from, to), msg, transit);
-            }
-            Event::Timer { node, timer } => return self.timer::<CALM>(at, number, node, timer),
+            Event::Local { from, to, msg } => match CALM {
+                true => self.dispatch_as::<CALM>(to, Input::Message(from, msg))?,
+                false => self.dispatch(to, Input::Message(from, msg))?,
+            },
             Event::Loopback { node, incarnation, msg } => {
                 if self.is_current(node, incarnation) {
                     self.dispatch(node, Input::Message(node, msg))?;
                 }
             }
+            Event::Notice { node, incarnation, of, life } => {
+                if self.is_current(node, incarnation) {
+                    self.core.record(RowKind::Notice, node, of, number, || "down");
+                    self.dispatch(node, Input::Down(of, life))?;
+                }
+            }
+            Event::Timer { node, timer } => return self.timer::<CALM>(at, number, node, timer),
             Event::Served { node, incarnation, input, in_processor } => {
                 self.served(number, (node, incarnation), *input, in_processor)?;
             }
-            Event::Sync { node, boot } => self.synced(node, boot)?,
             Event::Start { node } => return self.start(node),
             Event::Call { node, op } => {
                 self.core.set_invoked(node, op);
                 self.on_call_event(node, op)?;
             }
-            Event::Fault(fault) => self.apply_fault(&fault)?,
             Event::Next { load, client }
                 if self.core.scheduled.as_ref().is_some_and(|it| it.control.requests) =>
             {
@@ -176,26 +185,124 @@ impl<P: Protocol> World<P> {
                 self.core.cause = 0;
                 return Ok(false);
             }
-            Event::Local { from, to, msg } => self.dispatch_in::<CALM>(to, Input::Message(from, msg))?,
-            Event::CallTimeout(id) => return self.time_out_call(id),
-            Event::Step(step) => return self.take_step(*step),
             Event::Next { load, client } => match self.next_request(load, client) {
                 Some((op, call)) if CALM && self.nodes[client.index()].is_up() => {
-                    self.dispatch_in::<CALM>(client, Input::Call(op, call))?;
+                    self.dispatch_as::<CALM>(client, Input::Call(op, call))?;
                 }
                 Some((op, call)) => self.deliver_call(client, op, call)?,
                 None => {}
             },
-            Event::Wander { node, turn } => self.wander(node, turn),
-            Event::Notice { node, incarnation, of, life } => {
-                if self.is_current(node, incarnation) {
-                    self.core.record(RowKind::Notice, node, of, number, || "down");
-                    self.dispatch(node, Input::Down(of, life))?;
-                }
+            Event::CallTimeout(id) => return self.time_out_call(id),
+            // Events of the network, the machines and the fault plan.
+            Event::Transit { from, to, msg, transit } => {
+                return self.in_transit(number, (from, to), msg, transit);
             }
+            Event::Sync { node, boot } => self.synced(node, boot)?,
+            Event::Wander { node, turn } => self.wander(node, turn),
+            Event::Fault(fault) => self.apply_fault(&fault)?,
+            Event::Step(step) => return self.take_step(*step),
         }
         self.core.cause = 0;
         Ok(true)
+    }
+
+    /// Takes [a step](Self::dispatch_as) in any world. All callers outside the calm loop share this copy.
+    #[inline(never)]
+    pub(crate) fn dispatch(&mut self, id: NodeId, input: Input<P>) -> Result<(), Error> {
+        self.dispatch_as::<false>(id, input)
+    }
+
+    /// Takes one step: node `id` handles the input that the current event has brought. Every call of an input handler
+    /// goes through this function. `CALM` leaves out the tests that cannot apply in a [calm](super::calm) world.
+    #[inline(always)] // the calm loop has a copy for each kind of input, in which no test of the kind remains
+    fn dispatch_as<const CALM: bool>(&mut self, id: NodeId, input: Input<P>) -> Result<(), Error> {
+        let (count, kind, starts) = (self.nodes.len() as u32, kind_of(&input), matches!(input, Input::Start));
+        let node = &mut self.nodes[id.index()];
+        // 1. Admit the input. A paused node keeps it for later, and a node that is down loses it.
+        if !CALM && node.machine.paused && !node.machine.remote && node.takes_inputs() {
+            self.hold_until_resume(id, input);
+            return Ok(());
+        }
+        let Some(state) = &mut node.state else { return Ok(()) };
+        let (resumed_at, backlog) = node.machine.resumed;
+        let overtakes = !CALM && self.core.now == resumed_at && (1..backlog).contains(&self.core.cause);
+        if overtakes && !starts {
+            // It is due at the instant of the resume, and must not overtake the inputs that the pause held.
+            self.core.requeue(id, node.machine.incarnation, input);
+            return Ok(());
+        }
+        // 2. Count the input and hash it into the fingerprints, before the handler consumes it.
+        let step = (!CALM && self.core.records_steps()).then(|| self.core.begin_step(id, &input));
+        self.core.count(id, |metrics| metrics.events += 1);
+        self.last_node = Some(id);
+        self.core.count_input::<CALM>(id, &input);
+        let mut both = HasherPair(self.fingerprint, node.fingerprint);
+        (self.core.now, id).hash(&mut both);
+        hash_input(&input, &mut both);
+        HasherPair(self.fingerprint, node.fingerprint) = both;
+        // 3. Call the handler, unless it runs outside the world. It sees only its node's clock and disk. The port
+        // turns its messages and timers into later events, and holds back the outputs that follow an unsynced write.
+        if !CALM && node.machine.external {
+            self.hand_off(id, input);
+            return self.check_limits(id, 0, kind);
+        }
+        let now = if CALM { Clock::default() } else { node.machine.clock }.reading(self.core.now);
+        let (rows, earlier_writes) = (self.core.trace.recorded(), self.core.metrics.writes);
+        let (core, machine) = (&mut self.core, &mut node.machine);
+        let mut port = Port { id, core, machine, count, effects: 0, is_calm: CALM };
+        let writes = Cell::new(0);
+        let counted = (CALM || port.needs_no_undo()).then_some(&writes);
+        if const { P::CARRIERS.is_some() } && port.core.joined.is_some() {
+            if !port.handle_in_part((state, &mut node.content), now, counted, input)? {
+                return self.check_limits(id, 0, kind); // a monitor would read the node's previous step again
+            }
+        } else {
+            let cx = &mut Cx::new(id, now, &mut node.content, &mut port).count_writes(counted);
+            call_handler(state, cx, input);
+        }
+        // 4. Start a sync for the new writes. Its end is a later event, which releases the held outputs.
+        let effects = port.end_handler::<CALM>(writes.get(), step.is_some());
+        // 5. Record the node's role and state, because plots never repeat a run.
+        match state.role_changes() {
+            RoleChanges::AtStart if !starts => {}
+            RoleChanges::WithNotes if !starts && self.core.trace.recorded() == rows => {}
+            _ => self.record_role(id),
+        }
+        if starts {
+            self.record_state(id);
+        } else if P::TRACES_DETAILS && self.core.states.tracks(id) && self.core.trace.summary() {
+            let has_written = self.core.metrics.writes != earlier_writes;
+            self.read_state(id, Some(Handled { rows, has_written }));
+        }
+        if let Some(step) = step {
+            self.core.mark_changes(step);
+        }
+        // 6. Stop a runaway simulation, and notify the node if it has begun to watch one that is already down.
+        self.check_limits(id, effects, kind)?;
+        if self.core.watchers.has_new() {
+            self.notify_new_watchers();
+        }
+        // 7. Check the invariants last, so that the records include the step that violates one.
+        if !CALM && self.watch.is_some() { self.check_invariants(id, StepKind::Handler) } else { Ok(()) }
+    }
+
+    #[inline(always)] // a part of `execute`
+    fn timer<const CALM: bool>(
+        &mut self,
+        at: Time,
+        number: u64,
+        node: NodeId,
+        timer: P::Timer,
+    ) -> Result<bool, Error> {
+        match self.nodes[node.index()].machine.timers.on_entry_popped(&timer, at, number) {
+            Due::Stale => Ok(false),
+            Due::Later(at, number) => {
+                self.core.queue.push_numbered(at, number, Event::Timer { node, timer });
+                Ok(false)
+            }
+            Due::Now if CALM => self.dispatch_as::<CALM>(node, Input::Timer(timer)).map(|()| true),
+            Due::Now => self.dispatch(node, Input::Timer(timer)).map(|()| true),
+        }
     }
 
     /// Handles an input whose service time has passed.
@@ -269,24 +376,6 @@ impl<P: Protocol> World<P> {
             self.core.row(RowKind::Deliver, to, sender, number, label(&msg));
         }
         self.serve(to, Input::Message(sender, msg), lasted)
-    }
-
-    #[inline(always)] // a part of `execute`
-    fn timer<const CALM: bool>(
-        &mut self,
-        at: Time,
-        number: u64,
-        node: NodeId,
-        timer: P::Timer,
-    ) -> Result<bool, Error> {
-        match self.nodes[node.index()].machine.timers.on_entry_popped(&timer, at, number) {
-            Due::Stale => Ok(false),
-            Due::Later(at, number) => {
-                self.core.queue.push_numbered(at, number, Event::Timer { node, timer });
-                Ok(false)
-            }
-            Due::Now => self.dispatch_in::<CALM>(node, Input::Timer(timer)).map(|()| true),
-        }
     }
 
     /// Completes a disk sync, even if the process that requested it has crashed.
@@ -373,83 +462,6 @@ impl<P: Protocol> World<P> {
             return Ok(());
         }
         self.serve(node, Input::Call(op, call), 0)
-    }
-
-    /// Calls the handler for `input`. The input is dropped if the node is down, and queued if it is paused.
-    #[inline(never)]
-    pub(crate) fn dispatch(&mut self, id: NodeId, input: Input<P>) -> Result<(), Error> {
-        self.dispatch_as::<false>(id, input)
-    }
-
-    /// Like [`dispatch`](Self::dispatch). In a calm world it is inlined, so that no test of the input's kind remains.
-    #[inline(always)]
-    fn dispatch_in<const CALM: bool>(&mut self, id: NodeId, input: Input<P>) -> Result<(), Error> {
-        if CALM { self.dispatch_as::<true>(id, input) } else { self.dispatch(id, input) }
-    }
-
-    /// Every call of an input handler goes through this function.
-    #[inline(always)]
-    fn dispatch_as<const CALM: bool>(&mut self, id: NodeId, input: Input<P>) -> Result<(), Error> {
-        let (count, kind, starts) = (self.nodes.len() as u32, kind_of(&input), matches!(input, Input::Start));
-        let node = &mut self.nodes[id.index()];
-        if !CALM && node.machine.paused && !node.machine.remote && node.takes_inputs() {
-            self.hold_until_resume(id, input);
-            return Ok(());
-        }
-        let Some(state) = &mut node.state else { return Ok(()) };
-        let (resumed_at, backlog) = node.machine.resumed;
-        let overtakes = !CALM && self.core.now == resumed_at && (1..backlog).contains(&self.core.cause);
-        if overtakes && !starts {
-            // It is due at the instant of the resume, and must not overtake the inputs that the pause held.
-            self.core.requeue(id, node.machine.incarnation, input);
-            return Ok(());
-        }
-        let step = (!CALM && self.core.records_steps()).then(|| self.core.begin_step(id, &input));
-        self.core.count(id, |metrics| metrics.events += 1);
-        self.last_node = Some(id);
-        self.core.count_input::<CALM>(id, &input);
-        let mut both = HasherPair(self.fingerprint, node.fingerprint);
-        (self.core.now, id).hash(&mut both);
-        hash_input(&input, &mut both);
-        HasherPair(self.fingerprint, node.fingerprint) = both;
-        if !CALM && node.machine.external {
-            self.hand_off(id, input);
-            return self.check_limits(id, 0, kind);
-        }
-        let now = if CALM { Clock::default() } else { node.machine.clock }.reading(self.core.now);
-        let (rows, earlier_writes) = (self.core.trace.recorded(), self.core.metrics.writes);
-        let (core, machine) = (&mut self.core, &mut node.machine);
-        let mut port = Port { id, core, machine, count, effects: 0, is_calm: CALM };
-        let writes = Cell::new(0);
-        let counted = (CALM || port.needs_no_undo()).then_some(&writes);
-        if const { P::CARRIERS.is_some() } && port.core.joined.is_some() {
-            if !port.handle_in_part((state, &mut node.content), now, counted, input)? {
-                return self.check_limits(id, 0, kind); // a monitor would read the node's previous step again
-            }
-        } else {
-            let cx = &mut Cx::new(id, now, &mut node.content, &mut port).count_writes(counted);
-            call_handler(state, cx, input);
-        }
-        let effects = port.end_handler::<CALM>(writes.get(), step.is_some());
-        match state.role_changes() {
-            RoleChanges::AtStart if !starts => {}
-            RoleChanges::WithNotes if !starts && self.core.trace.recorded() == rows => {}
-            _ => self.record_role(id),
-        }
-        if starts {
-            self.record_state(id);
-        } else if P::TRACES_DETAILS && self.core.states.tracks(id) && self.core.trace.summary() {
-            let has_written = self.core.metrics.writes != earlier_writes;
-            self.read_state(id, Some(Handled { rows, has_written }));
-        }
-        if let Some(step) = step {
-            self.core.mark_changes(step);
-        }
-        self.check_limits(id, effects, kind)?;
-        if self.core.watchers.has_new() {
-            self.notify_new_watchers();
-        }
-        if !CALM && self.watch.is_some() { self.check_invariants(id, StepKind::Handler) } else { Ok(()) }
     }
 
     #[cold]
