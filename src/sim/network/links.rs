@@ -274,10 +274,25 @@ impl Links {
 
     /// Returns `true` if each message arrives once, after a delay that depends only on its link.
     pub(crate) fn is_calm(&self) -> bool {
-        let network = &self.network;
-        (self.cut.is_empty() && self.fronts.is_empty() && self.told.is_empty())
-            && [network.loss, network.duplicate] == [Probability::NEVER; 2]
-            && !(network.fifo || network.needs_sizes())
+        // A calm message uses the same hosts and random streams, and queues for no bandwidth.
+        let Self { network, cut, fronts, told, hosts: _, seed: _, used: _, backbone_until: _ } = self;
+        let Network {
+            loss,
+            duplicate,
+            fifo,
+            // `needs_sizes` tests these.
+            bandwidth: _,
+            interface: _,
+            backbone: _,
+            count_bytes: _,
+            // These apply to calm messages too.
+            latency: _,
+            places: _,
+            count_kinds: _,
+        } = network;
+        (cut.is_empty() && fronts.is_empty() && told.is_empty())
+            && [*loss, *duplicate] == [Probability::NEVER; 2]
+            && !(*fifo || network.needs_sizes())
     }
 
     /// Draws the delay of a message between two machines while the links are [calm](Self::is_calm).

@@ -2,40 +2,142 @@
 //!
 //! The event loop tests that once, and then executes events with the parameter `CALM`, which leaves out the tests for
 //! each message. That saves a tenth of the instructions of a pool or of Raft, and leaves the same world behind.
+//!
+//! Each `is_calm` names all fields of its type, without `..`, so a new field does not compile until it is considered.
+//! Test it if code that `CALM` or [`Core::send_calm`] skips depends on it. Otherwise ignore it, and give the reason.
 use std::mem;
 
+use crate::machine::node::{Machine, Processor};
+use crate::world::joining::parts::Joined;
 use crate::world::{Core, Event, World};
-use crate::{Clock, Node, NodeId, Protocol};
+use crate::{Clock, DiskModel, Node, NodeId, Protocol, Time};
 
 impl<P: Protocol> World<P> {
     /// Returns `true` if the world is calm. Only a call from outside or [`ends_calm`] ends that. Takes O(n) time.
-    pub(crate) fn is_calm(&self) -> bool {
-        let core = &self.core;
-        let is_calm = |(Node { machine, .. }, id): (&Node<P>, u32)| {
-            !(machine.paused || machine.external || machine.remote || machine.starts_on_resume)
-                && (machine.omissions.is_empty()
-                    && machine.lies.is_empty()
-                    && machine.clock == Clock::default())
-                && (machine.resumed.1 == 0 || machine.resumed.0 < core.now)
-                && (machine.processor.extra == 0 && machine.processor.free_at <= core.now)
-                && machine.disk.is_calm(core.disk_of(NodeId(id)))
-        };
-        !(core.trace.full() || core.collecting || self.watch.is_some())
-            && (core.inputs.is_none() && core.activity.is_none() && core.scheduled.is_none())
-            && (self.service.is_none() && self.services.is_empty())
-            && self.parts().iter().all(|part| part.services.is_empty())
-            && core.links.is_calm()
-            && self.nodes.iter().zip(0..).all(is_calm)
+    pub(super) fn is_calm(&self) -> bool {
+        let Self {
+            core,
+            nodes,
+            service,
+            services,
+            watch,
+            // No loop starts while one of these is set.
+            manual: _,
+            violation: _,
+            // Both loops treat these alike.
+            seed: _,
+            fingerprint: _,
+            last_node: _,
+            at_this_instant: _,
+            // Only faults and external nodes use these.
+            struck: _,
+            handoffs: _,
+            remote_roles: _,
+        } = self;
+        (service.is_none() && services.is_empty() && watch.is_none() && core.is_calm())
+            && nodes.iter().zip(0..).all(|(node, id)| {
+                // Both loops test whether the node is up, and treat its state and disk contents alike.
+                let Node { machine, state: _, content: _, spawned: _, name: _, fingerprint: _ } = node;
+                machine.is_calm(core.now, core.disk_of(NodeId(id)))
+            })
+    }
+}
+
+impl<P: Protocol> Machine<P> {
+    fn is_calm(&self, now: Time, disk_model: &DiskModel) -> bool {
+        let Self {
+            paused,
+            starts_on_resume,
+            resumed: (resumed_at, backlog),
+            external,
+            remote,
+            clock,
+            omissions,
+            lies,
+            disk,
+            // The other fields of a processor matter only for inputs that have a service time.
+            processor: Processor { free_at, extra, factor: _, rng: _, lasted: _, backlog: _ },
+            // Messages and requests to a node that is down take the general path.
+            down: _,
+            killed: _,
+            // Both loops treat these alike.
+            incarnation: _,
+            first_start: _,
+            timers: _,
+            timer_rng: _,
+            rng: _,
+            isolated: _,
+            // These matter only with a pause, a cut, an omission or a limit of bandwidth.
+            boots_paused: _,
+            waiting: _,
+            always_reachable: _,
+            interface: _,
+            // These act through an event that ends the calm.
+            wander: _,
+            clock_rng: _,
+        } = self;
+        !(*paused || *starts_on_resume || *external || *remote)
+            && (omissions.is_empty() && lies.is_empty() && *clock == Clock::default())
+            && (*backlog == 0 || *resumed_at < now)
+            && (*extra == 0 && *free_at <= now)
+            && disk.is_calm(disk_model)
     }
 }
 
 /// Returns `true` if an event may make a calm world faulty.
 #[inline(always)]
 pub(super) fn ends_calm<P: Protocol>(event: &Event<P>) -> bool {
-    matches!(event, Event::Fault(_) | Event::Step(_) | Event::Wander { .. })
+    match event {
+        Event::Fault(_) | Event::Step(_) | Event::Wander { .. } => true,
+        // A handler can cause a fault only by queueing one of the events above.
+        Event::Arrive { .. } | Event::Transit { .. } | Event::Loopback { .. } | Event::Local { .. } => false,
+        Event::Call { .. } | Event::Next { .. } | Event::CallTimeout(_) | Event::Served { .. } => false,
+        Event::Start { .. } | Event::Timer { .. } | Event::Sync { .. } | Event::Notice { .. } => false,
+    }
 }
 
 impl<P: Protocol> Core<P> {
+    fn is_calm(&self) -> bool {
+        let Self {
+            links,
+            trace,
+            collecting,
+            inputs,
+            activity,
+            scheduled,
+            // These are tested through `joined()` and `disk_of()`.
+            joined: _,
+            disk_model: _,
+            // Both loops treat these alike.
+            now: _,
+            cause: _,
+            queue: _,
+            limits: _,
+            script: _,
+            watchers: _,
+            expired: _,
+            loads: _,
+            abandoned: _,
+            refusals: _,
+            first_unanswered: _,
+            history: _,
+            completed: _,
+            metrics: _,
+            node_load: _,
+            states: _,
+            // These matter only with a monitor, a full trace, a limit of bandwidth, a fault or a varied disk.
+            collected: _,
+            payloads: _,
+            transits: _,
+            lasted: _,
+            fault_log: _,
+            shortest_timer: _,
+        } = self;
+        !(trace.full() || *collecting)
+            && (inputs.is_none() && activity.is_none() && scheduled.is_none())
+            && (links.is_calm() && self.joined().is_none_or(Joined::is_calm))
+    }
+
     /// Like [`transmit`](Self::transmit), in a calm world and to another node that exists.
     #[inline(never)]
     pub(super) fn send_calm(&mut self, from: NodeId, to: NodeId, msg: P::Msg) {
