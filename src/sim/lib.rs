@@ -83,9 +83,10 @@ pub use world::{
     Restored, Service, Trial, World, WorldSnapshot, cancellable_trials, trials, with_node_names,
 };
 
-// The details for pictures and the parts of joined worlds, which only the built-in protocols and the bindings use.
+// Items that only the workspace's own crates use, such as the details for pictures and the parts of joined worlds.
 #[doc(hidden)]
 pub use {
+    interface::monitor::broken,
     recorders::history::OpRef,
     recorders::payloads::Payloads,
     recorders::states::{StateRecorder, States, TracedState},

@@ -8,9 +8,3 @@ mod raft;
 
 pub use paxos::{PaxosChecker, PaxosReport};
 pub use raft::{RaftChecker, RaftEntry, RaftReport};
-
-use distlab_sim::Broken;
-
-fn broken(invariant: &'static str, detail: String) -> Broken {
-    Broken { invariant: invariant.into(), detail }
-}

@@ -1,8 +1,6 @@
 //! The safety properties of Paxos (Lamport 2001), for any number of instances.
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Broken, Ghost, NodeId, SortedMap, SortedSet, Value};
-
-use super::broken;
+use distlab_sim::{Broken, Ghost, NodeId, SortedMap, SortedSet, Value, broken};
 
 /// The changes of a node's state in one step.
 #[derive(Clone, Debug, Default)]

@@ -1,8 +1,6 @@
 //! The safety properties of Raft: Figure 3 of Ongaro and Ousterhout (2014), and one vote per term.
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Broken, Ghost, NodeId, SortedMap, Value};
-
-use super::broken;
+use distlab_sim::{Broken, Ghost, NodeId, SortedMap, Value, broken};
 
 /// An entry of a log.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use distlab_components::locks::{Mode, Recent, WaitGraph};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Broken, NodeId, SortedMap, Step, StepKind, View};
+use distlab_sim::{Broken, NodeId, SortedMap, Step, StepKind, View, broken};
 
 use super::Node;
 use super::config::{Config, Control, Deadlock};
@@ -253,8 +253,4 @@ fn check_versions(
 
 fn format_txn(txn: TxnId) -> String {
     format!("transaction {} of {:?} (attempt {})", txn.age, txn.client, txn.attempt)
-}
-
-fn broken(invariant: &'static str, detail: String) -> Broken {
-    Broken { invariant: invariant.into(), detail }
 }

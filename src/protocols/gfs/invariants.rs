@@ -18,7 +18,7 @@
 
 use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Broken, Ghost, NodeId, NodeView, SortedMap, Step, StepKind, View};
+use distlab_sim::{Broken, Ghost, NodeId, NodeView, SortedMap, Step, StepKind, View, broken};
 use smallvec::SmallVec;
 
 use super::client::AckedMutation;
@@ -395,8 +395,4 @@ fn check_lookup_response(view: &View<'_, Node>, master: &Master, report: &mut Ve
             report.push(broken("StaleNotServed", detail));
         }
     }
-}
-
-fn broken(invariant: &'static str, detail: String) -> Broken {
-    Broken { invariant: invariant.into(), detail }
 }

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Broken, Ghost, NodeId, NodeView, SortedMap, SortedSet, Step, StepKind, View};
+use distlab_sim::{Broken, Ghost, NodeId, NodeView, SortedMap, SortedSet, Step, StepKind, View, broken};
 
 use super::hashed::StoredOutputs;
 use super::job::MapOutputId;
@@ -257,8 +257,4 @@ fn master<'a>(view: &View<'a, Node>) -> Option<&'a gfs::Master> {
 fn on_disk(view: &View<'_, Node>, handle: gfs::Handle) -> Option<Content> {
     let all = view.nodes().filter_map(|(_, node)| node.disk.files.replicas.get(&handle));
     all.max_by_key(|it| it.version).map(|it| it.data.clone())
-}
-
-fn broken(invariant: &'static str, detail: String) -> Broken {
-    Broken { invariant: invariant.into(), detail }
 }

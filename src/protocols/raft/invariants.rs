@@ -24,7 +24,7 @@
 use std::sync::Arc;
 
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Broken, Chunked, Fingerprint, NodeId, SortedMap, Step, StepKind, View};
+use distlab_sim::{Broken, Chunked, Fingerprint, NodeId, SortedMap, Step, StepKind, View, broken};
 use smallvec::SmallVec;
 
 use super::config::ConfEffective;
@@ -458,10 +458,6 @@ impl Monitor {
 
 fn last_configuration(server: &Server) -> u64 {
     server.members.last().map_or(0, |it| it.index)
-}
-
-fn broken(invariant: &'static str, detail: String) -> Broken {
-    Broken { invariant: invariant.into(), detail }
 }
 
 fn incomplete(leader: NodeId, term: u64, index: u64) -> Broken {

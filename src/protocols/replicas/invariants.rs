@@ -16,7 +16,7 @@
 use distlab_components::answered::Session;
 use distlab_components::configuration::Member;
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Broken, Ghost, NodeId, SortedMap, SortedSet, Step, StepKind, View};
+use distlab_sim::{Broken, Ghost, NodeId, SortedMap, SortedSet, Step, StepKind, View, broken};
 
 use super::disk::NEVER;
 use super::{Client, Disk, Log, Node, PersistentState, Server, Write};
@@ -303,8 +303,4 @@ fn check_links(view: &View<'_, Node>, id: NodeId, server: &Server, report: &mut 
             report.push(broken("SentKept", detail));
         }
     }
-}
-
-fn broken(invariant: &'static str, detail: String) -> Broken {
-    Broken { invariant: invariant.into(), detail }
 }

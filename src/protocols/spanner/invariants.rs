@@ -17,7 +17,7 @@ use distlab_components::locks::Mode;
 use distlab_components::store::Op;
 use distlab_components::store::tablet::{End, Record, Stamp, Writes};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Broken, NodeId, NodeView, SortedMap, SortedSet, Step, StepKind, View};
+use distlab_sim::{Broken, NodeId, NodeView, SortedMap, SortedSet, Step, StepKind, View, broken};
 
 use super::{Disk, Node, Write};
 use crate::raft;
@@ -321,8 +321,4 @@ fn check_locks(
             report.push(broken("PreparedLocked", detail));
         }
     }
-}
-
-fn broken(invariant: &'static str, detail: String) -> Broken {
-    Broken { invariant: invariant.into(), detail }
 }

@@ -15,7 +15,7 @@ use distlab_components::commitment::{
     Decision, Key, Ledger, Locks, Open, Participants, Record, RecordedOutcome, Txn, Write,
 };
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Broken, NodeId, Protocol, SortedSet, Step, StepKind, View};
+use distlab_sim::{Broken, NodeId, Protocol, SortedSet, Step, StepKind, View, broken};
 
 use super::Node;
 use super::config::ClientConfig;
@@ -266,8 +266,4 @@ fn check_lock(id: NodeId, ledger: &Ledger, locks: &Locks, (key, txn): (&Key, Txn
 
 fn show(txn: Txn) -> String {
     format!("transaction {}", txn.named())
-}
-
-fn broken(invariant: &'static str, detail: String) -> Broken {
-    Broken { invariant: invariant.into(), detail }
 }

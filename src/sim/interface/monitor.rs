@@ -68,6 +68,11 @@ pub struct Broken {
     pub detail: String,
 }
 
+/// Returns a violation of a built-in invariant.
+pub fn broken(invariant: &'static str, detail: String) -> Broken {
+    Broken { invariant: invariant.into(), detail }
+}
+
 /// Checks a protocol's invariants incrementally, one step at a time, so that a check costs time proportional
 /// to the change and not to the whole state. A monitor also keeps history variables that the current state
 /// does not show, such as the leader of each term or the committed entries.
