@@ -77,10 +77,10 @@ impl Storage for Disk {
     fn apply(&mut self, write: Write) -> Write {
         match write {
             Write::Sent(item) => Write::Sent(push_or_pop(&mut self.sent, item)),
-            Write::Vote(vote, message) => Write::Vote(vote, replace(&mut self.votes, vote, message)),
-            Write::Accepted(id, message) => Write::Accepted(id, replace(&mut self.accepted, id, message)),
+            Write::Vote(vote, message) => Write::Vote(vote, self.votes.set(vote, message)),
+            Write::Accepted(id, message) => Write::Accepted(id, self.accepted.set(id, message)),
             Write::Delivered(item) => Write::Delivered(push_or_pop(&mut self.delivered, item)),
-            Write::Outbox(key, packet) => Write::Outbox(key, replace(&mut self.outbox, key, packet)),
+            Write::Outbox(key, packet) => Write::Outbox(key, self.outbox.set(key, packet)),
             Write::Raft(write) => Write::Raft(self.raft.apply(write)),
         }
     }
@@ -90,11 +90,4 @@ fn push_or_pop<T>(list: &mut Vec<T>, item: Option<T>) -> Option<T> {
     let Some(item) = item else { return list.pop() };
     list.push(item);
     None
-}
-
-fn replace<K: Ord, V>(map: &mut SortedMap<K, V>, key: K, value: Option<V>) -> Option<V> {
-    match value {
-        Some(value) => map.insert(key, value),
-        None => map.remove(&key),
-    }
 }

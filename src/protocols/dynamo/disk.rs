@@ -156,10 +156,7 @@ impl Storage for Disk {
             }
             Write::Hint(place, hint) => {
                 let hints = Arc::make_mut(&mut self.hints);
-                let before = match hint {
-                    Some(hint) => hints.insert(place.clone(), hint),
-                    None => hints.remove(&place),
-                };
+                let before = hints.set(place.clone(), hint);
                 Write::Hint(place, before)
             }
             Write::Change(mut it) => {

@@ -325,18 +325,12 @@ impl Storage for Disk {
         match write {
             Write::Files(write) => Write::Files(self.files.apply(write)),
             Write::Open(job, open) => {
-                let before = match open {
-                    Some(it) => self.open.insert(job, it),
-                    None => self.open.remove(&job),
-                };
+                let before = self.open.set(job, open);
                 Write::Open(job, before)
             }
             Write::Won(job, reduce, won) => {
                 let all = self.open.get_mut(&job).map(|it| &mut it.won);
-                let before = all.and_then(|all| match won {
-                    Some(it) => all.insert(reduce, it),
-                    None => all.remove(&reduce),
-                });
+                let before = all.and_then(|all| all.set(reduce, won));
                 Write::Won(job, reduce, before)
             }
             Write::Save(saved) => Write::Save(std::mem::replace(&mut self.saved, saved)),

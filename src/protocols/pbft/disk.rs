@@ -73,10 +73,7 @@ impl Storage for Disk {
             Write::View(new) => Write::View(std::mem::replace(&mut self.view, new)),
             Write::Stable(new) => Write::Stable(std::mem::replace(&mut self.stable, new)),
             Write::Slot(number, new) => {
-                let old = match new {
-                    Some(slot) => self.slots.insert(number, *slot),
-                    None => self.slots.remove(&number),
-                };
+                let old = self.slots.set(number, new.map(|slot| *slot));
                 Write::Slot(number, old.map(Box::new))
             }
         }

@@ -169,24 +169,24 @@ impl Storage for Disk {
                         std::mem::swap(&mut self.service, &mut it.service);
                     }
                     if let Some(known) = it.known.take() {
-                        it.known = Some(swap(&mut self.replies, run.key.client, known));
+                        it.known = Some(self.replies.set(run.key.client, known));
                     }
                     if let (Some(amendment), Some(known)) =
                         (&mut it.amended, self.replies.get_mut(&run.key.client))
                     {
                         known.amend(amendment);
                     }
-                    it.asked = swap(&mut self.asked, run.key, it.asked.take());
+                    it.asked = self.asked.set(run.key, it.asked.take());
                 }
                 Write::Run(run)
             }
             Write::Asks(mut it) => {
                 let (key, next, numbers) = &mut *it;
                 std::mem::swap(&mut self.next, next);
-                *numbers = swap(&mut self.asked, *key, numbers.take());
+                *numbers = self.asked.set(*key, numbers.take());
                 Write::Asks(it)
             }
-            Write::Fails(key, reply) => Write::Fails(key, swap(&mut self.failed, key, reply)),
+            Write::Fails(key, reply) => Write::Fails(key, self.failed.set(key, reply)),
         }
     }
 
@@ -194,13 +194,5 @@ impl Storage for Disk {
     /// writes.
     fn torn(write: &Write, below: &mut dyn FnMut(u32) -> u32) -> Option<Write> {
         Some(write.clone()).filter(|_| below(2) == 1)
-    }
-}
-
-/// Inserts `value`, or removes the entry if it is `None`. Returns the previous value.
-fn swap<K: Ord, V>(map: &mut SortedMap<K, V>, key: K, value: Option<V>) -> Option<V> {
-    match value {
-        Some(value) => map.insert(key, value),
-        None => map.remove(&key),
     }
 }

@@ -215,6 +215,14 @@ impl<K: Ord, V> SortedMap<K, V> {
             }
         }
     }
+    /// Inserts `value`, or removes the entry if it is `None`. Returns the previous value, which undoes the change.
+    #[doc(hidden)]
+    pub fn set(&mut self, key: K, value: Option<V>) -> Option<V> {
+        match value {
+            Some(value) => self.insert(key, value),
+            None => self.remove(&key),
+        }
+    }
 
     /// Iterates over the entries whose keys are in `range`. An inverted range is empty.
     pub fn range<Q: Ord + ?Sized, R: RangeBounds<Q>>(&self, range: R) -> Iter<'_, K, V>
