@@ -39,6 +39,8 @@ pub use samples::{Variant, samples, variants};
 pub use serde::de::Deserialize;
 use serde::de::DeserializeOwned;
 pub use serde::ser::Serialize;
+#[doc(hidden)]
+pub use token::put_number;
 pub use token::{Token, Tokens};
 pub use writer::{Scratch, Writer};
 #[doc(hidden)]

@@ -38,9 +38,9 @@ pub(super) struct Ancestry {
 
 /// Appends the log entry of one expanded state to `bytes`.
 pub(super) fn write_entry(bytes: &mut Vec<u8>, full: bool, ordinals: impl ExactSizeIterator<Item = u32>) {
-    write(bytes, (ordinals.len() as u64) << 1 | u64::from(full));
+    distlab_data::put_number(bytes, (ordinals.len() as u64) << 1 | u64::from(full));
     for ordinal in ordinals {
-        write(bytes, ordinal.into());
+        distlab_data::put_number(bytes, ordinal.into());
     }
 }
 
@@ -54,15 +54,6 @@ pub(super) fn ordinal_bytes(ordinal: u32) -> u64 {
 
 fn length(number: u64) -> u64 {
     (64 - (number | 1).leading_zeros()).div_ceil(7).into()
-}
-
-#[inline]
-fn write(bytes: &mut Vec<u8>, mut number: u64) {
-    while number >= 128 {
-        bytes.push(number as u8 | 128);
-        number >>= 7;
-    }
-    bytes.push(number as u8);
 }
 
 fn read(bytes: &[u8], at: &mut usize) -> u64 {

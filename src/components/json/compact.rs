@@ -100,12 +100,8 @@ fn read(bytes: &mut &[u8], depth: &mut u32) -> Read<Json> {
 }
 
 /// Appends an unsigned LEB128 varint: seven bits per byte, least significant first.
-pub fn write_size(mut it: u64, out: &mut Vec<u8>) {
-    while it >= 128 {
-        out.push(it as u8 | 128);
-        it >>= 7;
-    }
-    out.push(it as u8);
+pub fn write_size(it: u64, out: &mut Vec<u8>) {
+    distlab_data::put_number(out, it);
 }
 
 /// Decodes a varint written by [`write_size`], and advances past it.

@@ -555,12 +555,8 @@ impl Writer<'_> {
         self.varint(len as u64);
     }
 
-    fn varint(&mut self, mut it: u64) {
-        while it >= 0x80 {
-            self.out.push(it as u8 | 0x80);
-            it >>= 7;
-        }
-        self.out.push(it as u8);
+    fn varint(&mut self, it: u64) {
+        distlab_data::put_number(&mut self.out, it);
     }
 }
 

@@ -1,10 +1,9 @@
 //! The log of all responses that goroutines written in Python have received. Replaying it restores their
 //! state.
-use distlab_data::{Deserialize, Serialize};
+use distlab_components::json::read_size;
+use distlab_data::{Deserialize, Serialize, put_number};
 use distlab_go::runtime::{HostRequest, HostValue, Response};
 use distlab_sim::Fingerprint;
-
-use super::steps::{read_varint, write_varint};
 
 /// The responses of a whole program, encoded in a few bytes each.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,7 +42,7 @@ impl Log {
     pub fn push(&mut self, number: u32, key: Option<u64>, answer: &Response, check: u8) {
         let begin = self.bytes.len();
         self.bytes.extend([0, check]);
-        write_varint(&mut self.bytes, number.into());
+        put_number(&mut self.bytes, number.into());
         let mut parts = 0;
         if let Some(key) = key {
             parts |= FIRST;
@@ -51,17 +50,17 @@ impl Log {
         }
         if answer.number != 0 {
             parts |= NUMBER;
-            write_varint(&mut self.bytes, answer.number as u64);
+            put_number(&mut self.bytes, answer.number as u64);
         }
         match &answer.value {
             HostValue::Nothing => {}
             HostValue::Int(number) => {
                 parts |= INT;
-                write_varint(&mut self.bytes, (number << 1 ^ number >> 63) as u64);
+                put_number(&mut self.bytes, (number << 1 ^ number >> 63) as u64);
             }
             HostValue::Data(data) => {
                 parts |= DATA;
-                write_varint(&mut self.bytes, data.len() as u64);
+                put_number(&mut self.bytes, data.len() as u64);
                 self.bytes.extend(&**data);
             }
         }
@@ -78,17 +77,17 @@ impl Log {
 
 fn entry(rest: &mut &[u8]) -> Option<Entry> {
     let [parts, check] = chunk(rest)?;
-    let number = read_varint(rest)? as u32;
+    let number = read_size(rest).ok()? as u32;
     let key = if parts & FIRST > 0 { Some(u64::from_le_bytes(chunk(rest)?)) } else { None };
-    let count = if parts & NUMBER > 0 { read_varint(rest)? as i64 } else { 0 };
+    let count = if parts & NUMBER > 0 { read_size(rest).ok()? as i64 } else { 0 };
     let value = match parts & (INT | DATA) {
         0 => HostValue::Nothing,
         INT => {
-            let zigzag = read_varint(rest)?;
+            let zigzag = read_size(rest).ok()?;
             HostValue::Int((zigzag >> 1) as i64 ^ -((zigzag & 1) as i64))
         }
         _ => {
-            let length = read_varint(rest)? as usize;
+            let length = read_size(rest).ok()? as usize;
             let (data, others) = rest.split_at_checked(length)?;
             *rest = others;
             HostValue::Data(data.into())
