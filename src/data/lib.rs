@@ -46,6 +46,12 @@ pub use writer::{Scratch, Writer};
 #[doc(hidden)]
 pub use {NameTable as Known, Scratch as Desk, Selection as Parts, read_from as take, side_table as aside};
 
+/// Returns `true`, as the default of a saved flag.
+#[doc(hidden)]
+pub fn yes() -> bool {
+    true
+}
+
 /// Serializes `value` to bytes.
 ///
 /// # Errors

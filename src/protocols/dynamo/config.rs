@@ -17,7 +17,7 @@ pub struct Config {
     /// The default quorum sizes. A request can override them.
     pub quorum: Quorum,
     /// Whether quorums are sloppy: substitutes for unreachable owners count toward R and W.
-    #[serde(default = "yes")]
+    #[serde(default = "distlab_data::yes")]
     pub sloppy: bool,
     /// The policy that chooses the nodes that store hints.
     #[serde(default)]
@@ -56,10 +56,6 @@ pub struct Config {
     /// The deliberate bug that servers have, if any. Mutants test the checkers.
     #[serde(default)]
     pub mutant: Option<Mutant>,
-}
-
-fn yes() -> bool {
-    true
 }
 
 /// The quorum sizes of a request.

@@ -19,7 +19,7 @@ pub struct Config {
     pub heartbeat: Time,
     /// Whether a new leader appends a no-op entry, so that it can commit entries of earlier terms without
     /// waiting for a command.
-    #[serde(default = "yes")]
+    #[serde(default = "distlab_data::yes")]
     pub noop: bool,
     /// Maximum number of entries in one AppendEntries.
     #[serde(default = "max_entries")]
@@ -31,7 +31,7 @@ pub struct Config {
     #[serde(default)]
     pub machine: MachineKind,
     /// Whether duplicate client commands are detected and get their cached result.
-    #[serde(default = "yes")]
+    #[serde(default = "distlab_data::yes")]
     pub sessions: bool,
     /// A deliberate bug to enable, for testing the checkers.
     #[serde(default)]
@@ -208,9 +208,6 @@ fn heartbeat() -> Time {
 }
 fn retry() -> Span {
     Span { min: 100 * MILLISECOND, max: 200 * MILLISECOND }
-}
-fn yes() -> bool {
-    true
 }
 fn max_entries() -> u32 {
     256

@@ -30,7 +30,7 @@ pub struct Config {
     #[serde(default)]
     pub acks: Acks,
     /// Whether a sequencer orders the requests of active replication.
-    #[serde(default = "yes")]
+    #[serde(default = "distlab_data::yes")]
     pub ordered: bool,
     /// The check by which a server makes sure that it has not been replaced before it serves a read.
     #[serde(default)]
@@ -49,10 +49,6 @@ pub struct Config {
     /// A deliberate bug to enable, for testing the checkers.
     #[serde(default)]
     pub mutant: Option<Mutant>,
-}
-
-fn yes() -> bool {
-    true
 }
 
 /// The content that is forwarded to downstream servers.

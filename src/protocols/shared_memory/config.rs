@@ -24,7 +24,7 @@ pub struct Config {
     pub locks: Vec<Arc<str>>,
     /// Whether a lock carries all write notices that its last holder had seen. Otherwise it carries only the
     /// writes made under that lock.
-    #[serde(default = "default_causal")]
+    #[serde(default = "distlab_data::yes")]
     pub causal: bool,
     /// The processing costs of received messages.
     #[serde(default)]
@@ -42,10 +42,6 @@ pub struct Config {
     /// A deliberate bug, for mutation testing.
     #[serde(default)]
     pub mutant: Option<Mutant>,
-}
-
-const fn default_causal() -> bool {
-    true
 }
 
 const fn default_limit() -> u64 {

@@ -33,7 +33,7 @@ pub struct Config {
     #[serde(default = "heartbeat")]
     pub heartbeat: Time,
     /// Whether nodes wait until a timestamp is guaranteed to have passed before they expose a commit.
-    #[serde(default = "yes")]
+    #[serde(default = "distlab_data::yes")]
     pub commit_wait: bool,
     /// The time for which overwritten versions are kept.
     #[serde(default = "keep")]
@@ -130,9 +130,6 @@ fn lease() -> Time {
 }
 fn heartbeat() -> Time {
     50 * MILLISECOND
-}
-fn yes() -> bool {
-    true
 }
 fn keep() -> Time {
     3_600 * SECOND

@@ -37,7 +37,7 @@ pub enum Fault {
         node: NodeId,
         /// Whether the machine loses power. If `false`, only the process crashes: the operating system keeps
         /// flushing its writes, and they are lost only if power fails before the flush completes.
-        #[serde(default = "yes")]
+        #[serde(default = "distlab_data::yes")]
         lose_unsynced: bool,
         /// Whether part of the first lost write may reach the disk (a torn write).
         #[serde(default)]
@@ -251,10 +251,6 @@ impl Weather {
     pub fn is_calm(&self) -> bool {
         *self == Self::default()
     }
-}
-
-fn yes() -> bool {
-    true
 }
 
 fn always() -> Probability {

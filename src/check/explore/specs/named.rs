@@ -65,7 +65,7 @@ pub enum Named {
         /// Maximum number of messages in flight, and of acknowledgements in flight: 1 to 4.
         under_way: u8,
         /// Whether the channels can lose messages and acknowledgements.
-        #[serde(default = "yes")]
+        #[serde(default = "distlab_data::yes")]
         loss: bool,
         /// The deliberate bug, if any.
         #[serde(default)]
@@ -95,10 +95,6 @@ pub enum Named {
         #[serde(default)]
         arbiter: primary_backup::Arbiter,
     },
-}
-
-fn yes() -> bool {
-    true
 }
 
 /// An operation that is generic over the type of a specification.
