@@ -453,20 +453,7 @@ struct Saved {
 impl TryFrom<Saved> for Generator {
     type Error = Invalid;
     fn try_from(saved: Saved) -> Result<Self, Invalid> {
-        let Saved {
-            workload,
-            times,
-            requests,
-            keys,
-            arrivals,
-            next_value,
-            commanded,
-            schedule,
-            expected,
-            row,
-            value_size,
-            kv,
-        } = saved;
+        let Saved { workload, keys, schedule, expected, kv, .. } = saved;
         workload.check_with(&kv.as_ref().map(|state| state.mix).unwrap_or_default())?;
         if schedule.is_some() && matches!(workload.arrivals, Arrivals::Closed { .. }) {
             return Err(Invalid::new("arrivals", "closed", "an open loop, with a changing rate or a trace"));
@@ -480,53 +467,39 @@ impl TryFrom<Saved> for Generator {
         let request = Request { kind: Access::Read, key, others, value: Value::Null, count: 1 };
         Ok(Self {
             workload,
-            times,
-            requests,
+            times: saved.times,
+            requests: saved.requests,
             kinds,
             keys,
-            arrivals,
-            next_value,
-            commanded,
+            arrivals: saved.arrivals,
+            next_value: saved.next_value,
+            commanded: saved.commanded,
             request,
             timetable,
             expected,
-            row,
-            value_size,
+            row: saved.row,
+            value_size: saved.value_size,
             kv,
         })
     }
 }
 
 impl From<Generator> for Saved {
-    fn from(it: Generator) -> Self {
-        let Generator {
-            workload,
-            times,
-            requests,
-            keys,
-            arrivals,
-            next_value,
-            commanded,
-            expected,
-            row,
-            value_size,
-            kv,
-            ..
-        } = it;
-        let (keys, schedule) = (keys.position(), it.timetable.map(|it| it.schedule));
+    fn from(generator: Generator) -> Self {
+        let (keys, schedule) = (generator.keys.position(), generator.timetable.map(|it| it.schedule));
         Self {
-            workload,
-            times,
-            requests,
+            workload: generator.workload,
+            times: generator.times,
+            requests: generator.requests,
             keys,
-            arrivals,
-            next_value,
-            commanded,
+            arrivals: generator.arrivals,
+            next_value: generator.next_value,
+            commanded: generator.commanded,
             schedule,
-            expected,
-            row,
-            value_size,
-            kv,
+            expected: generator.expected,
+            row: generator.row,
+            value_size: generator.value_size,
+            kv: generator.kv,
         }
     }
 }
