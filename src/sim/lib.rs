@@ -91,6 +91,7 @@ pub use {
     recorders::payloads::Payloads,
     recorders::states::{StateRecorder, States, TracedState},
     recorders::steps::{Steps, TracedStep, Trigger},
+    values::bytes::BytesVisitor,
     world::{Activity, TimerKind, WorldPart, size_of_message},
 };
 

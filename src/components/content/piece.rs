@@ -4,7 +4,7 @@ use std::fmt;
 use std::ops::Range;
 use std::sync::OnceLock;
 
-use serde::de::{SeqAccess, Visitor};
+use distlab_sim::BytesVisitor;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::digest::{BLOCK, Digest};
@@ -87,24 +87,7 @@ impl Serialize for Piece {
 
 impl<'de> Deserialize<'de> for Piece {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Any;
-        impl<'de> Visitor<'de> for Any {
-            type Value = Piece;
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("bytes")
-            }
-            fn visit_bytes<E>(self, bytes: &[u8]) -> Result<Piece, E> {
-                Ok(Piece::new(bytes.to_vec()))
-            }
-            fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Piece, A::Error> {
-                let mut bytes = Vec::new();
-                while let Some(byte) = items.next_element::<u8>()? {
-                    bytes.push(byte);
-                }
-                Ok(Piece::new(bytes))
-            }
-        }
-        deserializer.deserialize_bytes(Any)
+        deserializer.deserialize_bytes(BytesVisitor::<Vec<u8>>::default()).map(Self::new)
     }
 }
 

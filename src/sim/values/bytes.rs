@@ -1,5 +1,6 @@
 //! Immutable byte strings for messages and disks.
 use std::fmt;
+use std::marker::PhantomData;
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -38,24 +39,28 @@ impl Serialize for Bytes {
 }
 impl<'de> Deserialize<'de> for Bytes {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct BytesVisitor;
-        impl<'de> Visitor<'de> for BytesVisitor {
-            type Value = Bytes;
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("bytes")
-            }
-            fn visit_bytes<E>(self, bytes: &[u8]) -> Result<Bytes, E> {
-                Ok(bytes.into())
-            }
-            fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Bytes, A::Error> {
-                let mut bytes = Vec::new();
-                while let Some(byte) = items.next_element::<u8>()? {
-                    bytes.push(byte);
-                }
-                Ok(bytes.into())
-            }
+        deserializer.deserialize_bytes(BytesVisitor::<Self>::default())
+    }
+}
+
+/// Reads bytes, or a list of them, into a buffer of type `T`.
+#[derive(Default)]
+pub struct BytesVisitor<T>(PhantomData<T>);
+
+impl<'de, T: From<Vec<u8>> + for<'a> From<&'a [u8]>> Visitor<'de> for BytesVisitor<T> {
+    type Value = T;
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("bytes")
+    }
+    fn visit_bytes<E>(self, bytes: &[u8]) -> Result<T, E> {
+        Ok(bytes.into())
+    }
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<T, A::Error> {
+        let mut bytes = Vec::new();
+        while let Some(byte) = items.next_element::<u8>()? {
+            bytes.push(byte);
         }
-        deserializer.deserialize_bytes(BytesVisitor)
+        Ok(bytes.into())
     }
 }
 
