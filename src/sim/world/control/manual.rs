@@ -3,7 +3,6 @@ use crate::error::Error;
 use crate::network::transfer::{Stage, Transit};
 use crate::recorders::trace::RowKind;
 use crate::values::label::label;
-use crate::world::event_loop::port::Port;
 use crate::world::{Event, World};
 use crate::{Input, NodeId, OpId, Protocol, Span, StepKind, Time};
 
@@ -236,7 +235,6 @@ impl<P: Protocol> World<P> {
     /// Returns [`Error::UnknownNode`] if a node does not exist, [`Error::Node`] if the node is down, and
     /// [`Error::Invariant`] if an invariant is violated.
     pub fn fire(&mut self, node: NodeId, timer: &P::Timer) -> Result<(), Error> {
-        self.check_node(node)?;
         self.ensure_up(node)?;
         self.cancel_timer(node, timer);
         self.core.cause = self.core.queue.number();
@@ -250,12 +248,9 @@ impl<P: Protocol> World<P> {
     /// # Errors
     /// Returns [`Error::UnknownNode`] if a node does not exist, and [`Error::Node`] if the node is down.
     pub fn arm(&mut self, id: NodeId, timer: P::Timer, span: Span) -> Result<(), Error> {
-        self.check_node(id)?;
         self.ensure_up(id)?;
         self.cancel_timer(id, &timer);
-        let count = self.nodes.len() as u32;
-        let machine = &mut self.nodes[id.index()].machine;
-        Port { id, core: &mut self.core, machine, count, effects: 0, is_calm: false }.set_timer(timer, span);
+        self.port(id).set_timer(timer, span);
         Ok(())
     }
 
@@ -264,7 +259,6 @@ impl<P: Protocol> World<P> {
     /// # Errors
     /// Returns [`Error::UnknownNode`] if a node does not exist, and [`Error::Node`] if the node is down.
     pub fn disarm(&mut self, id: NodeId, timer: &P::Timer) -> Result<(), Error> {
-        self.check_node(id)?;
         self.ensure_up(id)?;
         self.cancel_timer(id, timer);
         Ok(())
@@ -351,7 +345,6 @@ impl<P: Protocol> World<P> {
     /// Returns [`Error::UnknownNode`] if a node does not exist, [`Error::Node`] if the node is down, and
     /// [`Error::Invariant`] if an invariant is violated.
     pub fn edit(&mut self, id: NodeId, change: impl FnOnce(&mut P, &mut P::Disk)) -> Result<(), Error> {
-        self.check_node(id)?;
         self.ensure_up(id)?;
         let node = &mut self.nodes[id.index()];
         let state = node.state.as_mut().expect("the node is up");
@@ -414,16 +407,14 @@ impl<P: Protocol> World<P> {
     /// Releases the messages and replies that no longer wait for the node's disk, and starts a sync if one is
     /// needed.
     pub(crate) fn settle_disk(&mut self, id: NodeId) {
-        let count = self.nodes.len() as u32;
-        let node = &mut self.nodes[id.index()];
-        if node.is_up() {
-            Port { id, core: &mut self.core, machine: &mut node.machine, count, effects: 0, is_calm: false }
-                .settle();
+        if self.nodes[id.index()].is_up() {
+            self.port(id).settle();
             self.check_released_responses(id);
         }
     }
 
     fn ensure_up(&self, node: NodeId) -> Result<(), Error> {
+        self.check_node(node)?;
         if self.nodes[node.index()].is_up() { Ok(()) } else { Err(self.node_error(node, "it is down")) }
     }
 

@@ -7,7 +7,6 @@ use crate::network::transfer::Transits;
 use crate::recorders::node_load::Levels;
 use crate::recorders::trace::RowKind;
 use crate::values::label::label;
-use crate::world::event_loop::port::Port;
 use crate::world::{Event, World};
 use crate::{Input, NodeId, Protocol, Span};
 
@@ -107,7 +106,6 @@ impl<P: Protocol> World<P> {
         let waiting: Vec<u64> = self.core.queue.in_order().into_iter().filter_map(droppable).collect();
         waiting.into_iter().for_each(|id| drop(self.core.queue.remove(id)));
         self.core.transits = Transits::default();
-        let count = self.nodes.len() as u32;
         for (index, Restored { state, disk, timers }) in nodes.into_iter().enumerate() {
             let node = &mut self.nodes[index];
             node.machine.disk.reset();
@@ -121,8 +119,7 @@ impl<P: Protocol> World<P> {
             machine.processor.backlog.clear();
             let id = NodeId(index as u32);
             *self.core.node_load.levels(id, self.core.now) = Levels::default();
-            let mut port = Port { id, core: &mut self.core, machine, count, effects: 0, is_calm: false };
-            timers.into_iter().for_each(|(timer, span)| port.set_timer(timer, span));
+            timers.into_iter().for_each(|(timer, span)| self.port(id).set_timer(timer, span));
             self.record_state(id);
         }
         for (from, to, msg) in messages {

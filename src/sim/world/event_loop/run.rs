@@ -378,6 +378,13 @@ impl<P: Protocol> World<P> {
         self.serve(to, Input::Message(sender, msg), lasted)
     }
 
+    /// Returns the backend of a node, for effects outside of a handler.
+    #[inline(always)]
+    pub(crate) fn port(&mut self, id: NodeId) -> Port<'_, P> {
+        let (count, machine) = (self.nodes.len() as u32, &mut self.nodes[id.index()].machine);
+        Port { id, core: &mut self.core, machine, count, effects: 0, is_calm: false }
+    }
+
     /// Completes a disk sync, even if the process that requested it has crashed.
     fn synced(&mut self, id: NodeId, boot: u32) -> Result<(), Error> {
         if !self.nodes[id.index()].machine.disk.is_syncing(boot) {
@@ -385,10 +392,9 @@ impl<P: Protocol> World<P> {
         }
         self.core.count(id, |metrics| metrics.syncs += 1);
         self.core.record(RowKind::Sync, id, NO_NODE, 0, || "sync");
-        let count = self.nodes.len() as u32;
-        let machine = &mut self.nodes[id.index()].machine;
-        machine.disk.end_sync();
-        Port { id, core: &mut self.core, machine, count, effects: 0, is_calm: false }.settle();
+        let mut port = self.port(id);
+        port.machine.disk.end_sync();
+        port.settle();
         self.check_released_responses(id);
         Ok(())
     }
