@@ -12,12 +12,14 @@ const ALLOWED: &str = "seconds as a number, text like '150ms' (ns, us, ms, s, mi
 const MAX_NS: u64 = 100 * 365 * 86_400 * 1_000_000_000;
 
 /// Parses a non-negative duration to nanoseconds. `parameter` is the name used in errors.
+#[pyfunction(signature = (value, parameter = "duration"))]
 pub fn nanoseconds(value: &Bound<'_, PyAny>, parameter: &str) -> PyResult<Time> {
     let found = u64::try_from(signed_nanoseconds(value, parameter)?).ok().filter(|ns| *ns <= MAX_NS);
     found.ok_or_else(|| bad_value(parameter, value, "a duration from 0 to 100 years"))
 }
 
 /// Parses a duration that may be negative to nanoseconds.
+#[pyfunction(name = "signed_nanoseconds", signature = (value, parameter = "offset"))]
 pub fn offset(value: &Bound<'_, PyAny>, parameter: &str) -> PyResult<i64> {
     let found =
         i64::try_from(signed_nanoseconds(value, parameter)?).ok().filter(|ns| ns.unsigned_abs() <= MAX_NS);

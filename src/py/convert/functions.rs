@@ -13,20 +13,6 @@ use crate::{
     saved,
 };
 
-/// Converts a duration to nanoseconds: seconds as a number, a string such as ``"150ms"``, or a ``timedelta``.
-#[pyfunction]
-#[pyo3(signature = (value, parameter = "duration"))]
-fn nanoseconds(value: &Bound<'_, PyAny>, parameter: &str) -> PyResult<u64> {
-    duration::nanoseconds(value, parameter)
-}
-
-/// Converts a duration that may be negative to nanoseconds.
-#[pyfunction]
-#[pyo3(signature = (value, parameter = "offset"))]
-fn signed_nanoseconds(value: &Bound<'_, PyAny>, parameter: &str) -> PyResult<i64> {
-    duration::offset(value, parameter)
-}
-
 /// Returns the canonical encoding of a value that a Python node may send, store or return.
 #[pyfunction]
 fn encode<'py>(value: &Bound<'py, PyAny>) -> PyResult<Bound<'py, PyBytes>> {
@@ -75,12 +61,6 @@ fn later_version(saved: &[u8]) -> Option<&str> {
     saved::later_version(saved)
 }
 
-/// Returns the decompressed body of a saved file.
-#[pyfunction]
-fn saved_body(kind: &str, saved: &[u8]) -> PyResult<Vec<u8>> {
-    saved::body(kind, saved)
-}
-
 /// Returns the user classes that this process has encoded or was given, keyed by their names in files.
 #[pyfunction]
 fn known_classes(py: Python<'_>) -> BTreeMap<String, Py<PyType>> {
@@ -97,17 +77,11 @@ fn decode_text(bytes: &[u8], parameter: &str) -> PyResult<String> {
     })
 }
 
-/// Sorts values by their encodings.
-#[pyfunction]
-fn in_order(values: Vec<Bound<'_, PyAny>>) -> PyResult<Vec<Bound<'_, PyAny>>> {
-    order::in_order(values)
-}
-
 /// Adds these functions, the version and the class `Content` to the native module.
 pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add("__version__", env!("CARGO_PKG_VERSION"))?;
-    m.add_function(wrap_pyfunction!(nanoseconds, m)?)?;
-    m.add_function(wrap_pyfunction!(signed_nanoseconds, m)?)?;
+    m.add_function(wrap_pyfunction!(duration::nanoseconds, m)?)?;
+    m.add_function(wrap_pyfunction!(duration::offset, m)?)?;
     m.add_function(wrap_pyfunction!(encode, m)?)?;
     m.add_function(wrap_pyfunction!(encode_state, m)?)?;
     m.add_function(wrap_pyfunction!(decode, m)?)?;
@@ -115,9 +89,9 @@ pub fn register(m: &Bound<'_, PyModule>) -> PyResult<()> {
     m.add_function(wrap_pyfunction!(save_data, m)?)?;
     m.add_function(wrap_pyfunction!(load_data, m)?)?;
     m.add_function(wrap_pyfunction!(later_version, m)?)?;
-    m.add_function(wrap_pyfunction!(saved_body, m)?)?;
+    m.add_function(wrap_pyfunction!(saved::body, m)?)?;
     m.add_function(wrap_pyfunction!(known_classes, m)?)?;
     m.add_function(wrap_pyfunction!(decode_text, m)?)?;
-    m.add_function(wrap_pyfunction!(in_order, m)?)?;
+    m.add_function(wrap_pyfunction!(order::in_order, m)?)?;
     m.add_class::<crate::content::PyContent>()
 }

@@ -59,6 +59,7 @@ pub fn load_new<T: DeserializeOwned>(kind: &str, saved: &[u8]) -> PyResult<T> {
 }
 
 /// Returns the decompressed body of the output of [`save`].
+#[pyfunction(name = "saved_body")]
 pub fn body(kind: &str, saved: &[u8]) -> PyResult<Vec<u8>> {
     let mut room = Ok(());
     let body = file::open_within(kind, saved, &mut |bytes| {

@@ -23,9 +23,9 @@ use distlab_components::program::Reason;
 use distlab_components::store::Op;
 use distlab_components::store::tablet::{End, Move, Owner, Prepared, Record, Stamp};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{NodeId, OpId, Reading, SortedMap, SortedSet, Span, Time};
+use distlab_sim::{NodeId, OpId, Protocol, Reading, SortedMap, SortedSet, Span, Time};
 
-use super::{Group, GroupCx, on_call};
+use super::{Group, GroupCx};
 use crate::raft;
 use crate::spanner::config::Mutant;
 use crate::spanner::message::{Msg, Reply, Share, Timer};
@@ -282,7 +282,7 @@ impl Group {
         let Some(state) = &mut self.office else { return };
         let number = state.number();
         state.proposals.insert(number, what);
-        self.lift(turn, |node, cx| on_call(node, cx, OpId(number), call));
+        self.lift(turn, |node, cx| node.on_call(cx, OpId(number), call));
     }
 
     /// Handles Raft's reply to a call. A failed proposal may still commit, because other replicas may have it

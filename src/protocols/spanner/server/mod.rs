@@ -18,7 +18,7 @@ use distlab_components::locks::Mode;
 use distlab_components::store::tablet::{Owner, Prepared, Stamp};
 use distlab_components::store::{Machine, Tablet};
 use distlab_data::{Deserialize, Serialize};
-use distlab_sim::{Cx, Effect, NodeId, OpId, SortedMap, Span, Status, Time, Value};
+use distlab_sim::{Cx, Effect, NodeId, OpId, Protocol, SortedMap, Span, Status, Time, Value};
 pub use leader::{LeaderState, Stage, TxnState, Votes};
 
 use super::Node;
@@ -136,7 +136,7 @@ impl Server {
         }
         match msg {
             Msg::Raft { group, msg } => {
-                self.turn(cx, group, |it, turn| it.lift(turn, |node, cx| on_message(node, cx, from, msg)));
+                self.turn(cx, group, |it, turn| it.lift(turn, |node, cx| node.on_message(cx, from, msg)));
             }
             Msg::Who => self.on_subscribe(cx, from),
             Msg::Lock { group, owner, step, key } => {
@@ -177,7 +177,7 @@ impl Server {
         }
         match timer {
             Timer::Raft(group, timer) => {
-                self.turn(cx, group, |it, turn| it.lift(turn, |node, cx| on_timer(node, cx, timer)));
+                self.turn(cx, group, |it, turn| it.lift(turn, |node, cx| node.on_timer(cx, timer)));
             }
             Timer::Passed(group) => self.turn(cx, group, Group::on_passed),
             Timer::Promise(group) => self.turn(cx, group, Group::on_promise),
@@ -277,16 +277,6 @@ impl Server {
     }
 }
 
-fn on_message(node: &mut raft::Node, cx: &mut Cx<'_, raft::Node>, from: NodeId, msg: raft::Msg) {
-    distlab_sim::Protocol::on_message(node, cx, from, msg);
-}
-fn on_timer(node: &mut raft::Node, cx: &mut Cx<'_, raft::Node>, timer: raft::Timer) {
-    distlab_sim::Protocol::on_timer(node, cx, timer);
-}
-fn on_call(node: &mut raft::Node, cx: &mut Cx<'_, raft::Node>, op: OpId, call: raft::Call) {
-    distlab_sim::Protocol::on_call(node, cx, op, call);
-}
-
 impl Group {
     fn new(config: raft::Config) -> Self {
         let raft = Box::new(raft::Node::Server(raft::Server::new(config)));
@@ -334,7 +324,7 @@ impl Group {
     }
 
     fn start(&mut self, turn: &mut GroupCx<'_, '_>) {
-        self.lift(turn, distlab_sim::Protocol::on_start);
+        self.lift(turn, Protocol::on_start);
         let disk = turn.cx.disk().groups.get(&turn.group);
         let is_new = disk.is_none_or(|disk| disk.term == 0);
         if is_new && turn.config.replicas(turn.group).first() == Some(&turn.cx.id) {
@@ -346,7 +336,7 @@ impl Group {
     /// had a leader.
     fn start_first_election(&mut self, turn: &mut GroupCx<'_, '_>) {
         let me = turn.cx.id;
-        self.lift(turn, |node, cx| on_message(node, cx, me, raft::Msg::TimeoutNow { term: 0 }));
+        self.lift(turn, |node, cx| node.on_message(cx, me, raft::Msg::TimeoutNow { term: 0 }));
     }
 
     /// Runs `body` on the embedded Raft instance, and queues its replies in `turn`.

@@ -77,6 +77,7 @@ pub fn is_sorted(it: &Bound<'_, PyAny>) -> PyResult<bool> {
 }
 
 /// Sorts values by their encodings.
+#[pyfunction]
 pub fn in_order(values: Vec<Bound<'_, PyAny>>) -> PyResult<Vec<Bound<'_, PyAny>>> {
     let encoded = values.into_iter().map(|it| Ok((Plain::encode(&it, "element")?, it)));
     let mut encoded = encoded.collect::<PyResult<Vec<_>>>()?;
