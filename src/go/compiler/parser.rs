@@ -472,17 +472,18 @@ impl Parser {
         Ok(Some(Statement { at, stmt: self.simple()? }))
     }
 
+    /// Parses the head of an `if` or a `switch`: an optional statement with its semicolon, and the subject.
+    fn init_and_subject(&mut self) -> CompileResult<(Option<Statement>, Option<Statement>)> {
+        let first = self.simple_statement()?;
+        let Token::Semicolon(_) = self.peek() else { return Ok((None, first)) };
+        self.next();
+        Ok((first, self.simple_statement()?))
+    }
+
     fn if_statement(&mut self) -> CompileResult<If> {
         let at = self.expect("if", "")?;
         let (first, condition) = self.head(|it| {
-            let mut first = it.simple_statement()?;
-            let mut second = None;
-            if let Token::Semicolon(_) = it.peek() {
-                it.next();
-                second = it.simple_statement()?;
-            } else {
-                std::mem::swap(&mut first, &mut second);
-            }
+            let (first, second) = it.init_and_subject()?;
             match second {
                 Some(Statement { stmt: StatementKind::Expression(condition), .. }) => Ok((first, condition)),
                 Some(it) => error(it.at, "cannot use assignment as value in if; possibly == was meant"),
@@ -554,17 +555,7 @@ impl Parser {
 
     fn switch(&mut self) -> CompileResult<Switch> {
         self.next();
-        let (first, subject) = self.head(|it| {
-            let mut first = it.simple_statement()?;
-            let mut second = None;
-            if let Token::Semicolon(_) = it.peek() {
-                it.next();
-                second = it.simple_statement()?;
-            } else {
-                std::mem::swap(&mut first, &mut second);
-            }
-            Ok((first, second))
-        })?;
+        let (first, subject) = self.head(Self::init_and_subject)?;
         let subject = match subject.map(|it| (it.at, it.stmt)) {
             None => Subject::True,
             Some((_, StatementKind::Expression(it))) => match it.kind {
