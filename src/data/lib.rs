@@ -39,10 +39,18 @@ pub use samples::{Variant, samples, variants};
 pub use serde::de::Deserialize;
 use serde::de::DeserializeOwned;
 pub use serde::ser::Serialize;
+#[doc(hidden)]
+pub use token::put_number;
 pub use token::{Token, Tokens};
 pub use writer::{Scratch, Writer};
 #[doc(hidden)]
 pub use {NameTable as Known, Scratch as Desk, Selection as Parts, read_from as take, side_table as aside};
+
+/// Returns `true`, as the default of a saved flag.
+#[doc(hidden)]
+pub fn yes() -> bool {
+    true
+}
 
 /// Serializes `value` to bytes.
 ///
