@@ -15,7 +15,7 @@ from typing import Any, NamedTuple, Self
 
 from .._support import _hash_seed
 from .._support._process import cores
-from ..errors import ParameterError, warn
+from ..errors import ParameterError, WarningScope, warn
 from . import _executors
 from ._payload import NotLoaded, has_cluster, loaded, payloads, unpickled
 from ._workers import Declined, WorkerDied, Workers, this_worker
@@ -120,7 +120,7 @@ def run_batch(task: _Task) -> tuple[int, Any, float]:
     return count, result, time.perf_counter() - began
 
 
-class Batches:
+class Batches(WarningScope):
     """The runs of an experiment on an executor. Iteration yields lists of the batches that have completed."""
 
     def __init__(self, work: Work, seeds: range, executor: Any) -> None:
@@ -140,7 +140,6 @@ class Batches:
         self._ready: queue.SimpleQueue[Future[Any]] = queue.SimpleQueue()
         self._size, self._workers, self._counted_at = 1, 1, 0.0
         self._staffed_at: float = time.monotonic()  # the last time with a worker
-        self._warned: frozenset[str] = frozenset()
         self._pace = ELASTIC if _executors.is_elastic(executor) else LOCAL
         self._payloads = payloads(shared, is_prepared=_executors.is_prepared(executor))
         is_local = isinstance(executor, ThreadPoolExecutor) or self._is_forked

@@ -16,7 +16,15 @@ from .._compat._saved import Savable, savable, written
 from .._support import _deferred
 from .._support._expect import FLAG, LIST, NONE, PATH, expect
 from .._support._room import require_after_stop
-from ..errors import AssumptionWarning, HistoryError, ParameterError, ParameterTypeError, merges_warnings, warn
+from ..errors import (
+    AssumptionWarning,
+    HistoryError,
+    ParameterError,
+    ParameterTypeError,
+    WarningScope,
+    merges_warnings,
+    warn,
+)
 from ..errors._tla import advises_on_tla
 from ..frames import Columns
 from . import _history_assumptions as assumptions
@@ -77,7 +85,7 @@ class Operation(_Fields):
         return changed
 
 
-class History(Savable):
+class History(Savable, WarningScope):
     """A history: the operations of all clients with their results and times, as columns.
 
     Every cluster records one. You can also create one from operations (:meth:`from_ops`), columns or data frames
@@ -135,7 +143,6 @@ class History(Savable):
 
     _schedule: str | None = None  # the text of the schedule that this history was read from
     _untimed: assumptions.Untimed | None = None  # the layout of a typed history whose times were assumed
-    _warned: frozenset[str] = frozenset()  # the warnings about assumptions so far
     _run_record: Any = None  # the RunRecord (call journal) of the cluster that recorded this history, if known
     _past: NDArray[np.bool_] | None = None  # marks the rows that read a past snapshot
     _requested: NDArray[np.float64] | None = None  # the time of each request, if it may wait for its invocation

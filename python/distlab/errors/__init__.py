@@ -6,6 +6,7 @@ All derive from :class:`DistlabError`; those about bad arguments also from the m
 
 from __future__ import annotations
 
+from ._warn import WarningScope as WarningScope
 from ._warn import is_new as is_new
 from ._warn import merges_warnings as merges_warnings
 from ._warn import warn as warn

@@ -29,6 +29,12 @@ _held: dict[FrameType, dict[type[Warning], _Reasons]] = {}  # by the frame of `m
 _warned_of_code: WeakKeyDictionary[Any, set[str]] = WeakKeyDictionary()
 
 
+class WarningScope:
+    """An object for which each warning is issued only once. Its copies inherit the subjects so far."""
+
+    _warned: frozenset[str] = frozenset()
+
+
 def warn(
     category: type[Warning],
     *reasons: str | None,
@@ -50,7 +56,7 @@ def warn(
     """
     if not any(reasons) or (QUIET.get() and issubclass(category, DistlabError)) or (once and not is_new(*once)):
         return
-    found = {(reason, at): None for reason in reasons if reason}
+    found: _Reasons = {(reason, at): None for reason in reasons if reason}
     calls = [frame for frame in _own_frames() if frame.f_code is _MERGING_CODE]
     if calls and not is_urgent:
         _held.setdefault(calls[-1], {}).setdefault(category, {}).update(found)
@@ -61,9 +67,9 @@ def warn(
 def is_new(scope: Any, subject: str) -> bool:
     """Record the subject of a warning in a scope, and return whether it was not there before.
 
-    A scope is an object with the frozen set ``_warned``, which its copies inherit, or a user's class or function.
+    A scope is a :class:`WarningScope`, or a user's class or function.
     """
-    if isinstance(scope, type) or not hasattr(scope, "_warned"):  # users' code gets no attribute
+    if not isinstance(scope, WarningScope):  # users' code gets no attribute
         was_known = subject in _warned_of_code.setdefault(scope, set())
         _warned_of_code[scope].add(subject)
     elif not (was_known := subject in scope._warned):

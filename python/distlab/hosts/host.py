@@ -13,7 +13,7 @@ from typing import Any
 
 from .._core import Addresses, Context, Kernel
 from ..cluster.faults.crash_points import CRASH_DELAY_NS
-from ..errors import ParameterTypeError
+from ..errors import ParameterTypeError, WarningScope
 from .commands.machine import HostMachine
 from .files.crash_points import CrashPoints
 from .files.disk import Crash, HostDisk
@@ -36,7 +36,7 @@ EXIT_WINDOW_NS, RESTART_DELAY_NS = 10_000_000_000, 1_000_000_000
 """The time within which an exit counts as the reaction to an error of the disk, and that until the restart."""
 
 
-class Site:
+class Site(WarningScope):
     """The hosts of one cluster and their settings. It does not refer to the cluster, so that one can be dropped."""
 
     def __init__(
@@ -59,7 +59,6 @@ class Site:
         self.volumes = self.files[None].volumes
         self.addresses = Addresses.shared(addresses) if isinstance(addresses, int) else Addresses.chosen([*addresses])
         self.shares_address = isinstance(addresses, int)
-        self._warned: frozenset[str] = frozenset()
         self.hosts: dict[str, Host] = {}
         self.crash_points = CrashPoints(self.hosts)
         self.errors: list[tuple[str, BaseException]] = []

@@ -11,7 +11,7 @@ import numpy as np
 from numpy.lib.mixins import NDArrayOperatorsMixin
 from numpy.typing import NDArray
 
-from ..errors import AssumptionWarning, ParameterError, ParameterTypeError, SerializationError, warn
+from ..errors import AssumptionWarning, ParameterError, ParameterTypeError, SerializationError, WarningScope, warn
 from .traces import MemoryTrace
 
 __all__ = ["Recorder"]
@@ -25,7 +25,7 @@ _SINGLE_PASS = (*_REDUCTIONS, "argmin", "argmax", "copy", "tolist")
 _UNKNOWN = "cannot be recorded; write it as a loop, or use array.copy(), which reads each element once"
 
 
-class Recorder:
+class Recorder(WarningScope):
     """Records the accesses of a Python loop to numpy arrays, as a :class:`MemoryTrace`.
 
     Notes
@@ -53,7 +53,6 @@ class Recorder:
         self._arrays: list[NDArray[Any]] = []
         self._next_address = _FIRST_ADDRESS
         self._addresses, self._kinds, self._sizes = array("q"), array("B"), array("I")
-        self._warned: frozenset[str] = frozenset()
 
     def array(self, values: NDArray[Any]) -> Any:
         """Return a wrapper of an array that records each access. Writes change ``values``.

@@ -1,5 +1,6 @@
 """Tests that module names, and the names stored in files, stay valid when code moves."""
 
+import ast
 import inspect
 import json
 import pickle
@@ -87,7 +88,7 @@ def test_pickles_open_by_old_names():
 
 def test_the_source_of_a_class_can_be_inspected():
     for it in (dl.Raft, dl.Snapshot, dl.Cluster, dl.explore):
-        assert f" {it.__name__}" in "".join(inspect.getsourcelines(it)[0][:2])
+        assert ast.parse(inspect.getsource(it)).body[0].name == it.__name__
 
 
 @pytest.mark.parametrize("name", ["causality", "history", "records", "staleness", "verdict"])

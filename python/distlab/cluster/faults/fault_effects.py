@@ -10,7 +10,7 @@ import numpy as np
 
 from ... import units
 from ..._support._rules import Rule, Rules
-from ...errors import AssumptionWarning, NoEffectWarning, warn
+from ...errors import AssumptionWarning, NoEffectWarning, WarningScope, warn
 from ...errors.vacuous import QUIET
 from ..interface import ClusterInterface
 from ..nodes._context_use import context_use
@@ -78,7 +78,7 @@ class Uses(NamedTuple):
     times_its_work: bool = False  # whether a slowdown applies to work that needs no service time
 
 
-class FaultEffects(ClusterInterface):
+class FaultEffects(ClusterInterface, WarningScope):
     """Checks whether the faults and options of a cluster can act. In doubt there is no warning."""
 
     _kept: ClassVar[tuple[str, ...]] = (
@@ -91,7 +91,6 @@ class FaultEffects(ClusterInterface):
     _fault_kinds: frozenset[str] | None = None  # the kinds of the faults that were injected or scheduled
     _role_times: frozenset[int] = frozenset()  # the times in ns of the faults on roles that may still miss
     _timed_faults: tuple[tuple[str, int, int], ...] = ()  # the subject, start and end in ns of those with a duration
-    _warned: frozenset[str] = frozenset()  # the subjects of the warnings that a cluster and its copies issue only once
 
     def _note_settings(self, settings: Mapping[str, Any]) -> None:
         """Record which of the cluster's options give the faults something to act on."""

@@ -77,10 +77,10 @@ VARIATION_RULES = Rules(
     variations=[
         Rule(
             lambda cluster: any(name not in variations_of(cluster) for name in named_variations(cluster)),
-            "for a name that belongs to another kind of node",
+            "through a name that belongs to another kind of node",
             'Nodes in Python have "slow_syncs" and "partial_writes", and Hosts have the others',
         ),
-        Rule(_lacks_unsynced_writes, 'as "partial_writes" while syncs take no time', 'Add "slow_syncs"'),
+        Rule(_lacks_unsynced_writes, 'through "partial_writes" while syncs take no time', 'Add "slow_syncs"'),
     ]
 )
 """The rules of a fault model's option, which get the cluster that is tested."""

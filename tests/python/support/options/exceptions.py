@@ -51,8 +51,10 @@ SILENT = {
 
 INVISIBLE = {
     "changes how servers schedule their work, but no request": "LoadBalancer:cores*",
+    "names a variation that cannot act, and thereby switches the others off": "Tolerance:variations=*_writes*",
+    "makes free faults, which these forms do not charge for a walk": "memory.emat:p&form=* memory.emat:fault_rate&form=*",
 }
-"""The cases whose warning is true, although they change the fingerprint."""
+"""The cases whose warning is true, although they change the fingerprint or the result in another way."""
 
 
 def entries():

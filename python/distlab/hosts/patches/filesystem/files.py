@@ -186,7 +186,7 @@ def _loses_last_byte(name: str, flags: int) -> os.stat_result | None:
 def _warn_of_real_file(incarnation: Incarnation, path: Any, descriptor: int) -> None:
     """Warn once for a cluster if a program opens a file outside its disk for writing, probably without intent."""
     host, is_script = incarnation.host, isinstance(incarnation.process, ScriptProcess)
-    if "files" in host.site._warned or incarnation.ended or isinstance(path, int):
+    if incarnation.ended or isinstance(path, int):
         return
     if (is_rooted(os.fsdecode(path)) and not is_script) or not stat.S_ISREG(os.fstat(descriptor).st_mode):
         return
