@@ -62,7 +62,7 @@ def covered_faults(options: Mapping[str, Any], coverage: Iterable[str]) -> str:
             found.append(count + (f" of {'/'.join(nodes)}" if (nodes := options.get(targets)) else ""))
     limited = ("recoveries", "timeouts") if "crash" in taken else ("timeouts",)
     limits = [f"{name} limited to {budget[name]}" for name in limited if budget[name] is not None]
-    return ", ".join([" and ".join(found) or "no faults", *limits])
+    return ", ".join([" and ".join(found) or "no faults injected", *limits])
 
 
 def setup(

@@ -296,7 +296,11 @@ class Generals(Cluster):
         Exploration
             The first exploration that found a violation or, if there is none, the totals of all.
         """
-        options = {"timing": "synchronous", "reduction": True, **options}
+        found = self._explore_traitors(depth, {"timing": "synchronous", "reduction": True, **options})
+        count = len(self._traitors)
+        return replace(found, faults=f"{count} traitor{'s' * (count != 1)}, and {found.faults}")
+
+    def _explore_traitors(self, depth: int | None, options: Mapping[str, Any]) -> Exploration:
         if self._anybody is None or self._decided(self.nodes[0]) is not None:
             return super().explore(depth, **options)
         names, count = self.nodes, self._anybody

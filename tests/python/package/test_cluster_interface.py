@@ -243,7 +243,7 @@ PLANTED = [
     ("systems/joined", "system._relay_nodes()", None),  # System overrides it
     ("systems/joined", "system._warned = set()", "assigns _warned"),
     ("systems", "cluster._relay_nodes()", "uses _relay_nodes"),
-    ("checkers", "history._warned = ()", None),  # History defines it
+    ("errors", "scope._warned = ()", None),  # WarningScope defines it
     ("checkers", "source._added", "uses _added"),
     ("exploring", "fork._steps", None),
     ("exploring", "fork._steps = []", "assigns _steps"),

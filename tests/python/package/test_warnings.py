@@ -140,8 +140,9 @@ def test_an_option_warns_until_it_has_what_its_docstring_names(call, documented,
 
 
 def test_a_verdict_names_the_faults_that_were_tried():
-    assert repr(explored()).endswith("; complete, with no faults>")
+    assert repr(explored()).endswith("; complete, with no faults injected>")
     found = explored(faults=dl.Budget(crashes=1, recoveries=0, drops=None), crashable=["a0"])
     assert found.faults == "up to 1 crash of a0 and any number of drops, recoveries limited to 0"
-    assert explored(faults=dl.Budget(crashes=1), crashable=[]).faults == "no faults"
+    assert explored(faults=dl.Budget(crashes=1), crashable=[]).faults == "no faults injected"
+    assert dl.Generals(3, signed=True).explore().faults == "1 traitor, and no faults injected"
     assert explored(faults=dl.Budget(partitions=1, duplicates=2)).faults == "up to 2 duplicates and up to 1 partition"
