@@ -219,20 +219,13 @@ class _Method(ast.NodeVisitor):
         self.use(it.value)
         self.generic_visit(it)
 
-    def visit_ListComp(self, it: ast.ListComp) -> None:
-        self.comprehension(it)
-
-    def visit_GeneratorExp(self, it: ast.GeneratorExp) -> None:
-        self.comprehension(it)
-
-    def visit_DictComp(self, it: ast.DictComp) -> None:
-        self.comprehension(it)
-
-    def comprehension(self, it: ast.ListComp | ast.GeneratorExp | ast.DictComp) -> None:
+    def comprehension(self, node: ast.ListComp | ast.GeneratorExp | ast.DictComp) -> None:
         """Record the iterations of a comprehension whose result keeps their order."""
-        for part in it.generators:
-            self.use(part.iter, whole=it)
-        self.generic_visit(it)
+        for part in node.generators:
+            self.use(part.iter, whole=node)
+        self.generic_visit(node)
+
+    visit_ListComp = visit_GeneratorExp = visit_DictComp = comprehension  # noqa: N815
 
 
 def _is_call_of(it: ast.AST, names: set[str]) -> bool:

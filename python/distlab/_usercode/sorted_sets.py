@@ -8,7 +8,7 @@ but iterate in ascending order (strings, bytes and integers) or in the order of 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Collection, ItemsView, Iterable, Iterator, KeysView
+from collections.abc import Callable, ItemsView, Iterable, Iterator, KeysView
 from copy import deepcopy
 from typing import TYPE_CHECKING, Any
 
@@ -20,7 +20,7 @@ __all__ = ["SortedFrozenSet", "SortedSet", "sorted_elements"]
 _NATURAL: tuple[set[type], ...] = ({str}, {int}, {bytes}, set())
 
 
-def sorted_elements(elements: Collection[Any]) -> list[Any]:
+def sorted_elements(elements: Iterable[Any]) -> list[Any]:
     """Return the elements of a set in an order that depends only on their values."""
     items = list(elements)
     kinds = set(map(type, items))
@@ -64,8 +64,8 @@ class _Sorted:
     __copy__ = copy
 
     def __deepcopy__(self, memo: dict[int, Any]) -> Any:
-        elements = _Unsorted(self, frozenset if isinstance(self, frozenset) else set)
-        return type(self)(deepcopy(list(elements), memo))
+        base: Any = frozenset if isinstance(self, frozenset) else set
+        return type(self)(deepcopy(list(base.__iter__(self)), memo))
 
     def __reduce__(self) -> tuple[Any, ...]:
         return type(self), (list(self),)
@@ -83,7 +83,7 @@ class SortedSet(_Sorted, set[Any]):
 
     def __iter__(self) -> Iterator[Any]:
         if self._order is None:
-            self._order = deque(sorted_elements(_Unsorted(self, set)))
+            self._order = deque(sorted_elements(set.__iter__(self)))
         return iter(self._order)
 
     def _changed(self) -> None:
@@ -130,29 +130,11 @@ class SortedFrozenSet(_Sorted, frozenset[Any]):
         try:
             return iter(self._order)
         except AttributeError:
-            self._order = tuple(sorted_elements(_Unsorted(self, frozenset)))
+            self._order = tuple(sorted_elements(frozenset.__iter__(self)))
             return iter(self._order)
 
     def __repr__(self) -> str:
         return f"frozenset({{{', '.join(map(repr, self))}}})" if self else "frozenset()"
-
-
-class _Unsorted:
-    """A view of a set that uses the built-in type's iterator, and so skips sorting."""
-
-    __slots__ = ("kind", "of")
-
-    def __init__(self, of: Any, kind: type) -> None:
-        self.of, self.kind = of, kind
-
-    def __iter__(self) -> Iterator[Any]:
-        return self.kind.__iter__(self.of)  # type: ignore[attr-defined, no-any-return]
-
-    def __len__(self) -> int:
-        return len(self.of)
-
-    def __contains__(self, element: object) -> bool:
-        return element in self.of
 
 
 def _sorted_operator(of: type, name: str) -> Callable[..., Any]:

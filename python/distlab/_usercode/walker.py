@@ -218,10 +218,8 @@ def attributes_of(value: Any) -> dict[str, Any]:
     """Return the attributes of an object, in its ``__dict__`` and in its slots."""
     found = dict(dict_of(value) or ())
     for name in slots_of(value):
-        try:
+        with suppress(AttributeError):
             found[name] = object.__getattribute__(value, name)
-        except AttributeError:
-            continue
     return found
 
 

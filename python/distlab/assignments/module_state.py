@@ -86,10 +86,6 @@ def _is_equal_atom(one: object, other: object) -> bool:
     return type(one) is type(other) and isinstance(one, _ATOMS) and one == other
 
 
-def _numbered(values: Iterable[object]) -> dict[Any, object]:
-    return dict(enumerate(values))
-
-
 def _reader(value: object) -> Callable[[Any], Parts]:
     """Return the function that lists the direct parts of a value."""
     if type(value).__module__.partition(".")[0] in _OPAQUE and not isinstance(value, type):
@@ -111,7 +107,7 @@ def _namespace(owner: object) -> Parts:
 
 def _function_parts(function: FunctionType) -> Parts:
     if function.__globals__.get("__name__") == "functools":  # singledispatch caches its choices
-        return _numbered(getattr(function, "registry", {}).values())
+        return dict(enumerate(getattr(function, "registry", {}).values()))
     cells = cells_of(function)
     return {"__defaults__": function.__defaults__, "__kwdefaults__": function.__kwdefaults__, **cells, **vars(function)}
 
@@ -127,7 +123,7 @@ def _cache_parts(cached: Any) -> Parts:
     held = [it for it in gc.get_referents(cached) if it is not vars(cached)]
     table = max((at for at, it in enumerate(held) if type(it) is dict), default=None)
     results = [] if table is None else [*held.pop(table).values(), *held]
-    return _numbered([cached.__wrapped__, *(it for it in results if _is_mutable(it))])
+    return dict(enumerate([cached.__wrapped__, *(it for it in results if _is_mutable(it))]))
 
 
 def _is_mutable(value: object) -> bool:
