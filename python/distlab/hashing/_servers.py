@@ -89,10 +89,18 @@ def servers_of(nodes: Nodes, weights: Weights = None, racks: Racks = None) -> Se
 def _racks(names: list[str], racks: Racks) -> list[str | None]:
     each_rack = _per_node(names, racks, "racks", None)
     if isinstance(racks, Mapping):
-        for name in names:
-            if name not in racks:
-                raise ParameterError("racks", dict(racks), f"a rack for every node; {name!r} has none")
+        require_every_node(racks, names, "racks", "a rack")
     return [None if it is None else text(it, "racks", "names of racks as strings") for it in each_rack]
+
+
+def require_every_node(given: Mapping[str, Any], names: Sequence[str], parameter: str, what: str) -> None:
+    """Raise an error unless the keys of a mapping are exactly these names."""
+    for name in given:
+        if name not in names:
+            raise UnknownNode(name, tuple(names))
+    for name in names:
+        if name not in given:
+            raise ParameterError(parameter, dict(given), f"{what} for every node; {name!r} has none")
 
 
 def number(value: Any, parameter: str) -> float:

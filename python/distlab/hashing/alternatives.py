@@ -13,7 +13,6 @@ from ..units import called, choice
 from ._keys import Key, Keys, column
 from ._servers import (
     Nodes,
-    Racks,
     Servers,
     Weights,
     equal_servers_of,
@@ -47,9 +46,7 @@ def _native_placement(kind: str, servers: Servers, hash_: str, seed: int = 0, si
 class _Weighted(Placement):
     """Base class of the placements that support weights but not racks."""
 
-    @staticmethod
-    def _servers(nodes: Nodes, weights: Weights, racks: Racks) -> Servers:
-        return rackless_servers_of(nodes, weights, racks)
+    _servers = staticmethod(rackless_servers_of)
 
 
 class Modulo(Placement):

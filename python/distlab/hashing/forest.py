@@ -276,11 +276,10 @@ class MerkleForest(Savable):
         TreeMismatch
             If the forests have different rings, numbers of copies, or kinds of trees.
         """
-        if not isinstance(other, MerkleForest):
-            raise ParameterTypeError("other", other, "a MerkleForest")
+        common = self.common(other)
         if self._ring() != other._ring():
             raise TreeMismatch("rings", f"{len(self._ends)} ranges", f"{len(other._ends)} others")
-        return ForestDiff({it: tree.diff(other.trees[it]) for it, tree in self.trees.items() if it in other.trees})
+        return ForestDiff({span: self.trees[span].diff(other.trees[span]) for span in common})
 
     def common(self, other: MerkleForest) -> list[Range]:
         """Return the ranges that both nodes store."""
@@ -296,8 +295,6 @@ class MerkleForest(Savable):
             return NotImplemented
         same = (self.node, self.copies, self._ring()) == (other.node, other.copies, other._ring())
         return same and self.trees == other.trees
-
-    __hash__ = None  # type: ignore[assignment]
 
     def __copy__(self) -> MerkleForest:
         return self.copy()

@@ -94,9 +94,7 @@ def _words() -> npt.NDArray[np.str_]:
 
 def _random(count: int, seed: int) -> npt.NDArray[np.uint64]:
     # numpy guarantees a stable stream only for raw bit generators, not for the distributions built on them.
-    found = np.empty(count, np.uint64)
-    found[:] = np.random.PCG64(seed).random_raw(count)
-    return found
+    return np.asarray(np.random.PCG64(seed).random_raw(count), np.uint64)
 
 
 def _urls(count: int, seed: int) -> npt.NDArray[np.str_]:

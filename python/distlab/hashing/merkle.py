@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import html
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar
 
@@ -345,7 +345,7 @@ class MerkleTree:
         if isinstance(hashes, Mapping):
             keys, found = list(hashes.keys()), [_hash_bytes(it, f"hashes[{key!r}]") for key, it in hashes.items()]
         elif isinstance(hashes, Sequence) and not isinstance(hashes, (str, bytes, bytearray)):
-            keys, found = [*_range_of(len(hashes))], [_hash_bytes(it, f"hashes[{at}]") for at, it in enumerate(hashes)]
+            keys, found = [*range(len(hashes))], [_hash_bytes(it, f"hashes[{at}]") for at, it in enumerate(hashes)]
         else:
             raise ParameterTypeError("hashes", hashes, "a mapping or a sequence of hashes")
         if not found or len({len(it) for it in found}) > 1:
@@ -355,8 +355,7 @@ class MerkleTree:
             splits = _core.merkle_splits(("list", keys, 0))
         if len(splits) != len(keys) - 1:
             raise ParameterError("hashes", hashes, "distinct keys")
-        tree = object.__new__(cls)
-        tree._native = _core.merkle_sorted("sha256" if width else hash, encoding or "framed", splits, width)
+        tree = cls._of(_core.merkle_sorted("sha256" if width else hash, encoding or "framed", splits, width))
         for key, it in zip(keys, found, strict=True):
             tree._native.put_hash(key, it)
         return tree
@@ -554,8 +553,6 @@ class MerkleTree:
             return NotImplemented
         return self._native == other._native
 
-    __hash__ = None  # type: ignore[assignment]
-
     def __copy__(self: _T) -> _T:
         return self.copy()
 
@@ -574,18 +571,11 @@ def _load(cls: type[_T], saved: bytes) -> _T:
     return cls._of(_core.MerkleTree.load(saved))
 
 
-_range_of = range  # MerkleTree.__init__ has a parameter of that name.
-
-
 @contextmanager
 def _errors_name_pairs(values: Values | None) -> Iterator[None]:
     """Report errors in the keys as errors in ``pairs``, and also errors in the values if they came from ``pairs``."""
-    with called("pairs", "keys"):
-        if values is not None:
-            yield
-        else:
-            with called("pairs", "values"):
-                yield
+    with called("pairs", "keys"), called("pairs", "values") if values is None else nullcontext():
+        yield
 
 
 def _hash_bytes(hash_: Any, parameter: str = "hash") -> bytes:
@@ -609,16 +599,11 @@ def _range(ring: HashRing | None, given: tuple[int, int] | Range | None) -> tupl
         hash_, bits = ring.hash, ring.bits
     if given is None:
         return hash_, bits, 0, 2**bits - 1
-    first, last = (given.first, given.last) if isinstance(given, Range) else _first_and_last(given)
-    return hash_, bits, whole(first, "range", 0, 2**bits - 1), whole(last, "range", 0, 2**bits - 1)
-
-
-def _first_and_last(given: Any) -> tuple[Any, Any]:
     try:
-        first, last = given
+        first, last = (given.first, given.last) if isinstance(given, Range) else given
     except (TypeError, ValueError):
         raise ParameterTypeError("range", given, "a Range, or the first and the last position") from None
-    return first, last
+    return hash_, bits, whole(first, "range", 0, 2**bits - 1), whole(last, "range", 0, 2**bits - 1)
 
 
 def _splits(splits: Any, leaves: int | None, columns: Any) -> list[Any]:

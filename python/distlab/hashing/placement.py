@@ -178,8 +178,6 @@ class Placement:
             return NotImplemented
         return self._native == other._native
 
-    __hash__ = None  # type: ignore[assignment]
-
     def __reduce__(self) -> tuple[Any, ...]:
         return _load, (type(self), self._native.save())
 

@@ -14,11 +14,11 @@ from .._compat._saved import Savable
 from .._support import _deferred
 from .._support._rules import Rules, needs, not_with, refused
 from .._support._tables import table
-from ..errors import ParameterError, ParameterTypeError, UnknownNode
+from ..errors import ParameterError, ParameterTypeError
 from ..frames import Columns
 from ..units import Bandwidth, Size, choice, flag, real
 from ._keys import Keys, column, reiterable
-from ._servers import names_of, whole
+from ._servers import names_of, require_every_node, whole
 from .ring import HashRing
 
 if TYPE_CHECKING:
@@ -274,10 +274,5 @@ def _speed(given: Bandwidth, parameter: str) -> float:
 def _rates(nodes: list[str], given: _Limit, parameter: str) -> list[float]:
     if not isinstance(given, Mapping):
         return [_speed(given, parameter)] * len(nodes)
-    for name in given:
-        if name not in nodes:
-            raise UnknownNode(name, tuple(nodes))
-    for name in nodes:
-        if name not in given:
-            raise ParameterError(parameter, dict(given), f"a rate for every node; {name!r} has none")
+    require_every_node(given, nodes, parameter, "a rate")
     return [_speed(given[name], f"{parameter}[{name!r}]") for name in nodes]

@@ -18,7 +18,7 @@ from ..errors import ParameterError, ParameterTypeError, UnknownNode
 from ..errors.guesses import suggests_options
 from ..units import choice, flag, text
 from ._keys import Key, Keys, column
-from ._servers import Nodes, Racks, Servers, Weights, hash_name, servers_of, whole
+from ._servers import Nodes, Racks, Weights, hash_name, require_every_node, servers_of, whole
 from .measure import Load, load_of
 from .placement import Placement
 
@@ -142,10 +142,10 @@ class HashRing(Placement):
         nodes = list(given or ()) if nodes is None else nodes
         names, weights_, racks_ = servers_of(nodes, weights, racks)
         if given is not None:
-            _check_token_names(given, names)
+            require_every_node(given, names, "tokens", "positions")
         if vnodes is None:
             vnodes = max(1, *map(len, given.values())) if given else bits
-        self._build(
+        self._native = _core.hash_ring(
             names,
             weights_,
             racks_,
@@ -156,9 +156,6 @@ class HashRing(Placement):
             seed=seed,
             tokens=None if given is None else [given[name] for name in names],
         )
-
-    def _build(self, *servers: Any, **settings: Any) -> None:
-        self._native = _core.hash_ring(*servers, **settings)
 
     @classmethod
     def of_layout(cls, layout: Sequence[str], bits: int = 64, hash: str = "xxh3") -> HashRing:  # noqa: A002
@@ -279,11 +276,9 @@ class HashRing(Placement):
 
     @classmethod
     def _of_library(cls, nodes: Nodes, weights: Weights, rule: str, hash_: str, bits: int, vnodes: int) -> HashRing:
-        ring = object.__new__(cls)
         servers = servers_of(nodes, weights)
         vnodes = whole(vnodes, "vnodes", 1, 2**24)
-        HashRing._build(ring, *servers, bits=bits, hash=hash_, vnodes=vnodes, placement=rule, seed=0)
-        return ring
+        return cls._of(_core.hash_ring(*servers, bits=bits, hash=hash_, vnodes=vnodes, placement=rule, seed=0))
 
     @property
     def bits(self) -> int:
@@ -413,16 +408,14 @@ class HashRing(Placement):
             return
         names, weights_, racks_ = servers_of(self._require_names(nodes), weights, racks)
         given = _positions(tokens, self.bits)
-        _check_token_names(given, names)
+        require_every_node(given, names, "tokens", "positions")
         self._native.add_given(names, weights_, racks_, [given[name] for name in names])
 
     def plot(self, ax: Axes | None = None, **options: Any) -> Axes:
         """Plot which server owns which part of the ring: see :func:`distlab.plot.ring`."""
         return _deferred.plot.ring(self, ax, **options)
 
-    @staticmethod
-    def _servers(nodes: Nodes, weights: Weights, racks: Racks) -> Servers:
-        return servers_of(nodes, weights, racks)
+    _servers = staticmethod(servers_of)
 
     def _summary(self) -> str:
         bits, hash_, vnodes, placement = self._native.ring_settings()
@@ -440,12 +433,3 @@ def _positions(tokens: Mapping[str, Sequence[int]], bits: int) -> dict[str, list
             raise ParameterTypeError(place, given, "a sequence of positions")
         found[name] = [whole(it, place, 0, 2**bits - 1) for it in given]
     return found
-
-
-def _check_token_names(given: Mapping[str, list[int]], names: Sequence[str]) -> None:
-    for name in given:
-        if name not in names:
-            raise UnknownNode(name, tuple(names))
-    for name in names:
-        if name not in given:
-            raise ParameterError("tokens", given, f"positions for every node; {name!r} has none")

@@ -304,10 +304,8 @@ def dynamo_figure(
     """
     nodes = whole(nodes, "nodes", 1, 2**20)
     chosen = [whole(it, f"strategies[{at}]", 1, 3) for at, it in enumerate(_nonempty_list(strategies, "strategies"))]
-    default = [2 * nodes << doubled for doubled in range(10)]
-    metadata_sizes = [
-        whole(it, f"sizes[{at}]", nodes, 2**26) for at, it in enumerate(_nonempty_list(sizes, "sizes", default))
-    ]
+    given = [2 * nodes << doubled for doubled in range(10)] if sizes is None else _nonempty_list(sizes, "sizes")
+    metadata_sizes = [whole(it, f"sizes[{at}]", nodes, 2**26) for at, it in enumerate(given)]
     for at, size in enumerate(metadata_sizes):
         if size % nodes and chosen != [3]:
             raise ParameterError(f"sizes[{at}]", size, f"a multiple of the {nodes} nodes for strategies 1 and 2")
@@ -341,10 +339,8 @@ def dynamo_figure(
     )
 
 
-def _nonempty_list(given: Any, parameter: str, default: list[int] | None = None) -> list[Any]:
-    """Return ``given`` as a non-empty list, or ``default`` if ``given`` is None."""
-    if given is None and default is not None:
-        return default
+def _nonempty_list(given: Any, parameter: str) -> list[Any]:
+    """Return ``given`` as a non-empty list."""
     if isinstance(given, str | bytes | bytearray):
         raise ParameterTypeError(parameter, given, "a sequence of integers")
     try:
@@ -487,7 +483,7 @@ class EqualPartitions(Placement):
         ParameterError
             If the name exists already, or there would be more nodes than partitions. Nothing is changed then.
         """
-        return _transfers(self._native.join(_name(node)))
+        return _transfers(self._native.join(text(node, "node", "the name of a node")))
 
     def leave(self, node: str) -> list[Transfer]:
         """Remove a node, and return the partitions that move.
@@ -499,7 +495,7 @@ class EqualPartitions(Placement):
         ParameterError
             If there would be fewer nodes than copies. Nothing is changed then.
         """
-        return _transfers(self._native.leave(_name(node)))
+        return _transfers(self._native.leave(text(node, "node", "the name of a node")))
 
     def add(self, nodes: Nodes, weights: Weights = None, racks: Racks = None) -> None:
         changed = self._native.copy()
@@ -528,10 +524,6 @@ def _load(cls: type[EqualPartitions], saved: bytes) -> EqualPartitions:
     made = object.__new__(cls)
     made._native = _core.Partitions.load(saved)
     return made
-
-
-def _name(node: Any) -> str:
-    return text(node, "node", "the name of a node")
 
 
 def _transfers(moves: tuple[list[int], list[str], list[str]]) -> list[Transfer]:
