@@ -73,12 +73,9 @@ class _Location:
     def __init__(self, text: str, at: int) -> None:
         self.text, self.at = text, at
 
-    @property
-    def line(self) -> int:
-        return self.text.count("\n", 0, self.at) + 1
-
     def __str__(self) -> str:
-        return f"line {self.line}"
+        line = self.text.count("\n", 0, self.at) + 1
+        return f"line {line}"
 
 
 def objects(text: str) -> Iterator[tuple[_Location, Mapping[str, Any]]]:

@@ -41,21 +41,16 @@ def why_not_legal(steps: Sequence[Action]) -> str | None:
     return None
 
 
-def late_locks(steps: Sequence[Action]) -> dict[str, str]:
-    """Return the first lock after an unlock for each transaction that is not two-phase."""
+def why_not_two_phase(steps: Sequence[Action], kept: Sequence[str]) -> str | None:
+    """Find locks after an unlock, or the release of a lock of a kind in ``kept`` before its transaction ends."""
     unlocks: dict[str, Action] = {}
-    found: dict[str, str] = {}
+    late: dict[str, str] = {}  # the first lock after an unlock, for each transaction that is not two-phase
     for step in steps:
         if step.kind in RELEASES:
             unlocks.setdefault(step.transaction, step)
         elif step.kind in LOCKS and step.transaction in unlocks:
-            found.setdefault(step.transaction, f"{step} follows {unlocks[step.transaction]}")
-    return found
-
-
-def why_not_two_phase(steps: Sequence[Action], kept: Sequence[str]) -> str | None:
-    """Find locks after an unlock, or the release of a lock of a kind in ``kept`` before its transaction ends."""
-    if late := late_locks(steps):
+            late.setdefault(step.transaction, f"{step} follows {unlocks[step.transaction]}")
+    if late:
         return ", ".join(late.values())
     ends = {step.transaction: step.at for step in steps if step.kind in ("c", "a")}
     for step, own, _ in _with_locks(steps):

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from .._compat._saved import written
+from .causality import Causality
 
 if TYPE_CHECKING:
     from .records import Trace
@@ -73,8 +74,6 @@ def shiviz(trace: Trace, path: str | Path | None = None) -> str | None:
     0.000000000 start start
     n0 {"n0": 1}
     """
-    from .causality import Causality
-
     order = Causality._unchecked(trace._checked("the exported events", "full"))
     hosts = _hosts(order.nodes)
     rows = np.flatnonzero(order.position)
@@ -149,8 +148,6 @@ def _rows(trace: Trace) -> Iterator[dict[str, Any]]:
 
 def _arrows(trace: Trace) -> Mapping[int, list[dict[str, Any]]]:
     """Return the arrow starts and ends at each row. The send of a duplicated message has several."""
-    from .causality import Causality
-
     sends, ends = Causality._unchecked(trace).send, defaultdict(list)
     for number, row in enumerate(np.flatnonzero(sends >= 0).tolist()):
         ends[int(sends[row])].append({"ph": "s", "id": number})

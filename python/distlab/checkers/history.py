@@ -691,8 +691,6 @@ class History(Savable):
     def __eq__(self, other: object) -> bool:
         return isinstance(other, History) and repr(list(self)) == repr(list(other)) and self.initial == other.initial
 
-    __hash__ = None  # type: ignore[assignment]
-
     def _parts(self) -> dict[str, Any]:
         named = (*COLUMNS, *ORDER, *EXACT, "past", "stamp", "word")
         columns = {name: self.columns[name] for name in named if name in self.columns}
@@ -706,10 +704,6 @@ class History(Savable):
         history._schedule, history._untimed = parts.get("schedule"), parts.get("untimed")
         history._requested = parts.get("requested")
         return history._with_facts(**{name: parts[name] for name in RunFacts._fields if name in parts})
-
-    def _without_past_reads(self) -> History:
-        """Return the history without its reads of past snapshots, which are exempt from real-time order."""
-        return self if self._past is None else self._without_reads(self._past)
 
     def _without_reads(self, mask: NDArray[np.bool_] | list[bool]) -> History:
         """Return the history in which some reads count as failed, so that all operations keep their rows and names."""
@@ -901,17 +895,13 @@ def _importable(spec: str | type | None) -> str | type | None:
 
 
 def _cell(column: Any, row: int) -> Any:
-    return None if column is None else _plain(column[row])
+    value = None if column is None else column[row]
+    return value.item() if isinstance(value, np.generic) else value
 
 
 def _time(times: Any, exact: Any, row: int) -> float:
     shown = float(times[row])
     return int(exact[row]) if exact is not None and float(exact[row]) == shown else shown
-
-
-def _plain(value: Any) -> Any:
-    """Convert a numpy scalar to a Python value."""
-    return value.item() if isinstance(value, np.generic) else value
 
 
 def _is_unknown(nil: Any) -> bool:

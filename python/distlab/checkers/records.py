@@ -686,7 +686,3 @@ class Trace(Savable):
             for row in self._as_dicts(np.arange(first, len(self)))
         ]
         return table(head, rows, f"{self!r}, the last {MAX_TABLE_ROWS} of them" if first else repr(self))
-
-
-def _counted(counts: Mapping[str, int]) -> str:
-    return ", ".join(f"{count} {name}" for name, count in counts.items())

@@ -80,10 +80,6 @@ class TransactionSchedule(Explained, Savable):
     def _actions(self) -> list[Action]:
         return without_locks(self._steps)
 
-    @property
-    def _has_locks(self) -> bool:
-        return self._steps != self._actions
-
     @cached_property
     def _kept(self) -> list[Action]:
         return rules.without_aborted(self._actions)
@@ -203,7 +199,7 @@ class TransactionSchedule(Explained, Savable):
     def _locking(self) -> dict[str, str | None]:
         """The violation of each rule of locking, or None."""
         steps = self._steps
-        if not self._has_locks:
+        if steps == self._actions:  # the schedule has no locks
             return {
                 "2PL": rules.why_not_two_phase(steps, strict=False),
                 "strict 2PL": rules.why_not_two_phase(steps, strict=True),

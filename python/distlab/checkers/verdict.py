@@ -21,6 +21,7 @@ from ..errors import (
     BudgetExceeded,
     ConsistencyViolation,
     HistoryError,
+    InternalError,
     ParameterError,
     ParameterTypeError,
     VacuousWarning,
@@ -531,7 +532,8 @@ def _check(
         )
     if initial is None and isinstance(history.initial, Mapping):
         initial = history.initial
-    checked = history._without_past_reads() if model in _WITHOUT_PAST_READS else history
+    past = history._past if model in _WITHOUT_PAST_READS else None
+    checked = history if past is None else history._without_reads(past)
     read = checked._for_spec(spec if _is_machine(spec) else None)
     own = _specification(spec, read)
     native_spec = own if initial is None else {"spec": own, "initial": initial}
@@ -866,8 +868,6 @@ def classify(history: History | str, spec: Any = None, *, shrink: bool = False, 
     for model, verdict in verdicts.items():
         for weaker in implies[model]:
             if verdict.ok and weaker in verdicts and verdicts[weaker].ok is False:
-                from ..errors import InternalError
-
                 text = f"{model} holds, but {weaker}, which it implies, does not: {verdicts[weaker].reason}"
                 raise InternalError(text, None)
     texts = {model: assumptions.annotate(verdict, _check, None) for model, verdict in verdicts.items()}

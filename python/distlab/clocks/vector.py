@@ -89,7 +89,7 @@ class Vector(Savable):
         ClockError
             If a dense vector has no such entry, or a counter would exceed 2**64 - 1.
         """
-        return _vector(vector_next(self._entries, _process(process), None))
+        return Vector(vector_next(self._entries, _process(process), None))
 
     def receive(self, message: Vector, process: int | str) -> Vector:
         """Return the timestamp of receiving ``message``.
@@ -101,11 +101,11 @@ class Vector(Savable):
         ClockError
             If the two vectors cover different sets of processes.
         """
-        return _vector(vector_next(self._entries, _process(process), _entries(message, "message")))
+        return Vector(vector_next(self._entries, _process(process), _entries(message, "message")))
 
     def merge(self, other: Vector) -> Vector:
         """Return the element-wise maximum of two timestamps. Also written ``a | b``."""
-        return _vector(vector_merge(self._entries, _entries(other, "other")))
+        return Vector(vector_merge(self._entries, _entries(other, "other")))
 
     def relation(self, other: Vector) -> Relation:
         """Return the causal relation to ``other``: "before", "after", "equal" or "concurrent".
@@ -180,7 +180,3 @@ def _entries(value: Any, parameter: str) -> tuple[int, ...] | dict[str, int]:
     if not isinstance(value, Vector):
         raise ParameterTypeError(parameter, value, "a Vector")
     return value._entries
-
-
-def _vector(entries: Sequence[int] | Mapping[str, int]) -> Vector:
-    return Vector(entries)
