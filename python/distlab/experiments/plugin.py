@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import argparse
 from collections.abc import Generator
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -136,9 +137,7 @@ def _count(text: str) -> int:
 
 
 def _number(text: str) -> int:
-    try:
+    with suppress(ValueError):
         if 0 <= (number := int(text, 0)) < 2**64:
             return number
-    except ValueError:
-        pass
     raise argparse.ArgumentTypeError(f"expected an integer from 0 to 2**64 - 1, such as 7 or 0x5e2c91d0, got {text!r}")

@@ -150,11 +150,7 @@ class Runner:
         with _time_limit(self.current):
             yield
 
-    @pytest.hookimpl(hookwrapper=True, trylast=True)
-    def pytest_runtest_teardown(self) -> Wrapper:
-        """Apply the run's time limit."""
-        with _time_limit(self.current):
-            yield
+    pytest_runtest_teardown = pytest_runtest_call
 
     @pytest.hookimpl(hookwrapper=True)
     def pytest_fixture_setup(self, fixturedef: Any) -> Wrapper:

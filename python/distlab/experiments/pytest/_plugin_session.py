@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator
 from dataclasses import dataclass
+from itertools import chain, pairwise
 from typing import TYPE_CHECKING
 
 import pytest
@@ -117,7 +117,8 @@ class SeededTests:
         stopping: Run | None = None  # the first run that has skipped a breakpoint
         skip = Skip.CANDIDATE if _why_not_rerun(item) is None else Skip.NONE
         reruns, seconds, is_vacuous = list[pytest.TestReport](), 0.0, True
-        for seed, is_last in _flag_last(seeds_in_order(item, remembered)):
+        for seed, following in pairwise(chain(seeds_in_order(item, remembered), [-1])):
+            is_last = following < 0  # no seed is negative
             lines = [command(item, seed), *[REMEMBERED] * (seed in remembered)]
             run = self._runner.execute(
                 Run(copies.collected() if is_last else copies.new(), seed, lines=lines, skip=skip)
@@ -274,15 +275,6 @@ class _Shrinker:
         if is_same:
             self.best = run
         return is_same
-
-
-def _flag_last(values: Iterator[int]) -> Iterator[tuple[int, bool]]:
-    """Yield each value, and whether it is the last one."""
-    current = next(values)
-    for following in values:
-        yield current, False
-        current = following
-    yield current, True
 
 
 def _is_hypothesis(item: pytest.Item) -> bool:

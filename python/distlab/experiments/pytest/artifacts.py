@@ -8,9 +8,8 @@ import re
 import tempfile
 import warnings
 from collections.abc import Callable
-from contextlib import redirect_stderr, redirect_stdout, suppress
+from contextlib import suppress
 from functools import partial
-from io import StringIO
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -26,6 +25,7 @@ from ...cluster.replay.repeating import TRACE_LEVEL, repetition
 from ...cluster.replay.source import refusal
 from ...errors import PropertyViolation
 from ..excerpt import Excerpt, excerpt_of
+from ..stories.host_reports import without_output
 
 if TYPE_CHECKING:
     from ...cluster import Cluster
@@ -68,10 +68,10 @@ def save_artifacts(config: Any, test: str, watcher: Watcher, lines: list[str], r
     steps = watcher.error.counterexample if isinstance(watcher.error, PropertyViolation) else None
     if steps is not None and steps._is_cluster:
         files["counterexample.html"] = partial(_diagram, steps)
-        files["sequence.png"] = partial(_counterexample_sequence, steps)
+        files["sequence.png"] = lambda path: _write_png(_deferred.failure_plots.counterexample_excerpt(steps), path)
     saved = []
     # The pictures repeat the run, and with it the output and the warnings of the user's handlers.
-    with redirect_stdout(StringIO()), redirect_stderr(StringIO()), warnings.catch_warnings(action="ignore"):
+    with without_output(), warnings.catch_warnings(action="ignore"):
         for name, write in files.items():
             try:
                 write(folder / name)
@@ -140,10 +140,6 @@ def _diagram(counterexample: Counterexample, path: Path) -> None:
     """Write a space-time diagram of a counterexample, whose steps are not part of the explored cluster's own run."""
     title = f"Counterexample to {counterexample.property}; each second stands for one step"
     _deferred.widgets.spacetime(counterexample._trace_by_steps(), title=title).to_html(path)
-
-
-def _counterexample_sequence(counterexample: Counterexample, path: Path) -> None:
-    _write_png(_deferred.failure_plots.counterexample_excerpt(counterexample), path)
 
 
 def _sequence(cluster: Cluster, error: BaseException | None, path: Path) -> None:

@@ -175,7 +175,7 @@ class Swarm(Savable):
         return f"<Swarm of {self.runs} runs{stopped}: {counts}{missing}{self._errors_text()}>"
 
     def __str__(self) -> str:
-        untried = "" if self.untried is None else self.untried._summary()
+        untried = "" if self.untried is None else self.untried._text()
         return f"{self!r}\n{untried}".rstrip() + self._remark
 
     def _errors_text(self) -> str:
@@ -433,6 +433,4 @@ def _wanted(sometimes: Any) -> dict[str, Callable[[Cluster], object] | None]:
         if not all(callable(it) for it in sometimes.values()):
             raise ParameterTypeError("sometimes", sometimes, allowed)
         return dict(sometimes)
-    if isinstance(sometimes, str) or not isinstance(sometimes, Iterable):
-        raise ParameterTypeError("sometimes", sometimes, allowed)
     return dict.fromkeys(sometimes)

@@ -156,7 +156,7 @@ class Untried(Savable):
             **{title: entries for title, entries in of_hosts.items() if entries is not None},
         }
 
-    def _text(self, limit: int | None) -> str:
+    def _text(self, limit: int | None = MAX_SHOWN) -> str:
         rows = []
         for title, entries in self._sections().items():
             shown = [str(entry) for entry in (entries or ())[:limit]]
@@ -167,9 +167,6 @@ class Untried(Savable):
             elif entries != [] or limit is None:
                 rows.append(f"{title}: {'not measured' if entries is None else ', '.join(shown) or 'none'}")
         return "\n".join(rows).encode("ascii", "backslashreplace").decode()
-
-    def _summary(self) -> str:
-        return self._text(MAX_SHOWN)
 
     def __str__(self) -> str:
         return self._text(None)

@@ -117,12 +117,8 @@ class BuiltInRows(BuiltInColumns):
 
 
 def _row(point: int, seed: int, result: Any) -> Row:
-    return Row(point, seed, _plain(result), "", result._caveat() if isinstance(result, LoadSummary) else "")
-
-
-def _plain(result: Any) -> Any:
-    """Convert a result to a JSON-compatible value or dict of values."""
-    return _cell(result._asdict() if callable(getattr(result, "_asdict", None)) else result)  # a named tuple
+    plain = _cell(result._asdict() if callable(getattr(result, "_asdict", None)) else result)  # a named tuple
+    return Row(point, seed, plain, "", result._caveat() if isinstance(result, LoadSummary) else "")
 
 
 def _cell(value: Any) -> Any:

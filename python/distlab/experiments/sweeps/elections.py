@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any, NamedTuple, Self
+from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
@@ -79,10 +79,10 @@ def election_times(
     expect(INTEGER, count=count, nodes=nodes, seed=seed)
     expect(FLAG, unequal_logs=unequal_logs)
     fits(200 * units.count(count, "count"), "count", count)
-    scenario = _Scenario.of(timeout, nodes, latency, sync, heartbeat, unequal_logs, units.seed(seed))
-    first = seed * count
+    cluster_seed, first = units.seed(seed), seed * count
     phases = np.random.Generator(np.random.PCG64(seed)).random(count)
-    return scenario.trials([it % 2**64 for it in range(first, first + count)], phases, deadline)
+    seeds = [it % 2**64 for it in range(first, first + count)]
+    return _trials(seeds, phases, timeout, nodes, latency, sync, heartbeat, unequal_logs, deadline, cluster_seed)
 
 
 @aliases(servers="nodes")
@@ -98,8 +98,7 @@ def _of_seeds(
     deadline: Duration = "1000s",
 ) -> NDArray[np.float64]:
     """Run one trial per seed, for a sweep. Each seed also determines the time of the leader's crash."""
-    scenario = _Scenario.of(timeout, nodes, latency, sync, heartbeat, unequal_logs)
-    return scenario.trials(seeds, _uniform(seeds), deadline)
+    return _trials(seeds, _uniform(seeds), timeout, nodes, latency, sync, heartbeat, unequal_logs, deadline)
 
 
 _of_seeds.unit = "s"  # type: ignore[attr-defined]
@@ -114,46 +113,37 @@ def _uniform(seeds: Sequence[int]) -> NDArray[np.float64]:
     return np.asarray(((mixed ^ (mixed >> np.uint64(31))) >> np.uint64(11)) * 2.0**-53, np.float64)
 
 
-class _Scenario(NamedTuple):
-    """A cluster whose leader has just crashed, and the heartbeats that the leader sent before."""
+def _trials(
+    seeds: Sequence[int],
+    phases: NDArray[np.float64],
+    timeout: Duration | tuple[Duration, Duration],
+    nodes: int,
+    latency: object,
+    sync: object,
+    heartbeat: Duration | None,
+    unequal_logs: bool,
+    deadline: Duration,
+    seed: int = 0,
+) -> NDArray[np.float64]:
+    """Return for each seed the seconds from the crash to the election, or nan if the deadline came first.
 
-    raft: Raft
-    messages: list[Any]
-    beat_ns: int
-
-    @classmethod
-    def of(
-        cls,
-        timeout: Duration | tuple[Duration, Duration],
-        nodes: int,
-        latency: object,
-        sync: object,
-        heartbeat: Duration | None,
-        unequal_logs: bool,
-        seed: int = 0,
-    ) -> Self:
-        units.count(nodes, "nodes", least=2)
-        units.flag(unequal_logs, "unequal_logs")
-        shortest = units.span(timeout, "timeout")["min"]
-        beat = shortest // 2 if heartbeat is None else units.positive(heartbeat, "heartbeat")
-        network, disk = Network(latency=latency), Disk(sync=sync)
-        options: dict[str, Any] = {"election_timeout": timeout, "heartbeat": units.seconds(beat), "trace": "off"}
-        raft = Raft(nodes, seed=seed, network=network, disk=disk, **options)
-        leader, *followers = raft.nodes
-        messages = []
-        for i, follower in enumerate(followers):
-            length = nodes - i if unequal_logs else nodes
-            raft.set_state(follower, term=1, voted_for=leader, leader=leader, log=[1] * length)
-            fields: dict[str, Any] = {"term": 1, "prev_log_index": length, "prev_log_term": 1}
-            fields |= {"entries": [], "leader_commit": 0, "round": 0}
-            messages.append((leader, follower, {"raft": {"append_entries": fields}}))
-        raft.crash(leader)
-        return cls(raft, messages, beat)
-
-    def trials(self, seeds: Sequence[int], phases: NDArray[np.float64], deadline: Duration) -> NDArray[np.float64]:
-        """Return for each seed the seconds from the crash to the election, or nan if the deadline came first.
-
-        ``phases`` has the fraction of a heartbeat interval after which each leader crashes.
-        """
-        took = self.raft._driver.times_until_note("leader", seeds, nanoseconds(deadline, "deadline"), self.messages)
-        return np.where(took < 0, np.nan, (took - phases * self.beat_ns) / units.SECOND)
+    ``phases`` has the fraction of a heartbeat interval after which each leader crashes.
+    """
+    units.count(nodes, "nodes", least=2)
+    units.flag(unequal_logs, "unequal_logs")
+    shortest = units.span(timeout, "timeout")["min"]
+    beat = shortest // 2 if heartbeat is None else units.positive(heartbeat, "heartbeat")
+    network, disk = Network(latency=latency), Disk(sync=sync)
+    options: dict[str, Any] = {"election_timeout": timeout, "heartbeat": units.seconds(beat), "trace": "off"}
+    raft = Raft(nodes, seed=seed, network=network, disk=disk, **options)
+    leader, *followers = raft.nodes
+    messages = []  # the heartbeats that the leader sent before its crash
+    for i, follower in enumerate(followers):
+        length = nodes - i if unequal_logs else nodes
+        raft.set_state(follower, term=1, voted_for=leader, leader=leader, log=[1] * length)
+        fields: dict[str, Any] = {"term": 1, "prev_log_index": length, "prev_log_term": 1}
+        fields |= {"entries": [], "leader_commit": 0, "round": 0}
+        messages.append((leader, follower, {"raft": {"append_entries": fields}}))
+    raft.crash(leader)
+    took = raft._driver.times_until_note("leader", seeds, nanoseconds(deadline, "deadline"), messages)
+    return np.where(took < 0, np.nan, (took - phases * beat) / units.SECOND)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import importlib
 import inspect
 import itertools
 import math
@@ -195,8 +196,6 @@ class Sweep(Columns):
 
     def frame(self, library: str = "pandas") -> Any:
         """Return the columns as a data frame of ``"pandas"`` or ``"polars"``."""
-        import importlib
-
         return importlib.import_module(units.choice(library, "library", ("pandas", "polars"))).DataFrame(self)
 
     def summary(
@@ -395,9 +394,6 @@ def _check_signature(experiment: Experiment, point: Mapping[str, Any]) -> None:
 
 
 def _grid(grid: Mapping[str, Iterable[Any]]) -> dict[str, list[Any]]:
-    allowed = "a mapping of parameters to the values that they take"
-    if not isinstance(grid, Mapping):
-        raise ParameterTypeError("grid", grid, allowed)
     found = {}
     for name, values in grid.items():
         if not isinstance(name, str) or isinstance(values, str) or not isinstance(values, Iterable):
