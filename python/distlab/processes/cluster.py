@@ -340,15 +340,12 @@ class Processes(RealTime):
         if is_new:
             self._setup_end_ns = self._world.now
         self._span_ns = settings.span(self._world.now)
-        plan = self._nemesis_plan(settings, self._span_ns)
+        faults = self._router.fault_plan(settings.nemesis, settings.nemesis_interval_ns, *self._span_ns)
+        plan = Plan((units.seconds(at_ns), from_core(fault)) for at_ns, fault in faults)
         self._plan_faults(plan)
         self._router.start(*self._span_ns)
         self._settings, self._loaded = settings, 1
         return plan
-
-    def _nemesis_plan(self, settings: Settings, span_ns: tuple[int, int]) -> Plan:
-        faults = self._router.fault_plan(settings.nemesis, settings.nemesis_interval_ns, *span_ns)
-        return Plan((units.seconds(at_ns), from_core(fault)) for at_ns, fault in faults)
 
     def _arrivals_of(self, load: int) -> tuple[dict[str, Any], dict[str, Any]]:
         start_ns, until_ns = self._span_ns

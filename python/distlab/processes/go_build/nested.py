@@ -19,7 +19,7 @@ from pathlib import Path
 from ...errors import ParameterError
 from ..environment import _padded
 from ..program_files import _read, is_go_binary
-from .arguments import Arguments, parse_build, verb_index
+from .arguments import parse_build, verb_index
 from .targets import BUILD_FAILED, build, build_command
 
 __all__ = ["GoCommand", "lacks_yields", "nested"]
@@ -93,7 +93,7 @@ class GoCommand:
         if self.verb not in _OTHER_VERBS:
             index = verb_index(words)
             arguments = parse_build([*words[1:index], *words[index + 1 :]])
-            place = self._output_place(arguments)
+            place = self._cwd.joinpath(*(arguments.build.get(name, [""])[-1] for name in ("C", "o"))).resolve()
             words, environment = build_command(words, arguments, self._cwd, out, environment, yields=self._yields)
         before = _programs(place)
         done = subprocess.run(
@@ -103,9 +103,6 @@ class GoCommand:
         errors = re.sub(rb"(?m)^go: downloading .*\n", b"", done.stderr)
         is_reusable = done.returncode == 0 and (outputs or words[1:] == ["version"])
         return _printing(done.stdout, errors, done.returncode), outputs if is_reusable else None
-
-    def _output_place(self, arguments: Arguments) -> Path:
-        return self._cwd.joinpath(*(arguments.build.get(name, [""])[-1] for name in ("C", "o"))).resolve()
 
     def _starting(self, out: Path) -> str:
         """Build ``go test`` or ``go run``, and return a script that does the rest of its work."""

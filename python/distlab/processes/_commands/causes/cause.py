@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Literal
 
+from ....cluster.value_text import counted
+
 Stop = Literal["limit", "interrupted", "not repeatable", "too many switches", "changes files"]
 
 
@@ -41,23 +43,19 @@ class Cause:
                 "not repeatable": "the same schedule gave another result",
                 "too many switches": "the run has too many switches; select fewer tests",
             }[self.stopped]
-            lines.append(f"Shrinking stopped after {_count(self.runs, 'run', 'runs')}: {reason}.")
+            lines.append(f"Shrinking stopped after {counted(self.runs, 'run', 'runs')}: {reason}.")
         return lines
 
     def _remaining(self, switches: int) -> list[str]:
         if not switches + self.pauses:
             return ["cause: it needs no seeded switch or pause, and fails in the same way without them"]
         counts = (switches, "switch", "switches"), (self.pauses, "pause", "pauses")
-        remaining = " and ".join(_count(*count) for count in counts if count[0])
+        remaining = " and ".join(counted(*count) for count in counts if count[0])
         if not self.steps:
             return [f"cause: not found among the remaining {remaining}"]
         title = f"cause: it fails in the same way with {remaining}"
         if switches + self.pauses < self.original:
             title += f" (shrunk from {self.original:,})"
         omitted = switches + self.pauses - len(self.steps)
-        earlier = [f"({_count(omitted, 'switch is', 'switches are')} not shown)"] if omitted else []
+        earlier = [f"({counted(omitted, 'switch is', 'switches are')} not shown)"] if omitted else []
         return [title, *(f"  {step}" for step in (*earlier, *self.steps))]
-
-
-def _count(number: int, singular: str, plural: str) -> str:
-    return f"{number:,} {singular if number == 1 else plural}"
