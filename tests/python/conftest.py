@@ -3,11 +3,13 @@
 import gc
 import os
 import signal
+from contextlib import suppress
 
 import hypothesis
 import pytest
 
 from support import servers
+from support.platforms import WINDOWS
 from support.tiers import FULL, QUICK, REST, TIER, sample
 
 LEFT_OUT = pytest.StashKey[int]()
@@ -43,6 +45,37 @@ def pytest_collection():
     finally:
         gc.freeze()
         gc.enable()
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_make_collect_report(collector):
+    """Let one worker compile a new module and its imports, while the others wait for the cached bytecode."""
+    if WINDOWS or not isinstance(collector, pytest.Module) or not hasattr(collector.config, "workerinput"):
+        return (yield)
+    import fcntl
+
+    with collector.path.open("rb") as source:
+        is_cached = any(collector.path.parent.glob(f"__pycache__/{collector.path.stem}.*"))
+        with suppress(OSError):  # some file systems have no locks
+            fcntl.flock(source, fcntl.LOCK_SH if is_cached else fcntl.LOCK_EX)
+        return (yield)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collect_file(file_path):
+    """Do not search the members of a test module for doctests if its text has none."""
+    collectors = yield
+    if file_path.match("test_*.py") and b">>>" not in file_path.read_bytes():
+        return [collector for collector in collectors if type(collector) is pytest.Module]
+    return collectors
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _quick_collections():
+    """Hide what earlier modules have imported and cached too, since closing a cluster of hosts collects garbage."""
+    gc.collect()
+    gc.collect()  # frees the remains of the clusters that the first collection has closed
+    gc.freeze()
 
 
 def is_named(item):

@@ -19,10 +19,9 @@ def case(make):
 
 
 @pytest.fixture(autouse=True)
-def _quick_collections():
-    gc.freeze()
-    yield
-    gc.unfreeze()
+def _hide_earlier_objects():
+    gc.collect()
+    gc.freeze()  # for good: gc.unfreeze() would also expose all that conftest.py has hidden
 
 
 def busy(cluster, *args, **options):
