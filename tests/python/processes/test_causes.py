@@ -27,6 +27,11 @@ slow = pytest.mark.slow
 SOURCE = ROOT / "tests/cases/commands/races.c"
 
 
+@pytest.fixture(autouse=True)
+def _in_empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)  # each call searches the source files in its folder for names of variables
+
+
 @pytest.fixture(scope="module")
 def races(tmp_path_factory):
     program = tmp_path_factory.mktemp("races") / "races"

@@ -58,6 +58,11 @@ threads = [threading.Thread(target=transfer, args=locks) for locks in ((a, b), (
 """
 
 
+@pytest.fixture(autouse=True)
+def _in_empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)  # each call searches the source files in its folder for names of variables
+
+
 @pytest.fixture(scope="module")
 def build(tmp_path_factory):
     @functools.cache
