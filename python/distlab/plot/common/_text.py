@@ -138,22 +138,22 @@ def _make_literal(ax: Axes, earlier: Mapping[int, tuple[Any, str | None]], formu
     from matplotlib.text import Text
     from matplotlib.ticker import FixedFormatter, FuncFormatter
 
-    artists = ax.figure.figure.findobj()
-    axes = [it for it in artists if isinstance(it, Axis)]
-    ticks = {id(it) for axis in axes for tick in (*axis.majorTicks, *axis.minorTicks) for it in tick.get_children()}
+    artists: list[Any] = [ax.figure.figure]
+    for artist in artists:  # findobj would create every tick, which is a third of the time of a plot
+        artists += [artist.label, artist.offsetText] if isinstance(artist, Axis) else artist.get_children()
     # A new legend repeats the labels of artists that the caller drew.
     caller_labels = {label for it, _ in earlier.values() if isinstance(label := getattr(it, "_label", None), str)}
-    for text in (it for it in artists if isinstance(it, Text) and id(it) not in ticks):
+    for text in (it for it in artists if isinstance(it, Text)):
         words = text.get_text()
         is_new = id(text) not in earlier or earlier[id(text)][1] != words
         is_callers = any(it in words for it in formulas) or words in caller_labels
         if is_new and not (is_callers and _is_formula(words)):
             _without_markup(text, words)
-    for axis in axes:
+    for axis in (it for it in artists if isinstance(it, Axis)):
+        places = axis.get_majorticklocs()  # also applies pending changes of the limits
         # Other formatters write numbers, possibly as formulas.
         formatter = axis.get_major_formatter()
         if id(formatter) not in earlier and isinstance(formatter, FixedFormatter | FuncFormatter):
-            places = axis.get_majorticklocs()
             words = "".join(map(str, formatter.format_ticks(list(places))))
             for tick in axis.get_major_ticks(len(places)):
                 _without_markup(tick.label1, words)
