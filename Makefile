@@ -61,7 +61,7 @@ lint-python: $(CORE) .venv/extra-dev
 	$(BIN)/ruff format --check $(PYTHON_CODE)
 	$(BIN)/lint-imports --no-logo
 	$(BIN)/mypy
-	$(BIN)/python -m mypy.stubtest distlab._core --allowlist .ci/stubs-allow
+	$(BIN)/python -m mypy.stubtest distlab._core --allowlist .ci/stubs-allow --mypy-config-file .ci/stubs.ini
 	.ci/actionlint
 
 lint-rust: $(CORE)
