@@ -14,8 +14,11 @@ from support.tiers import FULL, QUICK, REST, TIER, sample
 
 LEFT_OUT = pytest.StashKey[int]()
 
-THOROUGH_PAGES = {"load-balancing.md", "model-checking.md", "testing-your-protocol.md"}
-"""The pages whose examples take many seconds. A page cannot carry the mark ``thorough``."""
+THOROUGH_PAGES = {
+    *("experiments.md", "fault-models.md", "joining.md", "load-balancing.md", "model-checking.md", "synod.md"),
+    *("testing-an-asyncio-service.md", "testing-your-protocol.md", "visualization.md"),
+}
+"""The pages whose examples take several seconds. A page cannot carry the mark ``thorough``."""
 
 # A shell that starts the tests in the background makes them ignore SIGINT, which some tests need.
 if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:

@@ -48,6 +48,7 @@ def test_mistake_is_caught(mistake, test, reason, tmp_path):
     assert reason in str(failure(NAME, source(NAME, "reference", EDITS[mistake]), test, tmp_path))
 
 
+@pytest.mark.thorough
 def test_sending_the_whole_log_costs_too_much(tmp_path):
     text = source(NAME, "alternative", ("self.log[length:]", "self.log"))
     assert "for the last 15 broadcasts" in str(failure(NAME, text, "test_cost_is_bounded", tmp_path))

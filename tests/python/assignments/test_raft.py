@@ -82,6 +82,7 @@ def test_a_mistake_fails_the_test_of_its_rule(mistake, tmp_path):
     assert message in str(failure("raft", source("raft", "reference", *edits), f"test_{test}", tmp_path))
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("test", ["test_random_faults", "test_model_checking"])
 def test_the_searches_find_a_mistake_without_a_script(test, tmp_path):
     edits = MISTAKES["votes for any log"][2:]

@@ -67,6 +67,7 @@ def test_errors_keep_their_attributes_when_pickled(error: Exception) -> None:
     assert vars(again) == vars(error)
 
 
+@pytest.mark.thorough
 def test_errors_survive_a_process_pool() -> None:
     violation = EXAMPLES[7]
     with ProcessPoolExecutor(1, mp_context=get_context("spawn")) as pool:

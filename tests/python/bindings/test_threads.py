@@ -113,6 +113,7 @@ def test_ctrl_c_stops_the_creation_of_a_large_cluster(monkeypatch: pytest.Monkey
     assert interrupted(lambda: dl.Raft(1_000_000, trace="off")) < 20
 
 
+@pytest.mark.thorough
 def test_a_cluster_of_20_000_servers_is_made() -> None:
     raft = dl.Raft(20_000, trace="off")
     assert len(raft.nodes) == 20_000 and raft.run_for("1ms").now == 0.001

@@ -85,6 +85,7 @@ def repr_types(it: object) -> object:
     return type(it)
 
 
+@pytest.mark.thorough
 @given(values)
 def test_values_round_trip(value: object) -> None:
     assert same(decode(encode(value)), value)
@@ -218,6 +219,7 @@ def test_random_bytes_raise_only_expected_errors(noise: bytes) -> None:
         decode(noise)
 
 
+@pytest.mark.thorough
 @given(values, st.data())
 def test_a_truncated_encoding_is_rejected(value: object, data: st.DataObject) -> None:
     encoding = encode(value)

@@ -59,6 +59,7 @@ def test_k_staleness_follows_the_formula() -> None:
     assert dl.Quorum(3, r=1, w=1).monotonic(writes=2, reads=1) == pytest.approx(1 - (2 / 3) ** 3)
 
 
+@pytest.mark.thorough
 def test_quorum_cases() -> None:
     for case in CASES:
         given = dict(case["given"]) if case["kind"] in ("quorum", "delays") else {}

@@ -252,6 +252,7 @@ def test_no_text_makes_a_reader_panic():
                 pass
 
 
+@pytest.mark.thorough
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 @pytest.mark.filterwarnings(r"ignore:.* in all\)")  # damaged input
 def test_the_jsonl_fast_path_agrees_with_the_slow_path(monkeypatch):

@@ -218,6 +218,7 @@ def random_transactions(rng):
     return dl.History.from_ops(rows)
 
 
+@pytest.mark.thorough
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_transactions_survive_every_round_trip():
     outcomes = set()

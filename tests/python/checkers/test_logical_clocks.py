@@ -42,6 +42,7 @@ def stamps(events, start, receive):
     return found
 
 
+@pytest.mark.thorough
 @settings(max_examples=scaled(50, 400), deadline=None)
 @given(executions())
 def test_vectors_are_ordered_exactly_as_the_events(events):

@@ -49,6 +49,7 @@ def test_check_gives_the_verdicts_of_elle_and_jepsen(operations, flags, status):
     assert main(["check", "history.edn", *shlex.split(flags)]) == status
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("workload", "program", "model", "status"),
     [

@@ -229,6 +229,7 @@ for line in sys.stdin:
 VIRTUAL = "--node-count 1 --clock virtual --seed 1"
 
 
+@pytest.mark.thorough
 @needs_virtual_clock
 def test_a_store_that_forgets_at_each_kill_is_invalid_unless_lenient(run):
     Path("node.py").write_text(NODE)
@@ -256,6 +257,7 @@ def test_a_commit_is_part_of_its_poll_in_msgs_per_op():
     assert servers["msg-count"] / servers["msgs-per-op"] == pytest.approx(results["stats"]["count"] - commits)
 
 
+@pytest.mark.thorough
 @needs_virtual_clock
 @pytest.mark.parametrize(
     ("program", "flags", "status"),

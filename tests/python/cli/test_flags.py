@@ -90,6 +90,7 @@ def test_the_repeat_command_has_one_seed_and_no_ignored_flags():
     assert shlex.split(given.repeat_command(3)) == expected
 
 
+@pytest.mark.thorough
 def test_random_command_lines_are_refused_or_survive_a_round_trip():
     names = [it.name for it in flags.FLAGS.values() if it.name != "--node"]
     texts = ["1", "7", "0", "-1", "2n", "1/3", "1/0", "1e999", "total", "a, b", "", "--", "-x", "²", "9" * 5000]

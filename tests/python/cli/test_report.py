@@ -141,6 +141,7 @@ def test_a_verdict_blames_rows_of_the_whole_history(tmp_path):
     assert not found.tags & {"img", "script"}
 
 
+@pytest.mark.thorough
 def test_a_report_needs_no_optional_package(tmp_path):
     script = (
         "import sys; sys.modules.update(matplotlib=None, anywidget=None, IPython=None)\n"

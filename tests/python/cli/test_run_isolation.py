@@ -78,6 +78,7 @@ def test_a_crash_leaves_no_socket_that_hides_its_message_or_fails_the_fix(tempor
     assert python(BIND, temporary / "shared", "fixed", seeds=2) and not os.listdir(temporary / "shared")
 
 
+@thorough
 @pytest.mark.parametrize("temporary", ["/tmp", "/var/tmp", "/dev/shm"], indirect=True)
 def test_fixed_temporary_paths_are_private_and_existing_files_stay(temporary):
     (temporary / "input").write_text("x")
@@ -124,6 +125,7 @@ def test_an_existing_socket_is_reachable_and_is_not_removed(temporary):
 SCRATCH = "rm -rf mr-tmp; mkdir mr-tmp; cd mr-tmp; echo $$ > id; sleep 1; sleep 1; [ $(cat id) = $$ ]"
 
 
+@thorough
 def test_parallel_seeds_take_turns_in_a_folder_of_the_working_directory():
     assert shell(SCRATCH, 12, jobs=4)
 

@@ -190,6 +190,7 @@ def test_a_run_that_cannot_end_says_so_while_it_runs(monkeypatch, limit, reason,
         raft.run()
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("end", [{"limit": 50_000}, {"until": 1}])
 def test_a_backlog_that_will_drain_is_no_endless_run(monkeypatch, recwarn, end):
     monkeypatch.setattr(EndlessRunWatch, "DELAY_SECONDS", 0)

@@ -76,6 +76,7 @@ def test_a_packed_history_has_what_was_recorded(long_pool):
     )
 
 
+@pytest.mark.thorough
 def test_a_loaded_long_run_goes_on_like_its_original(long_pool):
     original = long_pool[0].fork()
     loaded = dl.load(original.save())
@@ -173,6 +174,7 @@ def test_the_logs_of_a_window_give_the_figures_of_the_whole_logs(monkeypatch, se
     assert found == list(figures()) and any(retries for _, retries in found)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("cache", [150, 10**6])
 def test_the_warm_up_of_a_cache_does_not_depend_on_earlier_summaries(cache):
     site = cached_site(cache)

@@ -31,6 +31,7 @@ def listed_kinds(cluster, rule):
     return set(re.search(r"\((.*)\)", refused.value.allowed)[1].split(", "))
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("system", [*every_system(), small_system])
 def test_every_kind_in_the_trace_is_accepted_before_there_is_a_client(system):
     for options in [{}, *OPTIONS.get(system.__name__, [])]:

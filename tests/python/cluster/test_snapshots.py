@@ -57,6 +57,7 @@ def test_a_network_without_order_is_refused_or_shown_to_be_wrong():
     assert contradicted > 3
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("algorithm", ["chandy_lamport", "lai_yang"])
 def test_recorded_messages_are_those_that_cross_the_cut(algorithm):
     for seed in range(10):

@@ -127,6 +127,7 @@ def test_range_of_a_sync_map_is_no_snapshot():
     assert program(body).explore().outcomes["2", "exit"].replay().output == "2"
 
 
+@pytest.mark.thorough
 def test_range_of_a_sync_map_is_complete_with_six_concurrent_stores():
     body = """var m sync.Map; visits := 0
         go func() { for key := range 6 { m.Store(key, 0) } }()

@@ -350,6 +350,7 @@ def test_compile_errors_have_line_and_column():
         dl.Goroutines("func main() { " + "(" * 10_000 + "1" + ")" * 10_000 + " }")
 
 
+@pytest.mark.thorough
 def test_busy_loop_is_a_livelock_error_with_its_line():
     with pytest.raises(dl.LivelockError, match="line 3") as raised:
         dl.Goroutines("func main() {\n    ready := false\n    for !ready {}\n}").run()

@@ -178,6 +178,7 @@ def test_racy_counter_loses_updates_only_on_several_processors():
     assert dl.Goroutines(GUARDED + COUNTING, processors=4).run().output == "Counter: 1000\n"
 
 
+@pytest.mark.thorough
 def test_goroutines_on_several_processors_print_in_any_order():
     small = RUNS["1.2 and 1.3"][0].replace("countUp(5)", "countUp(3)")
     orders = {dl.Goroutines(small, processors=4, seed=seed).run().output for seed in range(500)}

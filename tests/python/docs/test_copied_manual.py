@@ -32,6 +32,7 @@ def prose(*cells):
     return re.sub(r"```.*?```", "", text, flags=re.DOTALL)
 
 
+@pytest.mark.thorough
 def test_every_page_can_be_reached_from_the_tour_and_no_link_is_dead(folder, cells):
     reached = [folder / "00_tour.ipynb"]
     for path in reached:

@@ -189,6 +189,7 @@ def test_aborting_after_a_missing_acknowledgement_splits():
     assert found.violation.property == "Agreement"
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("mutant", ["forget_vote", "forget_decision", "abort_after_yes", "commit_without_all_votes"])
 def test_a_broken_rule_of_two_phase_commit_is_found(mutant):
     faults = dl.Budget(crashes=2, recoveries=2)

@@ -482,6 +482,7 @@ print(found.to_pytest("test_small"))
 """
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("is_notebook", [False, slow(True)])
 def test_a_generated_test_contains_definitions_that_cannot_be_imported(is_notebook, tmp_path):
     """The test includes the definitions of a notebook or a script, with their dependencies."""

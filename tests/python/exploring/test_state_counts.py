@@ -63,6 +63,7 @@ def test_every_flaw_is_found(spec, flaw):
         found.raise_if_bad()
 
 
+@pytest.mark.thorough
 def test_all_counts_are_the_same_on_any_number_of_threads_and_with_wider_hashes():
     reports = [
         dl.explore(specs.TwoPhase(6), threads=threads, hash_bits=bits) for threads in (1, 2, 4) for bits in (64, 128)

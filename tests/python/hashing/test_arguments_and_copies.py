@@ -122,6 +122,7 @@ def test_results_are_columns():
     assert found.columns()["keys"] == [0] * len(found.ranges)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     "build",
     ["H.Maglev(5, size=67_108_859)", "H.HashRing(64, vnodes=2**17)", "H.RandomTable(5, shards=2**26)"],

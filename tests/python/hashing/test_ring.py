@@ -845,6 +845,7 @@ class TestPlan:
             H.movement_plan(ring, ring, bytes=2**63, copies=3)
 
 
+@pytest.mark.thorough
 def test_concurrent_changes_are_not_lost():
     ring, bounded = H.HashRing(["first"], vnodes=500), H.BoundedLoadRing(3, vnodes=50)
 

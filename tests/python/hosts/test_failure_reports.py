@@ -97,6 +97,7 @@ def test_a_correct_program_has_no_failure():
     assert dl.swarm(partial(make, bug=None), runs=3, until="1s").ok
 
 
+@pytest.mark.thorough
 def test_the_story_reaches_back_to_the_fault_and_the_packet_that_caused_the_exception(capsys):
     failure = search("dies").failures[0]
     capsys.readouterr()
@@ -128,6 +129,7 @@ def test_the_offending_request_is_shown_after_its_client_has_had_a_timeout():
     assert "c0 gets the request ('read'" in raised.value.__notes__[0].partition("store starts")[2]
 
 
+@pytest.mark.thorough
 def test_the_page_has_the_cause_as_text(tmp_path):
     failure = search("dies").failures[0]
     for page in (failure.to_html(tmp_path / "page.html").read_text(), failure._repr_html_()):
@@ -175,6 +177,7 @@ def test_the_report_of_a_test_has_the_cause(pytester, monkeypatch, request, run,
     )
 
 
+@pytest.mark.thorough
 def test_repeated_exceptions_are_grouped_and_a_report_is_bounded():
     def fail(kind, depth=50):
         if depth:

@@ -70,6 +70,7 @@ def test_a_fork_stops_between_the_events_of_one_instant():
     assert_forks(hosts.pause("a"))
 
 
+@pytest.mark.thorough
 def test_a_fork_repeats_more_calls_than_the_journal_holds():
     hosts = make()
     for _ in range(1_100):
@@ -202,6 +203,7 @@ def test_a_status_that_is_not_a_dict_is_an_error():
         dl.Hosts({"a": lambda: setattr(dl.here(), "status", list)}).status("a")
 
 
+@pytest.mark.thorough
 def test_the_player_repeats_the_run_once_and_again_for_each_branch():
     starts = []
     hosts = dl.Hosts({"a": lambda: starts.append(1) or ticker(), "b": ticker}).run_for("1s")

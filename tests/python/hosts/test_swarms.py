@@ -57,6 +57,7 @@ def make(seed, hazards=("crash",), **tolerance):
     return hosts
 
 
+@pytest.mark.thorough
 def test_a_swarm_finds_and_shrinks_a_lost_write_and_closes_its_clusters():
     made = []
     found = dl.swarm(lambda seed: made.append(make(seed)) or made[-1], runs=9, until="1s", max_failures=1)

@@ -16,6 +16,7 @@ def test_every_public_cluster_is_in_the_catalogue():
     assert public - covered == NOT_DATA, "add the system to tests/python/support/catalogue.py"
 
 
+@pytest.mark.thorough
 def test_no_reader_of_any_system_crashes_or_changes_the_run():
     for name in [*ALONE, "web>Raft"]:
         cluster = stormy(name).run(until=0.1)

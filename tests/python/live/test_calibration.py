@@ -74,6 +74,7 @@ def test_utilization_is_the_share_of_busy_ticks_since_the_first_reading(monkeypa
     assert calibration.cpu_utilization() == 0.25
 
 
+@pytest.mark.thorough
 def test_a_calibrated_simulation_has_the_injected_disk_delay(monkeypatch):
     monkeypatch.setattr(calibration, "cpu_utilization", lambda: 0.1)
     with dl.Raft(3).live() as raft:

@@ -75,6 +75,7 @@ def test_a_paused_node_keeps_its_requests_and_shows_its_last_state(shared):
     assert result(shared.resume("a"), op)[1] == calls + 1
 
 
+@pytest.mark.thorough
 def test_disk_work_completes(shared):
     assert request(shared, "a", "work", None, 1000) == "fired"
 

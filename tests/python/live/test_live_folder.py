@@ -20,6 +20,7 @@ from support.processes import is_running
 from support.tiers import slow
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("system", [dl.Chain, slow(dl.Raft), slow(dl.Paxos), slow(dl.Pbft), slow(dl.PrimaryBackup)])
 def test_a_folder_continues_although_clients_come_in_another_order(system, tmp_path):
     total = 0

@@ -84,6 +84,7 @@ def test_a_cut_during_a_pause_applies_before_the_next_input():
         assert request(cluster, "b", "read") == []
 
 
+@pytest.mark.thorough
 def test_messages_to_oneself_do_not_starve_timers():
     with start() as cluster:
         request(cluster, "a", "spin")

@@ -121,6 +121,7 @@ def test_a_write_after_reopening_wins_by_its_timestamp(tmp_path):
 # -- the history ----------------------------------------------------------------------------------------------
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("system", [name if name == "raft" else slow(name) for name in SYSTEMS])
 def test_the_history_of_a_correct_system_passes_over_several_runs(system, tmp_path):
     options = {"clients": 2} if system == "counter" else {"clients": 2, "keys": 3}

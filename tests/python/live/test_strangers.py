@@ -71,6 +71,7 @@ def test_strangers_get_no_response_and_do_not_disturb_the_nodes():
         assert [raft.process(name) for name in raft.nodes] == processes
 
 
+@pytest.mark.thorough
 def test_the_key_is_new_in_each_run_and_in_no_argument_environment_or_file(tmp_path):
     keys = set()
     for home in (tmp_path / "first", tmp_path / "second"):
@@ -100,6 +101,7 @@ def test_the_key_is_new_in_each_run_and_in_no_argument_environment_or_file(tmp_p
     assert len(keys) == 2
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("end", ["kill", slow("kill its group"), slow("kill after a fork"), slow("exit")])
 def test_no_process_outlives_its_owner_even_if_paused_or_remote(tmp_path, end):
     script = OWNER.format(hosts={"n1": mock_ssh.host(tmp_path)}, forks=end == "kill after a fork")

@@ -468,6 +468,7 @@ def test_a_replay_is_a_loop_of_translations(policy):
         assert many.counters == one.counters
 
 
+@pytest.mark.thorough
 def test_replay_in_chunks_matches_one_replay():
     rng = np.random.default_rng(0)
     addresses = (rng.geometric(0.05, 600_000) << 12).astype(np.uint64)

@@ -125,6 +125,7 @@ def test_chunks_concatenate_to_the_whole_trace(source: str, tmp_path: Path) -> N
             assert np.array_equal(np.concatenate([getattr(it, column) for it in pieces]), getattr(whole, column))
 
 
+@pytest.mark.thorough
 def test_chunks_take_bounded_memory(tmp_path: Path) -> None:
     path = tmp_path / "long"
     line = b" L 1fff000758,8\n I"[:-2]
@@ -352,6 +353,7 @@ def test_saved_trace_round_trips_with_every_compression(tmp_path: Path) -> None:
     assert len(dl.memory.read_lackey(tmp_path / "empty.zst")) == 0
 
 
+@pytest.mark.thorough
 def test_sample_trace_is_small_varied_and_free_of_local_paths() -> None:
     path = resources.files("distlab.samples") / "sample.lackey.zst"
     assert len(path.read_bytes()) <= 600_000

@@ -94,6 +94,7 @@ def edit(folder, name, old, new):
     path.write_text(text.replace(old, new))
 
 
+@pytest.mark.thorough
 def test_private_api_may_change(released):
     for change in FINE:
         edit(released, *change)

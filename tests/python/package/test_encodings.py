@@ -57,6 +57,7 @@ def test_lower_bounds_and_microseconds_print_as_ascii():
     assert text.isascii() and ">=" in text and " us" in text
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("encoding", ["cp1252", "cp437", "cp932", "ascii"])
 def test_the_command_line_escapes_a_path_that_the_encoding_lacks(tmp_path, encoding):
     command = [sys.executable, "-m", "distlab", "notebooks", "my \u0141\u00f3d\u017a"]

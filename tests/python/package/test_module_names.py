@@ -67,6 +67,7 @@ def test_old_module_names_export_their_old_members(name):
     assert not [it for it in PUBLIC[name].split() if not hasattr(module, it)]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("name", ["explore", "raft_session", "records", "spec", "timekeeping"])
 def test_an_old_name_works_as_the_first_import(name):
     """The old name must work even if the new module has not been imported."""
@@ -103,6 +104,7 @@ def test_modules_in_subfolders_keep_their_old_paths_and_stored_names():
         assert find_spec(f"distlab.{new}") and stored_module(f"distlab.{new}") == f"distlab.{old}"
 
 
+@pytest.mark.thorough
 def test_modules_in_subfolders_are_attributes_of_their_old_packages():
     script = """
 import distlab as dl

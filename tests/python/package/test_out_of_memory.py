@@ -165,6 +165,7 @@ def test_save_returns_the_path_if_the_bytes_are_not_wanted_or_do_not_fit(tmp_pat
     assert dl.load(path, nodes=NODES).fingerprint == cluster.fingerprint
 
 
+@pytest.mark.thorough
 @catalogue.IGNORE_WARNINGS
 @pytest.mark.parametrize("name", ["LoadBalancer", "Raft", "cache>Raft", "queue>Chain"])
 def test_a_summary_from_blocks_equals_the_one_in_memory(name, monkeypatch):

@@ -212,6 +212,7 @@ def test_a_user_subclass_keeps_its_own_signature():
 # -- saved clusters load as their own class -------------------------------------------------------------------
 
 
+@pytest.mark.thorough
 def test_loading_imports_the_system_of_a_saved_cluster(tmp_path):
     for kind in (dl.Raft, dl.Transactions, dl.ThreePhaseCommit, dl.Berkeley, dl.Bank, dl.MutualExclusion):
         kind().save(tmp_path / f"{kind.__name__}.save")

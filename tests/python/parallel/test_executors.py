@@ -116,6 +116,7 @@ OWN_CODE = """
 """
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("pool", [FORK, slow("default"), slow("spawn"), slow("loky"), slow("dask")])
 def test_classes_enums_and_jobs_of_a_script_reach_the_workers(pool, tmp_path):
     run_on(pool, tmp_path, OWN_CODE)
@@ -156,6 +157,7 @@ def test_cloudpickle_sees_the_functions_inside_a_value():
         pickle.dumps(job)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("pool", [FORK, slow("spawn")])
 def test_runs_see_what_an_initializer_has_set_up(pool, tmp_path):
     script = f"""

@@ -52,6 +52,7 @@ TRIALS = """
 """
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("use", [slow(CHECKS, id="checkers"), pytest.param(TRIALS, id="trials")])
 def test_a_child_and_a_grandchild_get_the_results_of_their_parent(use, tmp_path):
     compare = """
@@ -74,6 +75,7 @@ def test_all_parallel_rust_code_chooses_its_pool():
     assert [it for it, text in parallel.items() if "in_pool(" not in text] == []
 
 
+@pytest.mark.thorough
 def test_a_child_does_not_wait_for_threads_of_its_parent(tmp_path):
     script = """
         begun, done = threading.Event(), threading.Event()

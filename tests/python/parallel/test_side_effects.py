@@ -132,6 +132,7 @@ EFFECTS = {
 }
 
 
+@pytest.mark.thorough
 @forks
 @pytest.mark.parametrize("name", EFFECTS)
 def test_a_side_effect_of_a_rare_seed_happens_once_in_the_caller(name, lab, capfd, caplog):
@@ -170,6 +171,7 @@ HARMLESS = {
 }
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("start", [pytest.param("fork", marks=forks), slow("spawn")])
 @pytest.mark.parametrize("name", HARMLESS)
 def test_code_without_side_effects_runs_in_workers(name, start, lab):
@@ -178,6 +180,7 @@ def test_code_without_side_effects_runs_in_workers(name, start, lab):
     assert "one core" not in str(found) and found.ok and lab.in_workers == list(range(2, RUNS))
 
 
+@pytest.mark.thorough
 @forks
 @pytest.mark.parametrize("max_failures", [None, 2])
 def test_the_result_does_not_depend_on_the_number_of_workers(max_failures, lab):

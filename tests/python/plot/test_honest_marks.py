@@ -36,6 +36,7 @@ def band(ax, node):
     return {float(x): float(y) for path in shape.get_paths() for x, y in path.vertices if y > 0}
 
 
+@pytest.mark.thorough
 def test_the_plot_of_truetime_has_the_bound_that_the_clock_reported():
     def run(until):
         return dl.TrueTime(1, drift_ppm={"dc0.d0": 150}).run(until=until)

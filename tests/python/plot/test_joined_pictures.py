@@ -38,6 +38,7 @@ def area(ax, name):
     return values @ np.diff(edges)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("trace", "is_loaded"), [("off", False), ("summary", True), ("full", False)])
 def test_each_row_has_the_requests_and_faults_of_its_part(trace, is_loaded):
     site = new_site(trace=trace)

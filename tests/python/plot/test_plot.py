@@ -151,6 +151,7 @@ def test_cdf_marks_the_quantiles_of_the_data():
     assert legend(ax) == [f"{len(good):,} operations ({failed} not ok), {3_000 - len(good)} without a response"]
 
 
+@pytest.mark.thorough
 def test_cdf_reaches_the_answered_share_at_the_slowest_operation_however_many_points():
     for count in (10, 50_000):
         load = make_load(count)
@@ -354,6 +355,7 @@ def test_each_draws_on_the_axes_it_is_given(name):
     ax.get_figure().canvas.draw()
 
 
+@pytest.mark.thorough
 @pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
 def test_empty_data_draws_an_empty_plot():
     empty = dict.fromkeys(("invoked", "completed", "latency", "status", "kind"), np.empty(0))

@@ -156,6 +156,7 @@ def test_nothing_outlives_a_script_that_does_not_close_its_cluster(folder, clock
         eventually(lambda: not alive(folder))
 
 
+@pytest.mark.thorough
 @both_clocks
 def test_forks_of_the_owner_neither_kill_the_nodes_nor_keep_them_alive(folder, clock):
     script = """

@@ -102,6 +102,7 @@ def test_the_network_model_applies_between_nodes():
         assert [response(cluster.run_for("200ms"), "n1", "read")["messages"] for _ in range(2)] == [[], [2]]
 
 
+@pytest.mark.thorough
 @needs_virtual_clock
 def test_the_printed_code_repeats_a_violation():
     with started("kv_proxy", 2, "lww-kv", clock="virtual", seed=3) as cluster:
@@ -118,6 +119,7 @@ def test_the_printed_code_repeats_a_violation():
         assert again.results() == cluster.results()
 
 
+@pytest.mark.thorough
 def test_the_load_of_nodes_can_be_read_while_time_goes_on():
     with started("echo") as cluster:
         cluster.workload("echo", rate=1_000, concurrency=500)
@@ -126,6 +128,7 @@ def test_the_load_of_nodes_can_be_read_while_time_goes_on():
         assert 0 < ends[-1] <= cluster.now
 
 
+@pytest.mark.thorough
 def test_a_closed_cluster_has_its_measurements_and_plots():
     with started("kv_proxy", 2) as cluster:
         load = cluster.workload("lin-kv", rate=300, timeout="50s")

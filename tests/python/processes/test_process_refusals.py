@@ -105,6 +105,7 @@ def test_a_dropped_cluster_leaves_nothing_behind():
     assert (is_running(pid), folder.exists()) == (False, False)
 
 
+@pytest.mark.thorough
 def test_an_open_cluster_leaves_nothing_behind_at_exit():
     script = """if True:
         import sys, distlab as dl

@@ -173,6 +173,7 @@ def test_a_custom_fault_model_is_saved(tmp_path):
     assert ran.stdout == f"{cluster.tolerance}\n", ran.stderr
 
 
+@pytest.mark.thorough
 def test_loaded_generals_prove_nothing_false():
     for generals in (dl.Generals(3, seed=5), dl.Generals(4, seed=5), dl.Generals(4, traitors=["g1"], seed=5)):
         loaded = dl.load(generals.save())

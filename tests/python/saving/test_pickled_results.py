@@ -115,6 +115,7 @@ def total(word, counts):
 """
 
 
+@pytest.mark.thorough
 def test_own_classes_and_functions_are_found_in_another_process(tmp_path, monkeypatch):
     (tmp_path / "pickled_nodes.py").write_text(MODULE)
     monkeypatch.syspath_prepend(tmp_path)

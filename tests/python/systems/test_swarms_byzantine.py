@@ -48,6 +48,7 @@ def test_replicas_find_a_common_view_if_the_quorum_is_all(nodes):
     survives(lambda seed: dl.Pbft(nodes, quorum=nodes, timeout="100ms", seed=seed), 6, until="3s")
 
 
+@pytest.mark.thorough
 def test_replica_catches_up_while_the_checkpoint_interval_grows():
     cluster = dl.Pbft(4, seed=1, check_invariants=True)
     load = cluster.workload(8, keys=dl.Sequential(5_000), reads=0, limit=5_000)

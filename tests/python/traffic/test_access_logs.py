@@ -469,6 +469,7 @@ JUNK = [b"", b"9" * 25, b"e999", b"\0", b"\xff", b"\\ud800", b"null", b"true", b
 JUNK += [bytes([it]) for it in b'"\\[]{}-,:=. \n\r']
 
 
+@pytest.mark.thorough
 @pytest.mark.usefixtures("tiny_batches")
 @pytest.mark.filterwarnings("ignore:.*several unnamed decimals")  # the format "timed common"
 @pytest.mark.parametrize("family", ["common", "envoy", "json", "csv"])

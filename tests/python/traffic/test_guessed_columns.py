@@ -73,6 +73,7 @@ def test_the_usable_field_of_a_log_still_applies(make, kept):
     )
 
 
+@pytest.mark.thorough
 def test_guessed_keys_that_name_variables_apply_and_a_misspelled_one_is_reported():
     keys = ["x", "y", "y", "x"]
     assert replayed(dsm, TIMES | {"resource": keys}) == replayed(dsm, TIMES | {"key": keys})

@@ -213,6 +213,7 @@ def test_quoted_cells_may_span_blocks_with_any_delimiter():
         read(content + '3§"a"b', delimiter="§")
 
 
+@pytest.mark.thorough
 @pytest.mark.filterwarnings("ignore:the :RuntimeWarning")
 def test_damaged_formats_and_logs_are_read_or_refused():
     def damaged(text):

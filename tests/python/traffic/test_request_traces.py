@@ -161,6 +161,7 @@ def test_invalid_input_is_refused(make, message):
         make()
 
 
+@pytest.mark.thorough
 def test_random_files_are_read_exactly_and_damaged_ones_are_read_or_refused():
     refused = 0
     for seed in range(scaled(150, 5_000)):

@@ -124,6 +124,7 @@ def test_reading_only_affected_nodes_gives_the_same_recording(name, monkeypatch)
     assert recorded() == some
 
 
+@pytest.mark.thorough
 @needs_node
 def test_logs_edited_by_a_callback_are_shown_correctly(tmp_path):
     def rewrite(it):
@@ -241,6 +242,7 @@ def test_the_displayed_state_matches_the_core_at_any_time(tmp_path, name):
         scene_matches(scene, plain.run(until=time))
 
 
+@pytest.mark.thorough
 @needs_node
 def test_messages_arrive_when_and_where_the_core_says(tmp_path):
     make, until = CLUSTERS["later"]
@@ -285,6 +287,7 @@ def test_branches_match_forks_and_share_their_prefix(tmp_path):
             scene_matches(scene, plain.run(until=time))
 
 
+@pytest.mark.thorough
 @needs_node
 def test_steps_go_forward_and_back_through_every_event(tmp_path):
     show = dl.player(raft(), until="0.6s", branches={"a": ("0.3s", lambda it: it.crash("n2"))})
@@ -501,6 +504,7 @@ def test_widget_requests_create_branches():
     assert show.branches[2:] == ["propose n2", "crash n2 (2)"]
 
 
+@pytest.mark.thorough
 def test_a_link_is_cut_and_mended():
     pytest.importorskip("anywidget")
     show = dl.player(raft(), until="0.3s")
@@ -559,6 +563,7 @@ def test_playing_past_the_end_records_more():
     assert show.cluster(end).fingerprint == raft().run(until=end).fingerprint
 
 
+@pytest.mark.thorough
 def test_without_anywidget_it_is_a_page_in_a_frame_and_a_still_picture(monkeypatch):
     matplotlib = pytest.importorskip("matplotlib")
     matplotlib.use("Agg")
@@ -626,6 +631,7 @@ class RelayWithLog(Relay):
         return dl.NodeSummary("relay", "leading", str(self.heard), log=log)
 
 
+@pytest.mark.thorough
 def test_a_python_node_can_define_its_summary(tmp_path):
     cluster = dl.Cluster.of({"a": RelayWithLog(), "b": Relay()}, seed=1, network=dl.Network(latency="2ms"))
     show = dl.player(cluster, until="0.4s")

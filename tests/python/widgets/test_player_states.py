@@ -115,6 +115,7 @@ def test_a_part_of_a_system_shows_its_decisions():
     assert site.run(until="2s").node_summary("db.tc").role == "committed"
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("system", [dl.Raft, dl.Paxos])
 def test_a_player_reads_only_the_end_of_a_log(monkeypatch, system):
     def summary_since(self, node, known):

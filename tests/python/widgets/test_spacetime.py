@@ -156,6 +156,7 @@ def test_no_name_breaks_out_of_the_page():
     assert json.loads(words)["names"] == columns["names"]
 
 
+@pytest.mark.thorough
 def test_a_page_with_a_hundred_thousand_messages_is_small():
     text = dl.spacetime(many()).to_html()
     assert len(text) < 13 * 200_000
@@ -250,6 +251,7 @@ def test_cuts_and_chains_are_those_of_the_core():
 # -- in a notebook --------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.thorough
 def test_without_anywidget_it_is_a_page_in_a_frame(monkeypatch):
     monkeypatch.setitem(sys.modules, "anywidget", None)
     found = dl.spacetime(raft(), height=300)
@@ -261,12 +263,14 @@ def test_without_anywidget_it_is_a_page_in_a_frame(monkeypatch):
     assert "<script" not in shown["text/html"]
 
 
+@pytest.mark.thorough
 def test_a_page_too_large_for_a_notebook_says_so(monkeypatch):
     monkeypatch.setitem(sys.modules, "anywidget", None)
     monkeypatch.setattr("distlab.widgets._picture.INLINE_BYTES", 1_000)
     assert "write it with to_html(path)" in dl.spacetime(raft())._repr_mimebundle_()["text/html"]
 
 
+@pytest.mark.thorough
 def test_the_widget_carries_the_same_data():
     pytest.importorskip("anywidget")
     found = dl.spacetime(raft(), cone=9)

@@ -145,6 +145,7 @@ def joined(count):
         plan += [entry]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     "work",
     [

@@ -124,6 +124,7 @@ def test_fault_methods_add_to_a_plan():
     assert plan.strikes[0][:2] == (1.0, 2.0)
 
 
+@pytest.mark.thorough
 def test_a_plan_can_be_plotted():
     plan = plan_of(hazards=list(HAZARD_KINDS))
     ax = plan.plot()

@@ -380,6 +380,7 @@ def test_a_directed_script_fails_only_with_the_bug(bench, name, check):
     assert caught.value.invariant == check
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("name", ["Raft", slow("Snapshots"), slow("Membership"), "Acceptor"])
 def test_correct_nodes_pass_a_swarm_of_all_strategies(bench, name):
     node = getattr(bench.protocols, name)

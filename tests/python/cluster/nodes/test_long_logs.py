@@ -219,6 +219,7 @@ class Appender(dl.Node):
         self.log.append(CountedEntry(1))
 
 
+@pytest.mark.thorough
 def test_the_cost_grows_with_the_number_of_steps():
     def reads(steps):
         cluster, CountedEntry.reads = dl.Cluster.of([Appender()], manual=True, check_invariants=raft_safety()), 0

@@ -438,6 +438,7 @@ def test_a_state_machine_that_never_returns_is_stopped():
         raft.run_until(raft.client("ann").apply(1))
 
 
+@pytest.mark.thorough
 @needs_threads
 def test_the_limit_is_for_each_call_and_the_watchdog_ends():
     class Busy(dl.Node):

@@ -1,5 +1,7 @@
 """The watchdog reads the stacks of threads that are running."""
 
+import pytest
+
 from support.scripts import run_script
 from support.tiers import scaled
 
@@ -34,6 +36,7 @@ def test_reading_a_stack_survives_collections_that_let_its_thread_run(tmp_path):
     assert run_script(tmp_path, script) == ""
 
 
+@pytest.mark.thorough
 def test_a_mock_of_sleep_does_not_shorten_the_time_limit(tmp_path):
     script = """
         from time import sleep

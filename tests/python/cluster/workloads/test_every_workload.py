@@ -115,6 +115,7 @@ def has_constant_rate(raft):
         raise AssertionError("a changing rate")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("form", ["dict", "trace", slow("profile"), slow("function")])
 def test_a_swarm_uses_the_load_of_the_fault_model_and_shrinks_and_replays_its_failure(form):
     def cluster(seed):

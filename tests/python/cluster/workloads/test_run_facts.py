@@ -137,6 +137,7 @@ def test_queued_requests_of_a_shared_memory_violate_nothing(protocol, model):
     assert len(verdicts) > 8 and all(verdicts) and dsm.history.counts()["ok"] >= 4
 
 
+@pytest.mark.thorough
 def test_the_history_of_a_workload_is_not_blamed_for_initial_values_that_differ():
     dsm = shared_memory((-3, -4))
     load = dsm.workload(rate=100, reads=0.9, limit=50)

@@ -18,6 +18,7 @@ def run(pytester, monkeypatch):
     return runner(pytester, monkeypatch)
 
 
+@pytest.mark.thorough
 def test_a_project_without_distlab_loads_neither_numpy_nor_the_core(pytester, run):
     pytester.makepyfile(
         """
@@ -189,6 +190,7 @@ def test_reruns_repeat_the_seed_that_failed(pytester, run):
     assert str(result.stdout).count("in plan.json") == 1 and printed(result, "module") == ["ends"]
 
 
+@pytest.mark.thorough
 def test_a_failure_that_only_mentions_a_timeout_is_shrunk(pytester, run):
     test = WAITS.format(waits_while=None).replace("assert False", "import pytest; pytest.fail('Timeout of a client')")
     pytester.makepyfile(test)

@@ -105,6 +105,7 @@ def test_a_given_seed_runs_alone_and_only_it_is_forgotten(scripted):
     assert seeds_of(result) == [7, DERIVED[0]] and NOTE not in str(result.stdout)
 
 
+@pytest.mark.thorough
 def test_only_the_latest_failures_are_kept_and_the_latest_runs_first(pytester, scripted, monkeypatch):
     monkeypatch.setattr(_plugin_cache, "MAX_SEEDS", 2)
     for seed in (7, 8, 7, 6):
@@ -172,6 +173,7 @@ def test_each_case_of_a_parametrized_test_has_its_own_seeds(pytester, run, monke
 # -- several processes --------------------------------------------------------------------------------
 
 
+@pytest.mark.thorough
 def test_a_session_keeps_the_seeds_that_another_adds_meanwhile(pytester):
     item = pytester.getitem("def test_func(): pass")
     first, second = (_plugin_cache.FailedSeeds(item.config) for _ in range(2))

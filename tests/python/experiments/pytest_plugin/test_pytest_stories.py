@@ -86,6 +86,7 @@ def story_of(result):
     return lines[:first], "\n".join(lines[first:])
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("form", [*list(FORMS)[:-1], slow("seeded ok")])
 def test_a_report_opens_with_the_story_and_has_only_the_output_of_the_shrunk_run(pytester, run, form):
     result = run(FORMS[form].format("Stops"))

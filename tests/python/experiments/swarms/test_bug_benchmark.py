@@ -63,6 +63,7 @@ def test_each_mutant_changes_one_line_of_a_handler(bench):
     }
 
 
+@pytest.mark.thorough
 def test_the_kept_mutants_exist_and_the_groups_share_no_class(bench):
     groups, protocols = bench.catalogue.groups(), bench.catalogue.PROTOCOLS
     assert len(set(groups["tuned"])) == len(set(groups["untuned"])) == 60

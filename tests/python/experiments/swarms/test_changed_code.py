@@ -52,6 +52,7 @@ def shrunk(failure):
     return failure.shrink()
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("renamed", ["request", "response"])
 def test_a_plan_warns_after_a_kind_of_message_is_renamed(shrunk, renamed):
     with pytest.warns(dl.VacuousWarning, match=r"\d of the plan's \d deliveries and timeouts had no effect"):

@@ -125,6 +125,7 @@ def test_a_loaded_broadcast_without_a_full_trace_is_dated_by_its_delivery(tmp_pa
     assert caught.value.time == pytest.approx(0.002, abs=0.001)
 
 
+@pytest.mark.thorough
 def test_a_consistency_failure_under_the_plugin_is_dated_by_a_stale_read(pytester, monkeypatch):
     helpers = "\n".join(map(inspect.getsource, (Register, make, stale_reads)))
     test = """
@@ -144,6 +145,7 @@ def test_register(dl_seed):
     assert dates and all(is_stale and time < end for time, is_stale, end in dates)
 
 
+@pytest.mark.thorough
 def test_a_wrong_output_of_mapreduce_is_dated_when_its_job_completed():
     def broken(seed):
         return dl.MapReduce(

@@ -96,6 +96,7 @@ def random_model(seed):
     return {"*": TIMING} | hazards, {key: rng.choice([0, 1, 1, 2]) for key in rng.sample(keys, 3)}
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("strategy", STRATEGIES)
 def test_random_fault_models_hold_at_every_instant_and_their_plans_repeat(strategy):
     clusters = []
@@ -130,6 +131,7 @@ def test_no_candidate_of_shrinking_exceeds_a_budget(strategy):
         check_limits(cluster, hazards, budgets)
 
 
+@pytest.mark.thorough
 def test_shrinking_a_plan_of_nemesis_keeps_its_budgets():
     def fails(candidate):
         down = [episode[:2] for episode in candidate.episodes if episode[2]["crash"]["node"] in BROKERS]
@@ -142,6 +144,7 @@ def test_shrinking_a_plan_of_nemesis_keeps_its_budgets():
         plan.shrink(fails, weaken=True)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("strategy", STRATEGIES)
 def test_controller_never_fails_one_broker_may_and_any_client_may(strategy):
     budgets = {"controller": 0, "broker": 1}
@@ -150,6 +153,7 @@ def test_controller_never_fails_one_broker_may_and_any_client_may(strategy):
     assert max(len(BROKERS & {*down}) for cluster in clusters for *_, down in faults(cluster)) == 1
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("strategy", STRATEGIES)
 @pytest.mark.parametrize(
     ("kind", "repair", "options", "expected"),
@@ -301,6 +305,7 @@ def test_bad_selectors_are_errors(tolerance, message):
         dl.swarm(lambda seed: service(seed, **{"hazards": ("crash",)} | tolerance), runs=1)
 
 
+@pytest.mark.thorough
 def test_any_text_is_a_target_or_an_unknown_node():
     rng, words = (
         random.Random(1),

@@ -72,6 +72,7 @@ def test_a_lease_of_any_length_expires_while_its_holder_works(lease, hazards):
     dl.endure(lock(failure.seed, lease, hazards), failure.plan)
 
 
+@pytest.mark.thorough
 def test_most_runs_are_short_and_some_outlast_a_slow_timer():
     ends = lengths(lock)
     assert ends[len(ends) // 2] < 7 and ends[-1] == 11
@@ -89,6 +90,7 @@ def test_a_check_that_needs_ten_seconds_still_passes():
     assert len(dl.swarm(lock, 6, check=lambda cluster: cluster.now > 12).failures) == 6
 
 
+@pytest.mark.thorough
 def test_an_executor_makes_the_same_runs_once():
     with ThreadPoolExecutor(3) as executor:
         assert lengths(partial(lock, lease="30s"), executor=executor) == lengths(partial(lock, lease="30s"))

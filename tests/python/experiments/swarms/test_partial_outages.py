@@ -37,6 +37,7 @@ class Standby(dl.Node):
         cx.reply(op, outcome="ok" if self.is_active else "fail")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("bypasses_disk", [False, True])
 def test_a_hung_disk_can_last(bypasses_disk):
     def make(seed):
@@ -87,6 +88,7 @@ class Chain(dl.Node):
         cx.send(sender, ("pong", msg[1])) if msg[0] == "ping" else cx.reply(msg[1])
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("hazard", ["oneway_cut", "cut", "partition"])
 @pytest.mark.parametrize("victim", ["b", "c"])
 def test_a_link_that_stays_cut_stops_only_what_needs_it(hazard, victim):
@@ -127,6 +129,7 @@ def replicas(warm_up, seed=0, **options):
 CRASH = dl.Plan().at("1s").crash("n1", duration="0.1s").plan
 
 
+@pytest.mark.thorough
 def test_a_replica_that_never_serves_again_fails():
     failure = dl.swarm(lambda seed: replicas(None, seed), max_failures=1).failures[0].shrink()
     assert failure.broken == "serves again" and "faults, but none of its" in failure.detail
@@ -176,6 +179,7 @@ def test_a_former_leader_may_refuse_for_ever():
         assert dl.endure(cluster, dl.Plan().at("1s").crash("n0", duration="0.1s").plan).node("n1").is_leader
 
 
+@pytest.mark.thorough
 def test_a_timeout_that_is_too_short_is_named():
     site = dl.System({"web": dl.LoadBalancer(2, work="1ms", backend="db"), "db": dl.LoadBalancer(1, timeout="1ms")})
     with pytest.raises(dl.InvariantViolation, match="Nor does any succeed in a run without faults"):
@@ -219,6 +223,7 @@ def clients(keeps_connection=(), hasty=()):
         dl.endure(hosts, dl.Plan().at("1.5s").crash("server", duration="0.1s").plan)
 
 
+@pytest.mark.thorough
 def test_a_client_that_never_reconnects_fails_but_one_that_fails_without_faults_too_warns():
     with warnings.catch_warnings(action="error"):
         clients()
@@ -296,6 +301,7 @@ class Member(dl.Node):
         cx.reply(op, outcome="ok" if self.is_leader else "fail")
 
 
+@pytest.mark.thorough
 def test_a_former_leader_behind_a_pool_may_refuse_although_the_control_run_sends_it_all_reads():
     def site(seed):
         store = dl.Cluster.of({"arbiter": Arbiter(), "a": Member(), "b": Member()})

@@ -62,6 +62,7 @@ def test_quitting_ends_the_probes_and_control_runs_of_a_run():
         assert debugger.stops == number
 
 
+@pytest.mark.thorough
 def test_quitting_ends_a_shrink():
     debugger = Debugger(10**9)
     make = maker(debugger.stop, load={"rate": 30, "keys": 2}, consistent="linearizable")

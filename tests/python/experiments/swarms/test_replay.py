@@ -251,6 +251,7 @@ def test_the_guide_ends_with_a_shrunk_failure_in_pytest_and_a_replay_that_fails(
     assert "ConsistencyViolation: not linearizable" in str(pytester.runpython(folder / "replay.py").stderr)
 
 
+@pytest.mark.thorough
 def test_the_replay_of_a_failed_assertion_says_that_it_lacks_the_assertion(pytester):
     pytester.makepyfile("import distlab as dl\ndef test_it(dl_seed):\n    assert dl.Raft(3).run_for('1s').now == 2")
     pytester.runpytest("-p", "no:xdist", "--dl-artifacts=kept").assert_outcomes(failed=1)

@@ -75,6 +75,7 @@ def mailed_once(cluster, describe=len):
         raise AssertionError(f"mailed twice: {describe(mailed)}")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     "describe",
     [
@@ -93,6 +94,7 @@ def test_the_data_in_the_message_of_a_check_shrinks(describe):
     assert "Other messages are lost" in story.remark
 
 
+@pytest.mark.thorough
 def test_another_complaint_of_the_same_line_is_another_failure():
     def check(cluster):
         mailed = cluster.node("mailer").mailed
@@ -111,6 +113,7 @@ def test_the_culprit_of_a_check_is_found_among_the_steps_of_one_instant():
     assert story.steps[story.culprit - 1].changes == (("mailed", "[0]", "[0, 0]"),)
 
 
+@pytest.mark.thorough
 def test_a_duplicate_is_called_one():
     make = maker(SHOP, hazards=("duplicates",), requests=orders)
     story = true_story(first_failure(make, until="1s", check=mailed_once).shrink())

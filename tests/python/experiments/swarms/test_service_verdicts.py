@@ -136,6 +136,7 @@ def critical_sections(rng):
     return ((kind, number) for number in itertools.count() for kind in ("take", "give", "look"))
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("node", "requests"), [(Sessions, session), (Lock, critical_sections)])
 def test_requests_that_depend_on_a_lost_one_are_no_failure(node, requests):
     with pytest.warns(dl.VacuousWarning, match="earlier requests"):
@@ -148,6 +149,7 @@ def test_too_few_generated_requests_warn(count):
         swarm(maker(RefusesBookings, requests=lambda rng: [("book", seat) for seat in range(count)]))
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("lease", [30, 3600])
 @pytest.mark.parametrize("options", [{"requests": fresh}, {"load": LOAD}])
 def test_waiting_for_a_lease_fails_only_if_heals_was_chosen(lease, options):
@@ -290,6 +292,7 @@ def untried(hazards, runs=24, strategies=("dense",), **tolerance):
     return swarm(make, runs, strategies=strategies).untried.hazards
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("kind", ["crash", "torn_crash", "lossy", "clock_jump", "disk_lies"])
 def test_hazards_are_told_apart_by_their_nodes(kind):
     with pytest.warns(dl.VacuousWarning, match=f"{kind} of n1 never struck"):

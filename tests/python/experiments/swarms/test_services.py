@@ -174,6 +174,7 @@ def test_an_unknown_request_that_changes_data_is_refused():
 # -- liveness after the repair ----------------------------------------------------------------------------
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("requests", [[("book", 1), ("book", 2)], bookings])
 def test_one_node_that_never_answers_own_requests_again_fails(requests):
     failure = shrunk_failure(maker(Stuck, 3, requests=requests))
@@ -332,6 +333,7 @@ def test_only_a_named_fault_of_a_healthy_cluster_lasts(plan):
         dl.endure(make(0), plan)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("make", "lasting", "serves"),
     [

@@ -34,6 +34,7 @@ def told(make, **options):
     return failure, story
 
 
+@pytest.mark.thorough
 @HAZARDS
 @pytest.mark.parametrize("check", [systems.assert_unique, systems.is_unique])
 def test_a_failed_check_is_told_by_the_crash_and_two_requests(check, hazards):
@@ -109,6 +110,7 @@ def test_a_timer_that_a_schedule_fires_shows_the_jump_of_its_clock():
     assert "its clock has jumped ahead by 0.05 s" in str(story) and "clock +0.05 s" in story._repr_html_()
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("is_joined", [False, True])
 def test_a_second_reply_is_left_out_and_no_value_is_called_null(is_joined):
     make = maker([systems.Store], ("pause",), load={"rate": 20, "keys": 1}, consistent="linearizable")
@@ -121,6 +123,7 @@ def test_null_stays_in_the_text_of_users():
     assert with_none('cas(/dev/null, [null, "a null b"]) -> null.') == 'cas(/dev/null, [None, "a null b"]) -> None.'
 
 
+@pytest.mark.thorough
 def test_a_message_that_waits_for_the_disk_belongs_to_the_step_that_sent_it():
     kinds, settings = {"primary": systems.Primary, "backup": systems.Backup}, {"disk": dl.Disk(sync="5ms")}
     _, story = told(maker(kinds, ("lossy",), settings, load={"rate": 100, "reads": 0}))

@@ -53,6 +53,7 @@ def verify(oracle, story):
             assert step.number not in stamps or set(re.findall("'<.*>'", text)) <= {stamps[step.number]}, step
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("strategy", STRATEGIES)
 @pytest.mark.parametrize("machine", MACHINES)
 @pytest.mark.parametrize(

@@ -73,6 +73,7 @@ def test_an_unreached_situation_fails_a_swarm():
     assert dl.swarm(raft, runs=3, until="2s", sometimes=wanted).missing == ["alone"]
 
 
+@pytest.mark.thorough
 def test_custom_checks_and_workloads():
     def loaded(seed):
         cluster = raft(seed)
@@ -95,6 +96,7 @@ def is_fresh(_):
     return dl.History.parse("C1: W(x,1)@[0,1] | C2: R(x,0)@[2,3]").check("linearizable")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("check", "broken"), [(is_small, "AssertionError"), (is_fresh, "linearizable")])
 def test_a_check_can_return_its_failure(check, broken):
     found = dl.swarm(raft, runs=2, until="1s", check=check)
@@ -166,6 +168,7 @@ def test_every_protocol_survives_its_fault_model(protocol, options):
     assert found.ok, found.failures[0]
 
 
+@pytest.mark.thorough
 def test_changes_of_membership_alone_break_nothing():
     """Correct servers pass the scenarios that expose the mutants."""
     from distlab.systems.raft.promises import PROVOKED

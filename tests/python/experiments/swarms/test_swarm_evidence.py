@@ -260,6 +260,7 @@ found.raise_if_bad()
 """
 
 
+@pytest.mark.thorough
 def test_ctrl_c_during_the_set_up_of_a_run_ends_the_swarm():
     ran = subprocess.run([sys.executable, "-c", INTERRUPTED], capture_output=True, timeout=60, check=False)
     assert ran.returncode == (0xC000013A if WINDOWS else -signal.SIGINT), ran.stderr  # as after Ctrl+C

@@ -81,6 +81,7 @@ def bank(seed=0, **options):
     return cluster
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("node", [RepliesAtOnce, RepliesFirst, ReadsDirty])
 def test_a_default_swarm_finds_a_response_that_overtakes_its_write(node):
     failure = dl.swarm(lambda seed: store(node, seed), 300, max_failures=1).failures[0].shrink()
@@ -180,6 +181,7 @@ def test_a_crash_keeps_every_prefix_and_nothing_else():
     assert set(map(after_crash, range(30))) == {(100, 100, 100), (98, 100, 100), (98, 101, 100), (98, 101, 101)}
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("variations", "finds"), [(False, ""), (["slow_syncs"], "early"), (True, "early split")])
 def test_a_fault_model_excludes_variations(variations, finds):
     early, split = (
@@ -320,6 +322,7 @@ class Flushing(Store):
         cx.write(self.data)
 
 
+@pytest.mark.thorough
 def test_the_diagram_of_a_failure_has_the_step_whose_write_is_lost():
     plt = pytest.importorskip("matplotlib.pyplot")
     ax = dl.plot.sequence(dl.swarm(lambda seed: store(Flushing, seed), 300, max_failures=1).failures[0].shrink())
@@ -363,6 +366,7 @@ def journals(node, seed=0):
     return cluster
 
 
+@pytest.mark.thorough
 def test_an_invariant_with_memory_forgets_a_handler_that_a_crash_interrupts():
     assert dl.swarm(lambda seed: journals(Journal, seed), 60, until="1s").ok
     failure = dl.swarm(lambda seed: journals(Rewriting, seed), 200, until="1s", max_failures=1).failures[0]

@@ -141,6 +141,7 @@ def test_an_executor_gives_the_same_report(pool):
             assert swarm(runs=runs, executor=executor).untried == swarm(runs=runs).untried
 
 
+@pytest.mark.thorough
 @about("os.fork")
 def test_automatic_workers_give_the_same_report(monkeypatch):
     alone, used, tallies_of = swarm(runs=12).untried, [], _placement.tallies_of
@@ -171,6 +172,7 @@ def test_a_lease_that_outlasts_every_run_warns_and_the_remedy_works():
     assert swarm(make, 2, until=15).untried.timers == []
 
 
+@pytest.mark.thorough
 def test_two_nodes_that_can_never_crash_warn_unless_that_is_intended():
     with pytest.warns(dl.VacuousWarning, match="crash could never strike n0 or n1.*most_down=1"):
         found = swarm(partial(servers, count=2))

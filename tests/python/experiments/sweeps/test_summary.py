@@ -38,6 +38,7 @@ def test_a_paired_difference_is_clear_although_the_intervals_overlap():
     assert found.summary(against={"size": 2})["comparison"].tolist() == ["higher", "baseline"] * 2
 
 
+@pytest.mark.thorough
 def test_equal_designs_differ_in_one_of_twenty_sweeps():
     found = swept(
         lambda design, trial, seed: random.Random(f"{design} {trial} {seed}").random(),

@@ -236,6 +236,7 @@ print(dl.sweep(found, {"x": [1]}, keep=sys.argv[1], seeds=%s)["value"].tolist())
         assert ran.stdout == f"{[3] * seeds}\n"
 
 
+@pytest.mark.thorough
 def test_files_that_know_only_the_text_of_an_experiment_are_continued(tmp_path):
     path, code = tmp_path / "runs.jsonl", sha256(inspect.getsource(sweeps.square).encode()).hexdigest()[:16]
     head = {"format": "distlab sweep 1", "distlab": dl.__version__, "experiment": "support.sweeps.square", "code": code}

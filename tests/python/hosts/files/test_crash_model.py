@@ -57,6 +57,7 @@ def random_step(rng, paths):
     return rng.choices(list(weights), list(weights.values()))[0]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seeds", [range(4), slow(range(4, 100))])
 def test_random_calls_and_crashes_agree_with_the_reference(run, seeds):
     for seed in seeds:
@@ -245,6 +246,7 @@ def test_a_disk_that_acknowledges_falsely_loses_synced_writes(run):
         assert after_crash(hosts) == {"f": b"n"}
 
 
+@pytest.mark.thorough
 def test_the_first_pages_of_a_renamed_file_tear_and_the_loss_is_described_truly():
     def save():
         Path("next").write_bytes(b"x" * 16384)

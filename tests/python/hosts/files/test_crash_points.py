@@ -42,6 +42,7 @@ def point(at, until, **fields):
     return dl.Plan([(at, {"crash": {"node": "db", **fields}}), (until, {"recover": {"node": "db"}})])
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_default_swarm_crashes_in_a_sync_and_the_failure_shrinks_saves_and_replays(kind, tmp_path):
     failure = swarm(partial(appender, kind=kind), max_failures=1).failures[0].shrink()
@@ -71,6 +72,7 @@ def test_the_plan_of_a_search_repeats_its_run_and_keeps_to_the_fault_model(kind,
         assert max(accumulate(changes.get(next(iter(fault)), 0) for _, fault in failure.plan), default=0) <= 1
 
 
+@pytest.mark.thorough
 def test_crash_points_last_as_long_as_the_fault_model_says():
     failures = swarm(partial(appender, hazards=("crash",), lasts="30ms"), 5, check=lambda _: False).failures
     episodes = [episode for failure in failures for episode in failure.plan.episodes]
@@ -138,6 +140,7 @@ def test_a_late_crash_point_waits_for_the_repair_of_another_host():
         assert hosts.run_until(lambda: not hosts.up("db")) and hosts.now == pytest.approx(0.451)
 
 
+@pytest.mark.thorough
 def test_a_pass_says_whether_its_crashes_met_unsynced_data():
     make = partial(appender, hazards=("crash",))
     with pytest.warns(dl.VacuousWarning, match="no crash met unsynced data"):

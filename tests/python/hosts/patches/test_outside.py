@@ -13,6 +13,7 @@ from support.outside import assert_real
 from support.scripts import run_script
 
 
+@pytest.mark.thorough
 def test_nothing_is_patched_before_the_first_cluster_of_hosts(tmp_path):
     script = """
         import asyncio, atexit, concurrent.futures.thread, datetime, gc, logging, os, queue, random, select, selectors

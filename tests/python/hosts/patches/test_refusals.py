@@ -51,6 +51,7 @@ def test_signalling_a_process_is_refused():
     assert refusal(lambda: signal.raise_signal(0)).what == "signal.raise_signal"
 
 
+@pytest.mark.thorough
 def test_a_host_cannot_end_replace_or_block_the_real_process(tmp_path):
     script = """
         import getpass, os, sys

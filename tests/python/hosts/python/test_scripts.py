@@ -218,6 +218,7 @@ def test_a_wrong_command_line_is_explained(program, expected):
         dl.Hosts({"a": program})
 
 
+@pytest.mark.thorough
 def test_random_lines_are_split_as_by_shlex_or_refused(tmp_path):
     rng, accepted = random.Random(1), 0
     for _ in range(scaled(2000, 200_000)):

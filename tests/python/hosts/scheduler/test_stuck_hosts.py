@@ -107,6 +107,7 @@ def run(script, cwd=None):
     assert (done.returncode, done.stderr) == (0, ""), done.stderr
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("place", "function", "words"),
     [

@@ -57,6 +57,7 @@ def frames_mix(wrap=lambda function: function):
     return any(stream[at : at + 2] not in (b"Aa", b"Bb") for at in range(0, len(stream), 2))
 
 
+@pytest.mark.thorough
 def test_the_frames_of_two_threads_mix_only_with_switches():
     assert any(results(frames_mix, variations=True)) and any(results(frames_mix, as_library))
     assert not any(results(frames_mix, variations=False))
@@ -158,6 +159,7 @@ def test_a_plan_reaches_functions_that_are_already_running():
     assert 300 <= state["count"] < 600
 
 
+@pytest.mark.thorough
 def test_queues_pools_and_a_lock_that_the_loop_shares_stay_correct():
     async def program():
         lock, items, taken = threading.RLock(), queue.Queue(2), []
@@ -199,6 +201,7 @@ def test_no_thread_stops_in_a_transaction_of_sqlite():
     results(in_threads, work)
 
 
+@pytest.mark.thorough
 def test_a_status_function_sees_no_half_of_a_critical_section():
     def program():
         accounts, lock = [0, 0], threading.Lock()
@@ -226,6 +229,7 @@ def cached(number):
     return sum(abs(other) for other in range(number))
 
 
+@pytest.mark.thorough
 def test_the_caches_of_the_process_do_not_change_a_run():
     def program():
         in_threads(lambda _: [(cached(level), logging.getLogger("cold").isEnabledFor(level)) for level in range(30)])

@@ -62,11 +62,13 @@ def test_streams_are_split_and_keep_their_bytes(client):
     assert results(sender, client, False, seeds=1) == [[DATA]] * 8
 
 
+@pytest.mark.thorough
 def test_streams_are_split_and_joined_at_every_byte():
     found = results(partial(sender, (b"abc", b"def"), 0.002), by_transport, ["split_streams"], seeds=10, times=30)
     assert {len(pieces[0]) for pieces in found} == {1, 2, 3, 4, 5, 6}
 
 
+@pytest.mark.thorough
 def test_waitall_and_connections_within_a_host_are_whole():
     def local():
         threading.Thread(target=sender).start()
@@ -106,6 +108,7 @@ def test_a_coroutine_may_block_for_bytes_that_only_a_variation_delays():
     assert set(results(sender, client, True)) == {DATA}
 
 
+@pytest.mark.thorough
 def test_a_plan_reaches_open_connections_and_forks_repeat_it():
     async def client():
         sizes = []
@@ -225,6 +228,7 @@ def test_reverse_lookups_fail_too_and_after_a_restart():
         assert hosts.execute("a", socket.getfqdn) == "a"
 
 
+@pytest.mark.thorough
 def test_streams_between_hosts_that_share_localhost_are_split():
     with dl.Hosts({"server": sender, "ann": None}, addresses="localhost", seed=1, variations=True) as hosts:
         hosts.run_for("1s")

@@ -115,6 +115,7 @@ def test_a_dense_diagram_points_to_the_sequence_diagram():
     assert "dl.plot.sequence" not in remarks(dl.plot.spacetime(raft, window))
 
 
+@pytest.mark.thorough
 def test_notes_and_faults_cover_no_other_text():
     raft = dl.Raft(5, seed=1)
     for index in range(12):

@@ -83,6 +83,7 @@ def test_causes_survive_saves_and_forks_while_inputs_and_outputs_wait():
         assert copy.fingerprint == witnesses(1, **SLOW).run().fingerprint
 
 
+@pytest.mark.thorough
 def test_rows_alone_only_guess():
     trace = witnesses(1, **SLOW).run().trace
     assert wrong_causes(steps_of(trace)) > 0

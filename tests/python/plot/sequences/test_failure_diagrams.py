@@ -134,6 +134,7 @@ def test_a_failed_consistency_check_shows_only_its_operations():
     assert {"write(x, 1)", "read(x)"} <= set(drawn) and "write(other, 2)" not in drawn
 
 
+@pytest.mark.thorough
 def test_a_counterexample_keeps_its_diagram_in_saves_and_pickles(tmp_path):
     found = dl.Raft(2).explore(always=lambda view: view.status("n0")["role"] != "leader")
     expected = texts(dl.plot.sequence(found.violation))
@@ -218,6 +219,7 @@ def test_a_failed_test_of_hosts_stores_the_diagram(tmp_path):
     assert ", sequence.png, " in artifacts_of(test, tmp_path)
 
 
+@pytest.mark.thorough
 def test_the_space_time_diagram_of_a_counterexample_has_the_words_of_its_system():
     cluster = dl.TwoPhaseCommit(2, timeout=None, seed=1, mutant="abort_after_yes")
     cluster.client("alice").transaction({name: [("put", "x", 1)] for name in cluster.participants})

@@ -262,6 +262,7 @@ def test_the_curves_of_clocks_are_their_errors():
     assert np.interp(errors.time, *curve.get_data()) == pytest.approx(1e3 * errors.error[:, 0])
 
 
+@pytest.mark.thorough
 def test_the_save_of_an_earlier_version_says_that_it_has_no_states():
     bank = dl.load(Path(__file__).parents[3] / "released/7ca00897/files/saves/bank.distlab")
     remark = f"states before {bank.now:g} s were not recorded"

@@ -554,6 +554,7 @@ def polls(m: Any, work: str, locked: bool) -> Any:
         yield m.unlock("A")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("protocol", "locked", "work"), [("treadmarks", True, "1ms"), slow("ivy", True, "2s"), slow("ivy", False, "20s")]
 )

@@ -54,6 +54,7 @@ def test_load_is_more_balanced_at_higher_rates() -> None:
     assert out_of_balance(2_000) < out_of_balance(250)
 
 
+@pytest.mark.thorough
 def test_versions_rarely_diverge() -> None:
     """Section 6.3: 99.94 % of all reads of a cart saw one version, .00057 % two, .00047 % three, and .00009 % four."""
     shop = dl.Dynamo(5, seed=3, **QUIET)
@@ -65,6 +66,7 @@ def test_versions_rarely_diverge() -> None:
     assert seen[1] > 10 * seen[2:].sum() and seen[2] > 2 * seen[3] >= 2 * seen[4], seen
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("repair", ["after", "before"])
 def test_reads_are_monotonic_only_with_blocking_read_repair(repair: str) -> None:
     """With r + w > n, no read misses an acknowledged write, but reads need not be monotonic.

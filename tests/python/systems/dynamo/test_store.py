@@ -22,12 +22,14 @@ def assert_converged(shop: dl.Dynamo) -> None:
     assert one == other
 
 
+@pytest.mark.thorough
 def test_nothing_is_lost_under_faults() -> None:
     dl.swarm(
         lambda seed: dl.Dynamo(5, seed=seed), runs=scaled(6, 30), until="10s", check=assert_converged
     ).raise_if_bad()
 
 
+@pytest.mark.thorough
 def test_nothing_is_lost_under_faults_while_members_change() -> None:
     def changing(seed: int) -> dl.Dynamo:
         shop = dl.Dynamo(5, seed=seed)
@@ -64,6 +66,7 @@ def test_writes_during_a_partition_survive_it() -> None:
     assert found(mutant="drop_hint", repair="off", anti_entropy=None) < 1
 
 
+@pytest.mark.thorough
 def test_every_mutant_is_found() -> None:
     card = dl.scorecard(dl.Dynamo, runs=60)
     assert card.missed == [], card
@@ -90,6 +93,7 @@ def test_an_always_writeable_store_is_not_linearizable() -> None:
     assert raft.history.check("linearizable").ok
 
 
+@pytest.mark.thorough
 def test_measured_staleness_matches_the_quorum_model() -> None:
     """Each write is read once, and both go to a random owner."""
     slow = dl.Network(latency=dl.Exponential("2ms"))
@@ -193,6 +197,7 @@ def test_all_orders_of_two_writers(versions: str, ok: bool) -> None:
         assert found.violation is not None and found.violation.property == "OnlyCoveredGo", found
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("versions", "ok"), [("dotted", True), ("vector", False)])
 def test_all_orders_of_two_writers_with_two_writes_each(versions: str, ok: bool) -> None:
     """Two nodes, with a crash at any point. Each client writes again at any time after its first write completes."""

@@ -93,6 +93,7 @@ def test_too_few_runs_do_not_report_that_nothing_breaks() -> None:
     assert found.promises[0].failure is None and "not found" in repr(found)
 
 
+@pytest.mark.thorough
 def test_a_byzantine_member_may_invent_a_member():
     """With seed 249, a forged update adds an eleventh member to the ten, and that member never responds."""
     found = dl.swarm(lambda seed: dl.Swim(seed=seed), 1, seed=249, within=[], beyond=["lie"], until="5s")

@@ -149,6 +149,7 @@ def test_membership_changes_are_the_same_forked_saved_and_repeated():
     assert_all_know_the_group(runs[0], left=["n2"])
 
 
+@pytest.mark.thorough
 def test_lists_converge_after_membership_changes_under_faults():
     for seed in range(scaled(15, 300)):
         rng = random.Random(seed)

@@ -206,6 +206,7 @@ def read_rate(clients: int) -> float:
     return 4.0 * load.counts()["ok"] / 60
 
 
+@pytest.mark.thorough
 def test_read_rates_of_the_paper() -> None:
     """The network limits hold exactly. With disks that take 80 ms for 4 MB, the rates are within 10 % of the paper's."""
     for clients, published in CASES["published"]["read_rate_MB_per_s"].items():
@@ -293,6 +294,7 @@ def test_a_cached_chunk_from_before_a_snapshot_gives_a_stale_read(later: str) ->
     assert [it.number for it in gfs.stale_reads()] == found
 
 
+@pytest.mark.thorough
 def test_records_are_read_exactly_once() -> None:
     twice = 0
     for seed in range(20):
@@ -369,6 +371,7 @@ def test_a_saved_file_system_continues() -> None:
     assert again.run(until="4s").fingerprint == gfs.run(until="4s").fingerprint == gfs.fork().fingerprint
 
 
+@pytest.mark.thorough
 def test_gfs_survives_its_fault_model() -> None:
     found = dl.swarm(lambda seed: dl.Gfs(seed=seed, lease="5s", retry="0.2s", heartbeat="0.5s"), runs=6)
     assert not found.failures, found.failures[0]
@@ -462,6 +465,7 @@ def test_no_chunk_is_in_one_rack_only() -> None:
     assert apart()
 
 
+@pytest.mark.thorough
 def test_a_master_recovers_from_its_last_checkpoint() -> None:
     gfs = dl.Gfs(3, seed=1, trace="off")
     ann = gfs.client("ann")
@@ -587,6 +591,7 @@ def has_two_primaries(drift):
     return None
 
 
+@pytest.mark.thorough
 def test_leases_tolerate_one_percent_of_clock_drift() -> None:
     assert has_two_primaries(1) is None
     assert has_two_primaries(2) == "OnePrimary"

@@ -38,6 +38,7 @@ def test_a_deposed_master_does_not_show_a_record_that_only_it_has():
     assert gfs.run_until(read) and read.reason == "missing"
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("shadows", [2, 3])
 def test_swarms_with_several_shadows_pass(shadows):
     assert dl.swarm(lambda seed: dl.Gfs(shadows=shadows, seed=seed), runs=20).ok

@@ -28,6 +28,7 @@ def result(site, op):
     return op.status, op.result
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("name", STORES)
 def test_every_store_is_a_backend_under_faults(name):
     site = before(STORES[name](), 3, timeout="2s")

@@ -134,6 +134,7 @@ def test_the_times_are_those_of_an_mm1_queue():
     assert tail["db waiting"] + tail["db work"] == pytest.approx(20 * (1 + math.log(100)), rel=0.1)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", range(4))
 def test_every_path_adds_up_to_its_latency_under_faults(seed):
     web = Pool(3, workers=4, backend=page, timeout="150ms", retry=dl.Retry(hedge="40ms"), cancel_hedges=True)

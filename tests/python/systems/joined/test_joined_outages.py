@@ -72,6 +72,7 @@ def out_of_memory(request):
     return (yield request.call("db"))
 
 
+@pytest.mark.thorough
 def test_overload_crashes_a_server_until_it_restarts():
     site = web_and_db(None, backend=out_of_memory, redispatch=3)
     load = site.workload(rate=500, until="6s")

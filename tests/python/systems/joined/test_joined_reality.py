@@ -64,6 +64,7 @@ def real(name, figure):
     return statistics.mean(run[figure] for run in MEASURED[name]["real"])
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("name", STABLE)
 def test_goodput_is_within_a_fifth(name):
     assert predicted(name, 5)[0] == pytest.approx(real(name, "goodput"), rel=0.2)

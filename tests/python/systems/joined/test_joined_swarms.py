@@ -161,6 +161,7 @@ def test_nemesis_spares_the_parts_that_lack_a_hazard_unless_they_are_named():
     assert kinds_at("db", site.nemesis("wipe", until="30s")) == {"wipe"}
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("strategy", STRATEGIES)
 def test_every_strategy_keeps_to_the_fault_model_of_each_part(strategy):
     def make(seed):

@@ -71,6 +71,7 @@ CACHES = {
 }
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("name", CACHES)
 def test_a_warm_cache_starts_with_the_hit_rate_of_its_steady_state(name):
     def hit_rates(warm, until):

@@ -29,6 +29,7 @@ def test_a_batch_that_outlasts_its_expected_end_is_added():
     assert len(first) < 100 and pool.offered_load() == pool.run().offered_load() == 1
 
 
+@pytest.mark.thorough
 def test_a_prediction_warns_if_the_workloads_hardly_overlap():
     brief, long = dl.LoadBalancer(2, policy="random"), dl.LoadBalancer(2, policy="random")
     for pool, limit in ((brief, 20), (long, 400)):

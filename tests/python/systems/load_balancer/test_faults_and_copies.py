@@ -13,6 +13,7 @@ from support.drawn_systems import drawn_pool, shortest
 from support.tiers import scaled
 
 
+@pytest.mark.thorough
 @pytest.mark.filterwarnings("ignore:without timeout=, a request is sent again:RuntimeWarning")
 def test_a_pool_survives_with_drawn_options():
     survives(drawn_pool, scaled(100, 1_000), until="2s")
@@ -58,6 +59,7 @@ def test_every_mutant_is_found():
     }
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("policy", POLICIES)
 def test_model_checking_finds_no_violation_and_leaves_the_pool_alone(policy):
     pool = dl.LoadBalancer(2, policy=policy)

@@ -56,6 +56,7 @@ def test_a_policy_sees_reports_and_latencies():
     assert (seen[-1].outstanding, seen[-1].reported, seen[-1].latency) == (1, 2, pytest.approx(1, rel=0.05))
 
 
+@pytest.mark.thorough
 def test_two_choices_in_python_are_as_good_as_the_built_in_ones():
     latency = finish(instant_pool(policy=two_random), rate=800, limit=4_000).columns["latency"].mean()
     assert latency == pytest.approx(0.0208, rel=0.25)

@@ -218,6 +218,7 @@ def test_a_bad_option_is_named(make, parameter):
     assert raised.value.parameter == parameter
 
 
+@pytest.mark.thorough
 @pytest.mark.filterwarnings("ignore:without timeout=, a request is sent again:RuntimeWarning")
 def test_proxies_with_drawn_options_raise_no_alarm():
     first = int(os.environ.get("DISTLAB_CAMPAIGN_SEED", "0"))

@@ -47,6 +47,7 @@ def test_mapreduce_cases_on_a_cluster():
             assert (job.output, job.counters) == (job.local().output, job.local().counters)
 
 
+@pytest.mark.thorough
 def test_cases_under_random_faults():
     for seed in range(66):
         case = CASES["jobs"][seed % len(CASES["jobs"])]

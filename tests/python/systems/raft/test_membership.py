@@ -13,6 +13,7 @@ def majority_has(voters, acked, index):
     return not voters or 2 * sum(acked.get(it, 0) >= index for it in voters) > len(voters)
 
 
+@pytest.mark.thorough
 def test_an_index_is_committed_if_either_majority_has_it():
     members = [1, 2, 3, 4]
     sets = [set(it) for n in range(5) for it in itertools.combinations(members, n)]

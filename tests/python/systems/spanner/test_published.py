@@ -84,6 +84,7 @@ def test_snapshot_reads_use_the_nearest_replica() -> None:
         assert sum(least < it.latency < most for it in reads) == (3 if name == "past" else 2), name
 
 
+@pytest.mark.thorough
 def test_half_the_wait_is_not_enough() -> None:
     """Clocks are off by up to 10 ms. A commit wait that assumes 5 ms violates external consistency."""
 
@@ -159,6 +160,7 @@ def test_an_order_of_timestamps_is_a_proof_only_if_reads_agree() -> None:
         assert verdict.ok and (verdict.algorithm == "order of timestamps") is algorithm
 
 
+@pytest.mark.thorough
 def test_spanner_survives_faults_with_time_masters() -> None:
     """Fault injection with clocks that are synchronized by time masters."""
 

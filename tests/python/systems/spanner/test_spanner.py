@@ -202,6 +202,7 @@ def test_new_leaders_are_elected_as_the_old_leases_expire() -> None:
     assert answered == pytest.approx(published, abs=0.04 * 500)
 
 
+@pytest.mark.thorough
 def test_reads_are_stale_without_commit_wait() -> None:
     """Without commit wait, some read misses an acknowledged write, even with clocks within their bounds."""
     found = []
