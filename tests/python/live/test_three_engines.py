@@ -98,7 +98,8 @@ class GraphWalk:
         count = Counter(step[0] for step in steps)
         calls = {name: [step[2] for step in steps if step[:2] == ("call", name)] for name in NODES}
         faults = dl.Budget(crashes=count["crash"], partitions=count["partition"])
-        self.graph = cluster.explore(calls=calls, faults=faults, crashable=["a"], always=bool, graph=True).graph
+        crashable = None if faults.crashes == 0 else ["a"]
+        self.graph = cluster.explore(calls=calls, faults=faults, crashable=crashable, always=bool, graph=True).graph
         self.state, self.paused, self.due = 0, set(), set()
 
     def edges(self):
