@@ -13,7 +13,6 @@ from numpy.typing import NDArray
 from ... import units
 from ..._core import nanoseconds
 from ..._support._expect import LIST, NONE, NUMBER, expect
-from ..._support._rules import Rules, not_with, refused
 from ...errors import ParameterError, UnknownNode
 from ..common import _arguments as given
 from ..common import _style as style
@@ -35,7 +34,6 @@ MAX_HEIGHT = 9.0
 
 
 @literal_text
-@Rules(until=refused(not_with("window")))
 def timeline(
     columns: Any,
     ax: Axes | None = None,
@@ -133,6 +131,8 @@ def _limits(window: Any, until: float | None) -> tuple[float, float | None]:
         if until is not None and not math.isfinite(until):
             raise ParameterError("until", until, "a finite time")
         return 0.0, until
+    if until is not None:
+        raise ParameterError("until", until, "None if there is a window")
     times = [units.seconds(nanoseconds(it, "window")) for it in window]
     if len(times) != 2 or times[0] >= times[1]:
         raise ParameterError("window", window, "(from, until), from < until")
