@@ -71,12 +71,13 @@ lint-rust: $(CORE)
 # Some tests of `make test` skip themselves without the extra `dev`.
 verify: .venv/extra-dev test verify-rest ## run make test, the tests that it leaves out, the linters, and a test of the wheel, as CI does
 
-# The wheel comes first, because after clippy Cargo would compile the bindings again. The checks of Python code use one
-# core, so they run beside those of Rust code.
+# In another order, Cargo would compile tests/rust again after the wheel, or the bindings after clippy. The checks of
+# Python code use one core, so they run beside those of Rust code.
 verify-rest: export DISTLAB_TESTS := rest
 verify-rest: $(CORE) .venv/extra-dev
+	$(MAKE) test-rust
 	.ci/wheel --quick $(PROFILE)
-	$(MAKE) lint-python api & $(MAKE) lint-rust test-rust; status=$$?; wait $$! && exit $$status
+	$(MAKE) lint-python api & $(MAKE) lint-rust; status=$$?; wait $$! && exit $$status
 	$(MAKE) test-python
 
 platforms: $(CORE) ## check the oldest Rust, macOS and Linux on arm64, build for Windows, and run tests under Wine
