@@ -434,25 +434,13 @@ def explore(
     if is_tla(system):  # first, since the other arguments are then meant for TLC
         raise ParameterTypeError("system", system, "a Spec or a Cluster")
     strategy = units.choice(strategy, "strategy", ("breadth-first", "depth-first", "walks"))
-    bits = units.whole(hash_bits, "hash_bits", "64 or 128", least=64, most=128)
-    if bits not in (64, 128):
-        raise ParameterError("hash_bits", hash_bits, "64 or 128")
-    walking = {"count": units.count(walks, "walks"), "seed": units.seed(seed)}
+    settings = _settings(
+        max_depth, max_states, memory, time_limit, strategy, walks, seed, deadlock, all_violations, graph, hash_bits
+    )
+    settings["reduction"] = units.flag(reduction, "reduction")
     symmetry = bool(symmetry) if isinstance(symmetry, np.bool_) else symmetry
-    settings: dict[str, Any] = {
-        "strategy": {"walks": walking} if strategy == "walks" else strategy.replace("-", "_"),
-        "depth": None if max_depth is None else units.count(max_depth, "max_depth"),
-        "states": None if max_states is None else units.count(max_states, "max_states"),
-        "memory_bytes": search_memory(units.size(memory, "memory")),
-        "seconds": None if time_limit is None else units.seconds(units.positive(time_limit, "time_limit")),
-        "wide": bits == 128,
-        "deadlock": units.flag(deadlock, "deadlock"),
-        "all_counterexamples": units.flag(all_violations, "all_violations"),
-        "graph": units.flag(graph, "graph"),
-        "reduction": units.flag(reduction, "reduction"),
-        "symmetry": bool(symmetry if isinstance(symmetry, bool) else _groups(symmetry)),
-        "threads": units.count(threads, "threads") if threads is not None else cores(),
-    }
+    settings["symmetry"] = bool(symmetry if isinstance(symmetry, bool) else _groups(symmetry))
+    settings["threads"] = units.count(threads, "threads") if threads is not None else cores()
     again = _repeatable(locals())
     claims = [
         *_claims("invariants", "always", _predicates(invariants)),
@@ -509,6 +497,39 @@ def _repeatable(arguments: Mapping[str, Any]) -> dict[str, Any]:
     defaults = inspect.unwrap(explore).__kwdefaults__ or {}
     given = {name: plain_numbers(arguments[name]) for name in _REPEATED}
     return {name: it for name, it in given.items() if it != defaults[name]} | dict(arguments["of_cluster"])
+
+
+def _settings(
+    max_depth: int | None,
+    max_states: int | None,
+    memory: int | str,
+    time_limit: units.Duration | None,
+    strategy: str,
+    walks: int,
+    seed: int,
+    deadlock: bool,
+    all_violations: bool,
+    graph: bool,
+    hash_bits: int,
+) -> dict[str, Any]:
+    bits = units.whole(hash_bits, "hash_bits", "64 or 128", least=64, most=128)
+    if bits not in (64, 128):
+        raise ParameterError("hash_bits", hash_bits, "64 or 128")
+    order: Any = strategy.replace("-", "_")
+    walking = {"count": units.count(walks, "walks"), "seed": units.seed(seed)}
+    if strategy == "walks":
+        order = {"walks": walking}
+    return {
+        "strategy": order,
+        "depth": None if max_depth is None else units.count(max_depth, "max_depth"),
+        "states": None if max_states is None else units.count(max_states, "max_states"),
+        "memory_bytes": search_memory(units.size(memory, "memory")),
+        "seconds": None if time_limit is None else units.seconds(units.positive(time_limit, "time_limit")),
+        "wide": bits == 128,
+        "deadlock": units.flag(deadlock, "deadlock"),
+        "all_counterexamples": units.flag(all_violations, "all_violations"),
+        "graph": units.flag(graph, "graph"),
+    }
 
 
 def _groups(symmetry: Any) -> list[list[str]]:
