@@ -63,6 +63,7 @@ class RingAssignment(Explained, Savable):
     _size: int | None = field(repr=False)
     _clockwise: bool = field(repr=False)
     _lowest: int = field(default=0, repr=False)  # the first position of the ring
+    _typed: Sequence[tuple[Any, float]] = field(default=(), repr=False, compare=False)  # nodes before wrapping
 
     def shares(self) -> dict[Any, float]:
         """Return the fraction of the ring that each node owns. It needs the ring's ``size``."""
@@ -90,6 +91,9 @@ class RingAssignment(Explained, Savable):
         return self._size
 
     def _blocks(self) -> Iterator[Block]:
+        for node, at in self._typed:
+            if (wrapped := _wrapped(at, self._size, self._lowest)) != at:
+                yield f"{node} is at {at} mod {self._size} = {wrapped}"
         rows: list[Sequence[object]] = []
         for key, at in self._keys.items():
             wrapped = _wrapped(at, self._size, self._lowest)
@@ -117,7 +121,8 @@ def assign(nodes: Any, keys: Any, size: Any, copies: Any, add: Any, remove: Any,
     elif any(isinstance(given, str) and re.search(f"(?i)[0-9]{_DEGREES}", given) for given in (nodes, keys, add)):
         size = 360
     first, joining = _pairs(nodes, "nodes"), _pairs(add, "add")
-    lowest = -(size // 2) if size and any(position < 0 for _, position in first + joining) else 0
+    typed = first + joining
+    lowest = -(size // 2) if size and any(position < 0 for _, position in typed) else 0
     before = _with_nodes({}, first, size, lowest, "nodes")
     if not before:
         raise ParameterError("nodes", nodes, "at least one node")
@@ -139,9 +144,8 @@ def assign(nodes: Any, keys: Any, size: Any, copies: Any, add: Any, remove: Any,
     ends = sorted(after)
     for start, stop in zip([ends[-1], *ends], ends, strict=False):
         ranges[after[stop if clockwise else start]].append((start, stop))
-    return RingAssignment(
-        owners, new, moved, ranges, after, positions, None if before == after else old, size, clockwise, lowest
-    )
+    changed = None if before == after else old
+    return RingAssignment(owners, new, moved, ranges, after, positions, changed, size, clockwise, lowest, typed)
 
 
 def _replicas(ring: dict[float, Any], keys: dict[Any, float], copies: int, direction: int) -> dict[Any, list[Any]]:

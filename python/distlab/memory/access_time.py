@@ -372,8 +372,7 @@ class Emat:
         if h and not terms.keys() & {"h", "hit_rate"}:  # a cache alone
             hits = float(_numbers("cache_hit_rate", full["cache_hit_rate"]))
             cases = [("cache hit", hits, {"cache_hit_rate": 1}), ("cache miss", 1 - hits, {"cache_hit_rate": 0})]
-        if full.keys() & {"S_dirty", "write_back_time"}:
-            dirty = float(_numbers("dirty_fraction", full["dirty_fraction"]))
+        if dirty := float(_numbers("dirty_fraction", full["dirty_fraction"])):
             cases.append(("page fault, clean", faults * (1 - dirty), fault | {"dirty_fraction": 0}))
             cases.append(("page fault, dirty", faults * dirty, fault | {"dirty_fraction": 1}))
         else:

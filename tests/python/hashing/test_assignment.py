@@ -125,6 +125,18 @@ def test_a_signed_ring_shows_each_key_beside_the_arc_of_its_owner(size):
         assert arcs[owner].get_path().contains_point(1.3 * dot.get_xydata()[0])
 
 
+@pytest.mark.parametrize("size", [16, 1024])
+def test_negative_positions_are_on_the_left_also_when_not_to_scale(size):
+    ax = assign("A=-4, B=4", "-2, 2", size=size).plot(Figure().add_subplot())
+    assert [dot.get_xdata()[0] < 0 for dot in ax.lines[-2:]] == [True, False]
+
+
+def test_the_steps_show_where_a_node_beyond_the_ring_is():
+    assert "B is at 20 mod 32 = -12" in str(assign("A=-5, B=20", size=32))
+    assert "C is at 130 mod 100 = 30" in str(assign("A=5, B=20", size=100, add="C=130"))
+    assert "mod" not in str(assign("A=-5, B=15", size=32))
+
+
 def test_a_node_leaves_and_joins_by_its_printed_name():
     for remove in ("Server B, server 3", "Servers B and 3", ["Server B", 3]):
         found = assign("Server A: 45, Server B: 120, Server 3: 150", "100", remove=remove, add="Server D at 200")

@@ -56,6 +56,12 @@ def test_dirty_pages_give_the_answer_of_silberschatz():
         assert round(emat.solve_for("faults_per_access", target=200, m=100, form="definition", **terms), 7) == 6.1e-6
 
 
+@pytest.mark.parametrize("dirty", [{}, {"write_back": 1}, {"write_back_time": 1000}, {"S_dirty": 2000}])
+def test_the_steps_show_the_time_of_a_dirty_page_however_it_is_given(dirty):
+    steps = emat.explain(m=100, fault_rate=0.1, S=1000, dirty_fraction=0.3, **dirty)
+    assert "page fault, dirty" in steps and steps.endswith("0.9 * 100 + 0.07 * 1,100 + 0.03 * 2,100 = 230")
+
+
 def test_a_parallel_lookup_costs_a_miss_nothing():
     assert emat.explain(**TLB, parallel=True).endswith("0.9 * 110 + 0.1 * 200 = 119")
     assert emat(m=100, cache_hit_rate=0.8, cache_time=10, parallel=True) == pytest.approx(28)

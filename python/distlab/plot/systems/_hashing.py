@@ -202,7 +202,8 @@ def ring_assignment(answer: RingAssignment, size: int, ax: Axes | None) -> Axes:
     turns = {at: at / size for at in sorted({*answer._nodes, *keys})}
     # Labels need more room than a dot needs to be clearly on one side of a node.
     if min(_least_gap(answer._nodes, size), _least_gap(keys, size)) < 0.04 or _least_gap(turns, size) < 0.005:
-        turns = {at: (rank + 0.5) / len(turns) for rank, at in enumerate(turns)}
+        negative = sum(at < 0 for at in turns)  # 0 stays at the top
+        turns = {at: (rank - negative + 0.5) / len(turns) for rank, at in enumerate(turns)}
         ax.text(0, -1.45, "not to scale", ha="center", fontsize=style.scaled(7), fontstyle="italic")
     looks = {node: _look(index, may_hatch=True) for index, node in enumerate(answer.ranges)}
     arcs = [
