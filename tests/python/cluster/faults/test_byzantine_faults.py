@@ -135,9 +135,9 @@ def test_impossible_lies_are_refused_by_name(lie, problem):
 @pytest.mark.slow
 def test_an_exploration_tries_every_slight_lie():
     raft = dl.Raft(3, seed=1)
-    options = {"invariants": ["ElectionSafety"], "liars": ["n2"]}
+    options = {"invariants": ["ElectionSafety"]}
     honest = raft.explore(faults=dl.Budget(timeouts=2), **options)
-    liar = raft.explore(faults=dl.Budget(timeouts=2, lies=1), **options)
+    liar = raft.explore(faults=dl.Budget(timeouts=2, lies=1), liars=["n2"], **options)
     assert (honest.ok, honest.complete, liar.ok) == (True, True, False)
     assert [step for step in liar.violation.actions if "lie" in step]
     assert "n2 lies to" in str(liar.violation)
