@@ -9,7 +9,6 @@ import pickle
 import shutil
 import struct
 import subprocess
-import threading
 import weakref
 from importlib import resources
 from pathlib import Path
@@ -19,7 +18,7 @@ import pytest
 
 import distlab as dl
 from distlab.memory import MemoryTrace, RequestTrace, generators
-from support.platforms import WINDOWS
+from support.platforms import WINDOWS, needs_threads
 from support.system import peak_memory_kb
 from support.tiers import slow
 
@@ -136,24 +135,22 @@ def test_chunks_take_bounded_memory(tmp_path: Path) -> None:
     assert peak_memory_kb() - before < 24_000
 
 
+@needs_threads
 def test_closing_early_stops_the_read_ahead_thread(tmp_path: Path) -> None:
+    import psutil
+
+    from support.process_table import eventually
+
     path = tmp_path / "t"
-    path.write_bytes(b" L 1fff000758,8\n" * 500_000)
-    tasks = Path("/proc/self/task")
-    for _ in range(50):
-        assert len(next(dl.memory.iter_lackey(path, chunk=10))) == 10
+    path.write_bytes(b" L 1fff000758,8\n" * 1_000_000)
+    threads = psutil.Process().num_threads
+    before = threads()
+    readers = [dl.memory.iter_lackey(path, chunk=10) for _ in range(20)]
+    assert all(len(next(reader)) == 10 for reader in readers)
+    assert threads() > before + 10  # the threads of other tests may start or end meanwhile
+    readers.clear()
     gc.collect()
-    if tasks.exists():
-        waited = threading.Event()
-        for _ in range(100):
-            try:
-                names = [(it / "comm").read_text().strip() for it in tasks.iterdir()]
-            except (FileNotFoundError, ProcessLookupError):  # a thread has just ended
-                continue
-            if "distlab-trace" not in names:
-                return
-            waited.wait(0.05)
-        raise AssertionError(f"threads are left: {names}")
+    eventually(lambda: threads() < before + 5)
 
 
 # --- errors ---
