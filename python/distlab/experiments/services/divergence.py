@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterator, Mapping, Set
 from dataclasses import fields, is_dataclass
-from os.path import commonprefix
+from itertools import takewhile
+from operator import eq
 from typing import Any
 
 import numpy as np
@@ -69,7 +70,8 @@ def _differences(path: str, left: Any, right: Any) -> Iterator[str]:
             else:
                 shown = (_cut(canonical(side[key]), 0) if side and key in side else "missing" for side in sides)
                 found.append(f"{path}{key if key[0] in '[.' else ''} ({' vs. '.join(shown)})")
-    start = max(len(commonprefix(texts)) - MAX_TEXT // 2, 0)  # noqa: RUF071
+    common_length = sum(takewhile(bool, map(eq, *texts)))
+    start = max(common_length - MAX_TEXT // 2, 0)
     yield from found or [f"{path} ({_cut(texts[0], start)} vs. {_cut(texts[1], start)})"]
 
 
