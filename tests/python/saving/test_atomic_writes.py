@@ -60,11 +60,12 @@ def test_a_full_disk_leaves_the_earlier_file(name, tmp_path):
 
 
 def test_a_full_disk_leaves_a_changed_notebook(tmp_path):
-    mine = tmp_path / min(it.name for it in (ROOT / "notebooks").glob("*.ipynb"))
+    notebooks.copy(tmp_path)
+    mine, files = min(tmp_path.glob("*.ipynb")), set(tmp_path.rglob("*"))
     mine.write_text("mine")
     with pytest.raises(OSError, match=mine.name), disk_full_at(100):
         notebooks.copy(tmp_path, force=True)
-    assert [it.read_text() for it in tmp_path.iterdir()] == ["mine"]
+    assert mine.read_text() == "mine" and set(tmp_path.rglob("*")) == files
 
 
 def test_ctrl_c_leaves_the_earlier_file(tmp_path):
