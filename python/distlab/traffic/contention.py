@@ -101,7 +101,7 @@ class Overlaps:
             for rows in self.servers:
                 events = np.concatenate((starts[rows], left[rows]))
                 order = np.argsort(events, kind="stable")
-                running = np.cumsum(np.where(order < len(rows), 1, -1))[:-1]
+                running = np.cumsum(np.where(order < len(rows), 1, -1), dtype=np.int64)[:-1]
                 served = np.zeros(len(events))  # the integral up to each event
                 served[order[1:]] = np.cumsum(np.diff(events[order]) * (cores / np.maximum(running, cores)))
                 before, after = np.split(served, 2)
