@@ -59,7 +59,7 @@ def test_the_first_steps_work(name):
     assert cluster.run(until="2s").metrics["sent"] or name in ("Dsm", "Register")
     assert_checks_or_advises(cluster)
     player = dl.player(cluster, events=60)
-    if name == "Register":  # its handlers run again only on request
+    if name.endswith("Register"):  # its handlers run again only on request
         assert "start=0" in player._hint
         player = dl.player(cluster, start=0, events=60)
     recording = player._branches[0].recording

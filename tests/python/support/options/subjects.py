@@ -20,7 +20,7 @@ NOT_SUBJECTS = {
         History Latency LogPortrait LogSnapshot Membership MergeLaws NodeSummary Operation PolicyComparison PoolSettings
         Promises RequestView Scorecard Story StoryStep Swarm Trace TraceComparison Verdict Workload DriftingClock clocks.Hybrid
         clocks.Lamport clocks.RoundTrips concurrency.Deadlock concurrency.Interleavings dsm.Array memory.Exercise
-        memory.MemoryTrace memory.Replay memory.RequestTrace memory.WalkStep queueing.Prediction""",
+        memory.MemoryTrace memory.Replay memory.RequestTrace memory.WalkStep queueing.Prediction hashing.RingAssignment""",
     "is a base class, whose options are tried on the systems": "AtomicCommit ClockCluster Cluster",
     "passes its options on to a subject": """Generals.explore Gfs.explore History.check History.classify Broadcast.check Causality
         System.service System.workload""",
