@@ -4,7 +4,6 @@ All times are CPU time, including that of worker processes.
 """
 
 import os
-import threading
 
 import pytest
 
@@ -47,22 +46,3 @@ def test_shrink_a_plan_of_many_faults(benchmark):
     failure = next(it for it in found.failures if len(it.plan.episodes) >= 60)
     benchmark.extra_info["faults"] = len(failure.plan.episodes)
     benchmark.pedantic(failure.shrink, rounds=5)
-
-
-@pytest.mark.skipif(not os.path.isdir("/proc/self/task"), reason="needs the per-thread CPU times of Linux")
-def test_cores_have_equal_shares_of_a_sweep(benchmark):
-    """Record each Rust worker thread's share of the CPU time of a sweep."""
-
-    def by_thread():
-        found = {}
-        for thread in os.listdir("/proc/self/task"):
-            with open(f"/proc/self/task/{thread}/stat", encoding="utf-8") as file:
-                found[thread] = sum(map(int, file.read().rpartition(")")[2].split()[11:13]))
-        return found
-
-    before = by_thread()
-    benchmark.pedantic(dl.sweep, (dl.election_times, {"nodes": [5]}, RUNS), rounds=5)
-    worked = {it: ticks - before.get(it, 0) for it, ticks in by_thread().items()}
-    own = worked.pop(str(threading.main_thread().native_id))
-    busy = sorted((ticks for ticks in worked.values() if ticks > 0), reverse=True)
-    benchmark.extra_info["shares"] = [round(it / sum([own, *busy]), 3) for it in (own, *busy)]
