@@ -33,6 +33,13 @@ impl Place {
     }
 }
 
+/// The node or role whose calls a place skips. Even within an instant, a role can pass from one node to another.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Target {
+    Node(NodeId),
+    Role(String),
+}
+
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct CrashPoint {
     /// A crash, which may be aimed at a role.
@@ -51,6 +58,10 @@ struct CrashPoint {
 }
 
 impl CrashPoint {
+    fn role(&self) -> Option<&str> {
+        if let Fault::Whoever { role, .. } = &self.fault { Some(role) } else { None }
+    }
+
     fn outage_from(&self, begin: Time) -> Outage {
         (
             begin,
@@ -88,7 +99,7 @@ struct Search {
     tried: SortedMap<(NodeId, Handler, i32, usize), u32>,
     /// The present time, and the number of calls of each handler at that time.
     #[serde(skip)]
-    calls: (Time, SortedMap<(NodeId, Handler), u32>),
+    calls: (Time, SortedMap<(Target, Handler), u32>),
 }
 
 /// The call of a handler that a crash may interrupt.
@@ -156,17 +167,20 @@ impl CrashPoints {
     /// Returns the interruption of a call, its crash and the time of the restart, if a point is reached.
     pub(crate) fn reach(&mut self, call: &Call<'_>) -> Option<(Interruption, Fault, Option<Time>)> {
         let (index, at, crash) = self.named(call).or_else(|| self.chosen(call))?;
-        let earlier_calls = self.search.calls.1.get(&(call.node, call.handler)).map_or(0, |calls| calls - 1);
         let (name, kind) = call.handler;
-        let place = Place {
+        let mut place = Place {
             handler: if kind.is_empty() { name.into() } else { format!("{name} {kind}") },
             after_write: at.after_write,
             of: Some(call.effects.writes),
             sent: (call.effects.at(at.after_write, None, 0) != at).then_some(at.sent),
             overtaking: at.overtaking,
-            skip: earlier_calls,
+            skip: 0,
         };
         let point = &mut self.points[index];
+        let target = point.role().map_or(Target::Node(call.node), |role| Target::Role(role.into()));
+        let calls =
+            self.search.calls.1.iter().filter(|((own, handler), _)| *own == target && place.is_in(*handler));
+        place.skip = calls.map(|(_, count)| count).sum::<u32>().saturating_sub(1);
         let outage = point.outage_from(call.now);
         self.reached.push((index, outage, place));
         point.is_used = point.most_down.is_none();
@@ -205,7 +219,15 @@ impl CrashPoints {
         if std::mem::replace(&mut calls.0, call.now) != call.now {
             calls.1.clear();
         }
-        *calls.1.entry((call.node, call.handler)).or_default() += 1;
+        *calls.1.entry((Target::Node(call.node), call.handler)).or_default() += 1;
+        let mut roles = Vec::new();
+        for point in self.points.iter().filter(|point| point.is_waiting(call.now)) {
+            let Some(role) = point.role().filter(|role| !roles.contains(role)) else { continue };
+            roles.push(role);
+            if (call.aim)(&point.fault, None).is_some() {
+                *calls.1.entry((Target::Role(role.into()), call.handler)).or_default() += 1;
+            }
+        }
         let rng = rng.get_or_insert_with(|| Rng::stream(*seed, Purpose::Nemesis, u32::MAX, 2));
         let kind = (call.node, call.handler, call.effects.writes, call.effects.own_outputs().len());
         let next_try = f64::from(tried.get(&kind).map_or(1, |count| count + 1));

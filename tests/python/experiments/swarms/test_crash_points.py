@@ -196,6 +196,41 @@ def test_the_plan_of_a_search_repeats_its_run_within_the_budget(hazards):
     assert "'handler'" in str([first[0] for first in runs])
 
 
+class Alternating(dl.Node):
+    """Handles several timers at each instant, and changes its role with each."""
+
+    roles = ("reader", "writer")
+
+    def on_start(self, cx):
+        self.turns = 0
+        self.on_timer(cx, ("turn", 0))
+        self.on_timer(cx, ("turn", 1))
+        self.on_timer(cx, 2)
+
+    def on_timer(self, cx, name):
+        self.turns += 1
+        cx.write(-self.turns)
+        cx.write(self.turns)
+        cx.arm(name, "100ms")
+
+    def status(self):
+        return {"role": self.roles[self.turns % 2]}
+
+
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
+@pytest.mark.parametrize("target", ["reader", "n0"])
+def test_a_plan_repeats_a_crash_among_the_handlers_of_one_instant(target):
+    def run(seed, *plan, **options):
+        cluster = dl.Cluster.of([Alternating(), Alternating()], seed=seed)
+        cluster.tolerance = dl.Tolerance({target: ("crash",)}, most_down=1)
+        dl.endure(cluster, *plan, until="1s", **options)
+        return cluster._run_record().plan, cluster.fingerprint
+
+    runs = [run(seed, strategies=["random"]) for seed in range(25)]
+    assert [run(seed, plan) for seed, (plan, _) in enumerate(runs)] == runs
+    assert "'skip'" in str(runs)
+
+
 class Ledger(dl.Node):
     """Its recovery reads only the journal, which it writes before or after a summary."""
 
