@@ -58,7 +58,7 @@ NO_ROOM = "OutOfMemory: out of memory"
 ENDLESS = "iterator of at most"
 
 TOO_LARGE = {
-    'go("").sample(1, depth=2**31)': "OutOfMemory: memory: depth",
+    'go("").sample(1, depth=2**31)': f"{NO_ROOM}: depth",
     'go("f()", "func f() { f() }").run().message': "stack overflow",
     'go("for { go f(1); runtime.Gosched() }", "func f(n int) { if n < 2000000 { f(n+1) }; select {} }").run()': (
         OVER_BUDGET

@@ -106,6 +106,9 @@ DIRECT_CALLS = {
     "Cluster.replay": lambda **it: dl.Raft(3).replay([], **it),
     "DynamoClient.update": lambda **it: after(dl.Dynamo(), lambda db: db.client("c").update("x", **it)),
     "Raft.read": lambda **it: after(dl.Raft(3), lambda raft: raft.read(node="n0", key="x", **it)),
+    "RequestTrace.own_work": lambda **it: dl.RequestTrace(
+        [0, 1, 2], costs=[3, 3, 3], clients=["a", "a", "b"], keys=["x", "y", "z"]
+    ).own_work(cores=1, **it),
     "Workload": lambda **it: dl.Workload(["c"], rate=1, **it),
     "explore": lambda **it: dl.explore(dl.specs.TwoPhase(2), threads=1, **it),
     "clocks.Lamport.receive": lambda **it: dl.clocks.Lamport(5).receive((3, 1), **it),
