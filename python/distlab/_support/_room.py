@@ -6,6 +6,7 @@ import gc
 import os
 import sys
 from collections.abc import Callable, Iterable, Sized
+from importlib import import_module
 from itertools import islice
 from types import FunctionType, ModuleType
 from typing import Any, TypeVar
@@ -211,6 +212,8 @@ def room_to_run(now: float, sizes: tuple[int, int, int, int], grown: int = 0, is
     share = grown // _RESERVED_SHARE
     spare, free = _spare(max(share, _RESERVE), max(share, _PHYSICAL_RESERVE))
     if spare >= 0 and not is_full:
+        if spare < _PHYSICAL_RESERVE and "numpy" in sys.modules:
+            import_module("numpy.ma")  # otherwise a summary imports it, and takes the room of the save
         return (spare + max(share, _RESERVE)) // 4  # a run grows far less than it is assumed to, so the reserve stays
     _free_at_stop = max(free.size, 0)
     uses = [
