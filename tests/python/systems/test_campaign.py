@@ -11,6 +11,7 @@ import inspect
 import lzma
 import os
 import random
+import warnings
 from pathlib import Path
 
 import pytest
@@ -36,7 +37,10 @@ def run_of(name, strategy, seed):
     """Return a swarm of one run, or None if the drawn options exclude the strategy, as a single node may."""
     make, until, check = DRAWN[name]
     try:
-        return dl.swarm(make, 1, seed=seed, until=until, check=check, strategies=[strategy])
+        with warnings.catch_warnings():
+            if name == "Dynamo" and "probe=None" in make(seed)._run_record().replay:  # replicas may stay unreachable
+                warnings.filterwarnings("ignore", ".* a share of the requests still failed", dl.VacuousWarning)
+            return dl.swarm(make, 1, seed=seed, until=until, check=check, strategies=[strategy])
     except dl.ParameterError as error:
         if error.parameter != "strategies":
             raise
