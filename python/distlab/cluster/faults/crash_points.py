@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
@@ -67,6 +68,20 @@ def is_in_first_start(fault: Any) -> bool:
     return is_in_handler(fault) and fault["crash"].get("handler") == FIRST_START
 
 
+def chosen_restarts(entries: Sequence[tuple[float, Any]]) -> dict[int, int]:
+    """Map the index of each crash with the field ``restart`` to the index of that restart."""
+    crashes = [(index, fault["crash"]) for index, (_, fault) in enumerate(entries) if is_in_handler(fault)]
+    restarts: dict[str, list[int]] = {crash["node"]: [] for _, crash in crashes if "restart" in crash}
+    for index, (_, fault) in enumerate(entries if restarts else ()):
+        if "recover" in fault and (node := fault["recover"]["node"]) in restarts:
+            restarts[node].append(index)
+    return {
+        index: own[min(bisect(own, index) + crash["restart"], len(own)) - 1]
+        for index, crash in crashes
+        if "restart" in crash and (own := restarts[crash["node"]]) and own[-1] > index
+    }
+
+
 def _without_handler(fields: Mapping[str, Any]) -> dict[str, Any]:
     if not isinstance(handler := fields.get("handler"), str) or handler.partition(" ")[0] not in HANDLERS:
         allowed = f"one of {', '.join(HANDLERS)}, and optionally the kind of its input, as in 'on_message vote'"
@@ -75,7 +90,8 @@ def _without_handler(fields: Mapping[str, Any]) -> dict[str, Any]:
     units.count(fields.get("after_write"), "crash.after_write", least=-MAX_EFFECTS, most=writes)
     for name, least in ("sent", -MAX_EFFECTS), ("overtaking", 0), ("skip", 0):
         units.count(fields.get(name, 0), f"crash.{name}", least=least, most=MAX_EFFECTS)
-    return {name: value for name, value in fields.items() if name not in HANDLER_FIELDS}
+    units.count(fields.get("restart", 1), "crash.restart", least=1, most=MAX_EFFECTS)
+    return {name: value for name, value in fields.items() if name not in HANDLER_FIELDS and name != "restart"}
 
 
 def without_point(fault: Any) -> Any:

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Mapping, Sequence
+from itertools import pairwise
+from operator import itemgetter
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ... import units
@@ -106,6 +109,28 @@ class HandlerCrashes:
         """Return the number of the cluster's crashes within handlers, including one within a first start."""
         reached = self._cluster._world.reached_crash_points() if self._windows or self._has_first else ()
         return sum(index >= self._first or self._has_first for index, *_ in reached)
+
+
+def add_reached(plan: Plan, reached: Plan) -> None:
+    """Add crash points to the plan of their run. One that lies within another outage of its target names its restart.
+
+    The node may be running during such an outage: the role was vacant, or another fault's repair has restarted it.
+    """
+    crash_of = {id(restart): crash for (_, crash), (_, restart) in pairwise(reached) if "recover" in restart}
+    stops, restarts = Counter[str](), Counter[str]()
+    earlier: dict[int, tuple[int, int]] = {}  # the numbers of the target's stops and restarts before each stop
+    for _, fault in sorted([*plan, *reached], key=itemgetter(0)):
+        if "crash" in fault or "wipe" in fault:
+            node = (fault.get("crash") or fault["wipe"])["node"]
+            earlier[id(fault)] = stops[node], restarts[node]
+            stops[node] += 1
+        elif "recover" in fault:
+            restarts[node := fault["recover"]["node"]] += 1
+            if crash := crash_of.get(id(fault)):
+                begun, ended = earlier[id(crash)]
+                if restarts[node] != begun + 1:
+                    crash["crash"]["restart"] = restarts[node] - ended
+    plan._add(reached)
 
 
 def may_write(cluster: Cluster) -> bool:

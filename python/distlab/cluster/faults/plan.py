@@ -31,7 +31,7 @@ from ...errors import (
 from ...errors._tla import advises_on_tla
 from ...units import Duration
 from ._durations import in_nanoseconds
-from .crash_points import is_crash_point, is_in_handler, without_point
+from .crash_points import chosen_restarts, is_crash_point, is_in_handler, without_point
 from .delta_debugging import minimize
 from .disk_errors import as_omission, from_omission, refuse_disk_errors
 from .event_schedule import IS_SHRINKING, EventSchedule, Step
@@ -156,6 +156,8 @@ class Plan(Savable, list[tuple[float, Any]]):
         handler must make, and ``"skip"`` that of its calls to let pass, among those that write. ``"sent"`` is the
         number of its first messages and responses that leave; by default those before the write. ``"overtaking"`` is
         that of the later ones that leave by ``at_once``. Negative counts also lose earlier unsynced effects.
+        Crashes of one target take its restarts in order; with ``"restart": n`` this one takes the n-th that follows it,
+        or the last of fewer.
         The handler ``"on_start first"``, at time 0, starts the nodes of a new cluster again, to crash a first start.
     schedule : EventSchedule, optional
         The requests, deliveries and timeouts that belong to the faults; by default the schedule of ``faults``.
@@ -706,7 +708,12 @@ class Plan(Savable, list[tuple[float, Any]]):
 
     def _pairs(self) -> list[tuple[int, int | None]]:
         """Return the indices of each fault and of its repair."""
-        return paired_faults(self._core(), self.nodes)
+        pairs = paired_faults(faults := self._core(), self.nodes)  # also validates the faults
+        if not (chosen := chosen_restarts(self)):
+            return pairs
+        rest = sorted(set(range(len(self))).difference(chosen, chosen.values()))
+        pairs = paired_faults([faults[index] for index in rest], self.nodes)
+        return sorted([*chosen.items(), *((rest[i], None if j is None else rest[j]) for i, j in pairs)])
 
 
 class Draft(FaultVerbs):

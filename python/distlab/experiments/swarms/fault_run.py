@@ -19,7 +19,7 @@ from ...checkers.history import History
 from ...cluster import Cluster
 from ...cluster.faults.crash_points import is_in_handler
 from ...cluster.faults.event_schedule import EventSchedule, from_adversary
-from ...cluster.faults.handler_crashes import HandlerCrashes
+from ...cluster.faults.handler_crashes import HandlerCrashes, add_reached
 from ...cluster.faults.injection import Hazard
 from ...cluster.faults.plan import LOAD_AFTER_REPAIR, Plan, _from_core
 from ...cluster.faults.tolerance import Tolerance, canonical_hazards
@@ -487,7 +487,7 @@ def _recording(
             plan._add(_from_core(faults()))
             plan._schedule = lambda: from_adversary(adversary["control"], steps())
         if reached := points.reached():
-            plan._add(reached)
+            add_reached(plan, reached)
 
     try:
         with cluster._searching(search, plan) if search is not None and is_hosts(cluster) else nullcontext():

@@ -106,6 +106,7 @@ def test_a_point_that_is_never_reached_gives_a_warning(fields):
         {"after_write": None},
         {"after_write": 3, "of": 2},
         {"skip": -1},
+        {"restart": 0},
         {"sent": 2**40},
         {"sned": 1},
     ],
@@ -229,6 +230,41 @@ def test_a_plan_repeats_a_crash_among_the_handlers_of_one_instant(target):
     runs = [run(seed, strategies=["random"]) for seed in range(25)]
     assert [run(seed, plan) for seed, (plan, _) in enumerate(runs)] == runs
     assert "'skip'" in str(runs)
+
+
+OVERLAPPING = (
+    dl.Hazard("process_crash", every=("50ms", "300ms"), lasts=("1ms", "200ms"), nodes="writer"),
+    dl.Hazard("crash", lasts="100ms", nodes="n1"),
+    *("crash", "wipe", "delay", "lossy", "clock_jump", "clock_drift", "clock_freeze"),
+)
+
+
+@pytest.mark.filterwarnings("ignore::distlab.VacuousWarning")
+@pytest.mark.parametrize(
+    ("hazards", "strategy", "seed"),
+    [({"writer": ("torn_crash", "wipe")}, "triggered", 87), (OVERLAPPING, "untimed", 14156)],
+    ids=["vacant role", "early restart"],
+)
+def test_a_plan_repeats_a_crash_within_a_planned_outage_of_its_target(hazards, strategy, seed, tmp_path):
+    def run(*plan, **options):
+        cluster = dl.Cluster.of([Alternating() for _ in range(4)], seed=seed)
+        cluster.tolerance = dl.Tolerance(hazards, most_down=3)
+        dl.endure(cluster, *plan, until="1s", **options)
+        return cluster._run_record().plan, cluster.fingerprint
+
+    plan, fingerprint = run(strategies=[strategy])
+    assert run(dl.Plan.load(plan.save(tmp_path / "plan.json"))) == (plan, fingerprint)
+    assert "'restart'" in str(plan)
+
+
+@pytest.mark.parametrize(
+    ("fields", "ends"), [({}, [3, 4]), ({"restart": 1}, [4, 3]), ({"restart": 2}, [3, 4]), ({"restart": 9}, [3, 4])]
+)
+def test_a_crash_point_can_name_its_restart(fields, ends):
+    inner = {"crash": {"node": "a", "handler": "on_timer", "after_write": 1, **fields}}
+    restart = {"recover": {"node": "a"}}
+    plan = dl.Plan([(1, {"crash": {"node": "a"}}), (2, inner), (3, restart), (4, restart)])
+    assert [end for _, end, _ in plan.episodes] == ends
 
 
 class Ledger(dl.Node):
