@@ -22,6 +22,8 @@ _DELIMITERS = "\t;|,"
 """The comma is last, since names and decimal numbers contain commas too."""
 _HEADING = re.compile(r"(?i)(student|(first|last|full|given|family|student|user|sur)?[ _]?name|id|e-?mail|grade)s?")
 """A cell that is no name. It only ever leads to a refusal: columns are never chosen by it."""
+_DATA = re.compile(r'""|\d.*|(?=.*[\d@])\S+')
+"""A cell that is quoted, or a number, an ID or an address. "Jane (U7001)" is none: it may be part of a name."""
 
 _Row: TypeAlias = tuple[int, list[str]]
 """A line number, and the cells."""
@@ -88,7 +90,7 @@ def _line_of_table(lines: list[str], path: str) -> str | None:
         if (number == 0 or (number < 10 and len(cells) > 1)) and any(map(_HEADING.fullmatch, cells)):
             return line
         unquoted = re.sub(r'"[^"]*"', '""', line)
-        has_data = "," in unquoted and re.search(r'[\d@"]', unquoted)
+        has_data = "," in unquoted and any(_DATA.fullmatch(cell.strip()) for cell in unquoted.split(","))
         if has_data or re.search(r"[\t;|]|,\S" if is_csv else r"[\t;|]|,\S.*,", unquoted):
             with_cells.append(line)
     return with_cells[0] if 2 * len(with_cells) > len(lines) else None

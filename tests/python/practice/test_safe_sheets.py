@@ -84,6 +84,9 @@ def test_a_list_keeps_its_released_problems_and_a_name_its_joiner(tmp_path):
         ["student 1", "student 2"],
         ["U7000100", "jane@example.org"],
         ["Bo, 2", "Bo", "Al"],
+        ["Doe, Jane (U7000100)", "Roe, Richard (U7000101)"],
+        ["Doe, Jane <jane@example.org>", 'Roe, Richard "Rick"'],
+        ["Jane Doe, group 1", "Richard Roe, group 2"],
     ],
 )
 def test_a_list_needs_no_column(names, tmp_path):
