@@ -41,7 +41,7 @@ mod core_module {
         memory::mmu::{Mmu, memory_geometry},
         memory::paging::{
             paging_compare, paging_distances, paging_distinct, paging_lfu_faults, paging_misses,
-            paging_simulate,
+            paging_queues, paging_simulate,
         },
         memory::reference::{
             RequestReader, TraceReader, generate_chase, generate_matrix, generate_mixed, generate_phases,

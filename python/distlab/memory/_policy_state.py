@@ -1,6 +1,6 @@
-"""The state that a replacement policy keeps for each frame, for the solutions of exercises.
+"""The state that a replacement policy keeps, for the solutions of exercises.
 
-It is derived from the victims of a simulation. ARC, 2Q, S3-FIFO and SIEVE keep queues instead, which are not shown.
+That of each frame is derived from the victims of a simulation. Queues are read from the policy itself.
 """
 
 from __future__ import annotations
@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
+from .._core import paging_queues
 from .paging import Step
 
 _HAND = "The hand points to the frame that is examined next, and clears the reference bits (R) that it passes"
@@ -23,6 +24,14 @@ _SHOWN = {
     "aging": (("counter", "loaded"), "Each step halves the counters, and adds 128 to that of the referenced page."),
 }
 """The fields of :class:`_Frame` by which each policy decides, and its rule."""
+
+QUEUES = {
+    "arc": "T1 has the pages that were used once, T2 the others, and B1 and B2 their ghosts. p is T1's target size.",
+    "2q": "A1in has the new pages, A1out their ghosts, and the LRU list Am the pages that returned from A1out.",
+    "s3-fifo": "A page's count is in brackets. With 2 it moves on to main, where each reinsertion subtracts 1.",
+    "sieve": "The hand points to the page that is examined next, and clears the reference bits (*) that it passes.",
+}
+"""The policies that keep queues instead, and the meaning of those."""
 
 
 @dataclass
@@ -64,10 +73,14 @@ def policy_state(
 ) -> tuple[str, dict[str, list[list[int | str]]]]:
     """Return a policy's rule, and each part of its state: after each step, a value for each occupied frame.
 
-    The hand has one value for each step.
+    The hand has one value for each step, and a queue its pages.
     """
-    if policy not in _SHOWN:
-        return "", {}
+    parts: dict[str, list[list[int | str]]] = {}
+    if policy in QUEUES:
+        for state in paging_queues([int(step.page) for step in steps], len(steps[0].frames), policy):
+            for name, pages in state:
+                parts.setdefault(name, []).append([*pages] or ["-"])
+        return f"The state is shown after each step, with the oldest page first. {QUEUES[policy]}", parts
     fields, rule = _SHOWN[policy]
     states = list(_replay(steps, writes or [False] * len(steps), policy))
     parts = {

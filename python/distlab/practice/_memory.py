@@ -10,7 +10,7 @@ from typing import Any
 
 from .. import memory
 from .._support._tables import Block
-from ..memory._policy_state import policy_state
+from ..memory._policy_state import QUEUES, policy_state
 from ..memory.exercises import DEFAULT_POLICIES
 from ._problem import Problem
 
@@ -52,10 +52,14 @@ def _replacement_steps(data: dict[str, Any]) -> list[Block]:
     run = memory.paging.simulate(data["refs"], data["frames"], data["policy"], kinds=writes, outcomes=True)
     rule, parts = policy_state(run.steps(), writes, data["policy"])
     rows: list[Sequence[object]] = [("step", *range(1, len(run) + 1)), *run._rows()]
+    if data["policy"] in QUEUES:
+        states = ((" ".join(map(str, pages)) for pages in queues) for queues in zip(*parts.values(), strict=True))
+        queues = [(step, page, *state) for step, (page, state) in enumerate(zip(data["refs"], states, strict=True), 1)]
+        return ["F marks a page fault.", rows, rule, [("step", "page", *parts), *queues]]
     for name, values in parts.items():
         for frame, cells in enumerate(zip_longest(*values, fillvalue="")):
             rows.append((name if name == "hand" else f"frame {frame}: {name}", *cells))
-    return [f"F marks a page fault. {rule}".strip(), rows]
+    return [f"F marks a page fault. {rule}", rows]
 
 
 def replacement(policy: str, rng: Random) -> Problem | None:

@@ -2,6 +2,7 @@
 //! and for each a ghost list of recently evicted pages. A hit in a ghost list shows which of the two lists
 //! should grow.
 use super::index::{Index, Slots};
+use super::queue_states::QueueState;
 use super::queues::Logs;
 use super::replacement::{Access, Repeat, Replacement};
 
@@ -24,6 +25,14 @@ pub struct Arc<I: Index> {
 impl<I: Index> Arc<I> {
     pub(super) fn new(frames: usize) -> Self {
         Self { frames, slots: Slots::new(), queues: Logs::new(), target: 0.0 }
+    }
+
+    pub(super) fn state(&self) -> QueueState {
+        let pages =
+            |queue| self.queues.slots(queue).map(|slot| format!("{:?}", self.slots.page(slot))).collect();
+        let lists = [("T1", ONCE), ("T2", AGAIN), ("B1", GHOST_ONCE), ("B2", GHOST_AGAIN)];
+        let target = ("p", vec![((self.target * 100.0).round() / 100.0).to_string()]);
+        lists.into_iter().map(|(name, queue)| (name, pages(queue))).chain([target]).collect()
     }
 
     fn len(&self, queue: usize) -> usize {

@@ -3,6 +3,7 @@ use std::collections::BTreeSet;
 
 use super::index::{Index, Slots};
 use super::page_map::NONE;
+use super::queue_states::QueueState;
 use super::queues::List;
 use super::replacement::{Access, Repeat, Replacement};
 
@@ -254,6 +255,14 @@ impl<I: Index> Sieve<I> {
         let slot = self.slots.take(page);
         *self.slots.note_mut(slot) = if referenced == Some(true) { USED } else { UNUSED };
         self.queue.push(slot);
+    }
+
+    pub(super) fn state(&self) -> QueueState {
+        let page = |slot| format!("{:?}", self.slots.page(slot));
+        let entry = |slot| page(slot) + if self.slots.note(slot) == USED { "*" } else { "" };
+        let queue = std::iter::successors(self.queue.oldest(), |&slot| self.queue.newer(slot));
+        let hand = self.hand.or(self.queue.oldest());
+        vec![("queue", queue.map(entry).collect()), ("hand", hand.map(page).into_iter().collect())]
     }
 
     #[inline]

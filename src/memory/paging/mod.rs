@@ -19,6 +19,7 @@ mod kind;
 mod lfu_variants;
 pub mod optimal;
 mod plain;
+mod queue_states;
 mod queues;
 mod replacement;
 mod scan;
@@ -34,6 +35,8 @@ pub use kind::Algorithm;
 pub use kind::{Kind, NEEDS_THE_FUTURE, Options};
 #[doc(hidden)]
 pub use lfu_variants::LfuVariant;
+#[doc(hidden)]
+pub use queue_states::{QueueState, queue_states};
 pub use replacement::{Access, Counts, Policy, Repeat, Replacement};
 
 #[cfg(test)]

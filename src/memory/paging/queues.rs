@@ -54,6 +54,12 @@ impl<const N: usize> Logs<N> {
         self.logs[queue].length
     }
 
+    /// Returns the slots of a queue, from its first to its last.
+    pub(super) fn slots(&self, queue: usize) -> impl Iterator<Item = u32> {
+        let log = &self.logs[queue];
+        (0..log.end).filter(|at| log.bits[at / 64] >> (at % 64) & 1 == 1).map(|at| log.entries[at])
+    }
+
     /// Returns the queue that contains `slot`, which must be queued.
     #[inline]
     pub(super) fn queue_of<I: Index>(slots: &Slots<I>, slot: u32) -> usize {

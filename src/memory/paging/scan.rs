@@ -3,6 +3,7 @@
 //! queue.
 use super::index::{Index, Slots};
 use super::kind::Options;
+use super::queue_states::QueueState;
 use super::queues::Logs;
 use super::replacement::{Access, Repeat, Replacement};
 
@@ -36,6 +37,15 @@ impl<I: Index> Pages<I> {
 
     fn resident(&self) -> usize {
         self.queues.len(NEW) + self.queues.len(MAIN)
+    }
+
+    /// Returns the three queues under these names. A page with uses is followed by their number.
+    fn state(&self, names: [&'static str; 3]) -> QueueState {
+        let entry = |slot| match (self.slots.page(slot), self.uses[slot as usize]) {
+            (page, 0) => format!("{page:?}"),
+            (page, uses) => format!("{page:?}({uses})"),
+        };
+        [NEW, MAIN, GHOST].map(|queue| (names[queue], self.queues.slots(queue).map(entry).collect())).into()
     }
 
     /// Allocates a slot for a page and appends it to `queue`.
@@ -106,6 +116,10 @@ impl<I: Index> TwoQ<I> {
     pub(super) fn new(frames: usize, options: &Options) -> Self {
         let pages = Pages::new(frames, share(frames, options.out_ratio));
         Self { pages, new: share(frames, options.in_ratio) }
+    }
+
+    pub(super) fn state(&self) -> QueueState {
+        self.pages.state(["A1in", "Am", "A1out"])
     }
 
     fn evict(&mut self) -> Option<I::Page> {
@@ -185,6 +199,10 @@ impl<I: Index> S3Fifo<I> {
             fill_main: options.fill_main,
             evicted: false,
         }
+    }
+
+    pub(super) fn state(&self) -> QueueState {
+        self.pages.state(["small", "main", "ghost"])
     }
 
     /// Returns the queue for a new page that is not in the ghost queue.

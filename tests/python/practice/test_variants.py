@@ -181,6 +181,53 @@ def test_the_state_in_a_solution_explains_each_eviction(policy):
     assert evictions
 
 
+def arc_victim(before, after, page, frames):
+    once, target = before["T1"], float(after["p"][0])
+    is_over = len(once) > target or (len(once) == target and page in before["B2"])
+    return (once if (once and is_over) or not before["T2"] else before["T2"])[0]
+
+
+def s3_fifo_victim(before, after, page, frames):
+    small, main = ([(entry[0], int(entry[2:-1] or 0)) for entry in before[name]] for name in ("small", "main"))
+    if len(main) < frames:
+        if cold := [page for page, count in small if count < 2]:
+            return cold[0]
+        main += [(page, 0) for page, _ in small]
+    return min(main, key=lambda entry: min(entry[1], 3))[0]
+
+
+def sieve_victim(before, after, page, frames):
+    hand = [entry[0] for entry in before["queue"]].index(before["hand"][0])
+    return min(before["queue"][hand:] + before["queue"][:hand], key=len)[0]
+
+
+#: The page that each policy evicts, given its queues in the solution; and the queues of resident pages.
+QUEUE_VICTIMS = {
+    "arc": (arc_victim, ["T1", "T2"]),
+    "2q": (lambda was, _, __, frames: was["A1in" if len(was["A1in"]) > frames // 4 else "Am"][0], ["A1in", "Am"]),
+    "s3-fifo": (s3_fifo_victim, ["small", "main"]),
+    "sieve": (sieve_victim, ["queue"]),
+}
+
+
+@pytest.mark.parametrize("policy", QUEUE_VICTIMS)
+def test_the_queues_in_a_solution_hold_the_pages_and_explain_each_eviction(policy):
+    (victim, resident), evictions = QUEUE_VICTIMS[policy], 0
+    for seed in range(scaled(5, 100)):
+        problem = dl.exercise("replacement", seed, policy=policy)
+        refs, frames = problem.data["refs"], problem.data["frames"]
+        rows = re.findall("<tr>(.*?)</tr>", problem.solution._repr_html_())[-len(refs) - 1 :]
+        names, *cells = (re.findall("<t[hd]>(.*?)</t[hd]>", row) for row in rows)
+        states = [{name: cell.strip("-").split() for name, cell in zip(names, row, strict=True)} for row in cells]
+        steps = dl.memory.paging.simulate(refs, frames, policy).steps()
+        for (before, after), step in zip(pairwise(states), steps[1:], strict=True):
+            assert {int(entry[0]) for name in resident for entry in after[name]} == set(step.frames) - {None}
+            if step.victim is not None:
+                assert victim(before, after, str(step.page), frames) == str(step.victim), (seed, after["step"])
+                evictions += 1
+    assert evictions and resident[0] in dl.memory.exercise("replacement", policy=policy).solution.splitlines()[1]
+
+
 def test_a_solution_of_the_memory_package_shows_the_state_too():
     heading, first = dl.memory.exercise("replacement", 1, policy="clock").solution.splitlines()[1:3]
     assert heading.split() == ["step", "page", "frames", "R", "hand"]

@@ -1,6 +1,8 @@
 //! Python bindings that run page replacement policies over numpy arrays.
 use distlab_memory::paging::simulate::{self, Details, Error, References, Run};
-use distlab_memory::paging::{Algorithm, Counts, InitialPage, Kind, LfuVariant, Options, distances};
+use distlab_memory::paging::{
+    Algorithm, Counts, InitialPage, Kind, LfuVariant, Options, QueueState, distances, queue_states,
+};
 use distlab_py_convert::bridge::from_python;
 use distlab_py_convert::errors::class::ParameterError;
 use distlab_py_convert::errors::from_invalid;
@@ -76,6 +78,15 @@ pub fn paging_compare<'py>(
 #[pyfunction]
 pub fn paging_lfu_faults(pages: Vec<u64>, frames: u64, keeps_counts: bool, ties_by_load_time: bool) -> u64 {
     LfuVariant { keeps_counts, ties_by_load_time }.faults(&pages, frames)
+}
+
+/// Returns the queues of a policy after each of a few references.
+#[pyfunction]
+pub fn paging_queues(pages: Vec<u64>, frames: usize, policy: &str) -> PyResult<Vec<QueueState>> {
+    match algorithm(policy)? {
+        Algorithm::Kind(kind) => queue_states(kind, frames, &pages).map_err(from_invalid),
+        _ => Ok(Vec::new()),
+    }
 }
 
 /// Returns the LRU stack distance of each reference, with 0 for the first reference to a page.
