@@ -125,7 +125,8 @@ def test_the_state_of_the_machine_repeats():
 
 @pytest.mark.skipif(not shutil.which("setpriv") or os.geteuid() != 0, reason="needs root and setpriv")
 def test_a_command_may_drop_its_privileges(name):
-    script = f"set -e; echo 2 >> conf/file; touch new conf/new /tmp/new /dev/shm/new /{name}/new; cat conf/file /etc/hostname"
+    created = f"new conf/new /tmp/{name} /dev/shm/{name} /{name}/new"
+    script = f"set -e; echo 2 >> conf/file; touch {created}; cat conf/file /etc/hostname"
     with dl.Hosts({"a": None}, files={"conf/file": "1"}, volumes=[f"/{name}"]) as hosts:
         for fault in hosts.crash, hosts.wipe, hosts.crash:
             assert printed(hosts, ["setpriv", "--reuid=nobody", *sh(script)]) == "12\na\n"
