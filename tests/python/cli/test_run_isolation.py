@@ -292,18 +292,26 @@ def test_a_seed_that_has_changed_the_users_files_waits_and_is_not_repeated(other
     assert (Path("data").read_text(), Path("log").read_text()) == ("precious", "\n")
 
 
-def test_a_run_starts_again_if_another_has_made_its_folder_and_ended_meanwhile(other_run, tmp_path):
+def test_a_run_that_removes_a_missing_file_cannot_remove_that_of_another(other_run, tmp_path):
+    other_run.access("remove", tmp_path / "scratch")  # the call itself follows later
+    with pytest.raises(claims.Collision):
+        claims.Claims(ledger.Ledger(Path()), claims.Scope(), 1, lambda _: None).access("create", tmp_path / "scratch")
+
+
+@pytest.mark.parametrize("kind", ["create", "remove"])
+def test_a_run_starts_again_if_another_has_made_its_folder_and_ended_meanwhile(kind, other_run, tmp_path):
     def new_run():
         return claims.Claims(ledger.Ledger(Path()), claims.Scope(cwd=tmp_path), 1, lambda _: None)
 
     overtaken = new_run()  # the tracer does not report that it finds no folder to remove
     other_run.access("create", folder := tmp_path / "scratch")
-    folder.mkdir()
+    (folder / "inner").mkdir(parents=True)
     time.sleep(0.02)  # the times of files are coarse
     other_run.release(failed=False, undo=False)
     with pytest.raises(claims.Collision):
-        overtaken.access("create", folder)
-    new_run().access("create", folder)
+        overtaken.access(kind, folder)
+    new_run().access(kind, folder)
+    overtaken.access(kind, tmp_path)  # no run has made it
 
 
 def test_two_runs_do_not_wait_for_each_other(other_run, tmp_path):

@@ -151,6 +151,8 @@ class Claims:
             self._meet(top, entry, creates=kind in _EXCLUSIVE and top == path)
         if self._claim_of(path):
             return
+        if kind == "remove" and stat.S_ISDIR(_mode(path)):
+            self._refuse_if_overtaken(path)  # `rm -rf` unlinks a path that it has not found
         if kind == "read":  # a listing
             for child, entry in ledger.below(path, "*"):
                 if entry.command == self._scope.command and child not in self._held:
@@ -192,14 +194,19 @@ class Claims:
                 _recover(path, entry)
                 self._ledger.forget(path)
         elif not self._must_hide(path, entry, creates=creates):
-            if creates and not self._has_changed_old_files and self._ledger.was_written_since(path, self._began_ns):
-                raise Collision(path, "")  # this run may have seen that the path was free, which claims nothing
+            if creates:
+                self._refuse_if_overtaken(path)
             if creates and entry.failed and _mode(path):
                 self.obstacles.add(path)
         elif entry.state == _state(path) and (aside := _move_aside(path, self._ledger.folder)):
             self._hold(path, entry, str(aside))
         else:
             self._ledger.forget(path)
+
+    def _refuse_if_overtaken(self, path: Path) -> None:
+        """Raise if another run has made a path since this one began, which may have seen that it was free."""
+        if not self._has_changed_old_files and self._ledger.was_written_since(path, self._began_ns):
+            raise Collision(path, "")
 
     def _must_hide(self, path: Path, entry: Entry, *, creates: bool) -> bool:
         """Return whether a leftover is private. Those of other commands may be this one's input."""
@@ -268,7 +275,8 @@ def _may_change(kind: str, path: Path) -> bool:
         return False
     if stat.S_ISDIR(mode) and kind != "move":
         return os.access(path, os.R_OK) and not any(path.iterdir())
-    return bool(mode) or kind == "bind" or (kind in _CREATING and stat.S_ISDIR(_mode(path.parent)))
+    # Without a claim, another run could create a missing file just before it is removed.
+    return bool(mode) or kind == "bind" or (kind in (*_CREATING, "remove") and stat.S_ISDIR(_mode(path.parent)))
 
 
 def _state(path: Path) -> str:

@@ -118,8 +118,9 @@ class Ledger:
         file.write_text(json.dumps(entry), encoding="utf-8")
 
     def was_written_since(self, path: Path, time_ns: int) -> bool:
-        """Return whether the entry of a path is from between that time and now. The clock may have been set back."""
-        return time_ns < self._file(path).stat().st_mtime_ns <= time.time_ns()
+        """Return whether a path has an entry from between that time and now. The clock may have been set back."""
+        file = self._file(path)
+        return file.is_file() and time_ns < file.stat().st_mtime_ns <= time.time_ns()
 
     def forget(self, path: Path) -> None:
         """Remove the entry of a path."""
