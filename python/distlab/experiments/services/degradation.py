@@ -52,6 +52,8 @@ def note_failing_share(cluster: Cluster, probes: Probes) -> None:
                 if not has_control:
                     return
         needed = int(CONTROL_FACTOR * _probes_until_failing(probed, probes))
+        if doubts.is_repetition and not probes.part:  # a doubt would only keep further parts from being probed
+            return
         if needed and ((has_control and needed <= MIN_CONTROL) or _is_flawless(cluster, probes, needed)):
             doubts.outages.add(
                 f"a share of the requests{probes.part and f' to {probes.part}'} still failed {_deadline(cluster)}, "
