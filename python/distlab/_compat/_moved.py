@@ -6,6 +6,7 @@ Older programs import these names, and older pickles contain them.
 from __future__ import annotations
 
 import sys
+from functools import cache
 from importlib import import_module
 from importlib.machinery import ModuleSpec
 from types import ModuleType
@@ -188,6 +189,7 @@ def keep_names(package: str) -> None:
     vars(this)["__getattr__"] = find
 
 
+@cache  # each load asks for all imported modules
 def stored_module(module: str) -> str:
     """Return the module name that saves and digests store, which stays the same when code moves.
 

@@ -34,7 +34,7 @@ from .process import (
     standard_input,
     standard_streams,
 )
-from .tools.redirect import undone_on_error
+from .tools.redirect import frozen_objects, undone_on_error
 
 __all__ = ["install"]
 
@@ -88,9 +88,12 @@ def install() -> None:
     require_tested_python()
     libraries.refuse_conflicts()
     with _lock:
-        while _PATCHES:
-            with undone_on_error(), pytest_socket.suspended():
-                _PATCHES[0].install()
-            del _PATCHES[0]
+        try:
+            while _PATCHES:
+                with undone_on_error(), pytest_socket.suspended():
+                    _PATCHES[0].install()
+                del _PATCHES[0]
+        finally:
+            frozen_objects.cache_clear()
     with between_turns():
         standard_streams.install()

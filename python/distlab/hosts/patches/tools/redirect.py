@@ -28,6 +28,7 @@ from .builtin_classes import set_class, set_class_attribute, subclass_of_final
 __all__ = [
     "all_objects",
     "builtin_functions",
+    "frozen_objects",
     "redirect_attribute",
     "redirect_builtin",
     "redirect_class_method",
@@ -183,17 +184,23 @@ def builtin_functions() -> list[Any]:
 
 def all_objects() -> list[Any]:
     """Return all objects that the collector tracks."""
-    found = gc.get_objects()
-    if gc.get_freeze_count() and id(vars(sys)) not in (seen := set(map(id, found))):
-        # The collector does not list what gc.freeze() has hidden, so follow the references to it.
-        frontier = [*found, sys.modules]
-        while frontier:
-            # Early 3.12 lists freed objects among the referents of the module _asyncio, which corrupts its free list.
-            referents = gc.get_referents(*(it for it in frontier if it is not sys.modules.get("_asyncio")))
-            reached = {id(it): it for it in filter(gc.is_tracked, referents)}
-            frontier = [reached[it] for it in reached.keys() - seen]
-            seen.update(reached)
-            found += frontier
+    return gc.get_objects() + frozen_objects()
+
+
+@cache
+def frozen_objects() -> list[Any]:
+    """Return the objects that ``gc.freeze()`` has hidden, by following references. Cached during an installation."""
+    if not gc.get_freeze_count() or id(vars(sys)) in (seen := set(map(id, listed := gc.get_objects()))):
+        return []
+    found, frontier = [], [*listed, sys.modules]
+    while frontier:
+        # Early 3.12 lists freed objects among the referents of the module _asyncio, which corrupts its free list.
+        skipped = sys.modules.get("_asyncio")
+        referents = gc.get_referents(*[it for it in frontier if it is not skipped])
+        reached = {id(it): it for it in filter(gc.is_tracked, referents)}
+        frontier = [reached[it] for it in reached.keys() - seen]
+        seen.update(reached)
+        found += frontier
     return found
 
 
