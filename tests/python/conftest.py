@@ -32,6 +32,11 @@ servers.add_to_path()
 # No test depends on wall time. In a new environment, the first draw of text alone can take a second.
 hypothesis.settings.register_profile("untimed", deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow])
 hypothesis.settings.load_profile("untimed")
+if not FULL:  # Hypothesis would parse all modules of an editable install in each worker, to draw their constants
+    with suppress(ImportError):
+        from hypothesis.internal.conjecture import providers
+
+        providers.is_local_module_file = lambda _: False
 
 
 def pytest_configure():
