@@ -28,6 +28,7 @@ COMPRESSION = (
 
 NGINX = """
 daemon off; master_process off; pid nginx.pid; events {{}}
+user root; # a single process keeps its user, but conda-forge's build would look up a group that Debian lacks
 http {{
   include "{types}"; default_type application/octet-stream;
   log_format sizes '$status $body_bytes_sent $request_uri'; access_log access.log sizes;
