@@ -140,16 +140,18 @@ async function runCode() {
   runButton.disabled = true;
   output.replaceChildren();
   const reply = await request({ code: editor.value });
-  runButton.disabled = false;
   output.replaceChildren(reply.output ?? "", make("span", { class: "problem" }, reply.error ?? ""));
   figures.replaceChildren(
     ...(reply.figures ?? []).map((png) =>
       make("img", { src: `data:image/png;base64,${png}`, alt: "A figure that the code has drawn" }),
     ),
   );
-  if (!reply.payload) return;
-  await show(reply.payload, { connection: reply, supervisor: reply.supervisor });
-  if (!output.textContent && !figures.children.length) view.scrollIntoView({ block: "nearest" });
+  try {
+    if (reply.payload) await show(reply.payload, { connection: reply, supervisor: reply.supervisor });
+  } finally {
+    runButton.disabled = false; // until now, the player of the previous run was still there
+  }
+  if (reply.payload && !output.textContent && !figures.children.length) view.scrollIntoView({ block: "nearest" });
 }
 
 /** Sets the code, and keeps it for this tab and an edit for the next visit, if the browser allows that. */
