@@ -16,7 +16,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "tests/python"))
 
 from support.browser_site import NOTEBOOK, SITE, LivePage, Tab, build_stock_site
 from support.pictures import launched
-from support.web_servers import COMPRESSION, hosted
+from support.web_servers import COMPRESSION, MODULES, hosted
 
 RUNS = 5
 
@@ -52,7 +52,7 @@ def cpu_seconds():
 
 def first_plot(folder, notebook):
     """Return the CPU seconds and the megabytes from the link to the plot of the first code cell, in a new browser."""
-    with hosted(folder, directives=COMPRESSION) as host, launched() as browser:
+    with hosted(folder, directives=COMPRESSION + MODULES) as host, launched() as browser:
         tab = Tab(browser.new_page())
         before = cpu_seconds()
         tab.open(host, notebook, animated=True).page.evaluate(f"""() => {{

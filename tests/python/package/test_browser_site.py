@@ -15,7 +15,7 @@ from support.browser_site import NOTEBOOK, SITE, Tab, browser_context, build_sto
 from support.notebooks import RUNNABLE_PAGES, answers
 from support.paths import ROOT
 from support.pictures import wait_until
-from support.web_servers import hosted
+from support.web_servers import MODULES, hosted
 
 pytestmark = pytest.mark.slow
 
@@ -229,7 +229,7 @@ def test_a_teacher_adds_a_notebook_without_any_tool(tab, tmp_path):
 
 
 def test_the_wheel_installs_into_a_stock_jupyterlite(tab, tmp_path):
-    with hosted(build_stock_site(tmp_path)) as host:
+    with hosted(build_stock_site(tmp_path), directives=MODULES) as host:
         tab.open(host, "line.ipynb").run("%pip install distlab matplotlib")
         outputs = tab.run("import distlab as dl\nraft = dl.Raft(3).run_for('1s')\nraft.plot()\nprint(raft.fingerprint)")
     assert shown(outputs) == (f"{dl.Raft(3).run_for('1s').fingerprint}\n", 1)

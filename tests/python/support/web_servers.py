@@ -26,6 +26,9 @@ COMPRESSION = (
 )
 """The directives with which nginx compresses as common hosts do."""
 
+MODULES = r"location ~ \.mjs$ { default_type text/javascript; }"
+"""The content type that a stock JupyterLite needs, and that nginx lacks."""
+
 NGINX = """
 daemon off; master_process off; pid nginx.pid; events {{}}
 user root; # a single process keeps its user, but conda-forge's build would look up a group that Debian lacks
