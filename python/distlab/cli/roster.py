@@ -24,6 +24,9 @@ _HEADING = re.compile(r"(?i)(student|(first|last|full|given|family|student|user|
 """A cell that is no name. It only ever leads to a refusal: columns are never chosen by it."""
 _DATA = re.compile(r'""|\d.*|(?=.*[\d@])\S+')
 """A cell that is quoted, or a number, an ID or an address. "Jane (U7001)" is none: it may be part of a name."""
+_CSV_DATA = re.compile(r",\S|,[^,(<]*\d")
+"""In a CSV file, a comma that has no space after it, or a cell with a digit before any bracket."""
+_SIGNED_GRADE = re.compile(r"[A-F][+-]")
 
 _Row: TypeAlias = tuple[int, list[str]]
 """A line number, and the cells."""
@@ -81,7 +84,7 @@ def _names(text: str, path: str, columns: list[str]) -> list[str]:
 def _line_of_table(lines: list[str], path: str) -> str | None:
     """Return a line that shows that a file may be a table: headings, or cells where most lines have some.
 
-    A comma between words, as in "Doe, Jane", separates no cells, unless it has no space after it in a CSV file.
+    A comma and a space between words, as in "Doe, Jane", separate no cells.
     """
     is_csv = path.lower().endswith((".csv", ".tsv"))
     with_cells = []
@@ -89,9 +92,11 @@ def _line_of_table(lines: list[str], path: str) -> str | None:
         cells = [cell.strip(' "') for cell in re.split(f"[{_DELIMITERS}]", line)]
         if (number == 0 or (number < 10 and len(cells) > 1)) and any(map(_HEADING.fullmatch, cells)):
             return line
+        if any(map(_SIGNED_GRADE.fullmatch, cells[1:])):  # the grades without a sign look like initials
+            return line
         unquoted = re.sub(r'"[^"]*"', '""', line)
         has_data = "," in unquoted and any(_DATA.fullmatch(cell.strip()) for cell in unquoted.split(","))
-        if has_data or re.search(r"[\t;|]|,\S" if is_csv else r"[\t;|]|,\S.*,", unquoted):
+        if has_data or re.search(r"[\t;|]|,\S.*,", unquoted) or (is_csv and _CSV_DATA.search(unquoted)):
             with_cells.append(line)
     return with_cells[0] if 2 * len(with_cells) > len(lines) else None
 

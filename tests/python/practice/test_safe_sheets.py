@@ -116,6 +116,19 @@ def test_a_table_asks_for_the_column_and_then_gives_only_its_names(encoding, tmp
             assert read_students(path, columns) == NAMES
 
 
+@pytest.mark.parametrize("cells", [("grade 41", "grade 88"), ("A", "B+"), ("C-", "F")])
+def test_grades_after_a_comma_and_a_space_make_a_csv_file_a_table(cells, tmp_path):
+    path = roster(tmp_path, "Jane Doe, {}\nRichard Roe, {}\n".format(*cells), "roster.csv")
+    with pytest.raises(dl.ParameterError, match=r"^--students: .*--column"):
+        read_students(path)
+    assert read_students(path, ["1"]) == ["Jane Doe", "Richard Roe"]
+
+
+@pytest.mark.parametrize("names", [NAMES, ["Doe, A", "Roe, B"], ["Doe, Jane (U7000100)", "Roe, Richard (U7000101)"]])
+def test_a_csv_file_may_be_a_list(names, tmp_path):
+    assert read_students(roster(tmp_path, "\n".join(names), "roster.csv")) == names
+
+
 def test_no_file_has_the_ids_or_grades_of_a_table(tmp_path):
     files = write(tmp_path / "out", "--students", roster(tmp_path, GRADES), "--column", "Student", "--kinds", "ntp")
     assert sorted(files)[-2:] == ["students/001-Doe-Jane.html", "students/002-Roe-Richard.html"]
