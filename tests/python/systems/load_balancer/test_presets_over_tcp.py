@@ -3,6 +3,7 @@
 import posixpath
 import random
 import zlib
+from itertools import pairwise
 from urllib.parse import unquote
 
 import pytest
@@ -53,6 +54,17 @@ def test_a_cut_delays_a_request_a_response_or_a_handshake_until_its_next_timeout
     request = pool.request()
     pool.at(start).cut("lb0", "s0", duration=cut).run()
     assert request.status == "ok" and request.latency == pytest.approx(resent + 0.016, abs=0.002)
+
+
+def test_the_timeout_doubles_up_to_two_minutes_and_tcp_gives_up_after_15_retransmissions():
+    pool = dl.LoadBalancer(1, proxy=dl.HAProxy(), work="10ms", network=HOP, trace="full")
+    request = pool.request()
+    pool.at(0.0031).cut("lb0", "s0", duration=1000).run(until=1200)
+    copies = {row["id"] for row in pool.trace.rows(kind="send", label="forward")}
+    lost = [row["time"] for row in pool.trace.rows(kind="drop") if row["id"] in copies]
+    waits = [later - earlier for earlier, later in pairwise(lost)]
+    assert waits == pytest.approx([0.2, *(0.2 * 2**n for n in range(10)), *[120] * 4], abs=0.002)
+    assert request.error == "reset"
 
 
 @PRESETS
