@@ -3,6 +3,7 @@
 import gc
 import os
 import signal
+import sys
 from contextlib import suppress
 
 import hypothesis
@@ -26,6 +27,9 @@ if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
 
 # Each process that imports numpy would start a BLAS thread for each core, and these spin while they wait.
 os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
+
+# jsonschema, which nbformat imports, would load this optional package of JupyterLab. That takes seconds in each worker.
+sys.modules.setdefault("rfc3987_syntax", None)
 
 servers.add_to_path()
 
