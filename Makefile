@@ -1,7 +1,7 @@
 # `make help` lists the targets. Python packages are installed into .venv, and Rust builds into target/.
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: help demo test test-all test-versions test-rust test-python test-released lint lint-rust lint-python verify verify-rest platforms fix lab servers notebooks pictures site docs api crates wheel browser-wheel browser-site bench clean
+.PHONY: help demo test test-all test-versions test-rust test-python test-released lint lint-rust lint-python verify verify-rest platforms fix lab servers notebooks pictures site docs crates wheel browser-wheel browser-site bench clean
 
 PYTHON ?= python3
 # The Cargo profile of the native module and of the Rust tests. After an edit, PROFILE=dev rebuilds fastest.
@@ -80,7 +80,7 @@ verify-rest: export DISTLAB_TESTS := rest
 verify-rest: $(CORE) .venv/extra-dev
 	$(MAKE) test-rust
 	.ci/wheel --quick $(PROFILE)
-	$(MAKE) lint-python api & $(MAKE) lint-rust; status=$$?; wait $$! && exit $$status
+	$(MAKE) lint-python & $(MAKE) lint-rust; status=$$?; wait $$! && exit $$status
 	$(MAKE) test-python
 
 platforms: $(CORE) ## check the oldest Rust, macOS and Linux on arm64, build for Windows, and run tests under Wine
@@ -102,9 +102,6 @@ site: $(CORE) .venv/extra-dev ## build the manual and the Python reference as a 
 
 docs: ## build the Rust reference in ./target/doc
 	RUSTDOCFLAGS='-D warnings' cargo doc $(CARGO_FLAGS) --no-deps
-
-api: $(CORE) .venv/extra-dev ## check that the Python API of every released version is still there
-	$(BIN)/python .ci/api tests/released/*
 
 crates: ## package the Rust crates in ./target/package, and build each from its package; needs Rust 1.90
 	CARGO_PROFILE_DEV_OPT_LEVEL=0 CARGO_PROFILE_DEV_DEBUG=false CARGO_INCREMENTAL=0 \

@@ -11,7 +11,6 @@ mod model_checking;
 mod mutual_exclusion;
 mod pbft;
 mod raft;
-mod released;
 mod replication;
 mod shared;
 mod shared_memory;

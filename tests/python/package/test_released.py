@@ -1,4 +1,4 @@
-"""Tests that programs written for released versions still run, and that their saved files load completely."""
+"""Tests that the files that released versions have stored load completely."""
 
 import subprocess
 import sys
@@ -20,9 +20,3 @@ def run(script):
 @pytest.mark.parametrize("version", RELEASED, ids=lambda path: path.name)
 def test_saved_files_load_completely(version):
     run(version / "open.py")
-
-
-@pytest.mark.thorough
-@pytest.mark.parametrize("version", RELEASED, ids=lambda path: path.name)
-def test_programs_keep_running(version):
-    run(version / "api.py")

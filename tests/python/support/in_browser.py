@@ -14,7 +14,7 @@ ABSENT_MODULES = {"_multiprocessing", "_posixshmem", "fcntl", "grp", "pwd", "pyd
 """The modules of Python that Pyodide lacks."""
 
 ABSENT_PACKAGES = {
-    *("aiohttp", "cloudpickle", "distributed", "duckdb", "griffe", "loky", "nanoarrow", "nbformat", "pandas", "polars"),
+    *("aiohttp", "cloudpickle", "distributed", "duckdb", "loky", "nanoarrow", "nbformat", "pandas", "polars"),
     *("psutil", "pyarrow", "pysyncobj", "redis", "xdist"),
 }
 """The optional packages of the tests that the site does not have."""
