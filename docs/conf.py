@@ -194,11 +194,6 @@ def name_bases(app: Any, name: str, it: type, options: Any, bases: list[type]) -
     bases[:] = [base for base in bases if base in public_classes()] or [object]
 
 
-def skip_old_names(app: Any, what: str, name: str, member: Any, skip: bool, options: Any) -> bool | None:
-    """Leave the old names of renamed methods out of the reference."""
-    return True if callable(member) and name in import_module("distlab._compat._aliases").OLD_METHODS else None
-
-
 def link_methods(app: Any, what: str, name: str, it: Any, options: Any, lines: list[str]) -> None:
     """Link the names in a cluster's list of methods by task."""
     tasks = import_module("distlab.cluster.tasks")
@@ -310,7 +305,6 @@ def setup(app: Any) -> None:
     app.connect("source-read", link_course)
     app.connect("autodoc-process-bases", name_bases)
     app.connect("autodoc-process-docstring", link_methods, priority=400)  # before napoleon
-    app.connect("autodoc-skip-member", skip_old_names)
     app.connect("doctree-read", tidy_up)
     app.connect("missing-reference", find_object)
     app.connect("doctree-resolved", link_names)

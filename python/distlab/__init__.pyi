@@ -53,10 +53,8 @@ from .cluster.nodes.node import Node as Node  # common
 from .cluster.capacity.result import Capacity as Capacity
 from .cluster.nodes.node_load import NodeLoad as NodeLoad
 from .cluster.faults.plan import Plan as Plan  # common
-from .cluster.nodes.portrait import LogPortrait as LogPortrait
 from .cluster.nodes.portrait import LogSummary as LogSummary
 from .cluster.nodes.portrait import NodeSummary as NodeSummary
-from .cluster.nodes.portrait import Portrait as Portrait
 from .cluster.snapshot import Snapshot as Snapshot
 from .cluster.faults.tolerance import Amid as Amid
 from .cluster.faults.tolerance import Tolerance as Tolerance  # common
@@ -179,7 +177,6 @@ from .systems.detection import Quality as Quality
 from .systems.detectors import PerfectDetector as PerfectDetector
 from .systems.detectors import Phi as Phi  # common
 from .systems.detectors import Timeout as Timeout  # common
-from .systems.detectors import Told as Told
 from .systems.dsm import Dsm as Dsm  # common
 from .systems.dsm import DsmMachine as DsmMachine
 from .systems.dsm import DsmOp as DsmOp

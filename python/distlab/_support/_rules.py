@@ -107,12 +107,10 @@ class Rules:
         defaults = {own.name: own.default for own in parameters if own.default is not own.empty}
         has_more = any(own.kind is own.VAR_KEYWORD for own in parameters)
         assert has_more or self.rules.keys() <= defaults.keys(), f"rules for no option: {[*self.rules]}"
-        new_by_old = getattr(function, "__aliases__", {})
 
         @wraps(function)
         def call(*arguments: Any, **options: Any) -> Any:
-            passed = dict(zip(positional, arguments, strict=False))
-            passed |= {new_by_old.get(name, name): value for name, value in options.items()}
+            passed = dict(zip(positional, arguments, strict=False)) | options
             given = Arguments(passed, defaults)
             used = {name: passed[name] for name in self.rules if name in passed and given.has(name)}
             self.refuse(given, used, defaults)

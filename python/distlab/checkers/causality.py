@@ -162,6 +162,8 @@ class Causality(Savable):
         The names of the nodes, in the order of the entries of vector clocks.
     node : ndarray of int64
         For each row, the index of its node; -1 for rows that are not events.
+    position : ndarray of int64
+        For each row, its position among the events of its node, from 1; 0 for rows that are not events.
     send : ndarray of int64
         For each row that is a delivery, the row of its send; -1 for others.
     unmatched : int
@@ -179,7 +181,7 @@ class Causality(Savable):
     nodes: list[str]
     unmatched: int
     node: NDArray[np.int64]
-    place: NDArray[np.int64]
+    position: NDArray[np.int64]
     send: NDArray[np.int64]
 
     def __init__(self, trace: Trace, memory_bytes: int = BUDGET_BYTES) -> None:
@@ -203,9 +205,9 @@ class Causality(Savable):
         id, cause = (np.ascontiguousarray(columns[name], np.uint64) for name in ("id", "cause"))
         budget_bytes = min(within_free_memory(memory_bytes), 2 * sys.maxsize + 1)  # the core takes a usize
         self._core = _core.Causality(node_column, kind, id, cause, len(self.nodes), budget_bytes)
-        node, place, send = (it.astype(np.int64) for it in self._core.events())
+        node, position, send = (it.astype(np.int64) for it in self._core.events())
         node[node == _NONE], send[send == _NONE] = -1, -1
-        self.node, self.place, self.send = node, place, send
+        self.node, self.position, self.send = node, position, send
         self.unmatched = self._core.unmatched
         self._memory_bytes = memory_bytes
 
@@ -232,7 +234,7 @@ class Causality(Savable):
         return _deferred.plot.spacetime(self.trace, ax=ax, **(order | options))
 
     def __repr__(self) -> str:
-        events = int((self.place > 0).sum())
+        events = int((self.position > 0).sum())
         return f"<Causality {events:,} events at {len(self.nodes)} nodes, {int((self.send >= 0).sum()):,} deliveries>"
 
     @overload
@@ -290,16 +292,8 @@ class Causality(Savable):
         -------
         ndarray of uint32, shape (events, nodes)
         """
-        rows = np.flatnonzero(self.place) if events is None else self._rows(events, "events").ravel()
+        rows = np.flatnonzero(self.position) if events is None else self._rows(events, "events").ravel()
         return self._core.stamps(np.ascontiguousarray(rows, np.uint32))
-
-    stamp = vector_clock
-    stamps = vector_clocks
-
-    @property
-    def position(self) -> _Rows:
-        """For each row, its position among the events of its node, from 1; 0 for rows that are not events."""
-        return self.place
 
     @property
     def lamport(self) -> NDArray[np.uint32]:
@@ -335,7 +329,7 @@ class Causality(Savable):
             Rows, the oldest first. Where two consecutive rows belong to different nodes, the later one waited for a
             message.
         """
-        events = np.flatnonzero(self.place)
+        events = np.flatnonzero(self.position)
         if event is None and not len(events):
             return events
         return self._core.critical_path(self._row(events[-1] if event is None else event, "event"))

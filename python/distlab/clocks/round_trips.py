@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from .._compat._aliases import aliases
 from .._compat._saved import Savable
 from .._core import nanoseconds, round_trip, round_trip_estimate, round_trip_timeout
 from .._support._expect import LIST, expect
@@ -90,7 +89,6 @@ class RoundTrips(Savable):
         after._set(*round_trip(self._known, nanoseconds(sample, "sample")))
         return after
 
-    @aliases(least="minimum", most="maximum")
     def timeout(self, minimum: Duration = "1s", maximum: Duration = "120s", *, granularity: Duration = "1us") -> float:
         """Return the retransmission timeout (RTO) in seconds, or 1 before the first measurement.
 

@@ -354,10 +354,10 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, Measured, 
         if plan.schedule is not None:
             plan.schedule._begin(self)
 
-    def strike(self, fault: str | Mapping[str, Any]) -> Self:
+    def apply_fault(self, fault: str | Mapping[str, Any]) -> Self:
         if not isinstance(fault, str | Mapping):
             raise ParameterTypeError("fault", fault, "a fault as data, such as {'crash': {'node': 'n0'}}")
-        with self._written("strike", (fault,), {}):
+        with self._written("apply_fault", (fault,), {}):
             fault = in_nanoseconds(fault, "fault")
             refuse_disk_errors(() if self._traits.has_files else [fault])
             resolved = to_core(fault, self._fault_targets(), roles) if (roles := self._named_roles) else fault
@@ -370,7 +370,7 @@ class Cluster(Timed, FaultVerbs, ByHand, Wiring, Observed, Monitored, Measured, 
         return self
 
     def _fault(self, fault: str | Mapping[str, Any]) -> None:
-        self.strike(fault)
+        self.apply_fault(fault)
 
     def _faulted_cluster(self) -> Cluster:
         return self

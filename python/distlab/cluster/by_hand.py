@@ -7,7 +7,6 @@ from difflib import get_close_matches
 from typing import Any, Self, cast
 
 from .. import units
-from .._compat._aliases import aliases
 from ..errors import NoEffectWarning, ParameterError, warn
 from ..errors.guesses import suggests_options
 from ..units import Duration
@@ -181,7 +180,6 @@ class ByHand(Wiring, Monitored):
         return self
 
     @journaled
-    @aliases(most="max_events")
     def settle(self, max_events: int = 100_000) -> int:
         """Process events until only timers, faults and workloads are pending, and return the number of events.
 

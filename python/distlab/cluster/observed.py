@@ -119,8 +119,6 @@ class Observed(ClusterInterface):
         """
         return plain_portrait(cast("Cluster", self), node)
 
-    portrait = node_summary  # the old name
-
     def _warm_time(self, load: int | None = None) -> float:
         """Return the time in seconds until which caches were filling that affect a workload, or any request."""
         return -math.inf

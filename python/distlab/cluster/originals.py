@@ -21,7 +21,7 @@ _READERS = frozenset(
 )
 """The methods of ``World`` through which results are read."""
 
-_NAMES = {"_plan_faults": "a fault", "strike": "a fault", "load": "a workload"}
+_NAMES = {"_plan_faults": "a fault", "apply_fault": "a fault", "load": "a workload"}
 """The recorded calls that users know by other names."""
 
 

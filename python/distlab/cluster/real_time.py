@@ -117,9 +117,9 @@ class RealTime(Cluster):
 
     # -- faults ---------------------------------------------------------------------------------------
 
-    def strike(self, fault: str | Mapping[str, Any]) -> Self:
+    def apply_fault(self, fault: str | Mapping[str, Any]) -> Self:
         self._check_faults([fault])
-        return super().strike(fault)
+        return super().apply_fault(fault)
 
     @journaled
     def _plan_faults(self, plan: Plan) -> None:

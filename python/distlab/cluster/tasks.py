@@ -7,8 +7,6 @@ import textwrap
 from functools import cache
 from typing import TYPE_CHECKING, NamedTuple
 
-from .._compat._aliases import OLD_METHODS
-
 if TYPE_CHECKING:
     from .base import Cluster
 
@@ -44,7 +42,7 @@ _TASKS = {
 
 _ONLY_MANUAL = ("messages", "pending", "deliver", "drop", "fire", "settle")
 _NOT_MANUAL = ("at", "workload", "capacity", "nemesis", "slow", "degrade_link", "node_load")
-"""In manual mode, completion offers the former names in place of these."""
+"""In manual mode, completion offers the names in ``_ONLY_MANUAL`` in place of these."""
 
 
 @cache
@@ -57,8 +55,8 @@ def hidden_names(rare: str, everyday: str, *, is_manual: bool) -> frozenset[str]
 
 
 def methods_by_task(cls: type[Cluster]) -> dict[str, list[str]]:
-    """Return all current public names of a class by task, beginning with those of its own system."""
-    names = {name for name in dir(cls) if not name.startswith("_")} - OLD_METHODS
+    """Return all public names of a class by task, beginning with those of its own system."""
+    names = {name for name in dir(cls) if not name.startswith("_")}
     common = {title: [name for name in " ".join(task).split() if name in names] for title, task in _TASKS.items()}
     own, rare = names.difference(*common.values()), set(cls._traits.rare_names.split())
     found = {"Use this system": sorted(own - rare), "Study this system in detail": sorted(own & rare)} | common

@@ -8,7 +8,6 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Self, cast
 
 from .. import units
-from .._compat._aliases import normalized
 from .._core import nanoseconds
 from .._support._caveats import DEADLINE, Caveat, collect, reported, scope_of
 from ..errors import ParameterError, ParameterTypeError
@@ -51,7 +50,7 @@ class Timed(ClusterInterface):
     def __new__(cls, *arguments: Any, **options: Any) -> Self:
         self = super().__new__(cls)
         vars(self).update(initial_attributes())
-        self._journal.made = normalized(cls, arguments, options)
+        self._journal.made = (arguments, options)
         watching.made(self)
         return self
 

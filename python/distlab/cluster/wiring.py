@@ -6,7 +6,6 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, Self
 
 from .. import units
-from .._compat._aliases import aliases
 from .._core import World, nanoseconds
 from ..distributions import distribution
 from ..errors import ParameterError, ParameterTypeError
@@ -28,7 +27,6 @@ class Wiring(FaultEffects):
 
     _valid_kinds: frozenset[str] = frozenset()  # kinds of messages and calls that `_check_service` has accepted
 
-    @aliases(fates="outcomes")
     def script_messages(self, src: str, dst: str, outcomes: Iterable[str | Duration]) -> Self:
         """Set what happens to each of the next messages from ``src`` to ``dst``.
 
@@ -61,12 +59,9 @@ class Wiring(FaultEffects):
         >>> cluster.run_for("1s").node("n1").heard
         [('b', 0.001), ('c', 0.001), ('c', 0.002), ('d', 0.006)]
         """
-        # Recorded by position, since an override in a subclass may use the old name of the parameter.
         with self._written("script_messages", (src, dst, outcomes), {}):
             self._world.script_fates(*self._checked_outcomes(src, dst, outcomes))
         return self
-
-    fates = script_messages  # the old name
 
     def _checked_outcomes(self, src: str, dst: str, outcomes: Iterable[str | Duration]) -> tuple[str, str, list[Any]]:
         """Validate the arguments of `script_messages`, and return them as data for the simulator."""

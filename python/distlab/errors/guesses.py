@@ -117,10 +117,9 @@ def suggests_options(target: _F) -> _F:
     """
     if not isinstance(target, type):
         return cast("_F", _suggesting(target))
-    wrapped: dict[object, object] = {}  # an old name stays the same object as the new one
     for name, method in list(vars(target).items()):
         if (name == "__init__" or not name.startswith("_")) and isfunction(method) and _has_options(method):
-            setattr(target, name, wrapped.setdefault(method, _suggesting(method)))
+            setattr(target, name, _suggesting(method))
     return target
 
 

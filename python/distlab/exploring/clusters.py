@@ -11,7 +11,6 @@ from types import SimpleNamespace
 from typing import Any
 
 from .. import units
-from .._compat._aliases import renamed
 from .._core import View
 from .._support._explore_rules import BUDGET_RULES, EXPLORE_RULES
 from ..errors import ParameterError, ParameterTypeError, PropertyViolation, StepImpossible
@@ -57,9 +56,6 @@ MAX_STEPS = 60
 
 _CLOCKS = ("refused", "frozen")
 
-_NEW_BY_OLD = {"liars": "byzantine", "mending": "eventual_repair"}
-"""The old names of options, which the native module still uses."""
-
 
 def covered_faults(options: Mapping[str, Any], coverage: Iterable[str]) -> str:
     """Describe the faults that a search has tried, from the result of :func:`setup` and the kinds of its actions."""
@@ -81,9 +77,8 @@ def setup(
     given: Mapping[str, Any],
 ) -> dict[str, Any]:
     """Return the options of an exploration of a cluster as data for the native module."""
-    reject_unknown("explore", renamed(given, _NEW_BY_OLD), _DEFAULTS, {})
-    options = {**_DEFAULTS, **renamed(given, _NEW_BY_OLD)}
-    keyword = {new: old for old, new in _NEW_BY_OLD.items() if old in given}  # errors name the caller's keyword
+    reject_unknown("explore", given, _DEFAULTS, {})
+    options = {**_DEFAULTS, **given}
     options["timing"] = units.choice(options["timing"], "timing", ("asynchronous", "synchronous"))
     options["clock"] = units.choice(options["clock"], "clock", _CLOCKS)
     for name in "partial_sends", "lose_unsynced":
@@ -93,7 +88,7 @@ def setup(
         options["messages"] = units.choice(options["messages"], "messages", ("bag", "set", "fifo"))
     for name in ("crashable", "byzantine", "partitionable"):
         if options[name] is not None:
-            options[name] = [cluster._known(it) for it in units.members(options[name], keyword.get(name, name), _NAMES)]
+            options[name] = [cluster._known(it) for it in units.members(options[name], name, _NAMES)]
     crashable = cluster._world.names if options["crashable"] is None else options["crashable"]
     if options["lose_unsynced"] is False and not cluster._world.python_nodes().keys() >= set(crashable):
         raise ParameterError("lose_unsynced", False, "True, unless all nodes that can crash are written in Python")
@@ -109,7 +104,7 @@ def setup(
         "calls": list(_calls(cluster, options["calls"])),
         "history": units.flag(options["history"], "history"),
         "liars": byzantine,
-        "mending": units.flag(eventual_repair, keyword.get("eventual_repair", "eventual_repair")),
+        "mending": units.flag(eventual_repair, "eventual_repair"),
         "faults": budget.to_data(),
         "invariants": invariants,
         "symmetric": [[cluster._known(it) for it in group] for group in groups or ()],

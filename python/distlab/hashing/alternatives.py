@@ -402,9 +402,6 @@ class BoundedLoadRing(_Weighted):
         found = self._native.bounds(whole(keys, "keys", 0, 2**53))[1]
         return dict(zip(self.nodes, found.tolist(), strict=True))
 
-    room = capacity
-    room_of = capacity_for
-
     def _summary(self) -> str:
         loads, _, epsilon = self._native.bounds(None)
         return f"{int(loads.sum())} keys, epsilon {epsilon:g}"

@@ -114,8 +114,6 @@ class MovementPlan(Savable):
         when = real(at, "at", "a time in seconds", least=-np.inf)
         return np.flatnonzero((self.start <= when) & (when < self.stop))
 
-    under_way = in_progress
-
     def columns(self) -> dict[str, Any]:
         """Return the columns by name, with the names of the servers, for a data frame."""
         names = np.array(self.nodes)

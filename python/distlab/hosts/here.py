@@ -34,8 +34,8 @@ class Here:
 
     __slots__ = ("_incarnation",)
 
-    def __init__(self, life: Incarnation) -> None:  # the parameter keeps its released name
-        self._incarnation = life
+    def __init__(self, incarnation: Incarnation) -> None:
+        self._incarnation = incarnation
 
     @property
     def name(self) -> str:
@@ -46,8 +46,6 @@ class Here:
     def incarnation(self) -> int:
         """The number of the incarnation: 1 after the first start, and one more after each restart."""
         return self._incarnation.number
-
-    life = incarnation  # the old name
 
     @property
     def directory(self) -> str:

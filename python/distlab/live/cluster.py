@@ -12,7 +12,6 @@ from pathlib import Path
 from typing import Any, ClassVar, NoReturn, Self, cast
 
 from .. import _core
-from .._compat._aliases import RENAMED_METHODS
 from ..checkers.history import History
 from ..cluster import Cluster
 from ..cluster.faults.injection import Call
@@ -70,10 +69,8 @@ class LiveCluster(Refusals):
         calls = source._journal.calls
         self._check_faults(fault for call in calls for _, fault in call.faults)
         for _, action in self._scheduled:
-            if isinstance(action, Call) and action.verb in ("fates", "service"):
-                raise unavailable(
-                    f"at(...).{RENAMED_METHODS.get(action.verb, action.verb)}()", "it describes a simulation"
-                )
+            if isinstance(action, Call) and action.verb in ("script_messages", "service"):
+                raise unavailable(f"at(...).{action.verb}()", "it describes a simulation")
         self._hosts = {name: it.ip for name, it in hosts.items()}
         self._folder.write(self._manifest)
         wiped = wiped_nodes(source)

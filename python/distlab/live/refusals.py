@@ -15,7 +15,7 @@ from ..units import Duration
 
 __all__ = ["FAULT_CALLS", "Refusals", "require_startable", "wiped_nodes"]
 
-FAULT_CALLS = ("strike", "_plan_faults")
+FAULT_CALLS = ("apply_fault", "_plan_faults")
 """The recorded calls on a simulation that are repeated on its live cluster."""
 
 _SETUP_CALLS = ("client", "add_server", "join", "fork", "service", "watch", "manual")
@@ -39,7 +39,7 @@ def require_startable(cluster: Cluster) -> None:
         supported = f"{', '.join(names)} and Cluster.of"
         raise LiveError(f"{system.__name__} has not been tested as real processes: live() is for {supported}")
     refuse_options({"manual": world.manual, "check_invariants": cluster._is_watched})
-    if world.now or world.events > world.node_count + calls.count("strike"):
+    if world.now or world.events > world.node_count + calls.count("apply_fault"):
         raise LiveError("live() needs a cluster that has not run, because its nodes start from their initial state")
     if not cluster._run_record().is_complete:
         raise LiveError("live() needs a new cluster: this one was loaded, or too many calls were made on it")
@@ -51,7 +51,7 @@ def require_startable(cluster: Cluster) -> None:
 
 def wiped_nodes(cluster: Cluster) -> set[str]:
     """Return the nodes of a simulation that ``wipe`` was called on."""
-    faults = (fault for call in cluster._journal.calls if call.name == "strike" for _, fault in call.faults)
+    faults = (fault for call in cluster._journal.calls if call.name == "apply_fault" for _, fault in call.faults)
     return {node for fault in faults if isinstance(node := _field(fault, "wipe", "node"), str)}
 
 

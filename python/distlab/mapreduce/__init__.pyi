@@ -5,8 +5,6 @@ from .hardware import OSDI04_SORT as OSDI04_SORT
 from .hardware import Hardware as Hardware
 from .job import Job as Job
 from .job import LocalRun as LocalRun
-from .memo import clear_cache as clear_cache
-from .memo import forget as forget
 from .samples import published_jobs as published_jobs
 from .samples import sample_text as sample_text
 from .tasks import count as count

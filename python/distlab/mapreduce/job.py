@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypeVar
 import numpy as np
 
 from .. import units
-from .._compat._aliases import aliases
 from .._compat._saved import Savable
 from .._core import Content, nanoseconds
 from .._support import _deferred
@@ -189,7 +188,6 @@ class Job(Savable):
     model: Model | None = None
     encoding: str | None = None
 
-    @aliases(attempts="tries")
     def __init__(
         self,
         map: Callable[[Any, Any], Any] | str | object,  # noqa: A002
@@ -533,7 +531,3 @@ def summed(counters: Iterable[Mapping[str, int]]) -> dict[str, int]:
     for it in filter(None, counters):
         total.update(it)
     return {name: total[name] for name in sorted(total) if total[name]}
-
-
-# The name in version 0.2.0.
-each = run_all

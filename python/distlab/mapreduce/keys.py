@@ -207,7 +207,3 @@ def partitioner(partition: Any, reduces: int, skip: bool = False) -> Any:
         return number
 
     return partition_of
-
-
-# The name in version 0.2.0.
-travelled = plain_copy

@@ -151,7 +151,3 @@ class Plan:
             self._others[key] = run_with_retries(run, self._seeds(f"map {task}", number))
         found: Mapped = self._others[key]
         return found
-
-
-# The name in version 0.2.0.
-written = encode_pairs

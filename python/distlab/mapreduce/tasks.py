@@ -11,7 +11,6 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple, TypeVar, cast
 
 from .. import units
-from .._compat._aliases import aliases
 from .._support._process import ProcessLock
 from ..errors import ParameterError, ParameterTypeError, SerializationError
 from .builtin import is_trusted
@@ -198,7 +197,6 @@ def run_with_retries(run: Callable[[AttemptSeed | None], T], seeds: Iterable[Att
     raise failures[-1]
 
 
-@aliases(chance="seed")
 def map_task(program: Program, split: Split, seed: AttemptSeed | None = None) -> Mapped:
     """Run the map function on the records of a split, and then the combiner."""
     with _running(seed, split.path) as task:
@@ -246,7 +244,6 @@ def _partitioned(program: Program, split: Split, emitted: list[Pair], counters: 
     return Mapped(pieces, {name: it for name, it in counters.items() if it})
 
 
-@aliases(chance="seed")
 def reduce_task(
     program: Program, partition: int, pieces: Iterable[Sequence[Pair]], seed: AttemptSeed | None = None
 ) -> Reduced:
@@ -360,8 +357,3 @@ def _checked_pair(pair: Any, name: str) -> Pair:
 def _short(value: Any) -> str:
     text = repr(value)
     return text if len(text) <= 80 else f"{text[:77]}..."
-
-
-# The names in version 0.2.0.
-Chance = AttemptSeed
-tried = aliases(chances="seeds")(run_with_retries)

@@ -6,7 +6,6 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Unpack
 
 from .. import units
-from .._compat._aliases import aliases
 from .._core import nanoseconds
 from .._support import _deferred
 from ..cluster import Cluster, Op, Traits
@@ -78,7 +77,6 @@ class Bank(Cluster):
     )
     tolerance = Tolerance(hazards=(*DELAYS, *CLOCKS), load={"rate": 40.0})
 
-    @aliases(accounts="nodes")
     def __init__(
         self,
         nodes: int | Sequence[str] = 3,

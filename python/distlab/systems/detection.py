@@ -103,16 +103,6 @@ class Quality(Columns):
         """The fraction of time in which an observer's view of a subject was correct, averaged over all pairs."""
         return self._mean(self["right"])
 
-    @property
-    def mistaken(self) -> float:
-        """The old name of :attr:`mistake_duration`."""
-        return self.mistake_duration
-
-    @property
-    def right(self) -> float:
-        """The old name of :attr:`accuracy`."""
-        return self.accuracy
-
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot a timeline of correct and false suspicions: :func:`distlab.plot.suspicions`."""
         return _deferred.plot.suspicions(self, ax, **options)

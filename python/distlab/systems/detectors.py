@@ -9,7 +9,6 @@ from statistics import fmean, pstdev
 from typing import Any, Literal, Protocol
 
 from .. import units
-from .._compat._aliases import aliases, with_new_names
 from .._compat._setting import Setting
 from .._core import nanoseconds
 from .._support import _deferred
@@ -18,7 +17,7 @@ from ..errors import ParameterError, ParameterTypeError
 from ..errors.vacuous import quietly
 from ..units import Duration
 
-__all__ = ["Detector", "PerfectDetector", "Phi", "Timeout", "Told"]
+__all__ = ["Detector", "PerfectDetector", "Phi", "Timeout"]
 
 
 class Detector(Protocol):
@@ -29,12 +28,12 @@ class Detector(Protocol):
 
 
 @dataclass(frozen=True)
-class Told(Setting):
+class PerfectDetector(Setting):
     """A perfect failure detector: it reports every crash after a fixed delay, and has no false suspicions.
 
     Such a detector exists only in a simulator. It provides the fail-stop model, in which "failures are complete and
     detectable" (lecture notes 2.2). A server that restarts before its crash is reported is suspected until its next
-    message arrives. ``PerfectDetector`` and ``Told`` are two names of this class.
+    message arrives.
 
     Parameters
     ----------
@@ -54,30 +53,8 @@ class Told(Setting):
         return {"told": {"after": nanoseconds(self.after, "detector.after")}}
 
 
-PerfectDetector = Told
-
-
-class _HeartbeatDetector(Setting):
-    """The base of detectors that need heartbeats. Their parameter ``heartbeat`` is saved as the field ``every``."""
-
-    every: Duration | None
-
-    @property
-    def heartbeat(self) -> Duration | None:
-        """The time between heartbeats, if it was given."""
-        return self.every
-
-    def _set_fields(self, **values: Any) -> None:
-        vars(self).update(values)
-        self.__post_init__()
-
-    def __repr__(self) -> str:
-        shown = with_new_names(type(self), vars(self))
-        return f"{type(self).__qualname__}({', '.join(f'{name}={it!r}' for name, it in shown.items())})"
-
-
-@dataclass(frozen=True, init=False, repr=False)
-class Timeout(_HeartbeatDetector):
+@dataclass(frozen=True)
+class Timeout(Setting):
     """A failure detector that suspects a node after a fixed time without heartbeats, even if it is only slow.
 
     Parameters
@@ -100,15 +77,11 @@ class Timeout(_HeartbeatDetector):
     """
 
     timeout: Duration = "100ms"
-    every: Duration | None = None
-
-    @aliases(every="heartbeat")
-    def __init__(self, timeout: Duration = timeout, heartbeat: Duration | None = every) -> None:
-        self._set_fields(timeout=timeout, every=heartbeat)
+    heartbeat: Duration | None = None
 
     def to_data(self) -> dict[str, Any]:
         timeout = units.positive(self.timeout, "detector.timeout")
-        every = max(timeout // 4, 1) if self.every is None else units.positive(self.every, "detector.heartbeat")
+        every = max(timeout // 4, 1) if self.heartbeat is None else units.positive(self.heartbeat, "detector.heartbeat")
         if timeout < every:
             allowed = f"no shorter than heartbeat ({units.seconds(every):g} s)"
             raise ParameterError("detector.timeout", self.timeout, allowed)
@@ -118,9 +91,9 @@ class Timeout(_HeartbeatDetector):
 _PHI_RULES = Rules(min_deviation=needs(model="normal"))
 
 
-@_PHI_RULES.document
-@dataclass(frozen=True, init=False, repr=False)
-class Phi(_HeartbeatDetector):
+@_PHI_RULES
+@dataclass(frozen=True)
+class Phi(Setting):
     """The phi accrual failure detector, whose timeout adapts to the intervals between past heartbeats.
 
     Phi is -log10 of the probability that the next heartbeat takes even longer than the current silence. At phi 8, that
@@ -170,32 +143,15 @@ class Phi(_HeartbeatDetector):
     """
 
     threshold: float = 8.0
-    every: Duration | None = None
+    heartbeat: Duration | None = None
     window: int = 1_000
-    least: Duration = "100ms"
+    min_deviation: Duration = "100ms"
     pause: Duration = 0.0
     model: Literal["normal", "exponential"] = "normal"
 
-    @aliases(every="heartbeat", least="min_deviation")
-    @_PHI_RULES  # inside, since aliases must see that dataclasses.replace is its caller
-    def __init__(
-        self,
-        threshold: float = threshold,
-        heartbeat: Duration | None = every,
-        window: int = window,
-        min_deviation: Duration = least,
-        pause: Duration = pause,
-        model: Literal["normal", "exponential"] = model,
-    ) -> None:
-        model = units.canonical(model, ("normal", "exponential"))
-        self._set_fields(
-            threshold=threshold, every=heartbeat, window=window, least=min_deviation, pause=pause, model=model
-        )
-
-    @property
-    def min_deviation(self) -> Duration:
-        """The lower bound on the standard deviation."""
-        return self.least
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "model", units.canonical(self.model, ("normal", "exponential")))
+        super().__post_init__()
 
     def _threshold(self) -> float:
         allowed = "a number above 0, at most 300"
@@ -241,7 +197,7 @@ class Phi(_HeartbeatDetector):
             latest, spread = [every], every / 4
         else:
             spread = pstdev(latest)
-        return fmean(latest), max(spread, units.seconds(nanoseconds(self.least, "detector.min_deviation")))
+        return fmean(latest), max(spread, units.seconds(nanoseconds(self.min_deviation, "detector.min_deviation")))
 
     def phi(self, silence: Duration, intervals: Iterable[Duration] = ()) -> float:
         """Return phi after a silence, given the intervals between earlier heartbeats, the oldest first."""
@@ -268,10 +224,10 @@ class Phi(_HeartbeatDetector):
         means = 1.0 if normal else threshold * math.log(10)
         return {
             "phi": {
-                "every": units.positive("1s" if self.every is None else self.every, "detector.heartbeat"),
+                "every": units.positive("1s" if self.heartbeat is None else self.heartbeat, "detector.heartbeat"),
                 "means": round(means * 1e9),
                 "deviations": round(self.deviations * 1e9) if normal else 0,
-                "least": units.positive(self.least, "detector.min_deviation"),
+                "least": units.positive(self.min_deviation, "detector.min_deviation"),
                 "pause": nanoseconds(self.pause, "detector.pause"),
                 "window": units.count(self.window, "detector.window", most=10_000),
             }
@@ -290,7 +246,7 @@ def _phi_after(deviations: float) -> float:
 
 def detector_data(detector: Any) -> dict[str, Any]:
     """Return a detector as data for the simulator."""
-    if not isinstance(detector, Told | Timeout | Phi):
+    if not isinstance(detector, PerfectDetector | Timeout | Phi):
         raise ParameterTypeError("detector", detector, "a distlab.PerfectDetector, distlab.Timeout or distlab.Phi")
     return detector.to_data()
 
@@ -299,21 +255,21 @@ def detection_ns(detector: Any) -> int:
     """Return the approximate detection time after regular heartbeats, in nanoseconds."""
     if isinstance(detector, Phi):
         return round(detector.timeout() * units.SECOND)
-    return nanoseconds(detector.after if isinstance(detector, Told) else detector.timeout, "detector")
+    return nanoseconds(detector.after if isinstance(detector, PerfectDetector) else detector.timeout, "detector")
 
 
 def detector_and_heartbeat(detector: Any, heartbeat: Duration | None) -> tuple[dict[str, Any], int]:
     """Return a detector as data, and the heartbeat interval in nanoseconds, which either argument may set."""
     detector_data(detector)
-    own = getattr(detector, "every", None)
+    own = getattr(detector, "heartbeat", None)
     wanted = None if heartbeat is None else units.positive(heartbeat, "heartbeat")
     if own is not None and wanted not in (None, nanoseconds(own, "detector.heartbeat")):
         raise ParameterError("heartbeat", heartbeat, f"None, or the detector's heartbeat ({own!r})")
-    if isinstance(detector, Told):
+    if isinstance(detector, PerfectDetector):
         return detector.to_data(), units.SECOND if wanted is None else wanted
     if wanted is not None and own is None:
         with quietly():  # the original has issued its warnings
-            detector = replace(detector, every=units.seconds(wanted))
+            detector = replace(detector, heartbeat=units.seconds(wanted))
     data = detector.to_data()
     ((_, fields),) = data.items()
     return data, fields["every"]

@@ -11,7 +11,6 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, ClassVar, Literal, NamedTuple, Unpack
 
 from .. import units
-from .._compat._aliases import aliases
 from .._compat._saved import savable
 from .._support import _deferred
 from ..cluster import Cluster, Traits
@@ -161,7 +160,6 @@ class Generals(Cluster):
     _config: dict[str, Any]
     _settings: dict[str, Any]  # the simulator's settings
 
-    @aliases(wait="timeout")
     def __init__(
         self,
         nodes: int | Sequence[str] = 4,

@@ -7,7 +7,6 @@ from dataclasses import replace
 from typing import ClassVar, Unpack
 
 from .. import units
-from .._compat._aliases import aliases
 from ..cluster.faults.fault_effects import Uses
 from ..cluster.faults.plan import Plan
 from ..cluster.faults.scenarios import Limit, MutantScenario
@@ -18,7 +17,7 @@ from ..units import Duration
 from ._limits import allow_recovery, identical, limited_names, loss_of, narrow
 from ._words.heartbeats import WORDS
 from .detection import DetectingCluster
-from .detectors import Detector, Phi, Timeout, Told, detection_ns, detector_and_heartbeat
+from .detectors import Detector, PerfectDetector, Phi, Timeout, detection_ns, detector_and_heartbeat
 
 __all__ = ["Heartbeats"]
 
@@ -29,7 +28,7 @@ MAX_NODES = 1_400
 MUTANT_SCENARIOS = {
     # A node restarts before its crash is reported.
     "ignore_lives": MutantScenario(
-        {"detector": Told("10ms"), "heartbeat": "1ms"},
+        {"detector": PerfectDetector("10ms"), "heartbeat": "1ms"},
         Plan([(1, {"crash": {"node": "n1"}}), (1.004, {"recover": {"node": "n1"}})]),
         within=(),
     ),
@@ -93,7 +92,7 @@ class Heartbeats(DetectingCluster):
         # Only the perfect detector guarantees accuracy.
         breaking_point=Limit(
             ("partition",),
-            options={"detector": Told("10ms")},
+            options={"detector": PerfectDetector("10ms")},
             weaker={"detector": Timeout("2s", heartbeat="1s")},
             check=lambda beats: _check_accuracy(beats),
         ),
@@ -109,7 +108,6 @@ class Heartbeats(DetectingCluster):
     )
     mutants: ClassVar[tuple[str, ...]] = ("ignore_lives", "count_pauses")
 
-    @aliases(every="heartbeat")
     def __init__(
         self,
         nodes: int | Sequence[str] = 5,
@@ -123,7 +121,7 @@ class Heartbeats(DetectingCluster):
         mutant = None if mutant is None else units.choice(mutant, "mutant", self.mutants)
         detector = Phi() if detector is None else detector
         data, interval = detector_and_heartbeat(detector, heartbeat)
-        self._is_told = isinstance(detector, Told)
+        self._is_told = isinstance(detector, PerfectDetector)
         config = {"peers": names, "detector": data, "every": interval, "mutant": mutant}
         super().__init__(identical(names, {"heartbeats": {"config": config}}), **options)
         silence = detection_ns(

@@ -8,7 +8,6 @@ from typing import Any, ClassVar, Literal, Unpack
 import numpy as np
 
 from .. import units
-from .._compat._aliases import aliases
 from .._core import nanoseconds
 from .._support import _deferred
 from .._support._rules import Rules, harmless
@@ -184,7 +183,6 @@ class MutualExclusion(Cluster):
         """The nodes inside the critical section: at most one, if the algorithm is correct."""
         return [name for name, phase in self.phases().items() if phase == "inside"]
 
-    @aliases(nodes="clients")
     @workload_method(unused=KEY_OPTIONS)
     def workload(self, clients: Clients = None, **options: Unpack[WorkloadOptions]) -> Load:
         """Start a workload in which nodes repeatedly enter the critical section, for ``hold`` each time.

@@ -9,7 +9,6 @@ from typing import Any, ClassVar, Unpack
 import numpy as np
 
 from .. import units
-from .._compat._aliases import aliases
 from ..cluster import Cluster
 from ..cluster.faults.scenarios import Limit, MutantScenario
 from ..cluster.faults.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES, Tolerance
@@ -163,7 +162,6 @@ class Pbft(StoreCluster):
         "read_from_few",
     )
 
-    @aliases(two_faced="equivocate")
     def __init__(
         self,
         nodes: int | Sequence[str] = 4,

@@ -8,7 +8,6 @@ from dataclasses import replace
 from typing import Any, ClassVar, Literal, Self, Unpack
 
 from .. import units
-from .._compat._aliases import aliases
 from .._core import nanoseconds
 from .._support._rules import Rules, not_with
 from ..cluster.faults.plan import Plan
@@ -149,7 +148,6 @@ class Swim(DetectingCluster):
     mutants: ClassVar[tuple[str, ...]] = ("forget_lives", "believe_the_last", "never_refute", "leave_the_dead")
     _config: dict[str, Any]
 
-    @aliases(every="heartbeat", patience="max_health_multiplier")
     def __init__(
         self,
         nodes: int | Sequence[str] = 10,

@@ -11,7 +11,6 @@ from typing import Any, ClassVar, Literal, NamedTuple, Self, SupportsIndex, Unpa
 import numpy as np
 
 from .. import units
-from .._compat._aliases import aliases
 from .._compat._saved import Savable, savable
 from .._core import nanoseconds
 from .._support import _deferred
@@ -335,7 +334,6 @@ class Tcp(Cluster):
     _has_default_programs = False
     mutants: ClassVar[tuple[str, ...]] = ("keep_old", "skip_gaps", "ack_beyond_gaps", "end_early", "ignore_window")
 
-    @aliases(least="min_rto", most="max_rto", tries="syn_retries", repeats="data_retries")
     def __init__(
         self,
         a: Program | None = None,

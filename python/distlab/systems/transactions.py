@@ -13,7 +13,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from .. import units
-from .._compat._aliases import aliases, with_defaults
 from .._compat._saved import savable
 from .._core import nanoseconds, stored_value
 from .._support import _deferred
@@ -284,7 +283,6 @@ class Transactions(Cluster):
         amid={"with transactions prepared": Amid("prepared"), "with transactions to finish": Amid("unfinished")},
     )
 
-    @aliases(attempts="tries", retry="timeout")
     def __init__(
         self,
         nodes: int | Sequence[str] = 3,
@@ -682,7 +680,6 @@ def _checked_skews(skews: Any) -> list[float]:
     return found
 
 
-@aliases(servers="nodes")
 def contention(
     controls: Mapping[str, Mapping[str, Any]] | None = None,
     skews: Sequence[float] = (0.0, 0.5, 0.8, 1.0, 1.2, 1.5),
@@ -741,7 +738,7 @@ def contention(
     rows = []
     for name, options in compared.items():
         for skew in exponents:
-            chosen = with_defaults(Transactions, {"tries": None}, options)
+            chosen = {"tries": None, **options}
             cluster = Transactions(
                 nodes,
                 **chosen,

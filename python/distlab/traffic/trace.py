@@ -250,8 +250,6 @@ class RequestTrace(Savable):
         with _deferred.log_reading.file_records(path, wanted, delimiter, encoding, log_format) as records:
             return cls._made_of(_deferred.log_reading.fields_of(records, wanted, options))
 
-    from_csv = read
-
     @classmethod
     @Rules(rename=not_with(kind=None), success=_NEEDS_STATUS)
     def from_columns(

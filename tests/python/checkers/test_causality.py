@@ -34,7 +34,7 @@ def raft(seed):
 
 
 def commit(seed):
-    cluster = dl.TwoPhaseCommit(participants=3, seed=seed, trace="full")
+    cluster = dl.TwoPhaseCommit(nodes=3, seed=seed, trace="full")
     for i in range(4):
         op = cluster.client("alice").transaction({"db0": [("put", "x", i)], "db2": [("put", "y", i)]})
         cluster.run_until(op)
@@ -116,13 +116,6 @@ def test_timestamps_match_the_logical_clocks_and_the_order(make):
         assert relation in possible_relations(found[x][1], found[y][1])
 
 
-def test_old_names_give_the_same_results():
-    order = dl.causality(raft(5).trace)
-    row = int(np.flatnonzero(order.position)[-1])
-    assert np.array_equal(order.place, order.position) and np.array_equal(order.stamps(), order.vector_clocks())
-    assert order.stamp(row) == order.vector_clock(row)
-
-
 def test_a_small_memory_limit_changes_no_result():
     trace = raft(5).trace
     roomy, tight = dl.causality(trace), dl.causality(trace, memory_bytes=0)
@@ -153,7 +146,7 @@ def test_every_moment_is_a_consistent_cut_and_a_message_from_the_future_is_named
 
 
 def test_the_critical_path_follows_the_latest_cause():
-    cluster = dl.TwoPhaseCommit(participants=3, seed=1, trace="full")
+    cluster = dl.TwoPhaseCommit(nodes=3, seed=1, trace="full")
     cluster.run_until(cluster.client("alice").transaction({"db0": [("put", "x", 1)], "db1": [("put", "y", 1)]}))
     order = dl.causality(cluster.trace)
     path = order.critical_path().tolist()

@@ -9,9 +9,8 @@ import sys
 import pytest
 
 import distlab as dl
-from distlab.__main__ import main
 from distlab.cli import demo, serve, store
-from distlab.cli.commands import COMMANDS
+from distlab.cli.commands import COMMANDS, main
 from distlab.cli.terminal import printable, shell_command
 from distlab.cli.testing.logs import following
 from support.platforms import needs, needs_threads
@@ -41,12 +40,6 @@ def test_an_unknown_command_names_the_choices(word, capsys):
 def test_the_demo_is_the_default_command(words, monkeypatch):
     monkeypatch.setattr(demo, "main", lambda given: 42 if given == words else 1)
     assert main(words) == main(["demo", *words]) == 42
-
-
-def test_the_names_of_the_demo_stay_in_the_main_module():
-    from distlab.__main__ import CRASH, draw, experiment, report
-
-    assert (demo.CRASH, demo.draw, demo.experiment, demo.report) == (CRASH, draw, experiment, report)
 
 
 @pytest.mark.parametrize("kind", [KeyError, MemoryError, OSError, BaseException])

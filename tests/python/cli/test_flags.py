@@ -6,7 +6,7 @@ import shlex
 import pytest
 
 import distlab as dl
-from distlab.__main__ import main
+from distlab.cli.commands import main
 from distlab.cli.testing import flags
 from distlab.cli.testing.settings import Settings
 from support.paths import CASE_FILES

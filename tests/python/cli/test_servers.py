@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 import distlab as dl
-from distlab.__main__ import main
+from distlab.cli.commands import main
 from distlab.cli.testing.servers.clients import generator_of
 from distlab.cli.testing.servers.run import fault_plan
 from distlab.cli.testing.servers.templates import command_of

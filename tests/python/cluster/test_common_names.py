@@ -1,28 +1,24 @@
-"""All systems use the same names for common parameters, and the old names still mean the same as the new ones."""
+"""All systems use the same names for common parameters."""
 
-import copy
 import inspect
 import pickle
 from collections import Counter
 from dataclasses import asdict, replace
-from functools import partial
 
-import numpy as np
 import pytest
 
 import distlab as dl
 from distlab._support._rules import entries
 from distlab.cluster.workload_options import WorkloadOptions
-from support.public_calls import calls
 
 CLUSTERS = [it for name in dl.__all__ if isinstance(it := getattr(dl, name), type) and issubclass(it, dl.Cluster)]
 CLUSTERS.remove(dl.System)  # its options and workloads are those of its parts
 SYSTEMS = [it for it in CLUSTERS if it._protocol]
 WITHOUT_CLIENTS = {dl.Berkeley, dl.Cristian, dl.Generals, dl.Heartbeats, dl.Ntp, dl.Swim, dl.Tcp}
 
-OLD_NAMES = {"accounts", "attempts", "chunkservers", "daemons", "every", "interval", "machines", "members", "clients"}
-OLD_NAMES |= {"participants", "patience", "period", "replicas", "retries", "retry", "servers", "upstreams", "wait"}
-#: Parameters that have one of the common or old names, but a different meaning.
+SYNONYMS = {"accounts", "attempts", "chunkservers", "daemons", "every", "interval", "machines", "members", "clients"}
+SYNONYMS |= {"participants", "patience", "period", "replicas", "retries", "retry", "servers", "upstreams", "wait"}
+#: Parameters that have one of these names, but a different meaning.
 OTHER_MEANINGS = {
     dl.Bank: {"every"},  # the interval between transfers
     dl.Cristian: {"retry"},  # the pause after a rejected response
@@ -34,11 +30,6 @@ OTHER_MEANINGS = {
     dl.Spanner: {"replicas", "servers"},  # replicas per group; servers per zone
 }
 
-#: For each new name, a value that no system has as its default.
-VALUES = {"nodes": 6, "timeout": "7ms", "tries": 2, "heartbeat": "70ms"}
-VALUES |= {"min_rto": "7ms", "max_rto": "7s", "syn_retries": 2, "data_retries": 2}
-VALUES |= {"max_delay": "3ms", "min_delay": "1ms", "equivocate": True, "max_health_multiplier": 0}
-ALIASES = [(it, *pair) for it in SYSTEMS for pair in getattr(it.__init__, "__aliases__", {}).items()]
 NEEDS = {
     dl.Dsm: {"variables": {"x": ("P", 0)}, "protocol": "ivy"},
     dl.Spanner: {"epsilon": "1ms", "lease": "100ms"},
@@ -71,7 +62,7 @@ def run(system, *arguments, **options):
 @each_system
 def test_system_uses_the_common_names(system):
     parameters = inspect.signature(system).parameters
-    assert OLD_NAMES & parameters.keys() == OTHER_MEANINGS.get(system, set())
+    assert SYNONYMS & parameters.keys() == OTHER_MEANINGS.get(system, set())
     keywords = [it.name for it in parameters.values() if it.kind is it.KEYWORD_ONLY]
     assert "nodes" in (*list(parameters)[:2], keywords[0])
     if system is dl.Tcp:
@@ -80,67 +71,6 @@ def test_system_uses_the_common_names(system):
             system(nodes=3)
     else:
         assert len(system(nodes=7).nodes) == len(system(nodes=6).nodes) + 1
-
-
-# The retransmission limits of Tcp matter only in a long outage; systems/rpc/test_rpc.py tests their old names.
-@pytest.mark.parametrize(
-    ("system", "old", "new"),
-    [it for it in ALIASES if it[0] is not dl.Tcp],
-    ids=lambda it: getattr(it, "__name__", it),
-)
-def test_old_spelling_gives_the_same_run(system, old, new):
-    value = VALUES[new]
-    before, now = run(system, **{old: value}), run(system, **{new: value})
-    default = run(system)
-    assert before.fingerprint == now.fingerprint and before.save() == now.save() != default.save()
-    if new not in ("min_delay", "max_health_multiplier"):  # these change no message of so short a run
-        assert now.fingerprint != default.fingerprint
-    assert before._run_record().replay == now._run_record().replay
-    assert f"{new}={value!r}" in before._run_record().replay
-    with pytest.raises(dl.ParameterTypeError, match=f"^{old}: is the old name of {new}, and both"):
-        system(**{old: value, new: value})
-    for name in (old, new):
-        with pytest.raises(dl.ParameterTypeError if new == "equivocate" else dl.ParameterError, match=f"^{name}: "):
-            system(**{name: -1})
-
-
-@pytest.mark.parametrize(("system", "old", "new"), ALIASES, ids=lambda it: getattr(it, "__name__", it))
-def test_bound_arguments_with_their_defaults_can_be_passed_back(system, old, new):
-    expected = system(**{new: VALUES[new]}, trace="off").run_for("1ms").save()
-    for name in (old, new):
-        bound = inspect.signature(system).bind(**{name: VALUES[new]}, trace="off")
-        bound.apply_defaults()
-        cluster = system(*bound.args, **bound.kwargs).run_for("1ms")
-        assert cluster.save() == cluster.again(trace="off").save() == expected
-
-
-@pytest.mark.parametrize("name", ["chunkservers", "nodes"])
-def test_keyword_beside_a_positional_argument_is_refused(name):
-    with pytest.raises(dl.ParameterTypeError, match="^nodes: was given twice: 4 by position, and 6 by name"):
-        dl.Gfs(4, **{name: 6})
-
-
-def test_default_value_under_the_second_name_is_refused_too():
-    with pytest.raises(dl.ParameterTypeError, match="^nodes: was given twice: 4 by position, and 5 by name"):
-        dl.Gfs(4, nodes=5)
-    with pytest.raises(dl.ParameterTypeError, match="^chunkservers: is the old name of nodes"):
-        dl.Gfs(chunkservers=5, nodes=4)
-
-
-def test_signatures_and_docstrings_show_only_the_new_names():
-    found = [(it, old, new) for it in calls() for old, new in it.aliases.items()]
-    assert len(found) > 40
-    for call, old, new in found:
-        assert {old, new} & inspect.signature(call.it).parameters.keys() == {new}, call
-        assert old not in entries(inspect.getdoc(call.it)), call
-
-
-@pytest.mark.parametrize(("system", "old", "new"), ALIASES, ids=lambda it: getattr(it, "__name__", it))
-def test_old_name_works_in_a_partial_and_beside_the_defaults_of_the_signature(system, old, new):
-    expected = system(**{new: VALUES[new]}).save()
-    make = partial(system, **{old: VALUES[new]})
-    assert "seed" in inspect.signature(make).parameters and make().save() == expected
-    assert make(**{new: inspect.signature(system).parameters[new].default}).save() == expected
 
 
 def test_timeout_and_tries_of_rpc_set_its_retry_policy():
@@ -158,6 +88,20 @@ def test_timeout_and_tries_of_rpc_set_its_retry_policy():
             dl.Rpc(**options)
 
 
+def test_time_masters_of_spanner_take_a_timeout():
+    short, usual = (dl.Spanner(truetime=options).run_for("50ms") for options in ({"timeout": "1ms"}, {}))
+    assert short.fingerprint != usual.fingerprint
+
+
+@pytest.mark.parametrize(
+    "detector", [dl.PerfectDetector("10ms"), dl.Timeout("9s", "2s"), dl.Phi(4.0, "2s", min_deviation="20ms")], ids=repr
+)
+def test_a_detector_shows_its_public_name_and_its_parameters(detector):
+    assert repr(detector).partition("(")[0] in ("PerfectDetector", "Timeout", "Phi")
+    assert list(asdict(detector)) == list(inspect.signature(type(detector)).parameters)
+    assert eval(f"dl.{detector!r}") == detector == replace(detector) == pickle.loads(pickle.dumps(detector))
+
+
 def test_spanner_spreads_nodes_over_its_zones():
     assert dl.Spanner(nodes=4).nodes == ["z0.0", "z0.1", "z1.0", "z2.0"]
     assert run(dl.Spanner, nodes=9).fingerprint == run(dl.Spanner, servers=3).fingerprint
@@ -166,41 +110,6 @@ def test_spanner_spreads_nodes_over_its_zones():
         dl.Spanner(nodes=2)
     with pytest.raises(dl.ParameterTypeError, match="^servers: .*nodes"):
         dl.Spanner(nodes=6, servers=2)
-
-
-def test_time_masters_of_spanner_take_both_spellings():
-    old, new, usual = ({"patience": "1ms"}, {"timeout": "1ms"}, {})
-    found = [dl.Spanner(truetime=it).run_for("50ms").fingerprint for it in (old, new, usual)]
-    assert found[0] == found[1] != found[2]
-
-
-@pytest.mark.parametrize(("kind", "first"), [(dl.Timeout, "9s"), (dl.Phi, 4.0)])
-def test_detector_shows_heartbeat_and_saves_every(kind, first):
-    old, new = kind(first, every="2s"), kind(first, heartbeat="2s")
-    assert old == new == kind(first, "2s") == pickle.loads(pickle.dumps(new)) == copy.copy(new) != kind(first)
-    assert new.heartbeat == new.every == asdict(new)["every"] == "2s"
-    assert "heartbeat='2s'" in repr(old) and "heartbeat='2s'" in dl.Heartbeats(2, detector=old)._run_record().replay
-    assert replace(old, every="3s") == replace(old, heartbeat="3s") == kind(first, "3s")
-    with pytest.raises(dl.ParameterError, match=r"^detector\.every: "):
-        kind(every=0)
-
-
-@pytest.mark.thorough
-def test_sweep_takes_old_spellings():
-    for experiment in (dl.election_times, partial(dl.unavailability_times, count=1, replicas=1)):
-        old, new = (dl.sweep(experiment, {name: [4]}, seeds=2) for name in ("servers", "nodes"))
-        assert np.array_equal(old["value"], new["value"]) and not any(old["error"])
-    replaced = dl.sweep(partial(experiment, servers=3), {"servers": [4]}, seeds=2)
-    assert np.array_equal(replaced["value"], new["value"])
-
-
-def test_scorecard_takes_old_spellings_and_subclasses_that_use_them():
-    class Old(dl.Dsm):
-        def __init__(self, machines=2, retry="1s", **options):
-            super().__init__(machines=machines, retry=retry, **options)
-
-    for protocol, options in ((Old, {}), (dl.Dsm, {"machines": 3}), (dl.Dsm, {"nodes": 4})):
-        assert dl.scorecard(protocol, mutants=["open_acquire"], runs=1, until="10ms", **options).scores
 
 
 # -- workloads ------------------------------------------------------------------------------------------------
@@ -227,18 +136,15 @@ def test_workload_starts_or_says_that_there_are_no_clients(system):
     assert load.columns["invoked"] == pytest.approx([1, 1.02, 1.04, 1.06], abs=0.021)
 
 
-@pytest.mark.parametrize(
-    ("system", "old"), [(dl.Dsm, "machines"), (dl.MutualExclusion, "nodes"), (dl.TrueTime, "nodes")]
-)
-def test_workload_takes_the_old_name_of_clients(system, old):
-    def fingerprint(name, clients):
+@pytest.mark.parametrize("system", [dl.Dsm, dl.MutualExclusion, dl.TrueTime])
+def test_workload_takes_a_number_or_the_names_of_nodes_as_clients(system):
+    def fingerprint(clients):
         cluster = system(**NEEDS.get(system, {}))
-        cluster.workload(**{name: clients}, limit=5)
+        cluster.workload(clients=clients, limit=5)
         return cluster.run_for("1s").fingerprint
 
     first = getattr(system(), "daemons", system().nodes)[:2]
-    assert fingerprint(old, first) == fingerprint("clients", first) == fingerprint("clients", 2)
-    assert fingerprint("clients", 2) != fingerprint("clients", None)
+    assert fingerprint(first) == fingerprint(2) != fingerprint(None)
 
 
 def test_workload_refuses_options_that_it_would_ignore_and_adds_no_client():

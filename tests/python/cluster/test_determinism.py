@@ -118,7 +118,7 @@ def test_committed_fingerprint_of_hosts():
 def files_in_a_storm(seed):
     """Return a GFS cluster whose clients append, write, read and take snapshots while servers fail."""
     hurried = {"chunk_size": 64, "record_limit": 32, "block_size": 16, "lease": "3s", "heartbeat": "0.2s"}
-    gfs = dl.Gfs(5, seed=seed, shadows=1, racks=2, retry="0.1s", check_invariants=True, **hurried)
+    gfs = dl.Gfs(5, seed=seed, shadows=1, racks=2, timeout="0.1s", check_invariants=True, **hurried)
     gfs.install({"/load": b"", "/file": bytes(150)})
     texts = [f"record {number};" for number in range(20)]
     commands = [

@@ -45,7 +45,7 @@ def test_reference_has_every_public_name():
             for name in names
             if not namespace or getattr(dl, name, None) is not getattr(module, name)
         }
-    missing = public - set(listed()) - {"LogPortrait", "Portrait"}  # old names
+    missing = public - set(listed())
     assert not missing, f"add to a list in docs/reference: {', '.join(sorted(missing))}"
     assert len(set(listed())) == len(listed()), "something is listed twice"
 

@@ -15,7 +15,7 @@ import numpy as np
 import pytest
 
 import distlab as dl
-from distlab.__main__ import main
+from distlab.cli.commands import main
 from distlab.notebooks import copy
 from small_png import EDGE_ERROR, compressed
 from support import legible

@@ -243,17 +243,15 @@ def test_symmetry_is_rejected_for_python_nodes():
         locked().explore(calls=BOTH, symmetry=[["a", "b"]])
 
 
-def test_old_names_of_options_give_the_same_states():
+def test_byzantine_and_eventual_repair_change_the_states():
     def explored(**options):
         found = echoes().explore(calls={"a": [ping("b")]}, faults=dl.Budget(lies=1, crashes=1), **options)
         return found.distinct, found.generated
 
-    assert explored(byzantine=[], eventual_repair=True) == explored(liars=[], mending=True) != explored()
-    for name in ("byzantine", "liars", "eventual_repair", "mending"):
+    assert explored(byzantine=[], eventual_repair=True) != explored()
+    for name in ("byzantine", "eventual_repair"):
         with pytest.raises(dl.ParameterTypeError, match=f"^{name}:"):
             explored(**{name: 7})
-    with pytest.raises(dl.ParameterTypeError, match="use only byzantine"):
-        explored(byzantine=[], liars=[])
 
 
 def test_invalid_arguments_are_rejected():
@@ -352,7 +350,7 @@ def test_connections_can_be_explored():
 
 @pytest.mark.slow
 def test_a_call_over_a_connection_can_be_explored():
-    rpc = dl.Rpc("counter", clients=["ann"], semantics="at-most-once", transport="tcp", check_invariants=True)
+    rpc = dl.Rpc("counter", nodes=["ann"], semantics="at-most-once", transport="tcp", check_invariants=True)
     rpc.client("ann").call("Counter.Add", 1)
     found = rpc.explore(faults=dl.Budget(drops=2, duplicates=1, crashes=1))
     assert found.ok and found.complete

@@ -163,7 +163,7 @@ def test_two_phase_commit_blocks_and_three_phase_commit_does_not():
     faults = dl.Budget(crashes=1, recoveries=0)
     blocked = commitment().explore(faults=faults, **options).violation
     assert blocked.claim == "eventually" and not blocked.states[-1]["tc"]["up"]
-    assert commitment().explore(faults=dl.Budget(crashes=1), mending=True, **options).ok
+    assert commitment().explore(faults=dl.Budget(crashes=1), eventual_repair=True, **options).ok
     assert commitment(dl.ThreePhaseCommit).explore(faults=faults, **options).ok
 
 

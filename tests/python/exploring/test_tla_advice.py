@@ -7,7 +7,7 @@ from collections import namedtuple
 import pytest
 
 import distlab as dl
-from distlab.__main__ import main
+from distlab.cli.commands import main
 from support.paths import ROOT
 
 POINTER = '"Translating TLA+" in docs/guide/model-checking.md'

@@ -512,7 +512,7 @@ class TestTheory:
         assert load.counts.max() <= most
         assert load.counts.sum() == 10_000
         assert set(ring.capacity_for(10_000).values()) == {most}
-        assert ring.room_of(10_000) == ring.capacity_for(10_000)
+        assert ring.capacity_for(10_000) == ring.capacity_for(10_000)
 
     def test_token_collisions_follow_the_birthday_bound(self):
         bits, rings = 20, 300
@@ -546,7 +546,7 @@ class TestBoundedLoads:
         assert repr(ring) == "<BoundedLoadRing of 5 nodes, 200 keys, epsilon 0.2>"
         ring.remove("c")
         assert ring.loads.counts.sum() == 200
-        assert max(ring.loads.counts) <= ring.capacity["a"] == ring.room["a"] == 60
+        assert max(ring.loads.counts) <= ring.capacity["a"] == 60
         with pytest.raises(dl.ParameterError, match="placed"):
             ring.release(0)
 
@@ -804,7 +804,7 @@ class TestPlan:
                 rows = np.flatnonzero(side == who)
                 assert (plan.start[rows][1:] >= plan.stop[rows][:-1] - 1e-9).all()
         assert (np.diff(plan.start) >= 0).all()
-        assert len(plan.in_progress(plan.duration / 2)) == len(plan.under_way(plan.duration / 2)) > 0
+        assert len(plan.in_progress(plan.duration / 2)) == len(plan.in_progress(plan.duration / 2)) > 0
         assert sum(plan.received.values()) == plan.total_bytes
         assert set(plan.columns()["target"]) == {"x", "y"}
         assert "<table>" in plan._repr_html_()

@@ -213,10 +213,6 @@ def test_a_closed_cluster_can_be_read_and_forked_but_not_run():
     assert hosts.fork().run_for("1s").now == 2
 
 
-def test_the_old_names_of_incarnations_still_work():
-    from distlab.hosts.life import Life
-    from distlab.hosts.scheduler.incarnation import Incarnation
-
-    assert Life is Incarnation
+def test_a_restart_begins_the_second_incarnation():
     with dl.Hosts({"a": None}) as hosts:
-        assert hosts.crash("a").recover("a").execute("a", lambda: (dl.here().life, dl.here().incarnation)) == (2, 2)
+        assert hosts.crash("a").recover("a").execute("a", lambda: dl.here().incarnation) == 2

@@ -299,6 +299,6 @@ def test_a_silent_fault_is_noticed(monkeypatch, name, fault, owner, member, muta
 
 
 def test_every_fault_has_an_expectation():
-    repairs = {"recover", "resume", "restore_link", "heal", "thaw", "mend", "weather", "strike", "apply_fault"}
+    repairs = {"recover", "resume", "restore_link", "heal", "thaw", "apply_fault"}
     verbs = {name for name in vars(FaultVerbs) if not name.startswith("_")} - repairs
     assert verbs == {re.match(r"\w+", fault)[0] for fault in EXPECTATIONS}

@@ -7,7 +7,6 @@ import numpy as np
 import pytest
 
 import distlab as dl
-from distlab._compat._aliases import OLD_METHODS
 from support.catalogue import ALONE, IGNORE_WARNINGS, SYSTEMS, WITHOUT_WORKLOAD
 from support.tiers import slow
 
@@ -82,8 +81,8 @@ def test_completion_is_short_and_help_has_every_method(name):
     whole = with_defaults(name)
     for cluster in [whole, *(whole[part] for part in getattr(whole, "parts", ()))]:
         offered = {name for name in dir(cluster) if not name.startswith("_")}
-        assert len(offered) <= 45 and {"run", "crash", "history", "plot"} <= offered and not offered & OLD_METHODS
+        assert len(offered) <= 45 and {"run", "crash", "history", "plot"} <= offered
         assert all(hasattr(cluster, rare) for rare in cluster._traits.rare_names.split())
         _, section = type(cluster).__doc__.split("Methods by task")
         listed = set(re.findall(r"\w+", section.partition("\n\n")[0]))
-        assert {name for name in dir(type(cluster)) if not name.startswith("_")} - listed <= OLD_METHODS
+        assert {name for name in dir(type(cluster)) if not name.startswith("_")} <= listed

@@ -83,7 +83,12 @@ assert dl.explore(dl.specs.Peterson()).ok"""
 
 def test_pickles_open_by_old_names():
     """The pickles of version 3a7d38f are tested in tests/released."""
-    for name, thing in (("network", dl.Network), ("raft", dl.Raft), ("explore", dl.explore), ("portrait", dl.Portrait)):
+    for name, thing in (
+        ("network", dl.Network),
+        ("raft", dl.Raft),
+        ("explore", dl.explore),
+        ("portrait", dl.NodeSummary),
+    ):
         assert pickle.loads(f"cdistlab.{name}\n{thing.__name__}\n.".encode()) is thing
 
 
@@ -156,32 +161,6 @@ class Keeper(dl.Node):
     load = "dl.clocks; assert [*map(type, dl.load('saved', [Keeper]).node('n0').kept)] == [dl.clocks.Lamport, dl.Operation]"
     for script in (save, load):
         subprocess.run([sys.executable, "-c", node + script], cwd=tmp_path, check=True, timeout=100)
-
-
-RENAMED = {
-    "cluster.journal": {"Diary": "RunRecord"},
-    "cluster.lying": {"said": "with_values"},
-    "mapreduce.job": {"each": "run_all"},
-    "mapreduce.keys": {"travelled": "plain_copy"},
-    "mapreduce.plan": {"written": "encode_pairs"},
-    "mapreduce.tasks": {"tried": "run_with_retries"},
-    "systems.dsm.histories": {"Deeds": "ProgramOps", "judged": "build_history"},
-    "systems.dsm.programs": {"given": "encode_arguments"},
-}
-
-
-@pytest.mark.parametrize("name", RENAMED)
-def test_renamed_members_keep_their_old_names_silently(name):
-    module = import_module(f"distlab.{name}")
-    for old, new in RENAMED[name].items():
-        assert inspect.unwrap(getattr(module, old)) is inspect.unwrap(getattr(module, new))
-        assert old not in module.__all__
-
-
-def test_a_renamed_function_keeps_its_old_keywords():
-    from distlab.mapreduce import tasks
-
-    assert tasks.tried(lambda _: tasks.Reduced([], {}, 7), chances=[None]).failed == 0
 
 
 def test_the_version_is_the_newest_of_the_changelog_and_no_released_one():

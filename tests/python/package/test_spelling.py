@@ -116,7 +116,7 @@ DIRECT_CALLS = {
 """Calls to make in place of a docstring's example."""
 
 LEFT_OUT = {
-    *("Hosts", "Processes", "RequestTrace.from_csv", "memory.MemoryTrace.save"),  # need programs or files
+    *("Hosts", "Processes", "RequestTrace.read", "memory.MemoryTrace.save"),  # need programs or files
     *("NodeSummary", "StoryStep", "Swarm", "memory.Translation"),  # have fields of results, not options
     *("ClockCluster", "memory.Mmu.map"),  # have no example
     "Tcp.congestion_window-host",  # is the name of a node

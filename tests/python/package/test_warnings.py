@@ -124,7 +124,7 @@ IDLE = [
     (dl.Transactions, dl.Transactions, {"deadlock": "wait-die"}, {"control": "2PL"}),
     (dl.Transactions, dl.Transactions, {"lock_timeout": "1s"}, {"control": "2pl", "deadlock": "timeout"}),
     (dl.Transactions, dl.Transactions, {"policy": "all"}, {"batch": "1ms"}),
-    (dl.Transactions, dl.Transactions, {"backoff": "1s"}, {"attempts": None}),
+    (dl.Transactions, dl.Transactions, {"backoff": "1s"}, {"tries": None}),
     (dl.TwoPhaseCommit, dl.TwoPhaseCommit, {"ack_timeout": "1s"}, {"acks": True}),
     (emat, dl.memory.emat, {"p": 0.999}, {"S": 1e6}),
     (emat, dl.memory.emat, {"S": 1e6}, {"faults_per_miss": 1e-3}),

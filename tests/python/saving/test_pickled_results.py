@@ -122,7 +122,7 @@ def test_own_classes_and_functions_are_found_in_another_process(tmp_path, monkey
     import pickled_nodes as own
 
     cluster = dl.Cluster.of([own.Echo()])
-    machines = dl.MapReduce(machines=3, seed=1).install({"/a": "x y x"})
+    machines = dl.MapReduce(nodes=3, seed=1).install({"/a": "x y x"})
     job = machines.submit(dl.Job(own.words, own.total), "/a", "/counts")
     code = """
 import pickle, sys

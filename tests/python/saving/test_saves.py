@@ -157,7 +157,7 @@ def test_a_node_class_that_moved_is_found_by_its_name(tmp_path):
 
 
 def test_a_corrupt_counterexample_is_reported(tmp_path):
-    bank = dl.TwoPhaseCommit(participants=2)
+    bank = dl.TwoPhaseCommit(nodes=2)
     always = {"db0 stays up": lambda view: view.up("db0")}
     found = bank.explore(faults=dl.Budget(crashes=1), crashable=["db0"], always=always)
     path = found.violation.save(tmp_path / "found.distlab")

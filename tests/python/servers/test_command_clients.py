@@ -6,7 +6,7 @@ import shlex
 
 import pytest
 
-from distlab.__main__ import main
+from distlab.cli.commands import main
 from support.paths import ROOT
 from support.servers import require
 

@@ -39,7 +39,7 @@ def raft(seed):
         sessions=sessions,
         session_limit=draw.of(None, None, 2, 50) if sessions else None,
         read_mode=read_mode,
-        retry=draw.of(("100ms", "200ms"), "30ms" if sessions else "0.2s", "0.5s"),  # see `sessions`
+        timeout=draw.of(("100ms", "200ms"), "30ms" if sessions else "0.2s", "0.5s"),  # see `sessions`
         prevote=draw.of(False, True),
         check_quorum=draw.of(False, True),
         leader_liveness=draw.of(False, True) or lease_drift is not None,
@@ -110,7 +110,7 @@ def _replicated(draw):
     return {
         "nodes": draw.of(1, 2, 3, 3, 5),
         "machine": draw.of(*MACHINES),
-        "retry": draw.of("100ms", "30ms", ("50ms", "400ms")),
+        "timeout": draw.of("100ms", "30ms", ("50ms", "400ms")),
         "cfg": draw.of(1, 1, 2, 3),
         **draw.environment(),
     }
@@ -118,10 +118,10 @@ def _replicated(draw):
 
 def _detector(draw, authority):
     """Draw a detector. One that may suspect a live server is safe only if reads use a lease or a confirmation."""
-    told = dl.Told(draw.of("1ms", "10ms", "200ms"))
+    told = dl.PerfectDetector(draw.of("1ms", "10ms", "200ms"))
     if authority == "trust":
         return told
-    return draw.of(told, dl.Timeout("100ms"), dl.Timeout("0.5s", every="50ms"), dl.Phi(8, every="50ms"))
+    return draw.of(told, dl.Timeout("100ms"), dl.Timeout("0.5s", heartbeat="50ms"), dl.Phi(8, heartbeat="50ms"))
 
 
 def primary_backup(seed):
@@ -156,9 +156,9 @@ def transactions(seed):
         victim=draw.of("youngest", "fewest_locks"),
         lock_timeout=draw.of(("50ms", "100ms"), "200ms", ("100ms", "1s")),
         placement=draw.of(None, {"k0": "n0", "k1": "n0"}),
-        attempts=draw.of(1, 3, None),
+        tries=draw.of(1, 3, None),
         backoff=draw.of(("1ms", "10ms"), "5ms", ("0ms", "100ms")),
-        retry=retry,
+        timeout=retry,
         seed=seed,
         **draw.environment(loss=retry is not None),
     )
@@ -177,7 +177,7 @@ def two_phase_commit(seed):
         prepare_timeout=draw.of("200ms", "60ms", "1s"),
         decision_timeout=draw.of("100ms", "10ms", ("5ms", "500ms")),
         ack_timeout=draw.of("100ms", "10ms"),
-        retry=retry,
+        timeout=retry,
         no_probability=draw.of(0, 0, 0.2),
         seed=seed,
         **draw.environment(loss=retry is not None),
@@ -190,7 +190,7 @@ def three_phase_commit(seed):
     return dl.ThreePhaseCommit(
         draw.of(1, 2, 3, 6),
         acks=draw.of(False, True),
-        retry=draw.of("500ms", "20ms", None),
+        timeout=draw.of("500ms", "20ms", None),
         no_probability=draw.of(0, 0, 0.2),
         seed=seed,
         **draw.environment(loss=False, latency=draw.of("1ms", ("0.5ms", "1.5ms"), ("0.1ms", "20ms"))),
@@ -213,7 +213,7 @@ def spanner(seed):
         heartbeat=draw.of(None, "100ms"),
         keep=draw.of("1h", "2s"),
         promise=draw.of("8s", "200ms", None),
-        attempts=draw.of(None, None, 1, 3),
+        tries=draw.of(None, None, 1, 3),
         seed=seed,
         **clocks,
         **draw.environment(),
@@ -231,7 +231,7 @@ def pbft(seed):
         timeout=draw.of("500ms", "100ms", "2s"),
         retry=draw.of("250ms", ("20ms", "100ms"), "1s"),
         checkpoint=draw.of(20, 1, 3, 1000),
-        two_faced=draw.of(False, False, False, nodes >= 4 and quorum is None),
+        equivocate=draw.of(False, False, False, nodes >= 4 and quorum is None),
         read_only_optimization=draw.of(False, True),
         seed=seed,
         **draw.environment(),
@@ -248,7 +248,7 @@ def generals(seed):
         traitors=draw.of(None, None, 0),
         lie=draw.of("any", "flip", "split"),
         signed=signed,
-        wait=draw.of("1s", "10s"),
+        timeout=draw.of("1s", "10s"),
         seed=seed,
         **draw.environment(disk=False, loss=False),
     )
@@ -340,8 +340,8 @@ def file_options(draw, servers):
     """Draw every option of a file system except ``ack="eager"``, which violates an invariant by design."""
     timeouts = draw.of(
         {},
-        {"lease": "3s", "heartbeat": "0.2s", "retry": "0.1s", "cache": "3s"},
-        {"lease": "10s", "heartbeat": "0.5s", "retry": "0.3s", "cache": 0},
+        {"lease": "3s", "heartbeat": "0.2s", "timeout": "0.1s", "cache": "3s"},
+        {"lease": "10s", "heartbeat": "0.5s", "timeout": "0.3s", "cache": 0},
     )
     return {
         **draw.of({}, {"chunk_size": 64, "record_limit": 32, "block_size": 16}, {"chunk_size": 1_000}),
@@ -425,7 +425,7 @@ def drawn_dsm(seed):
         costs=draw.of(None, dl.dsm.TREADMARKS),
         backbone=draw.of(None, None, 1.25e6),
         page_size=page_size,
-        retry=retry,
+        timeout=retry,
         collect_above=draw.of("256MiB", 16),
         **draw.environment(disk=False, loss=retry is not None),
     )
@@ -456,14 +456,14 @@ def swim(seed):
     every, timeout = draw.of(("1s", None), ("0.2s", None), ("1s", "50ms"), ("0.5s", "0.4s"))
     return dl.Swim(
         nodes,
-        every=every,
+        heartbeat=every,
         timeout=timeout,
         helpers=draw.of(None, 0, max(nodes - 2, 0)),
         targets=draw.of("round robin", "random"),
         alpha=draw.of(1, 5),
         beta=draw.of(1, 6),
         confirmations=draw.of(0, 1, 3),
-        patience=draw.of(0, 2, 8),
+        max_health_multiplier=draw.of(0, 2, 8),
         revive=draw.of(1, 10),
         seed=seed,
         **draw.environment(),
@@ -476,14 +476,14 @@ def heartbeats(seed):
     phi = dl.Phi(
         draw.of(3, 8, 16),
         window=draw.of(1, 5, 1_000),
-        least=draw.of("10ms", "100ms"),
+        min_deviation=draw.of("10ms", "100ms"),
         pause=draw.of(0, "0.5s"),
         model=draw.of("normal", "exponential"),
     )
-    detector = draw.of(dl.Told(draw.of("1ms", "10ms", "2s")), dl.Timeout(draw.of("1.5s", "4s")), phi, phi)
+    detector = draw.of(dl.PerfectDetector(draw.of("1ms", "10ms", "2s")), dl.Timeout(draw.of("1.5s", "4s")), phi, phi)
     every = draw.of("50ms", "0.3s", "1s")
     return dl.Heartbeats(
-        draw.of(1, 2, 3, 5, 8), every=every, detector=detector, seed=seed, **draw.environment(disk=False)
+        draw.of(1, 2, 3, 5, 8), heartbeat=every, detector=detector, seed=seed, **draw.environment(disk=False)
     )
 
 
@@ -528,7 +528,7 @@ def cristian(seed):
     return dl.Cristian(
         clients,
         retry=draw.of("50ms", "1s"),
-        most_delay=draw.of(None, "5ms", "100ms"),
+        max_delay=draw.of(None, "5ms", "100ms"),
         tolerance_ppm=tolerance,
         seed=seed,
         **_discipline(draw),
@@ -543,7 +543,7 @@ def berkeley(seed):
     members = draw.of(1, 3, 8)
     return dl.Berkeley(
         members,
-        patience=draw.of("10ms", "1s", ("0.1s", "5s")),
+        timeout=draw.of("10ms", "1s", ("0.1s", "5s")),
         gamma=draw.of(0, "10ms", "1s", "1h"),
         seed=seed,
         **_discipline(draw),
@@ -563,7 +563,7 @@ def truetime(seed):
         atomic=atomic,
         datacenters=centres,
         poll=draw.of("0.3s", ("1s", "3s"), "30s"),
-        patience=draw.of("50ms", "1s"),
+        timeout=draw.of("50ms", "1s"),
         tolerance_ppm=tolerance,
         atomic_tolerance_ppm=draw.of(0, 1, 50),
         epsilon=draw.of(0, "1ms", "50ms"),

@@ -12,7 +12,6 @@ from functools import cache
 from typing import Any
 
 import distlab as dl
-from distlab._compat._aliases import RENAMED_METHODS
 
 MODULES = {
     "": dl,
@@ -56,11 +55,6 @@ class Call:
     def it(self) -> Any:
         return getattr(self.home, self.method or self.owner)
 
-    @property
-    def aliases(self) -> dict[str, str]:
-        """The new name of each renamed parameter, by its old name."""
-        return getattr(self.it.__init__ if isinstance(self.it, type) else self.it, "__aliases__", {})
-
     def parameters(self) -> list[inspect.Parameter]:
         """Return the parameters, without ``self`` and ``**options``."""
         try:
@@ -82,8 +76,7 @@ def calls() -> Iterator[Call]:
             yield Call(module, name)
             if isinstance(it, type):
                 for method, own in vars(it).items():
-                    is_current = not method.startswith("_") and method not in RENAMED_METHODS
-                    if is_current and isinstance(own, types.FunctionType | classmethod | staticmethod):
+                    if not method.startswith("_") and isinstance(own, types.FunctionType | classmethod | staticmethod):
                         yield Call(module, name, method)
 
 

@@ -14,16 +14,16 @@ import distlab as dl
 from support.catalogue import WITHOUT_WORKLOAD, load_of
 
 VERBS = {
-    *("acquire", "add_server", "again", "arm", "array", "beat", "broadcast", "calibrate", "call", "campaign", "client"),
+    *("acquire", "add_server", "again", "arm", "array", "broadcast", "calibrate", "call", "campaign", "client"),
     *("close", "commit", "compact", "complete_write", "crash", "damage", "degrade_link", "deliver", "disarm"),
     *("disk_error", "disk_full", "disk_lies", "disk_slow", "drain", "drop", "duel", "duplicate", "edit", "enter"),
-    *("every_lie", "explore", "fail_fast", "fire", "flush_cache", "forget_leader", "fork", "freeze", "hand_over"),
+    *("every_lie", "explore", "fail_fast", "fire", "flush_cache", "forget_leader", "fork", "freeze"),
     *("capacity", "heal", "install"),
-    *("isolate", "join", "leave", "leave_joint", "lie", "live", "machine", "mend", "nemesis", "omit", "partition"),
+    *("isolate", "join", "leave", "leave_joint", "lie", "live", "machine", "nemesis", "omit", "partition"),
     *("pause", "process", "promote", "propose", "read", "reap", "recover", "release", "request", "resume", "run"),
     *("save", "send_heartbeats", "set_state", "set_timing", "settle", "skew", "slow", "snapshot", "start", "step"),
     *("submit", "suspect", "test_and_set", "thaw", "tick", "transfer", "transfer_leadership", "wander", "watch"),
-    *("weather", "wipe", "workload"),
+    *("wipe", "workload"),
 }
 """The methods that change or copy a cluster, and need no argument or only a node. All others are taken for readers."""
 

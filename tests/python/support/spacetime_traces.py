@@ -17,7 +17,7 @@ def raft(seed=7):
 
 
 def commit(seed):
-    cluster = dl.TwoPhaseCommit(participants=3, seed=seed, trace="full")
+    cluster = dl.TwoPhaseCommit(nodes=3, seed=seed, trace="full")
     for i in range(4):
         op = cluster.client("alice").transaction({"db0": [("put", "x", i)], "db2": [("put", "y", i)]})
         cluster.run_until(op)

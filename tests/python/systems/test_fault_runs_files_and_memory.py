@@ -38,8 +38,8 @@ def test_the_default_workload_leaves_the_variables_of_a_program_alone():
 
 
 def test_a_memory_without_retries_is_not_given_message_loss():
-    assert set(dl.Dsm(retry=None).tolerance.hazards) == {"pause", "slow", "duplicates"}
-    assert dl.swarm(lambda seed: dl.Dsm(retry=None, seed=seed), runs=5, until="3s").ok
+    assert set(dl.Dsm(timeout=None).tolerance.hazards) == {"pause", "slow", "duplicates"}
+    assert dl.swarm(lambda seed: dl.Dsm(timeout=None, seed=seed), runs=5, until="3s").ok
 
 
 @pytest.mark.parametrize(
@@ -58,7 +58,7 @@ def test_single_writer_survives_reordered_messages():
     def make(seed):
         network = dl.Network(latency=dl.LogNormal("2ms", sigma=1.2), duplicate=0.2)
         variables = {"x": ("P", 0), "y": ("P", 1), "z": ("Q", 0)}
-        dsm = dl.Dsm(6, variables=variables, protocol="single_writer", retry="20ms", network=network, seed=seed)
+        dsm = dl.Dsm(6, variables=variables, protocol="single_writer", timeout="20ms", network=network, seed=seed)
         dsm.workload(rate=300, until="2s")
         return dsm
 
@@ -94,7 +94,7 @@ def test_jobs_run_during_and_after_the_faults():
 @pytest.mark.thorough
 def test_wrong_output_fails_a_run_and_its_replay():
     options = {"mutant": "count_pieces", "heartbeat": "0.2s", "record": "0.3s"}
-    found = dl.swarm(lambda seed: dl.MapReduce(3, seed=seed, **options), 300, invariants=False, enough=1)
+    found = dl.swarm(lambda seed: dl.MapReduce(3, seed=seed, **options), 300, invariants=False, max_failures=1)
     (failure,) = found.failures
     assert failure.broken == "correct output"
     with pytest.raises(dl.InvariantViolation, match="correct output"):

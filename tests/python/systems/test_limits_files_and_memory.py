@@ -28,7 +28,7 @@ TOO_LARGE = [
     ("place", '(dsm := dl.Dsm(page_size="16MiB")).machine("m0").read(dsm.array("a", 10**11))'),
     ("rows", 'dl.Dsm().start("jacobi", rows=10**6, columns=10**6)'),
     ("count", 'dl.Dsm().start("sum", count=2**28)'),
-    ("machines", 'dl.dsm.speed_up("sum", machines=range(1, 10**12))'),
+    ("nodes", 'dl.dsm.speed_up("sum", nodes=range(1, 10**12))'),
 ]
 
 PROBE = """

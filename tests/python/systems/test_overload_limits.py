@@ -17,7 +17,7 @@ def test_a_longer_retry_or_larger_batches_prevent_a_retry_storm_in_raft():
 
 
 def completed_in_a_minute(**options):
-    pbft = dl.Pbft(5, seed=1, two_faced=True, network=dl.Network(loss=0.05), **options)
+    pbft = dl.Pbft(5, seed=1, equivocate=True, network=dl.Network(loss=0.05), **options)
     load = pbft.workload(3, rate=20, limit=100)
     pbft.run(until="60s")
     return load.counts()["ok"]

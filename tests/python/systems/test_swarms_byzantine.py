@@ -17,7 +17,7 @@ def test_generals_agree_with_drawn_options():
 
 
 def test_endure_runs_until_all_generals_have_decided():
-    cluster = dl.endure(dl.Generals(4, signed=True, wait="30s", traitors=["g3"], order="attack"), within=[])
+    cluster = dl.endure(dl.Generals(4, signed=True, timeout="30s", traitors=["g3"], order="attack"), within=[])
     assert cluster.decisions == {"g1": "attack", "g2": "attack"}
 
 

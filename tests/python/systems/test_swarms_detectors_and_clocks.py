@@ -16,7 +16,7 @@ def test_a_system_survives_faults_under_any_options(make):
     "make",
     [
         lambda network: dl.Swim(20, helpers=0, network=network),
-        lambda network: dl.Heartbeats(30, detector=dl.Timeout("1.5s", every="1s"), network=network),
+        lambda network: dl.Heartbeats(30, detector=dl.Timeout("1.5s", heartbeat="1s"), network=network),
     ],
     ids=["Swim", "Heartbeats"],
 )

@@ -18,13 +18,13 @@ def test_system_survives_with_drawn_options(make, runs):
     "options", [{"control": "2pl", "deadlock": "timeout"}, {"control": "occ", "policy": "all", "batch": "30ms"}]
 )
 def test_backlog_drains_where_a_conflict_may_abort_all_transactions(options):
-    cluster = dl.Transactions(2, attempts=None, seed=1, **options)
+    cluster = dl.Transactions(2, tries=None, seed=1, **options)
     dl.endure(cluster, [(0, {"crash": {"node": "n0"}})], until="5s")
     assert {it.status for it in cluster.run_for("2min").history} == {"ok"}
 
 
 def test_retransmissions_of_a_backlog_do_not_saturate_a_server():
-    cluster = dl.Transactions(1, control="2pl", deadlock="wound_wait", retry="20ms", service="100us", seed=1)
+    cluster = dl.Transactions(1, control="2pl", deadlock="wound_wait", timeout="20ms", service="100us", seed=1)
     dl.endure(cluster, [(0, {"pause": {"node": "n0"}})], until="4s")
     assert cluster.now < 30
 

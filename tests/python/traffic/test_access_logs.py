@@ -113,7 +113,7 @@ def test_a_log_that_was_exported_as_a_table_gives_the_same_requests(header):
 def test_a_pool_replays_a_log_whatever_its_name_and_compression(compress, tmp_path):
     first, *rest = written(COMBINED).encode().splitlines(keepends=True)
     (path := tmp_path / "access.log.1").write_bytes(compress(first) + compress(b"".join(rest)))
-    assert dl.RequestTrace.from_csv(path) == read(written(COMBINED))
+    assert dl.RequestTrace.read(path) == read(written(COMBINED))
     load = (pool := dl.LoadBalancer(2)).workload(trace=dl.RequestTrace.read(path, kind=None))
     assert pool.run() and load.columns["invoked"].tolist() == [0, 2, 5]
     load = (store := dl.Dynamo(3)).workload(trace=str(path))

@@ -22,7 +22,7 @@ NOON = datetime(2024, 5, 1, 12)
 
 
 def read(content, **options):
-    return dl.RequestTrace.from_csv(io.BytesIO(content.encode() if isinstance(content, str) else content), **options)
+    return dl.RequestTrace.read(io.BytesIO(content.encode() if isinstance(content, str) else content), **options)
 
 
 def replayed(cluster, **options):

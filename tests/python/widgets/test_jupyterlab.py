@@ -293,5 +293,5 @@ def test_links_of_the_copied_manual_open_rendered_pages_with_pictures(opened, tm
         wait_until(lambda: picture.evaluate("(image) => image.naturalWidth") > 300)
         page.wait_for_selector("text=/\\| Idle/")
         assert seen(page, ".lm-TabBar-tab.jp-mod-dirty") == 0, "reading a page must not modify it"
-        page.goto(url.replace("notebook.ipynb?", "manual/old-names.ipynb?reset&"))
-        follow("keep working", "Compatibility between versions")
+        page.goto(url.replace("notebook.ipynb?", "manual/installation.ipynb?reset&"))
+        follow("Saving", "Compatibility between versions")

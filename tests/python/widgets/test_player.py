@@ -37,7 +37,7 @@ def later(seed=3):
 
 
 def commit(seed=1):
-    cluster = dl.TwoPhaseCommit(participants=3, seed=seed, network=dl.Network(latency=dl.Uniform("1ms", "4ms")))
+    cluster = dl.TwoPhaseCommit(nodes=3, seed=seed, network=dl.Network(latency=dl.Uniform("1ms", "4ms")))
     for i in range(3):
         cluster.client("alice").transaction({"db0": [("put", "x", i)], "db2": [("put", "y", i)]})
     cluster.at("6ms").crash("tc").at("0.2s").recover("tc")

@@ -215,7 +215,7 @@ def test_everything_fits_at_any_width(opened, show, width):
     "make",
     [
         lambda: dl.Bank(9, seed=3),
-        lambda: dl.TwoPhaseCommit(participants=3, seed=2),
+        lambda: dl.TwoPhaseCommit(nodes=3, seed=2),
         lambda: dl.Raft(1, seed=1),
         lambda: dl.Cluster.of({"only": {"echo": {}}}),
         lambda: dl.Ntp((1, 3), seed=2),

@@ -66,7 +66,7 @@ def _can_interrupt(cluster: Cluster, plan: Plan) -> bool:
 
 
 def _is_setup(call: RecordedCall) -> bool:
-    if call.name not in ("strike", "_plan_faults"):
+    if call.name not in ("apply_fault", "_plan_faults"):
         return call.name in _SETUP_CALLS
-    stops_node = is_outage if call.name == "strike" else is_in_first_start
+    stops_node = is_outage if call.name == "apply_fault" else is_in_first_start
     return not any(stops_node(fault) for _, fault in call.faults)

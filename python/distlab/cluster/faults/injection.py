@@ -7,12 +7,11 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import InitVar, dataclass
 from itertools import product
-from typing import TYPE_CHECKING, Any, Self, cast
+from typing import TYPE_CHECKING, Any, Self
 
 import numpy as np
 
 from ... import units
-from ..._compat._aliases import RenamedMethods, aliases
 from ..._compat._setting import Setting
 from ..._core import nanoseconds
 from ...distributions import distribution
@@ -207,7 +206,7 @@ class Hazard(Setting):
         }
 
 
-class FaultVerbs(RenamedMethods):
+class FaultVerbs:
     """Methods that inject faults: immediately on a cluster, or at a scheduled time after :meth:`Cluster.at`.
 
     Every method returns the object it was called on, so that calls can be chained. With ``duration=``, the fault is
@@ -302,10 +301,6 @@ class FaultVerbs(RenamedMethods):
         >>> dl.Raft(3, seed=1).apply_fault({"crash": {"node": "n0"}}).up("n0")
         False
         """
-        return cast("Self", cast("Any", self).strike(fault))  # clusters and users' subclasses override the old name
-
-    def _strike(self, fault: str | Mapping[str, Any]) -> Self:
-        """Apply a fault that is given as data. ``strike`` is the old name of :meth:`apply_fault`."""
         self._fault(fault)
         return self
 
@@ -790,9 +785,6 @@ class FaultVerbs(RenamedMethods):
         rates = {name: default if rate is None else units.probability(rate, name) for name, rate in given.items()}
         return self._on_each((node, *others), "disk_error", rates, duration)
 
-    # After at(...), editors complete from the source, so it names no old method. RenamedMethods adds the others.
-    vars()["strike"] = _strike
-
 
 def _slowdown(factor: float, extra: Duration) -> dict[str, Any]:
     return {"factor": units.number(factor, "factor", "a finite number above 0"), "extra": nanoseconds(extra, "extra")}
@@ -832,7 +824,6 @@ class Schedule(FaultVerbs):
         """Schedule the next faults for another time."""
         return self._cluster.at(time)
 
-    @aliases(fates="outcomes")
     def script_messages(self, src: str, dst: str, outcomes: Iterable[str | Duration]) -> Schedule:
         """Schedule a call of :meth:`Cluster.script_messages`, which sets the outcomes of the next messages on a link.
 
@@ -844,7 +835,7 @@ class Schedule(FaultVerbs):
         """
         listed = list(outcomes) if isinstance(outcomes, Iterator) else outcomes
         self._cluster._checked_outcomes(src, dst, listed)
-        return self._later("fates", src, dst, listed)  # saves store the old name
+        return self._later("script_messages", src, dst, listed)
 
     def service(self, takes: Any, node: str | None = None, kind: str | None = None) -> Schedule:
         """Schedule a call of :meth:`Cluster.service`, which sets the service time of nodes.
@@ -916,6 +907,3 @@ class Schedule(FaultVerbs):
 
     def __repr__(self) -> str:
         return f"<faults at {units.seconds(self._time_ns):g} s of {self._cluster!r}>"
-
-
-STRIKES = HAZARD_KINDS  # the former name

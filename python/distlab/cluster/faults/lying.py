@@ -86,7 +86,3 @@ def _with(value: Any, name: Any, part: Any) -> Any:
     other = copy.copy(value)
     object.__setattr__(other, name, part)
     return other
-
-
-# The name in version 0.2.0.
-said = with_values

@@ -676,11 +676,6 @@ class Plan(Savable, list[tuple[float, Any]]):
         """
         return [(self[i][0], inf if j is None else self[j][0], self[i][1]) for i, j in self._pairs()]
 
-    @property
-    def strikes(self) -> list[tuple[float, float, Any]]:
-        """The old name of :attr:`episodes`."""
-        return self.episodes
-
     def plot(self, ax: Any = None, **options: Any) -> Any:
         """Plot the faults by node and time: :func:`distlab.plot.plan`."""
         return _deferred.plot.plan(self, ax, **options)

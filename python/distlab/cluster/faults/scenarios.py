@@ -9,7 +9,7 @@ from typing import Any
 from ...errors.vacuous import quietly
 from .plan import Plan
 
-__all__ = ["Limit", "MutantScenario", "Provocation"]
+__all__ = ["Limit", "MutantScenario"]
 
 
 @dataclass(frozen=True)
@@ -54,10 +54,6 @@ class MutantScenario:
                 self.faults.apply(cluster)
             if self.begin is not None:
                 self.begin(cluster)
-
-
-Provocation = MutantScenario
-"""The old name of :class:`MutantScenario`."""
 
 
 @dataclass(frozen=True)

@@ -131,7 +131,7 @@ def _with_role(node: object, reported: Mapping[str, Any] | None) -> dict[str, An
         return status
     if "role" not in status:
         with suppress(Exception):  # a node need not have a role in every state
-            summary = _method(node, "node_summary") or _method(node, "portrait")
+            summary = _method(node, "node_summary")
             role = getattr(summary and summary(), "role", "") or getattr(node, "role", None)
             status = {"role": role, **status} if isinstance(role, str | Enum) else status
     if isinstance(role := status.get("role"), Enum):
@@ -149,18 +149,13 @@ def has_role_after_start(node: Any) -> tuple[bool, bool]:
     owner = type(node)
     if owner not in _has_role:
         codes = [it.__code__ for it in functions_of(owner).values()]
-        is_named = hasattr(owner, "role") or _has_summary(owner) or any(map(_mentions_role, codes))
+        is_named = hasattr(owner, "role") or hasattr(owner, "node_summary") or any(map(_mentions_role, codes))
         _has_role[owner] = is_named or role_of(node) is not None
     has_role = may_have_role(node)
     with suppress(Exception):
         if has_role and type(node.status) is MethodType:
             return True, type(status := node.status()) is dict and type(status.get("role")) is str
     return has_role, False
-
-
-def _has_summary(node: object) -> bool:
-    """Return whether a node or its class has the method ``node_summary``, under that name or its old one."""
-    return hasattr(node, "node_summary") or hasattr(node, "portrait")
 
 
 def _mentions_role(code: CodeType) -> bool:
@@ -177,7 +172,7 @@ def role_of(node: Any) -> tuple[str, int] | None:
             status = node.status()
             role, term = status["role"], status.get("term", 0)
         else:
-            role, term = None if _has_summary(node) else node.role, getattr(node, "term", 0)
+            role, term = None if hasattr(node, "node_summary") else node.role, getattr(node, "term", 0)
         if type(role) is str and role.isascii() and type(term) is int and 0 <= term < 2**63:
             return role, term
     except Exception:

@@ -14,7 +14,7 @@ from ...errors import ParameterError, ParameterTypeError
 if TYPE_CHECKING:
     from ..base import Cluster
 
-__all__ = ["LogPortrait", "LogSummary", "NodeSummary", "Portrait", "Verb", "plain_portrait"]
+__all__ = ["LogSummary", "NodeSummary", "Verb", "plain_portrait"]
 
 Tone = Literal["", "calm", "running", "leading", "good", "bad"]
 
@@ -185,15 +185,9 @@ def _own_portrait(cluster: Cluster, node: str) -> NodeSummary | None:
         own = cluster.node(node)
     except ParameterError:  # a built-in node
         return None
-    method = next((name for name in ("node_summary", "portrait") if callable(getattr(own, name, None))), None)
-    if method is None:
+    if not callable(getattr(own, "node_summary", None)):
         return None
-    found = getattr(own, method)()
+    found = own.node_summary()
     if not isinstance(found, NodeSummary):
-        raise ParameterTypeError(f"{node}.{method}()", found, "a distlab.NodeSummary")
+        raise ParameterTypeError(f"{node}.node_summary()", found, "a distlab.NodeSummary")
     return found
-
-
-# The old names, which older pickles contain.
-LogPortrait = LogSummary
-Portrait = NodeSummary

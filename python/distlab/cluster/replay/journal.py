@@ -110,7 +110,7 @@ class RecordedCall(NamedTuple):
     @property
     def faults(self) -> Plan:
         """The faults that the call applied or scheduled."""
-        if self.name == "strike":
+        if self.name == "apply_fault":
             return Plan([(units.seconds(self.now_ns), from_core(self.arguments[0]))])
         return next((it for it in self.arguments if isinstance(it, Plan)), Plan())
 
@@ -121,14 +121,13 @@ class RecordedCall(NamedTuple):
         target = f"cluster[{self.part!r}]" if self.part else "cluster"
         if self.name in _ATTRIBUTES:
             return f"{target}.{self.name} = {source.code(self.arguments[0])}"
-        arguments = (brief(self.faults[0][1]),) if self.name == "strike" else self.arguments
+        arguments = (brief(self.faults[0][1]),) if self.name == "apply_fault" else self.arguments
         listed = source.arguments(arguments, self.options)
         if self.name == "fork":
             return f"cluster = cluster.fork({listed})"
-        method = "apply_fault" if self.name == "strike" else self.name
         if self.again is not None and not self.is_method:
             return f"dl.{self.name}({target}, {listed})"
-        call = f"{target}.{method}({listed})"
+        call = f"{target}.{self.name}({listed})"
         return source.attempt(call) if self.has_raised else call
 
 
@@ -259,11 +258,6 @@ class RunRecord(NamedTuple):
     left_out: int
     history: str = ""  # code that returns the history being checked; empty if a recorded call checks it itself
     is_live: bool = False
-
-    @property
-    def is_there(self) -> bool:
-        """The name of ``has_arrived`` in version 0.2.0."""
-        return self.has_arrived
 
     @property
     def time(self) -> float:
@@ -411,7 +405,3 @@ def _in(cluster: Cluster, argument: Any) -> Any:
     """Translate an argument that refers to the original cluster into its counterpart in ``cluster``."""
     find = getattr(type(argument), "_in", None)
     return argument if find is None else find(argument, cluster)
-
-
-# The name in version 0.2.0.
-Diary = RunRecord

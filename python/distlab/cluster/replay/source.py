@@ -18,7 +18,6 @@ from enum import Enum
 from pathlib import Path
 from typing import Any
 
-from ..._compat._aliases import with_new_names
 from ..._usercode.modules import is_installed, is_users
 from ..._usercode.syntax import parse
 from ..._usercode.walker import closure_of
@@ -200,8 +199,7 @@ class Source(Definitions):
         if isinstance(value, timedelta):
             return f"{self.use(timedelta)}({value.days}, {value.seconds}, {value.microseconds})"
         if is_dataclass(value) and not isinstance(value, type) and type(value).__module__.startswith("distlab"):
-            options = with_new_names(type(value), _changed_fields(value))
-            return f"{self.use(type(value))}({self.arguments((), options)})"
+            return f"{self.use(type(value))}({self.arguments((), _changed_fields(value))})"
         return self._object(value) if _is_plain_object(value) else super().code(value)
 
     def _object(self, value: Any) -> str:

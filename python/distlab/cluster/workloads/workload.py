@@ -872,6 +872,3 @@ class Load:
 
     def __repr__(self) -> str:
         return f"<Load #{self.number}: " + ", ".join(f"{n} {word}" for word, n in self.counts().items()) + ">"
-
-
-MOST_COMMANDS = MAX_COMMANDS  # the former name

@@ -20,7 +20,7 @@ Method = tuple[str, int, str]
 Lines = dict[Method, tuple[frozenset[int], frozenset[int]]]
 """The lines of each method that have code, and those of them that have not run. It is replaced, never changed."""
 
-OBSERVERS = ("status", "node_summary", "portrait")
+OBSERVERS = ("status", "node_summary")
 """The methods that describe a node, and are no part of its protocol."""
 
 MAX_CLASSES = 32

@@ -11,7 +11,6 @@ from typing import Any, NamedTuple
 import distlab
 
 from ... import units
-from ..._compat._aliases import with_defaults
 from ..._compat._saved import Savable, savable
 from ..._core import nanoseconds
 from ..._parallel._progress import progress_bar
@@ -177,7 +176,7 @@ def _test_system(system: type[Cluster], limit: Limit, runs: int, healed: int) ->
 
 def _make(system: type[Cluster], weaker: bool, seed: int) -> Cluster:
     limit = system._traits.breaking_point or Limit()
-    return system(seed=seed, **with_defaults(system, {**limit.options, **(limit.weaker if weaker else {})}, {}))
+    return system(seed=seed, **{**limit.options, **(limit.weaker if weaker else {})})
 
 
 def _brief(value: Any) -> str:

@@ -9,7 +9,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ... import units
-from ..._compat._aliases import with_defaults
 from ..._compat._saved import Savable, savable
 from ..._core import nanoseconds
 from ..._parallel._progress import progress_bar
@@ -183,8 +182,7 @@ def _make(
 ) -> Cluster:
     """Return a cluster in the scenario that exposes a mutant, with or without the mutant."""
     scenario = _scenario(protocol, mutant)
-    given = with_defaults(protocol, scenario.options, options)
-    cluster = protocol(seed=seed, **{**given, "mutant": mutant if broken else None})
+    cluster = protocol(seed=seed, **{**scenario.options, **options, "mutant": mutant if broken else None})
     scenario.prepare(cluster)
     return cluster
 

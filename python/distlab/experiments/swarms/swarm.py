@@ -9,10 +9,9 @@ from collections import Counter
 from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING, Any, Self
+from typing import TYPE_CHECKING, Any
 
 from ... import units
-from ..._compat._aliases import aliases
 from ..._compat._saved import Savable
 from ..._core import nanoseconds
 from ..._parallel._executors import checked
@@ -30,7 +29,7 @@ from ...errors.guesses import suggests_options
 from ...units import Duration
 from . import _lines
 from ._placement import Placement
-from ._tally import PLAIN_NAMES, OnExecutor, Search, Tally, tallies_of
+from ._tally import OnExecutor, Search, Tally, tallies_of
 from ._tried import Tried
 from .evidence import Evidence
 from .failure import Failure, Make, Run
@@ -49,21 +48,6 @@ ALL_CORES = "executor=concurrent.futures.ProcessPoolExecutor() uses all cores; s
 
 MAX_FINGERPRINTS = 10_000
 """Number of runs whose fingerprints are kept. Each later run is compared with these to detect identical runs."""
-
-
-class _Coverage(dict[str, int]):
-    """Counts by situation, which can also be looked up by their former names."""
-
-    def __missing__(self, name: str) -> int:
-        if name not in self:
-            raise KeyError(name)
-        return self[PLAIN_NAMES[name]]
-
-    def __contains__(self, name: Any) -> bool:
-        return super().__contains__(name) or super().__contains__(PLAIN_NAMES.get(name))
-
-    def get(self, name: str, default: Any = None, /) -> Any:
-        return self[name] if name in self else default  # noqa: SIM401
 
 
 @dataclass
@@ -185,17 +169,8 @@ class Swarm(Savable):
     def _parts(self) -> dict[str, Any]:
         parts = super()._parts()
         parts.pop("_remark", None)
-        if isinstance(self.coverage, _Coverage):
-            parts["coverage"] = dict(self.coverage)
         optional = ("errors", "strategies", "stopped", "untried")
         return {name: it for name, it in parts.items() if it or name not in optional}
-
-    @classmethod
-    def _made_of(cls, parts: Mapping[str, Any]) -> Self:
-        made = super()._made_of(parts)
-        if type(made.coverage) is dict:
-            made.coverage = _Coverage(made.coverage)
-        return made
 
     def _repr_html_(self) -> str:
         rows = [[name, str(count)] for name, count in (self.coverage | self.errors).items()]
@@ -204,7 +179,6 @@ class Swarm(Savable):
 
 
 @suggests_options
-@aliases(enough="max_failures")
 def swarm(
     make: Make,
     runs: int | None = 100,
@@ -403,7 +377,7 @@ def _search(
         found._remark = f"\nIt finished on one core, because {reason}.\n{ALL_CORES}"
     found.strategies = {name: total.strategies[name] for name in STRATEGIES if name in total.strategies}
     found.runs, found.evidence = total.runs, total.evidence
-    found.coverage = _Coverage(sorted(total.seen.items(), key=lambda it: (-it[1], it[0])))
+    found.coverage = dict(sorted(total.seen.items(), key=lambda it: (-it[1], it[0])))
     found.errors = dict(sorted(total.errors.items(), key=lambda it: (-it[1], it[0])))
     found.missing = [name for name in wanted if name not in total.reached and name not in found.coverage]
     if not found.failures and total.expectations is not None:

@@ -6,7 +6,6 @@ import inspect
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from difflib import get_close_matches
-from functools import partial
 from typing import Any
 
 import numpy as np
@@ -88,12 +87,9 @@ def _parameter_names(experiment: Experiment) -> list[str]:
 def _mismatch(experiment: Experiment, options: Mapping[str, Any], *, is_partial: bool = False) -> str:
     """Return why the experiment cannot be called with these keywords; empty if it can, or if that is unknown."""
     function: Any = getattr(experiment, "of_seeds", experiment)
-    arguments: tuple[Any, ...] = ()
-    if isinstance(function, partial):  # its own signature drops a parameter that it sets by an old name
-        function, arguments, options = function.func, function.args, function.keywords | dict(options)
     try:
         signature = inspect.signature(function)
-        (signature.bind_partial if is_partial else signature.bind)(*arguments, **options)
+        (signature.bind_partial if is_partial else signature.bind)(**options)
     except ValueError:  # a native function without a signature
         return ""
     except TypeError as error:

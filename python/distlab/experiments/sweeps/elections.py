@@ -9,7 +9,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ... import units
-from ..._compat._aliases import aliases
 from ..._core import nanoseconds
 from ..._support._expect import FLAG, INTEGER, expect
 from ..._support._room import fits
@@ -22,7 +21,6 @@ __all__ = ["election_times"]
 
 
 @suggests_options
-@aliases(servers="nodes")
 def election_times(
     timeout: Duration | tuple[Duration, Duration] = ("150ms", "300ms"),
     count: int = 1_000,
@@ -85,7 +83,6 @@ def election_times(
     return _trials(seeds, phases, timeout, nodes, latency, sync, heartbeat, unequal_logs, deadline, cluster_seed)
 
 
-@aliases(servers="nodes")
 def _of_seeds(
     seeds: Sequence[int],
     timeout: Duration | tuple[Duration, Duration] = ("150ms", "300ms"),

@@ -9,7 +9,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ... import units
-from ..._compat._aliases import aliases
 from ..._compat._saved import savable
 from ..._core import nanoseconds, volumes_throughput, volumes_unavailable
 from ..._support import _deferred
@@ -28,7 +27,6 @@ PLACEMENTS = ("ring", "random", "random_sequential")
 MAX_SERVERS, MAX_VOLUMES = 10_000, 10_000_000
 
 
-@aliases(servers="nodes")
 def unavailability_times(
     nodes: int = 24,
     replicas: int = 3,
@@ -129,7 +127,6 @@ class Throughput(NamedTuple):
         return _deferred.plot.volume_throughput(self, ax, **options)
 
 
-@aliases(servers="nodes", patience="timeout")
 def chain_throughput(
     nodes: int = 24,
     updates: Sequence[float] = (0.0,) * 10 + (1.0,),

@@ -261,9 +261,6 @@ class Incarnation:
         return alarms[0][0] if alarms else NEVER
 
 
-Life = Incarnation  # the old name
-
-
 def _draw_seed(cx: Context) -> int:
     """Return a seed of 64 bits from the node's random stream."""
     return cx.choose(2**32 - 1) << 32 | cx.choose(2**32 - 1)

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 from numpy.typing import NDArray
 
-from ..._compat._aliases import aliases
 from ..._support._expect import CALLABLE, LIST, NONE, NUMBER, TEXT, expect
 from ...errors import ParameterError, ParameterTypeError
 from ...units import number_text, text
@@ -25,7 +24,6 @@ _MAX_LABELLED_CELLS = 200
 
 
 @literal_text
-@aliases(words="formatter")
 def heatmap(
     x: Sequence[Any],
     y: Sequence[Any],

@@ -9,7 +9,6 @@ from typing import Any, ClassVar, Unpack
 import numpy as np
 
 from ... import units
-from ..._compat._aliases import aliases
 from ..._core import nanoseconds
 from ..._support import _deferred
 from ..._support._expect import INTEGER, LIST, expect
@@ -489,7 +488,6 @@ class AtomicCommit(Cluster):
         return float(protocol / ended) if ended else float("nan")
 
     @classmethod
-    @aliases(participants="nodes")
     def blocking_windows(
         cls,
         down: Iterable[Duration],
@@ -600,7 +598,3 @@ def _operation(op: Any, parameter: str) -> Any:
     if fields is None or len(given) not in (len(fields), len(fields) - (kind == "add")):
         raise ParameterError(parameter, op, allowed)
     return {kind: dict(zip(fields, given, strict=False))} if fields else kind
-
-
-# Old names, which released versions exported.
-UNCOUNTED, chance = CLIENT_MESSAGES, parts_per_million

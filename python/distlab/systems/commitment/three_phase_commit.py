@@ -8,7 +8,6 @@ from dataclasses import replace
 from typing import Any, ClassVar, Unpack
 
 from ... import units
-from ..._compat._aliases import aliases
 from ...cluster.faults.plan import Plan
 from ...cluster.faults.scenarios import Limit, MutantScenario
 from ...cluster.network import Network
@@ -161,7 +160,6 @@ class ThreePhaseCommit(AtomicCommit):
         "recover_alone",
     )
 
-    @aliases(participants="nodes", retry="timeout")
     def __init__(
         self,
         nodes: int | Sequence[str] = 3,

@@ -7,7 +7,6 @@ from dataclasses import replace
 from typing import ClassVar, Unpack
 
 from ... import units
-from ..._compat._aliases import aliases
 from ..._support._rules import Rules, needs
 from ...cluster.faults.scenarios import Limit
 from ...cluster.faults.tolerance import CLOCKS, CRASHES, DELAYS, LOSSES
@@ -106,7 +105,6 @@ class TwoPhaseCommit(AtomicCommit):
         "forget_locks",
     )
 
-    @aliases(participants="nodes", retry="timeout")
     def __init__(
         self,
         nodes: int | Sequence[str] = 3,

@@ -14,7 +14,6 @@ import numpy as np
 from numpy.typing import ArrayLike
 
 from ... import units
-from ..._compat._aliases import aliases, with_new_names
 from ..._core import Content, World, nanoseconds
 from ..._support import _deferred
 from ..._support._expect import CALLABLE, LIST, MAPPING, NONE, TEXT, expect
@@ -188,7 +187,6 @@ class Dsm(Cluster):
         load={"rate": 40.0, "locked": True},
     )
 
-    @aliases(machines="nodes", retry="timeout")
     def __init__(
         self,
         nodes: int = 3,
@@ -513,7 +511,6 @@ class Dsm(Cluster):
         names = units.members(given, "variables", "a list of variables") if isinstance(given, Collection) else ()
         return {"keys": names or self._places or self._free_names("load/x", 6), "kinds": ("read", "update")}
 
-    @aliases(machines="clients")
     @workload_method(unused=("keys", "mix", "width"), recorded=("keys", "kinds"), usable=_usable, think=None)
     def workload(
         self,
@@ -589,7 +586,7 @@ class Dsm(Cluster):
         return self.load(replace(workload, mix={"command": 1.0}, commands=list(commands)))
 
     def _start_fault_workload(self, start: float, until: float) -> None:
-        load = with_new_names(self.workload, self.tolerance.load or {})
+        load = dict(self.tolerance.load or {})
         if load.get("locked"):
             load.setdefault("clients", self.nodes[:: -(-len(self.nodes) // _LOADED_MACHINES)])
             if "variables" not in load and self._is_used():
@@ -845,7 +842,6 @@ def _layout(variables: Any, page_size: int) -> tuple[list[str], dict[str, int]]:
     return list(pages), {name: at for at, name in names.items()}
 
 
-@aliases(machines="nodes")
 def speed_up(
     program: str | Callable[..., Any],
     *arguments: Any,

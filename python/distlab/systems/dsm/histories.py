@@ -218,8 +218,3 @@ def _barriers(nodes: Sequence[str], by_node: Sequence[Sequence[Any]]) -> Iterato
         by_moment = sorted(range(len(nodes)), key=lambda node: together[node])
         steps = [(nodes[node], kind, BARRIER, None) for _ in ("come", "go") for node in by_moment for kind in LOCKS]
         yield from _sections(steps, after, time)
-
-
-# The names in version 0.2.0.
-Deeds = ProgramOps
-judged = build_history

@@ -239,7 +239,3 @@ BUILT_IN: Mapping[str, Callable[..., Any]] = {
 
 LOCKS = ("queue", "bound")
 """The locks that the built-in programs use."""
-
-
-# The name in version 0.2.0.
-given = encode_arguments

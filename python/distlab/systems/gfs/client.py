@@ -7,7 +7,6 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Any
 
 from ... import units
-from ..._compat._aliases import aliases
 from ..._core import Content
 from ...cluster import Op
 from ...errors import ParameterError, ParameterTypeError
@@ -203,7 +202,6 @@ class GfsClient(NodeHandle["Gfs"]):
         self._cluster._check_size(content.size, content.size // self._cluster._config["chunk_size"], "data")
         return self._request({"write": {"path": checked_path(path), "offset": offset, "data": content}})
 
-    @aliases(attempts="tries")
     def append(self, path: str, data: Any, *, tries: int | None = None) -> GfsOp:
         """Append a record atomically, at an offset that the file system chooses. The result is that offset.
 

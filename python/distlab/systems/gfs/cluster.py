@@ -8,7 +8,6 @@ from functools import cache
 from typing import Any, ClassVar, Literal, Unpack, cast
 
 from ... import units
-from ..._compat._aliases import aliases
 from ..._core import Content, nanoseconds
 from ..._support import _deferred
 from ..._support._rules import Rules, needs
@@ -46,7 +45,6 @@ REQUEST_KINDS = (
 MAX_SERVERS = 100_000
 """The maximum number of chunkservers. Shadows times chunkservers is limited to ten times this number."""
 
-MOST_SERVERS = MAX_SERVERS  # the old name, which the package still resolves
 
 MAX_CHUNKS, MAX_REPLICAS = 2_000_000, 5_000_000
 """The maximum numbers of chunks and replicas after files are installed. They take about 1 GB of memory."""
@@ -228,7 +226,6 @@ class Gfs(Cluster):
         load={"clients": 3, "rate": 20.0},
     )
 
-    @aliases(chunkservers="nodes", retry="timeout")
     def __init__(
         self,
         nodes: int = 5,

@@ -613,9 +613,9 @@ class System(Cluster):
 
     # -- faults ---------------------------------------------------------------------------------------
 
-    def strike(self, fault: str | Mapping[str, Any]) -> Self:
+    def apply_fault(self, fault: str | Mapping[str, Any]) -> Self:
         for one in names.expanded(self, fault):
-            super().strike(one)
+            super().apply_fault(one)
         return self
 
     def _resolved_plan(self, plan: Plan) -> Plan:

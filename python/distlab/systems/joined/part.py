@@ -214,8 +214,8 @@ class Part(_Base):
             return {"weather": {**link, "from": link.get("from") or (None if link.get("to") else self._part_name)}}
         return fault
 
-    def strike(self, fault: str | Mapping[str, Any]) -> Self:
-        self._system.strike(self._in_system(fault) if isinstance(fault, Mapping) else fault)
+    def apply_fault(self, fault: str | Mapping[str, Any]) -> Self:
+        self._system.apply_fault(self._in_system(fault) if isinstance(fault, Mapping) else fault)
         return self
 
     def _plan_faults(self, plan: Plan) -> None:

@@ -218,7 +218,7 @@ def undisturbed_until(pool: LoadBalancer) -> float:
     is_traced = pool._trace_level != "off" and not timeline["dropped"]
     if not is_traced and not record.is_complete:
         return 0.0
-    changes = ("service", "script_messages", "fates", "lie")  # older journals have "fates"
+    changes = ("service", "script_messages", "lie")
     times = [units.seconds(it.now_ns) for it in record.deeds if it.name in changes]
     return float(min([*times, *(time for time, _ in record.plan)], default=math.inf))
 

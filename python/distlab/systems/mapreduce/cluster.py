@@ -10,7 +10,6 @@ from itertools import zip_longest
 from typing import Any, Unpack
 
 from ... import units
-from ..._compat._aliases import aliases
 from ..._core import Content
 from ..._support import _deferred
 from ..._support._caveats import Caveat
@@ -186,7 +185,6 @@ class MapReduce(Gfs):
         load={"clients": 2, "rate": 5.0},
     )
 
-    @aliases(machines="nodes", retry="timeout")
     def __init__(
         self,
         nodes: int = 8,

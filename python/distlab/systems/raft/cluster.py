@@ -9,7 +9,6 @@ from typing import Any, Self, Unpack
 import numpy as np
 
 from ... import units
-from ..._compat._aliases import aliases
 from ..._support._caveats import Caveat
 from ..._support._rules import Rules, needs, not_with, refused
 from ..._support._steady_state import MIN_CHANGE
@@ -53,7 +52,7 @@ MEMBERSHIP = {"state": {"raft": {"server": {"config": True, "members": True, "ap
 """The parts of a server's state that contain the membership."""
 
 SIMULATED_ONLY = {
-    **dict.fromkeys(("tick", "send_heartbeats", "beat"), "their timers fire by themselves"),
+    **dict.fromkeys(("tick", "send_heartbeats"), "their timers fire by themselves"),
     **dict.fromkeys(("set_state", "set_timing"), "the state of a running process cannot be edited"),
     "campaign": "their timers fire by themselves. Choose a leader with transfer()",
     "durable_index": "it crashes a copy of the server, and a running process cannot be copied",
@@ -182,7 +181,6 @@ class Raft(LeaderCluster):
     _kept = ("_client_config", "_server_config", "_ticks")
     _ticks: dict[str, tuple[float, dict[int, float]]]  # each server's clock for tick(), and its timers' deadlines on it
 
-    @aliases(retry="timeout")
     def __init__(
         self,
         nodes: int | Sequence[str] = 5,
@@ -738,8 +736,6 @@ class Raft(LeaderCluster):
         if election_timeout is not None and self.pending(kind="timer", dst=node, label="election"):
             self.arm(node, {"raft": "election"}, timeout)
         return self
-
-    beat = LeaderCluster.send_heartbeats  # the old name
 
     @journaled
     def set_state(

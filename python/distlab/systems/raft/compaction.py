@@ -154,7 +154,3 @@ def _machine(kind: Any, state: Any) -> dict[str, Any]:
             raise ParameterTypeError("snapshot.state", state, "a dict of (owner, token) by lock") from None
         return {"lock": {"held": held, "token": max((it["token"] for it in held.values()), default=0)}}
     return {kind: (0 if kind == "counter" else {}) if state is None else state}
-
-
-# The old name, which released versions exported.
-MOST = MAX_INDEX

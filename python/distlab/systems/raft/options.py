@@ -96,7 +96,3 @@ def listed(names: Any, parameter: str) -> list[str]:
 def checked_session_limit(limit: Any, sessions: bool) -> int | None:
     """Validate and return the maximum number of sessions."""
     return units.count(limit, "session_limit") if sessions and limit is not None else None
-
-
-# The old name, which released versions exported.
-known_sessions = checked_session_limit

@@ -7,7 +7,6 @@ from dataclasses import replace
 from typing import Unpack
 
 from ... import units
-from ..._compat._aliases import aliases
 from ...cluster.options import ClusterOptions
 from ...units import Duration
 from ..detectors import Detector
@@ -79,7 +78,6 @@ class ActiveReplication(ReplicatedCluster):
     _scheme = "active"
     _roles = ("sequencer",)
 
-    @aliases(retry="timeout")
     def __init__(
         self,
         nodes: int | Sequence[str] = 3,

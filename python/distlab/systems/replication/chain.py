@@ -7,7 +7,6 @@ from dataclasses import replace
 from typing import Unpack
 
 from ... import units
-from ..._compat._aliases import aliases
 from ...cluster.options import ClusterOptions
 from ...errors import ParameterError
 from ...units import Duration
@@ -96,7 +95,6 @@ class Chain(ReplicatedCluster):
     _scheme = "chain"
     _roles = ("head", "tail")
 
-    @aliases(retry="timeout")
     def __init__(
         self,
         nodes: int | Sequence[str] = 3,

@@ -7,7 +7,6 @@ from dataclasses import replace
 from typing import Any, ClassVar, Self, Unpack, cast
 
 from ... import units
-from ..._compat._aliases import aliases
 from ..._support._caveats import Caveat, reported, scope_of
 from ...checkers._trace_gaps import Gap
 from ...checkers.history import History
@@ -20,7 +19,7 @@ from ...cluster.replay.journal import journaled
 from ...errors import ParameterError
 from ...units import Duration
 from .._limits import allow_recovery, identical, limited_names, positive_span
-from ..detectors import Detector, Timeout, Told, detection_ns, detector_data
+from ..detectors import Detector, PerfectDetector, Timeout, detection_ns, detector_data
 from ..store import StoreClient, StoreCluster, contents, machine_kind, operation
 from .failover import failover_caveats, no_failover
 from .outages import JOINING, LEFT_OUT, SERVING, outages
@@ -59,8 +58,6 @@ class ReplicaClient(StoreClient):
     def execute_at(self, server: str, op: Any) -> Op:
         """Execute an operation, sending it to ``server`` first, whatever that server's role.
 
-        ``ask`` is the old name of this method.
-
         Examples
         --------
         >>> import distlab as dl
@@ -75,8 +72,6 @@ class ReplicaClient(StoreClient):
         with units.called("op", f"call.{protocol}.execute.op"):
             call = {"op": operation(op), "server": cluster._server(server)}
             return cluster.call(self.name, {protocol: {"execute": call}})
-
-    ask = execute_at
 
 
 class ReplicatedCluster(StoreCluster):
@@ -128,7 +123,7 @@ class ReplicatedCluster(StoreCluster):
             raise ParameterError("nodes", names, allowed)
         mutant = None if mutant is None else units.choice(mutant, "mutant", self.mutants)
         if detector is None:
-            detector = Told() if arbiter is not None else Timeout()
+            detector = PerfectDetector() if arbiter is not None else Timeout()
         wait = positive_span(timeout, "timeout")
         detector_config = detector_data(detector)
         shared: dict[str, Any] = {
@@ -368,7 +363,7 @@ class ReplicatedCluster(StoreCluster):
         super()._check_plan(faults)
         cuts = [fault for _, fault in faults if "partition" in fault or "isolate" in fault]
         role = next((name for fault in cuts for name in named(fault) if name in self._roles), None)
-        if role and self._client_config["detector"] == detector_data(Told()):
+        if role and self._client_config["detector"] == detector_data(PerfectDetector()):
             has_service = self._client_config["arbiter"] == "epoch"
             reaches_service = has_service and any("partition" in fault for fault in cuts)
             caveat = no_failover(self._full_name(role), is_perfect=True, reaches_service=reaches_service)
@@ -394,8 +389,6 @@ class ReplicatedCluster(StoreCluster):
         unsafe = config.get("readers") == "weak" or config.get("acks") == "early" or not config.get("ordered", True)
         unchecked = "told" not in config["detector"] and config.get("authority", "trust") == "trust"
         return None if unsafe or unchecked or config["arbiter"] != "epoch" else "linearizable"
-
-    message_counts = aliases(configuring="all_kinds")(StoreCluster.message_counts)
 
     def outages(self) -> dict[str, Any]:
         """Return every crash of a server, with the times at which it was detected and the failover was complete.
@@ -437,7 +430,3 @@ def _lease(lease: Duration | None, detector: Mapping[str, Any], needed: bool) ->
     if timeout is not None and found >= timeout:
         raise ParameterError("lease", lease, f"shorter than the detector's timeout ({units.seconds(timeout):g} s)")
     return found
-
-
-# Old names, which released versions exported.
-MOST_SERVERS, MOST_SERVICES, ABOUT_REQUESTS = MAX_SERVERS, MAX_SERVICES, REQUEST_MESSAGES

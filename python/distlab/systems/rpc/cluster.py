@@ -10,7 +10,6 @@ from numbers import Integral
 from typing import Any, ClassVar, Literal, Self, Unpack
 
 from ... import units
-from ..._compat._aliases import aliases
 from ..._core import decode, encode_state, machine_class, nanoseconds, state_machine
 from ..._support import _deferred
 from ..._support._rules import Rules, not_with, refused
@@ -142,7 +141,6 @@ class RpcCall(Op):
 class RpcClient(NodeHandle["Rpc"]):
     """A client that calls methods of services."""
 
-    @aliases(attempt="timeout")
     def call(
         self,
         method: str,
@@ -325,7 +323,6 @@ class Rpc(Cluster):
         *("assume_failed", "forget_sent"),
     )
 
-    @aliases(clients="nodes")
     def __init__(
         self,
         services: str | Service | Mapping[str, Any] | Sequence[Any] = "arith",

@@ -15,7 +15,6 @@ from weakref import WeakValueDictionary
 import numpy as np
 
 from ... import units
-from ..._compat._aliases import aliases
 from ..._core import nanoseconds
 from ...errors import CallFailed, ParameterTypeError
 from ...units import Duration
@@ -92,7 +91,6 @@ class Service:
 
     _copies_lists = True  # each instance gets its own copy of mutable class attributes: see attributes()
 
-    @aliases(attempt="timeout")
     def call(
         self, method: str, *args: Any, deadline: Duration | None = None, timeout: Duration | None = None
     ) -> Question:

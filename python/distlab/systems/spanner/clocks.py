@@ -6,7 +6,6 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ... import units
-from ..._compat._aliases import renamed
 from ..._core import nanoseconds
 from ...errors import ParameterError, ParameterTypeError
 from .._limits import positive_span
@@ -34,8 +33,6 @@ def masters(options: Mapping[str, Any], zones: Sequence[str]) -> tuple[dict[str,
     """
     if not isinstance(options, Mapping):
         raise ParameterTypeError("truetime", options, "a mapping of options of distlab.TrueTime")
-    spelled = "patience" if "patience" in options else "timeout"
-    options = renamed(options, {"patience": "timeout"})
     for name, value in options.items():
         if name not in DEFAULTS:
             raise ParameterError(f"truetime[{name!r}]", value, "only " + ", ".join(DEFAULTS))
@@ -48,7 +45,7 @@ def masters(options: Mapping[str, Any], zones: Sequence[str]) -> tuple[dict[str,
         raise ParameterError("truetime", dict(options), f"at most {MAX_PEERS:,} masters in total")
     common = {
         "poll": positive_span(given["poll"], "truetime['poll']"),
-        "patience": positive_span(given["timeout"], f"truetime[{spelled!r}]"),
+        "patience": positive_span(given["timeout"], "truetime['timeout']"),
         "epsilon": nanoseconds(given["epsilon"], "truetime['epsilon']"),
     }
     slow = tolerance(given["atomic_tolerance_ppm"], "truetime['atomic_tolerance_ppm']")

@@ -11,7 +11,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from ... import units
-from ..._compat._aliases import aliases
 from ..._compat._saved import savable
 from ..._core import nanoseconds
 from ..._support._caveats import Caveat
@@ -231,7 +230,6 @@ class Spanner(Cluster):
     _client_zones: Mapping[str, int] | None = None
     _has_moves = False
 
-    @aliases(attempts="tries")
     def __init__(
         self,
         groups: int | Sequence[str] = 2,
@@ -651,8 +649,6 @@ class Spanner(Cluster):
     def transfer_leadership(self, group: str, to: str) -> Op:
         """Transfer the leadership of a group to another replica, once the leader's last timestamp has passed.
 
-        ``hand_over`` is the old name of this method.
-
         Examples
         --------
         >>> import distlab as dl
@@ -669,8 +665,6 @@ class Spanner(Cluster):
         if leader is None:
             raise ParameterError("group", group, "a group with a leader")
         return self.call(leader, {"spanner": {"hand_over": {"group": self._group(group), "to": to}}})
-
-    hand_over = transfer_leadership
 
     # -- results --------------------------------------------------------------------------------------
 

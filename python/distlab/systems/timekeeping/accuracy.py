@@ -38,7 +38,6 @@ Floats = NDArray[np.float64]
 
 MAX_SAMPLES = 5_000_000
 """The maximum number of clock readings (clocks times samples). More would not fit into the memory of small machines."""
-MOST_SAMPLES = MAX_SAMPLES  # the old name
 
 
 @savable

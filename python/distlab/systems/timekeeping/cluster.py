@@ -13,7 +13,7 @@ from ...cluster.faults.tolerance import ALL, CRASHES, DELAYS, LOSSES, Tolerance
 from ...cluster.options import ClusterOptions
 from ...errors import ParameterError, ParameterTypeError, UnknownNode
 from ...units import Duration
-from .._limits import MAX_NODES, positive_span
+from .._limits import MAX_NODES
 from .accuracy import ClockReading
 
 __all__ = ["ClockCluster"]
@@ -137,7 +137,3 @@ def tolerance(drift: float, parameter: str) -> int:
     if found >= units.SECOND:
         raise ParameterError(parameter, drift, allowed)
     return found
-
-
-# The old name, which released versions exported.
-interval = positive_span

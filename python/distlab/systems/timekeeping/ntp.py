@@ -9,7 +9,6 @@ from numbers import Integral
 from typing import Any, ClassVar, Unpack
 
 from ... import units
-from ..._compat._aliases import aliases
 from ..._core import nanoseconds
 from ..._support._rules import Rules, needs, not_with
 from ...cluster.faults.scenarios import Limit
@@ -100,7 +99,6 @@ class Ntp(ClockCluster):
     )
     mutants: ClassVar[tuple[str, ...]] = ("always_step", "no_dispersion", "forget_root", "trust_stratum")
 
-    @aliases(upstreams="nodes")
     def __init__(
         self,
         nodes: int | Sequence[int] | Mapping[str, Sequence[str]] = (1, 2, 4),
@@ -227,7 +225,6 @@ class Cristian(ClockCluster):
         words=CRISTIAN_WORDS,
     )
 
-    @aliases(clients="nodes", most_delay="max_delay", least_way="min_delay")
     def __init__(
         self,
         nodes: int | Sequence[str] = 2,
@@ -344,7 +341,6 @@ class Berkeley(ClockCluster):
         words=BERKELEY_WORDS,
     )
 
-    @aliases(members="nodes", patience="timeout")
     def __init__(
         self,
         nodes: int | Sequence[str] = 3,

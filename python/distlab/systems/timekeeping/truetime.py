@@ -6,7 +6,6 @@ from dataclasses import replace
 from typing import Any, ClassVar, Unpack
 
 from ... import units
-from ..._compat._aliases import aliases
 from ..._core import nanoseconds
 from ..._support._rules import Rules, not_with
 from ...clocks import Interval
@@ -148,7 +147,6 @@ class TrueTime(ClockCluster):
     mutants: ClassVar[tuple[str, ...]] = ("half_wait", "no_wait", "no_drift", "no_delay", "believe_all")
     tolerance = replace(ClockCluster.tolerance, load={"rate": 40.0}, heals="300s")
 
-    @aliases(daemons="nodes", patience="timeout")
     def __init__(
         self,
         nodes: int = 3,
@@ -260,7 +258,6 @@ class TrueTime(ClockCluster):
         """
         return WaitOp(self, self.call(self._known(node), {"truetime": "commit"}).number)
 
-    @aliases(nodes="clients")
     @workload_method(unused=KEY_OPTIONS, think=None)
     def workload(self, clients: Clients = None, **options: Unpack[WorkloadOptions]) -> Load:
         """Start a workload in which machines commit repeatedly.

@@ -137,7 +137,7 @@ def test_an_exploration_tries_every_slight_lie():
     raft = dl.Raft(3, seed=1)
     options = {"invariants": ["ElectionSafety"]}
     honest = raft.explore(faults=dl.Budget(timeouts=2), **options)
-    liar = raft.explore(faults=dl.Budget(timeouts=2, lies=1), liars=["n2"], **options)
+    liar = raft.explore(faults=dl.Budget(timeouts=2, lies=1), byzantine=["n2"], **options)
     assert (honest.ok, honest.complete, liar.ok) == (True, True, False)
     assert [step for step in liar.violation.actions if "lie" in step]
     assert "n2 lies to" in str(liar.violation)
@@ -197,7 +197,7 @@ def test_a_rolled_back_node_looks_like_one_that_replays_messages():
 @pytest.mark.parametrize(
     "make",
     [
-        lambda seed: dl.Heartbeats(4, detector=dl.Told("10ms"), seed=seed),
+        lambda seed: dl.Heartbeats(4, detector=dl.PerfectDetector("10ms"), seed=seed),
         lambda seed: dl.Heartbeats(4, detector=dl.Timeout("3s"), seed=seed),
         lambda seed: dl.Heartbeats(4, detector=dl.Phi(8), seed=seed),
         lambda seed: dl.Swim(5, seed=seed),

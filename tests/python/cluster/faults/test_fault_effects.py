@@ -172,7 +172,7 @@ def verdict(system, node, name):
 
 def test_every_system_and_every_fault_is_tried():
     assert {dl.Raft, dl.Tcp, dl.Ntp, dl.LoadBalancer} <= set(BUILT_IN)
-    repairs = {"recover", "resume", "restore_link", "heal", "thaw", "mend", "weather", "strike", "apply_fault"}
+    repairs = {"recover", "resume", "restore_link", "heal", "thaw", "apply_fault"}
     tried = {it.partition("(")[0] for it in FAULTS} | {"disk_error"}
     assert {it for it in vars(FaultVerbs) if it[0] != "_"} - repairs == tried
 

@@ -61,7 +61,7 @@ def test_every_duration_in_a_plan_file_may_have_a_unit(written, meant, tmp_path)
     path.write_text(json.dumps({"format": "distlab plan 1", "faults": [["1s", written]]}))
     plan = dl.Plan.load(path)
     assert plan == dl.Plan([(1, meant)]) == dl.Plan.load(plan.save(path))
-    runs = [plan.apply(with_leases()), with_leases().at("1s").strike(written)]
+    runs = [plan.apply(with_leases()), with_leases().at("1s").apply_fault(written)]
     assert runs[0].run(until="2s").fingerprint == runs[1].run(until="2s").fingerprint
 
 
@@ -152,7 +152,7 @@ def joined(count):
         written_with_at(dl.Plan),
         written_with_at(lambda: dl.Raft(3)),
         joined,
-        lambda count: dl.Plan(crashes(count))["1s":"5s"].strikes,
+        lambda count: dl.Plan(crashes(count))["1s":"5s"].episodes,
         lambda count: dl.Plan(crashes(count)).apply(dl.Raft(3)),
     ],
     ids=["plan.at", "cluster.at", "+=", "slices and strikes", "apply"],

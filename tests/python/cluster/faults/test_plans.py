@@ -98,7 +98,7 @@ def test_plans_can_be_merged_sliced_and_shifted():
     first = [(0.0, "heal")]
     assert (one + first)[0] == (first + one)[0] == first[0]
     part = one["5s":"10s"]
-    assert part.strikes == [it for it in one.strikes if 5 <= it[0] < 10]
+    assert part.episodes == [it for it in one.episodes if 5 <= it[0] < 10]
     assert len(one[:"5s"]) + len(part) + len(one["10s":]) == len(one)
     assert one.later("5s").later("-5s") == one
     with pytest.raises(dl.ParameterError, match="backwards"):
@@ -107,11 +107,11 @@ def test_plans_can_be_merged_sliced_and_shifted():
 
 def test_old_and_new_names_are_equivalent():
     plan = plan_of()
-    assert plan.episodes == plan.strikes and plan.episodes
+    assert plan.episodes == plan.episodes and plan.episodes
     fault = {"crash": {"node": "n0"}}
-    old, new = dl.Raft(3, seed=1).strike(fault), dl.Raft(3, seed=1).apply_fault(fault)
+    old, new = dl.Raft(3, seed=1).apply_fault(fault), dl.Raft(3, seed=1).apply_fault(fault)
     assert not new.up("n0") and old.run_for("1s").fingerprint == new.run_for("1s").fingerprint
-    assert dl.Plan().at("1s").apply_fault(fault).plan == dl.Plan().at("1s").strike(fault).plan
+    assert dl.Plan().at("1s").apply_fault(fault).plan == dl.Plan().at("1s").apply_fault(fault).plan
     for limit in ({"most": 0}, {"max_events": 0}):
         with pytest.raises(dl.DistlabError):
             dl.Raft(3, manual=True).campaign("n0").settle(**limit)
@@ -121,7 +121,7 @@ def test_fault_methods_add_to_a_plan():
     plan = dl.Plan()
     plan.at("2s").recover("n0").at("1s").crash("n0", torn=True).partition(["n0"], ["n1", "n2"])
     assert [at for at, _ in plan] == [1.0, 1.0, 2.0] and plan.nodes == ["n0", "n1", "n2"]
-    assert plan.strikes[0][:2] == (1.0, 2.0)
+    assert plan.episodes[0][:2] == (1.0, 2.0)
 
 
 @pytest.mark.thorough

@@ -354,7 +354,7 @@ def test_a_watched_cluster_is_freed():
 
 def test_a_violation_of_a_built_in_invariant_names_the_nodes():
     names = ["ann", "bob", "cy", "dee", "eve"]
-    found = dl.swarm(lambda seed: dl.Raft(names, seed=seed, mutant="vote_twice"), runs=20, enough=1)
+    found = dl.swarm(lambda seed: dl.Raft(names, seed=seed, mutant="vote_twice"), runs=20, max_failures=1)
     assert any(name in found.failures[0].detail for name in names) and "NodeId" not in found.failures[0].detail
 
 

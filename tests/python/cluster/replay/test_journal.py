@@ -111,7 +111,11 @@ def test_manual_steps_are_recorded():
 
 def test_rejected_calls_are_not_replayed():
     raft = dl.Raft(3, seed=1)
-    for wrong in (lambda: raft.crash("x"), lambda: raft.at("1s").slow("n0", factor=-1), lambda: raft.strike("crush")):
+    for wrong in (
+        lambda: raft.crash("x"),
+        lambda: raft.at("1s").slow("n0", factor=-1),
+        lambda: raft.apply_fault("crush"),
+    ):
         with pytest.raises((dl.ParameterError, dl.UnknownNode)):
             wrong()
     assert raft._run_record().deeds == ()

@@ -32,7 +32,7 @@ def test_a_run_does_not_depend_on_the_number_of_runs():
 
 @pytest.mark.slow
 def test_a_failure_shrinks_and_its_replay_reproduces_it():
-    found = dl.swarm(careless, runs=300, until="5s", enough=1, strategies=["random", "dense"])
+    found = dl.swarm(careless, runs=300, until="5s", max_failures=1, strategies=["random", "dense"])
     first = found.failures[0]
     least = first.shrink()
     assert least.broken == first.broken and 0 < len(least.plan.episodes) <= 5 < len(first.plan.episodes)
@@ -110,14 +110,6 @@ def test_a_check_can_return_its_failure(check, broken):
 @pytest.mark.parametrize("said", [None, 0, "", [], True])
 def test_other_results_of_a_check_are_ignored(said):
     assert dl.swarm(raft, runs=2, until="1s", check=lambda _: said).ok
-
-
-def test_enough_is_the_old_name_of_max_failures():
-    def run(**limit):
-        return dl.swarm(lambda seed: raft(seed, mutant="minority_quorum"), runs=20, until="3s", **limit)
-
-    old, new = run(enough=1), run(max_failures=1)
-    assert len(new.failures) == 1 and (old.runs, old.failures[0].seed) == (new.runs, new.failures[0].seed)
 
 
 def test_an_ignored_seed_causes_a_warning():
@@ -232,7 +224,7 @@ def test_invalid_arguments_are_rejected_by_name():
         dl.swarm(raft, within=["disk_lies"])
     with pytest.raises(dl.ParameterError, match="beyond"):
         dl.swarm(raft, beyond=["comet"])
-    for options in ({"runs": 0}, {"until": "0s", "runs": 1}, {"enough": 0}, {"seed": -1}):
+    for options in ({"runs": 0}, {"until": "0s", "runs": 1}, {"max_failures": 0}, {"seed": -1}):
         with pytest.raises(dl.ParameterError):
             dl.swarm(raft, **options)
     for make in (5, lambda seed: 5):

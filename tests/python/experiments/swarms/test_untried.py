@@ -259,13 +259,12 @@ def test_the_report_is_shown_as_text_and_is_pickled():
     assert str(pickle.loads(pickle.dumps(found))) == str(found)
 
 
-def test_coverage_has_plain_names_and_answers_to_the_former_ones():
+def test_coverage_has_plain_names():
     make = partial(servers, hazards=("lossy", dl.Hazard("pause", every="0.2s", role="server")))
     found = swarm(make, sometimes=["weather", "whoever", "link degraded"], strategies=["random"])
     assert found.ok and found.untried.hazards == []
     for coverage in (found.coverage, pickle.loads(pickle.dumps(found)).coverage):
-        assert set(coverage) == {"link degraded", "fault aimed at a role"} and coverage.get("other") is None
-        assert coverage["weather"] == coverage.get("weather") == coverage["link degraded"]
+        assert set(coverage) == {"link degraded", "fault aimed at a role"}
 
 
 def test_evidence_counts_the_episodes_of_the_plans():

@@ -127,12 +127,12 @@ def test_a_sweep_converts_to_a_data_frame():
 
 
 def test_rows_of_a_built_in_experiment_are_reproducible():
-    grid = {"timeout": [("50ms", "100ms"), ("150ms", "300ms")], "servers": [3, 5]}
+    grid = {"timeout": [("50ms", "100ms"), ("150ms", "300ms")], "nodes": [3, 5]}
     found = dl.sweep(dl.election_times, grid, seeds=range(50))
     assert found.runs == 200 and not found.errors
-    one = dl.sweep(dl.election_times, {"timeout": [("150ms", "300ms")], "servers": [3]}, seeds=[17])
+    one = dl.sweep(dl.election_times, {"timeout": [("150ms", "300ms")], "nodes": [3]}, seeds=[17])
     assert one["value"][0] == found["value"][100 + 17]
-    bad = dl.sweep(dl.election_times, {"servers": [1, 3]}, seeds=2)
+    bad = dl.sweep(dl.election_times, {"nodes": [1, 3]}, seeds=2)
     assert [bool(it) for it in bad["error"]] == [True, True, False, False]
 
 
@@ -285,19 +285,19 @@ def test_a_sweep_resumes_after_ctrl_c(tmp_path):
 
 
 def test_means_and_surfaces_are_drawn():
-    grid = {"timeout": [("50ms", "100ms"), ("150ms", "300ms")], "servers": [3, 5, 7]}
+    grid = {"timeout": [("50ms", "100ms"), ("150ms", "300ms")], "nodes": [3, 5, 7]}
     found = dl.sweep(dl.election_times, grid, seeds=30)
-    ax = found.plot(x="servers", y="value", by="timeout")
+    ax = found.plot(x="nodes", y="value", by="timeout")
     means = found["value"].reshape(2, 3, 30).mean(axis=2)
     assert [line.get_ydata().tolist() for line in ax.lines] == [pytest.approx(it.tolist()) for it in means]
     assert [it.get_text() for it in ax.get_legend().get_texts()] == ["timeout 50ms-100ms", "timeout 150ms-300ms"]
-    surface = found.plot(x="timeout", y="servers")
+    surface = found.plot(x="timeout", y="nodes")
     assert len(surface.texts) == 6
     for wrong in (
         {"x": "value"},
-        {"x": "servers", "y": "nothing"},
-        {"x": "servers", "by": "seed"},
-        {"x": "servers", "y": "servers"},
+        {"x": "nodes", "y": "nothing"},
+        {"x": "nodes", "by": "seed"},
+        {"x": "nodes", "y": "nodes"},
     ):
         with pytest.raises(dl.ParameterError):
             found.plot(**wrong)

@@ -102,7 +102,7 @@ def test_a_trial_is_given_up_at_the_deadline():
         (lambda: dl.chain_throughput(losses=["1s"]), "losses"),
         (lambda: dl.chain_throughput(until="1s", every="2s"), "every"),
         (lambda: dl.chain_throughput(latency=0), "latency"),
-        (lambda: dl.chain_throughput(patience="soon"), "patience"),
+        (lambda: dl.chain_throughput(timeout="soon"), "timeout"),
     ],
 )
 def test_invalid_arguments_are_rejected_by_name(call, parameter):

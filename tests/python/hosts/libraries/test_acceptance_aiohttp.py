@@ -80,8 +80,8 @@ def test_a_swarm_passes_the_store_that_syncs():
 
 @pytest.mark.slow
 def test_a_swarm_shrinks_a_missing_fsync_to_one_crash():
-    least = dl.swarm(partial(make, sync=False), runs=20, until="4s", enough=1).failures[0].shrink()
-    assert least.broken == "linearizable" and len(least.plan.strikes) == 1 and "crash" in least.plan.strikes[0][2]
+    least = dl.swarm(partial(make, sync=False), runs=20, until="4s", max_failures=1).failures[0].shrink()
+    assert least.broken == "linearizable" and len(least.plan.episodes) == 1 and "crash" in least.plan.episodes[0][2]
     with least.cluster(trace="full") as hosts:
         assert not hosts.history.check("linearizable").ok
 

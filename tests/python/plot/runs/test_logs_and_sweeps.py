@@ -92,7 +92,7 @@ def test_a_cell_for_each_pair_of_settings():
     assert dl.plot.heatmap([1], [1], [[2]], low=0, high=5).images[0].get_clim() == (0, 5)
     assert not dl.plot.heatmap(range(20), range(20), np.ones((20, 20))).texts
     assert dl.plot.heatmap([1], [1], [[0.5]], formatter="{:.0%}".format).texts[0].get_text() == "50%"
-    (only,) = dl.plot.heatmap([1], [1], [[0.5]], words="{:.0%}".format).texts
+    (only,) = dl.plot.heatmap([1], [1], [[0.5]], formatter="{:.0%}".format).texts
     assert only.get_text() == "50%"
 
 
@@ -126,7 +126,7 @@ BAD = {
     "values: expected an array": (TypeError, lambda: dl.plot.heatmap([1], [1], [["a"]])),
     "low: expected a number below high": (ValueError, lambda: dl.plot.heatmap([1], [1], [[1]], low=3)),
     "high: expected a number": (TypeError, lambda: dl.plot.heatmap([1], [1], [[1]], high="a")),
-    "words: expected a callable": (TypeError, lambda: dl.plot.heatmap([1], [1], [[1]], words="%")),
+    "words: expected a callable": (TypeError, lambda: dl.plot.heatmap([1], [1], [[1]], formatter="%")),
     "xlabel: expected text": (TypeError, lambda: dl.plot.heatmap([1], [1], [[1]], xlabel=1)),
     "groups: expected a mapping": (TypeError, lambda: dl.plot.latency_steps([1, 2])),
     "groups: expected at least one": (ValueError, lambda: dl.plot.latency_steps({})),

@@ -14,10 +14,10 @@ from support.public_calls import calls, example
 NOT_SUBJECTS = {
     "runs programs, or acts only on hosts": "Hosts Hosts.* Here.* Processes Processes.* run_command FaultVerbs.disk_error",
     "reads or writes files": """load *.load_from *.save Counterexample.load Cluster.unpack RequestTrace.read
-        RequestTrace.from_csv memory.iter_* memory.read_*""",
+        RequestTrace.read memory.iter_* memory.read_*""",
     "is an interactive view, whose picture only a browser draws": "player spacetime widgets.*",
     "is a record, whose options are its fields": """CongestionWindow Content Counterexample Cut Entry Exploration Failure
-        History Latency LogPortrait LogSnapshot Membership MergeLaws NodeSummary Operation PolicyComparison PoolSettings
+        History Latency LogSummary LogSnapshot Membership MergeLaws NodeSummary Operation PolicyComparison PoolSettings
         Promises RequestView Scorecard Story StoryStep Swarm Trace TraceComparison Verdict Workload DriftingClock clocks.Hybrid
         clocks.Lamport clocks.RoundTrips concurrency.Deadlock concurrency.Interleavings dsm.Array memory.Exercise
         memory.MemoryTrace memory.Replay memory.RequestTrace memory.WalkStep queueing.Prediction hashing.RingAssignment

@@ -262,8 +262,8 @@ def test_errors_name_the_invalid_parameter(system):
         with pytest.raises(error, match=text):
             client.transaction(work)
     for options, text in [
-        ({"participants": 0}, "participants"),
-        ({"participants": ["tc"]}, "tc"),
+        ({"nodes": 0}, "nodes"),
+        ({"nodes": ["tc"]}, "tc"),
         ({"vote_timeout": 0}, "vote_timeout"),
         ({"mutant": "evil"}, "mutant"),
         ({"no_probability": 2}, "no_probability"),

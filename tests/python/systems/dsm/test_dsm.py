@@ -31,7 +31,7 @@ def invoke(dsm: dl.Dsm, step: list[Any]) -> dl.DsmOp:
 
 @pytest.mark.parametrize("case", CASES["programs"], ids=lambda it: it["name"])
 def test_dsm_cases(case: dict[str, Any]) -> None:
-    dsm, met = made(case, machines=case["machines"], check_invariants=True), 0
+    dsm, met = made(case, nodes=case["machines"], check_invariants=True), 0
     for number, step in enumerate(case["steps"]):
         sent = dsm.metrics["sent"]
         op = invoke(dsm, step["do"])
@@ -76,7 +76,7 @@ def test_dsm_litmus_cases(case: dict[str, Any]) -> None:
     for protocol, expected in case["reads"].items():
         found: set[tuple[int, ...]] = set()
         programs = case["machines"]
-        dsm = made(case, machines=len(programs), protocol=protocol)
+        dsm = made(case, nodes=len(programs), protocol=protocol)
         orders(dsm, programs, [[] for _ in programs], found)
         assert sorted(map(list, found)) == sorted(expected), protocol
 
@@ -85,7 +85,7 @@ def test_each_mutant_fails_its_case() -> None:
     assert len(dl.Dsm.mutants) == 6
     for mutant in dl.Dsm.mutants:
         case = next(it for it in CASES["programs"] if it["name"] == f"order_{mutant}")
-        dsm, right = made(case, machines=case["machines"], mutant=mutant), True
+        dsm, right = made(case, nodes=case["machines"], mutant=mutant), True
         for step in case["steps"]:
             op = invoke(dsm, step["do"])
             dsm.run_until(op)
@@ -141,7 +141,7 @@ def test_histories_satisfy_the_model_of_each_protocol(protocol: Any, model: str)
 
 def test_without_causality_a_history_fails_the_check() -> None:
     case = next(it for it in CASES["programs"] if it["name"] == "example_8_1_without_vectors")
-    dsm = made(case, machines=3)
+    dsm = made(case, nodes=3)
     assert all(dsm.run_until(invoke(dsm, step["do"])) for step in case["steps"])
     assert dsm.history.check("lazy-release").ok is False
 
@@ -170,7 +170,7 @@ def jacobi(m: Any, grid: Any, rounds: int) -> Any:
 def test_python_jacobi_matches_numpy_also_after_fork_and_load() -> None:
     start = np.zeros((24, 40), "f4")
     start[0] = 1
-    dsm = dl.Dsm(machines=4, costs=dl.dsm.TREADMARKS, page_size=512)
+    dsm = dl.Dsm(nodes=4, costs=dl.dsm.TREADMARKS, page_size=512)
     grid = dsm.array("grid", start.shape, "f4", start)
     run = dsm.start(jacobi, grid, 6)
     dsm.run_for("1s")
@@ -422,7 +422,7 @@ def test_a_function_is_measured_with_the_arguments_that_it_was_started_with() ->
     dsm = dl.Dsm(2)
     grid = dsm.array("grid", (40, 64), "f4", np.random.default_rng(1).random((40, 64)))
     assert dsm.run_until(dsm.start(jacobi, grid, 3))
-    found = dl.dsm.speed_up(jacobi, machines=[1, 2])
+    found = dl.dsm.speed_up(jacobi, nodes=[1, 2])
     assert found.speed_ups[0] == 1
     assert found[2] == pytest.approx(1, abs=0.1)  # each machine computes for as long as a single one would
     assert found.plot().get_xlabel() == "machines"
@@ -722,7 +722,7 @@ def test_fewer_rows_than_machines_are_shared_too() -> None:
 
 
 def test_speed_up_is_defined_for_zero_running_time() -> None:
-    found = dl.dsm.speed_up(yields(lambda m: m.barrier()), machines=[1, 2])
+    found = dl.dsm.speed_up(yields(lambda m: m.barrier()), nodes=[1, 2])
     assert found.speed_ups == [1, 0]
     assert "2: 0.00" in repr(found)
 

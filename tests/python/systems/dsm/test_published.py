@@ -43,13 +43,13 @@ PUBLISHED: dict[str, Any] = {
 def test_speedups_on_eight_machines_match_the_paper(name: str) -> None:
     options, atm, ethernet = PUBLISHED[name]
     for published, backbone in (atm, None), (ethernet, 1.25e6):
-        found = dl.dsm.speed_up(name, machines=[8], backbone=backbone, **options)
+        found = dl.dsm.speed_up(name, nodes=[8], backbone=backbone, **options)
         assert found[8] == pytest.approx(published, rel=0.15), backbone
 
 
 @pytest.mark.slow
 def test_the_costs_of_jacobi_add_up() -> None:
-    found = dl.dsm.speed_up("jacobi", machines=[8], sizes={"rounds": 20, "alone": 237 / 5})
+    found = dl.dsm.speed_up("jacobi", nodes=[8], sizes={"rounds": 20, "alone": 237 / 5})
     assert found[8] == pytest.approx(7.5, rel=0.03)
 
 

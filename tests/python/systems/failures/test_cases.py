@@ -42,7 +42,7 @@ def phi(given: Any, expect: Any) -> None:
 
     # Check the protocol too. The mutant makes it record every interval, however long.
     silent = dl.Network(loss=1.0)
-    beats = dl.Heartbeats(2, detector=detector, every="1s", mutant="count_pauses", network=silent)
+    beats = dl.Heartbeats(2, detector=detector, heartbeat="1s", mutant="count_pauses", network=silent)
     for interval in [1.0, *intervals]:
         beats.run_for(interval).inject("n1", "n0", {"heartbeats": {"heartbeat": {"beat": {"number": 0}}}})
     last = beats.now
@@ -59,13 +59,13 @@ def phi_deviations(given: Any, expect: Any) -> None:
 
 def watched_pair(given: Any) -> dl.Heartbeats:
     """Return two nodes, of which n1 watches n0."""
-    detector = dl.Timeout(given["timeout_ms"] / 1_000, every=given["interval_ms"] / 1_000)
+    detector = dl.Timeout(given["timeout_ms"] / 1_000, heartbeat=given["interval_ms"] / 1_000)
     return dl.Heartbeats(2, detector=detector, network=dl.Network(latency=given["latency_ms"] / 1_000))
 
 
 def heartbeat(given: Any, expect: Any) -> None:
     beats, crash = watched_pair(given), given["crash_at_ms"] / 1_000
-    beats.strike({"clock_drift": {"node": "n1", "ppb": 1_000 * given["observer_drift_ppm"]}})
+    beats.apply_fault({"clock_drift": {"node": "n1", "ppb": 1_000 * given["observer_drift_ppm"]}})
     beats.at(crash).crash("n0").run(until=crash + 10 * given["timeout_ms"] / 1_000)
     assert close(beats.quality().detection * 1_000, expect["suspected_after_ms"])
 
@@ -84,7 +84,7 @@ def pause(given: Any, expect: Any) -> None:
 
 def lost_in_a_row(given: Any, expect: Any) -> None:
     """Each heartbeat that arrives restarts the timeout, so the trials repeat independently."""
-    detector = dl.Timeout(given["losses_to_suspect"] + 0.5, every=1)
+    detector = dl.Timeout(given["losses_to_suspect"] + 0.5, heartbeat=1)
     network = dl.Network(latency="1ms", loss=given["loss"])
     beats = dl.Heartbeats(20, detector=detector, network=network, seed=1)
     while beats.metrics["notes"].get("suspects", 0) < 150 and beats.metrics["sent"] < 4_000_000:
@@ -137,7 +137,7 @@ def longest_wait(members: int) -> int:
 
 def false_probe(given: Any, expect: Any) -> None:
     network = dl.Network(latency="1ms", loss=given["loss"])
-    options: Any = {"patience": 0, "revive": 1_000_000, "trace": "off"}
+    options: Any = {"max_health_multiplier": 0, "revive": 1_000_000, "trace": "off"}
     swim = dl.Swim(given["helpers"] + 6, helpers=given["helpers"], network=network, seed=1, **options)
     while swim.metrics["notes"].get("no answer", 0) < 200 and swim.metrics["sent"] < 2_000_000:
         swim.run_for("500s")
@@ -148,7 +148,7 @@ def false_probe(given: Any, expect: Any) -> None:
 
 def suspicion_timeout(given: Any, expect: Any) -> None:
     options = {"alpha": given["alpha"], "beta": given["beta"], "confirmations": given["confirmations_wanted"]}
-    swim = dl.Swim(given["members"], every=given["period_s"], **options)
+    swim = dl.Swim(given["members"], heartbeat=given["period_s"], **options)
     assert all(map(close, swim.suspicion_timeouts, expect["seconds"]))
     assert len(swim.suspicion_timeouts) == len(expect["seconds"])
 
@@ -156,7 +156,7 @@ def suspicion_timeout(given: Any, expect: Any) -> None:
 def messages_per_period(given: Any, expect: Any) -> None:
     members = given["members"]
     swim = dl.Swim(members, helpers=given["helpers"], network=DELAY).run(until=5 - MOMENT)
-    beats = dl.Heartbeats(members, detector=dl.Timeout(4, every=1), network=DELAY).run(until=5 - MOMENT)
+    beats = dl.Heartbeats(members, detector=dl.Timeout(4, heartbeat=1), network=DELAY).run(until=5 - MOMENT)
     assert (swim.metrics["sent"] / 5, beats.metrics["sent"] / 5) == (expect["healthy"], expect["all_to_all"])
     swim.crash("n0")
     while swim.metrics["unheard"] == 0:
@@ -214,7 +214,7 @@ def pbft_two_faced_primary(given: Any, expect: Any) -> None:
     ways = [told for count in range(len(backups) + 1) for told in itertools.combinations(backups, count)]
     split = 0
     for told in ways:
-        cluster = dl.Pbft(given["replicas"], quorum=given["quorum"], two_faced=told, network=DELAY)
+        cluster = dl.Pbft(given["replicas"], quorum=given["quorum"], equivocate=told, network=DELAY)
         cluster.client("ann").put("x", "A"), cluster.client("bob").put("x", "B")
         cluster.run(until="50ms")
         first = {str(cluster.requests(node)[0]) for node in backups if cluster.requests(node)}

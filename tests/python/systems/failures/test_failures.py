@@ -136,19 +136,19 @@ def test_a_run_is_the_same_forked_and_saved(system):
 @pytest.mark.parametrize(
     ("make", "parameter"),
     [
-        (lambda: dl.Heartbeats(every=0), "every"),
-        (lambda: dl.Heartbeats(every="2s", detector=dl.Timeout("1s")), "detector.timeout"),
-        (lambda: dl.Heartbeats(every="2s", detector=dl.Phi(every="1s")), "every"),
+        (lambda: dl.Heartbeats(heartbeat=0), "every"),
+        (lambda: dl.Heartbeats(heartbeat="2s", detector=dl.Timeout("1s")), "detector.timeout"),
+        (lambda: dl.Heartbeats(heartbeat="2s", detector=dl.Phi(heartbeat="1s")), "every"),
         (lambda: dl.Heartbeats(detector="phi"), "detector"),
         (lambda: dl.Timeout(0), "detector.timeout"),
-        (lambda: dl.Timeout("1s", every="2s"), "detector.timeout"),
+        (lambda: dl.Timeout("1s", heartbeat="2s"), "detector.timeout"),
         (lambda: dl.Phi(0), "detector.threshold"),
         (lambda: dl.Phi(301), "detector.threshold"),
-        (lambda: dl.Phi(every=0), "detector.every"),
+        (lambda: dl.Phi(heartbeat=0), "detector.heartbeat"),
         (lambda: dl.Phi(window=0), "detector.window"),
         (lambda: dl.Phi(model="cauchy"), "detector.model"),
         (lambda: dl.Swim(5, helpers=4), "helpers"),
-        (lambda: dl.Swim(every=0), "every"),
+        (lambda: dl.Swim(heartbeat=0), "every"),
         (lambda: dl.Swim(timeout="1s"), "timeout"),
         (lambda: dl.Swim(3).join("n0"), "name"),
         (lambda: dl.Generals(4, rounds=3), "rounds"),
@@ -158,7 +158,7 @@ def test_a_run_is_the_same_forked_and_saved(system):
         (lambda: dl.Generals(7, rounds=2).every_lie(), "rounds"),
         (lambda: dl.Pbft(4, quorum=5), "quorum"),
         (lambda: dl.Pbft(4, timeout=0), "timeout"),
-        (lambda: dl.Pbft(4, two_faced=["n0"]), "two_faced"),
+        (lambda: dl.Pbft(4, equivocate=["n0"]), "equivocate"),
         (lambda: dl.Heartbeats(3, trace="off").quality(), "trace"),
     ],
 )
@@ -172,7 +172,7 @@ def test_invalid_options_are_rejected_with_the_parameter_name(make, parameter):
 
 
 def test_quality_compares_suspicions_with_actual_crashes():
-    beats = dl.Heartbeats(3, detector=dl.Timeout("3.5s", every="1s"), network=dl.Network(latency="10ms"))
+    beats = dl.Heartbeats(3, detector=dl.Timeout("3.5s", heartbeat="1s"), network=dl.Network(latency="10ms"))
     beats.at("10.25s").crash("n0").at("30s").recover("n0").at("40.5s").isolate("n1").at("50.5s").heal()
     quality = beats.run(until="60s").quality()
     table = pd.DataFrame(quality).set_index(["observer", "subject"])
@@ -190,21 +190,21 @@ def test_quality_compares_suspicions_with_actual_crashes():
 
 
 def test_an_undetected_crash_counts_as_missed():
-    beats = dl.Heartbeats(3, detector=dl.Timeout("3.5s", every="1s"), network=DELAY)
+    beats = dl.Heartbeats(3, detector=dl.Timeout("3.5s", heartbeat="1s"), network=DELAY)
     quality = beats.at("5s").crash("n0").at("6s").recover("n0").at("20s").crash("n1").run(until="40s").quality()
     assert (quality.missed, quality["missed"].tolist()) == (2, [0, 0, 1, 0, 1, 0])
     assert "2 missed" in repr(quality) and quality.mistakes == 0
 
 
 def test_the_perfect_detector_is_accurate_and_punctual():
-    beats = dl.Heartbeats(5, detector=dl.Told("10ms"), seed=3, check_invariants=True)
+    beats = dl.Heartbeats(5, detector=dl.PerfectDetector("10ms"), seed=3, check_invariants=True)
     beats.nemesis("crash", "partition", "lossy", until="60s", most_down=1)
     quality = beats.run(until="70s").quality()
     assert quality.mistakes == 0 and quality.detection == pytest.approx(0.01, abs=1e-3)
 
 
 def after_a_pause(mutant=None):
-    beats = dl.Heartbeats(2, every="1s", detector=dl.Phi(8), network=DELAY, mutant=mutant)
+    beats = dl.Heartbeats(2, heartbeat="1s", detector=dl.Phi(8), network=DELAY, mutant=mutant)
     beats.at("10.5s").pause("n0").at("15.5s").resume("n0").at("20.501s").crash("n0").run(until="60s")
     return beats.quality().detection
 
@@ -216,11 +216,11 @@ def test_one_pause_does_not_inflate_the_phi_timeout():
 
 @pytest.mark.parametrize("model", ["normal", "exponential"])
 def test_a_duplicated_heartbeat_is_ignored(model):
-    beats = dl.Heartbeats(2, every="1s", detector=dl.Phi(8, model=model), network=DELAY, check_invariants=True)
+    beats = dl.Heartbeats(2, heartbeat="1s", detector=dl.Phi(8, model=model), network=DELAY, check_invariants=True)
     assert beats.script_messages("n0", "n1", ["twice"]).run(until="300s").quality().mistakes == 0
     doubled = dl.Network(latency="10ms", duplicate=0.2)
     for seed in range(20):
-        beats = dl.Heartbeats(3, every="1s", detector=dl.Phi(8, model=model), network=doubled, seed=seed)
+        beats = dl.Heartbeats(3, heartbeat="1s", detector=dl.Phi(8, model=model), network=doubled, seed=seed)
         assert beats.run(until="100s").quality().mistakes == 0, seed
 
 
@@ -232,7 +232,7 @@ def test_phi_suspicions_end_after_random_faults(model):
 
 def test_a_reordered_heartbeat_is_ignored():
     """The sixth heartbeat arrives after the seventh and is ignored, so it does not shorten the next interval."""
-    beats = dl.Heartbeats(2, every="1s", detector=dl.Phi(8, pause="1s"), network=DELAY)
+    beats = dl.Heartbeats(2, heartbeat="1s", detector=dl.Phi(8, pause="1s"), network=DELAY)
     beats.script_messages("n0", "n1", [*["ok"] * 4, "1001ms"]).at("30.5s").crash("n0")
     (found,) = beats.run(until="60s").quality().suspicions["start"]
     intervals = ["0.75s", "1.25s"] + ["1s"] * 4 + ["2s"] + ["1s"] * 24
@@ -240,7 +240,7 @@ def test_a_reordered_heartbeat_is_ignored():
 
 
 def test_heartbeats_of_a_restarted_node_are_accepted():
-    beats = dl.Heartbeats(2, every="1s", detector=dl.Phi(8), network=DELAY, check_invariants=True)
+    beats = dl.Heartbeats(2, heartbeat="1s", detector=dl.Phi(8), network=DELAY, check_invariants=True)
     beats.at("50.5s").crash("n0").at("60.5s").recover("n0").run(until="62s")
     assert beats.suspected("n1") == []
     quality = beats.at("100.9s").crash("n0").run(until="120s").quality()
@@ -250,8 +250,8 @@ def test_heartbeats_of_a_restarted_node_are_accepted():
 
 @pytest.mark.parametrize(("regular", "mistakes"), [("20s", 2), ("1200s", 7)])
 def test_phi_follows_a_node_that_becomes_slower(regular, mistakes):
-    beats = dl.Heartbeats(2, every="1s", detector=dl.Phi(8), network=DELAY, check_invariants=True)
-    beats.at(regular).strike({"clock_drift": {"node": "n0", "ppb": -500_000_000}}).run(until=regular)
+    beats = dl.Heartbeats(2, heartbeat="1s", detector=dl.Phi(8), network=DELAY, check_invariants=True)
+    beats.at(regular).apply_fault({"clock_drift": {"node": "n0", "ppb": -500_000_000}}).run(until=regular)
     found = beats.run_for("200s").quality().suspicions
     late = found["start"][found["observer"] == "n1"]
     assert 0 < len(late) <= mistakes and beats.suspected("n1") == []
@@ -259,7 +259,7 @@ def test_phi_follows_a_node_that_becomes_slower(regular, mistakes):
 
 def test_two_outages_in_a_row_count_as_the_shorter_one():
     """Two outages that are separated by a single heartbeat look like a sender that has become slow."""
-    beats = dl.Heartbeats(2, every="1s", detector=dl.Phi(8), network=DELAY, check_invariants=True)
+    beats = dl.Heartbeats(2, heartbeat="1s", detector=dl.Phi(8), network=DELAY, check_invariants=True)
     # The first heartbeat has already been sent.
     beats.script_messages(
         "n0", "n1", [*["ok"] * 10, *["lost"] * 2, "ok", *["lost"] * 100, *["ok"] * 20, *["lost"] * 99]
@@ -271,7 +271,7 @@ def test_two_outages_in_a_row_count_as_the_shorter_one():
 
 def test_an_acceptable_pause_causes_no_suspicion():
     for pause, mistakes in ((0, 1), ("1s", 0)):
-        beats = dl.Heartbeats(2, every="1s", detector=dl.Phi(8, pause=pause), network=DELAY)
+        beats = dl.Heartbeats(2, heartbeat="1s", detector=dl.Phi(8, pause=pause), network=DELAY)
         beats.at("9.9s").pause("n0").at("10.6s").resume("n0").run(until="20s")
         found = beats.quality().suspicions
         assert (found["observer"] == "n1").sum() == mistakes
@@ -295,7 +295,7 @@ def test_phi_has_a_timeout_before_the_first_interval():
     """The mean starts as the heartbeat interval and the deviation as a quarter of it, as two samples in the window."""
     for crash, last, samples in ((0, 0, 2), (0.5, 0.001, 2), (1.5, 1.001, 3), (6.5, 6.001, 8)):
         timeout = 1 + 5.612 * 0.25 * math.sqrt(2 / samples)
-        beats = dl.Heartbeats(2, every="1s", detector=dl.Phi(8), network=DELAY)
+        beats = dl.Heartbeats(2, heartbeat="1s", detector=dl.Phi(8), network=DELAY)
         (suspected,) = beats.at(crash).crash("n0").run(until="20s").quality().suspicions["start"]
         assert suspected == pytest.approx(last + timeout, abs=0.0015)
 
@@ -308,8 +308,10 @@ def test_phi_is_not_eager_to_suspect_after_the_first_few_heartbeats():
 
 def test_phi_is_set_up_as_documented():
     detector = dl.Phi()
-    assert (detector.window, detector.least, detector.pause) == (1_000, "100ms", 0)
-    assert dl.Phi(8, every="1s").timeout([]) == pytest.approx(1 + 5.612 * 0.25, abs=1e-4), "before there is an interval"
+    assert (detector.window, detector.min_deviation, detector.pause) == (1_000, "100ms", 0)
+    assert dl.Phi(8, heartbeat="1s").timeout([]) == pytest.approx(1 + 5.612 * 0.25, abs=1e-4), (
+        "before there is an interval"
+    )
     assert detector.timeout(["1s"] * 10) == detector.timeout(["1s"]), "no interval is off by a rounding"
 
 
@@ -325,34 +327,36 @@ def test_phi_is_unbounded_and_its_timeout_is_its_inverse():
 
 
 def test_a_crash_report_after_the_restart_is_not_a_mistake():
-    beats = dl.Heartbeats(3, detector=dl.Told("10ms"), network=dl.Network(latency="50ms"), check_invariants=True)
+    beats = dl.Heartbeats(
+        3, detector=dl.PerfectDetector("10ms"), network=dl.Network(latency="50ms"), check_invariants=True
+    )
     quality = beats.at("5s").crash("n0").at("5.005s").recover("n0").run(until="20s").quality()
     assert (quality.mistakes, quality.missed, quality.detection) == (0, 0, pytest.approx(0.01))
-    assert quality.suspicions["end"].tolist() == pytest.approx([5.055] * 2) and quality.right < 1
+    assert quality.suspicions["end"].tolist() == pytest.approx([5.055] * 2) and quality.accuracy < 1
     # A node that learns of the restart before the crash never suspects the restarted node.
-    beats = dl.Heartbeats(3, detector=dl.Told("10ms"), network=DELAY, check_invariants=True)
+    beats = dl.Heartbeats(3, detector=dl.PerfectDetector("10ms"), network=DELAY, check_invariants=True)
     quality = beats.at("5s").crash("n0").at("5.005s").recover("n0").run(until="20s").quality()
     assert (quality.mistakes, quality.missed) == (0, 2)
 
 
 def test_quality_reports_the_message_rate():
-    beats = dl.Heartbeats(10, detector=dl.Timeout("4s", every="1s"), network=DELAY).run(until="9.5s")
+    beats = dl.Heartbeats(10, detector=dl.Timeout("4s", heartbeat="1s"), network=DELAY).run(until="9.5s")
     swim = dl.Swim(10, network=DELAY).run(until="100s")
     assert beats.quality().messages == pytest.approx(9 * 10 / 9.5), "to each of the others"
     assert swim.quality().messages == pytest.approx(2, rel=0.02)
 
 
 def test_other_systems_accept_the_same_detectors():
-    pair = dl.PrimaryBackup(3, detector=dl.Phi(8, every="10ms", least="5ms"), reads="lease", seed=2)
+    pair = dl.PrimaryBackup(3, detector=dl.Phi(8, heartbeat="10ms", min_deviation="5ms"), reads="lease", seed=2)
     op = pair.crash("n0").client("ann").put("x", 1)
     assert pair.run_until(op) and pair.primary == "n1"
 
 
 def test_heartbeats_can_be_explored():
-    beats = dl.Heartbeats(2, detector=dl.Told("10ms"))
+    beats = dl.Heartbeats(2, detector=dl.PerfectDetector("10ms"))
     found = beats.explore(faults=dl.Budget(crashes=1, recoveries=1, timeouts=1))
     assert found.ok and found.distinct > 50
-    wrong = dl.Heartbeats(2, detector=dl.Told("10ms"), mutant="ignore_lives")
+    wrong = dl.Heartbeats(2, detector=dl.PerfectDetector("10ms"), mutant="ignore_lives")
     assert wrong.explore(faults=dl.Budget(crashes=1, recoveries=1, timeouts=1)).violation.property == "StrongAccuracy"
     found = dl.Heartbeats(2, detector=dl.Phi(8)).explore(faults=dl.Budget(timeouts=2), clock="frozen")
     assert found.ok
@@ -382,7 +386,7 @@ def test_the_sides_of_a_healed_partition_rejoin():
 
 @pytest.mark.parametrize(("members", "lasts"), [(2, 5), (3, 5), (4, 5), (5, 5)])
 def test_a_suspicion_does_not_wait_for_more_confirmations_than_the_group_can_provide(members, lasts):
-    swim = dl.Swim(members, network=DELAY, seed=3, patience=0)
+    swim = dl.Swim(members, network=DELAY, seed=3, max_health_multiplier=0)
     assert len(swim.suspicion_timeouts) == (4 if members == 5 else 1)
     swim.at("5.5s").crash("n0").run(until="80s")
     times = {label: [row["time"] for row in swim.trace.rows("note", label)] for label in ("suspects", "declares dead")}
@@ -415,7 +419,7 @@ def test_local_health_reduces_the_suspicions_of_a_slow_member():
     """All acks to one member arrive after its timeout, so it should conclude that it is slow itself."""
 
     def accused(patience):
-        swim = dl.Swim(10, seed=5, patience=patience, helpers=3).degrade_link("n0", delay="600ms")
+        swim = dl.Swim(10, seed=5, max_health_multiplier=patience, helpers=3).degrade_link("n0", delay="600ms")
         swim.degrade_link(None, "n0", delay="600ms").run(until="120s")
         return sum(row["node"] == "n0" for row in swim.trace.rows("note", "suspects"))
 
@@ -465,7 +469,7 @@ def test_primary_is_none_while_it_is_down():
 
 
 def test_an_equivocating_primary_is_replaced():
-    pbft = dl.Pbft(4, two_faced=["n1"], network=DELAY, check_invariants=True)
+    pbft = dl.Pbft(4, equivocate=["n1"], network=DELAY, check_invariants=True)
     ops = [pbft.client(name).put("x", name) for name in ("ann", "bob")]
     pbft.run(until="5s")
     assert [op.status for op in ops] == ["ok", "ok"] and (pbft.view, pbft.primary) == (1, "n1")
@@ -484,7 +488,7 @@ def test_each_primary_that_fails_doubles_the_wait_for_the_next(replicas, down, l
 
 
 def test_a_small_quorum_lets_an_equivocating_primary_split_the_backups():
-    pbft = dl.Pbft(5, quorum=3, two_faced=["n1", "n2"], network=DELAY, check_invariants=True)
+    pbft = dl.Pbft(5, quorum=3, equivocate=["n1", "n2"], network=DELAY, check_invariants=True)
     pbft.client("ann").put("x", 1), pbft.client("bob").put("x", 2)
     with pytest.raises(dl.InvariantViolation, match="SameRequests"):
         pbft.run(until="50ms")
@@ -549,7 +553,7 @@ def test_four_of_five_replicas_cannot_be_split():
     """With a quorum of three, 6 of the 16 equivocations would split the replicas (see tests/cases/failures.json)."""
     backups = [f"n{number}" for number in range(1, 5)]
     for told in (it for size in range(5) for it in itertools.combinations(backups, size)):
-        pbft = dl.Pbft(5, two_faced=told, network=DELAY, check_invariants=True)
+        pbft = dl.Pbft(5, equivocate=told, network=DELAY, check_invariants=True)
         assert pbft.quorum == 4
         pbft.client("ann").put("x", "A"), pbft.client("bob").put("x", "B")
         pbft.run(until="50ms")

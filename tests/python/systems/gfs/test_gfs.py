@@ -79,7 +79,7 @@ class CaseRunner:
         else:
             if verb in ("append", "write") and isinstance(arguments[-1], str):
                 arguments[-1] = arguments[-1].encode()
-            return getattr(gfs.client(who), verb)(*arguments, **({"attempts": 1} if once else {}))
+            return getattr(gfs.client(who), verb)(*arguments, **({"tries": 1} if once else {}))
         return None
 
     def node(self, name: str) -> str:
@@ -298,7 +298,7 @@ def test_a_cached_chunk_from_before_a_snapshot_gives_a_stale_read(later: str) ->
 def test_records_are_read_exactly_once() -> None:
     twice = 0
     for seed in range(20):
-        gfs = dl.Gfs(chunk_size=400, seed=seed, network=dl.Network(latency="1ms", loss=0.05), retry="50ms")
+        gfs = dl.Gfs(chunk_size=400, seed=seed, network=dl.Network(latency="1ms", loss=0.05), timeout="50ms")
         writers = [gfs.client(name) for name in ("ann", "bob")]
         done(gfs, writers[0].create("/log"))
         texts = [f"{seed} {number}".encode() * (1 + number % 3) for number in range(12)]
@@ -373,7 +373,7 @@ def test_a_saved_file_system_continues() -> None:
 
 @pytest.mark.thorough
 def test_gfs_survives_its_fault_model() -> None:
-    found = dl.swarm(lambda seed: dl.Gfs(seed=seed, lease="5s", retry="0.2s", heartbeat="0.5s"), runs=6)
+    found = dl.swarm(lambda seed: dl.Gfs(seed=seed, lease="5s", timeout="0.2s", heartbeat="0.5s"), runs=6)
     assert not found.failures, found.failures[0]
 
 
@@ -496,8 +496,8 @@ def test_a_rack_failure_loses_no_file() -> None:
 @pytest.mark.parametrize(
     ("given", "parameter"),
     [
-        ({"chunkservers": 0}, "chunkservers"),
-        ({"chunkservers": 2}, "replicas"),
+        ({"nodes": 0}, "nodes"),
+        ({"nodes": 2}, "replicas"),
         ({"chunk_size": 0}, "chunk_size"),
         ({"chunk_size": 100, "record_limit": 101}, "record_limit"),
         ({"lease": 0}, "lease"),
@@ -526,7 +526,7 @@ def test_invalid_options_are_rejected_with_the_parameter_name(given: Any, parame
         (lambda it: it.rename("/a", "b"), "to"),
         (lambda it: it.append("/a", "text"), "data"),
         (lambda it: it.append("/a", b""), "data"),
-        (lambda it: it.append("/a", b"x", attempts=0), "attempts"),
+        (lambda it: it.append("/a", b"x", tries=0), "tries"),
         (lambda it: it.write("/a", -1, b"x"), "offset"),
         (lambda it: it.write("/a", 0, 3), "data"),
         (lambda it: it.read("/a", 0, -1), "length"),
@@ -572,12 +572,18 @@ def test_appends_go_to_the_last_chunk_despite_a_stale_cache() -> None:
 def has_two_primaries(drift):
     """Return True if two servers are primary of a chunk at once, when clocks drift by this many percent."""
     gfs = dl.Gfs(
-        4, seed=0, check_invariants=True, network=dl.Network(latency="1ms"), lease="60s", retry="0.1s", heartbeat="0.2s"
+        4,
+        seed=0,
+        check_invariants=True,
+        network=dl.Network(latency="1ms"),
+        lease="60s",
+        timeout="0.1s",
+        heartbeat="0.2s",
     )
     gfs.install({"/f": b"text"})
     ann, bob = gfs.client("ann"), gfs.client("bob")
     for name in gfs.nodes:
-        gfs.strike({"clock_drift": {"node": name, "ppb": drift * (1 if name == "master" else -1) * 10_000_000}})
+        gfs.apply_fault({"clock_drift": {"node": name, "ppb": drift * (1 if name == "master" else -1) * 10_000_000}})
     done(gfs, ann.append("/f", b"1"))
     (chunk,) = gfs.chunks("/f")
     gfs.cut(chunk.primary, "master")

@@ -5,7 +5,14 @@ import pytest
 import distlab as dl
 from support.tiers import scaled
 
-HURRIED = {"chunk_size": 64, "record_limit": 32, "block_size": 16, "lease": "3s", "heartbeat": "0.2s", "retry": "0.1s"}
+HURRIED = {
+    "chunk_size": 64,
+    "record_limit": 32,
+    "block_size": 16,
+    "lease": "3s",
+    "heartbeat": "0.2s",
+    "timeout": "0.1s",
+}
 
 
 def elected(**options):

@@ -233,7 +233,7 @@ def test_a_paused_caller_and_a_paused_callee_are_told_apart(db):
 
 def test_a_slow_network_is_blamed_although_the_nodes_are_busy():
     def delay(site):
-        site.service("0.9ms").weather(delay="20ms")["db"].workload(rate=80, arrivals="fixed")
+        site.service("0.9ms").degrade_link(delay="20ms")["db"].workload(rate=80, arrivals="fixed")
 
     network = dl.Network(latency="1ms", places={"web": "eu", "db": "us"}, between="40ms")
     assert stalled(delay, network=network)["db network"] == pytest.approx(4 * 21 + 2 * 40)

@@ -9,12 +9,12 @@ import pytest
 import distlab as dl
 from support.jobs import CASES, as_json, compare, job_of, total, words
 
-HURRIED = {"heartbeat": "0.2s", "launch": "50ms", "record": "10ms", "retry": "0.1s", "lease": "3s"}
+HURRIED = {"heartbeat": "0.2s", "launch": "50ms", "record": "10ms", "timeout": "0.1s", "lease": "3s"}
 BOOKS = {f"/in/{number}": f"it is the {number} of {number % 3} that counts\n" * 3 for number in range(12)}
 
 
 def cluster(seed: int = 0, **options: Any) -> dl.MapReduce:
-    return dl.MapReduce(**{"machines": 6, "seed": seed, **HURRIED, **options})
+    return dl.MapReduce(**{"nodes": 6, "seed": seed, **HURRIED, **options})
 
 
 def submitted(mr: dl.MapReduce, case: dict[str, Any]) -> list[dl.JobOp]:
@@ -152,7 +152,7 @@ def test_failed_attempts_are_retried():
     failed = 0
     for seed in range(10):
         mr = cluster(seed).install({f"/in/{number}": f"a b {number}" for number in range(8)})
-        job = mr.submit(dl.Job(flaky, total, deterministic=False, attempts=20), "/in/*", "/out")
+        job = mr.submit(dl.Job(flaky, total, deterministic=False, tries=20), "/in/*", "/out")
         assert mr.run_until(job, timeout="1h")
         assert dict(job.output[0])["a"] == 8
         assert job.counters["map_input_records"] == 8
@@ -162,7 +162,7 @@ def test_failed_attempts_are_retried():
     assert failed > 20
     with pytest.raises(OSError, match="flaky"):
         for seed in range(20):
-            cluster(seed).install({"/a": "a"}).submit(dl.Job(flaky, deterministic=False, attempts=1), "/a", "/out")
+            cluster(seed).install({"/a": "a"}).submit(dl.Job(flaky, deterministic=False, tries=1), "/a", "/out")
 
 
 def test_every_attempt_is_a_row():
@@ -347,7 +347,7 @@ def test_exponential_tasks_end_by_the_harmonic_law():
         ends = []
         for seed in range(60):
             delays = np.random.default_rng(seed).exponential(mean, 2 * k)
-            options = {"machines": 2 * k, "launch": 0, "record": 0, "heartbeat": "0.5s", "seed": seed}
+            options = {"nodes": 2 * k, "launch": 0, "record": 0, "heartbeat": "0.5s", "seed": seed}
             mr = dl.MapReduce(**options, trace="off")
             job = mr.submit(dl.Job.modelled(k, 1, "1kB", 0.0, backups=backups, delays=delays))
             assert mr.run_until(job, timeout="2h")

@@ -17,7 +17,7 @@ from support.paths import PYTHON_TESTS
 
 
 def run(job: dl.Job, files: Any = None, seed: int = 1, **options: Any) -> dl.JobOp:
-    mr = dl.MapReduce(machines=4, seed=seed).install({"/a": "a bb ccc"} if files is None else files)
+    mr = dl.MapReduce(nodes=4, seed=seed).install({"/a": "a bb ccc"} if files is None else files)
     op = mr.submit(job, "/*", "/out", **options)
     assert mr.run_until(op, timeout="1h")
     return op
@@ -105,7 +105,7 @@ def test_maps_and_reduces_are_called_once_for_all_forks() -> None:
         return sum(ones)
 
     books = {f"/{number}": f"w{number % 5} w{number % 3}" for number in range(12)}
-    origin = dl.MapReduce(machines=4).install(books)
+    origin = dl.MapReduce(nodes=4).install(books)
     origin.submit(dl.Job(noted, added, reduces=3), "/*", "/out")
     for seed in range(30):
         mr = origin.fork(seed=seed)

@@ -15,7 +15,7 @@ TEXTS = {"/a": "x y x", "/b": "x z"}
 
 
 def cluster(seed: int = 1, **options: Any) -> dl.MapReduce:
-    return dl.MapReduce(machines=4, seed=seed, **options).install(TEXTS)
+    return dl.MapReduce(nodes=4, seed=seed, **options).install(TEXTS)
 
 
 def run(job: dl.Job, data: Any = "/*", **options: Any) -> dl.JobOp:
@@ -124,10 +124,10 @@ def test_functions_that_fail_at_random_are_retried():
             raise OSError("flaky")
         return [(line, 1)]
 
-    assert len(run(dl.Job(flaky, deterministic=False, attempts=50)).output[0]) == 2
+    assert len(run(dl.Job(flaky, deterministic=False, tries=50)).output[0]) == 2
     for seed in range(10):
         mr = cluster(seed)
-        op = mr.submit(dl.Job(flaky, deterministic=False, attempts=50), "/b", "/out")
+        op = mr.submit(dl.Job(flaky, deterministic=False, tries=50), "/b", "/out")
         for it in mr.machines[:3]:
             mr.at("0.4s").crash(it)
             mr.at("0.6s").recover(it)
@@ -251,7 +251,7 @@ def test_a_negative_zero_is_a_key_of_its_own():
 def test_beaten_attempts_leave_no_files():
     job = dl.Job(lambda word, count: [(word, count)], total, format="pairs")
     for seed in (37, 49, 155, 163, 214, 228):
-        mr = dl.MapReduce(machines=8, seed=seed).install({"/books/a": "to be or not", "/books/b": "to be"})
+        mr = dl.MapReduce(nodes=8, seed=seed).install({"/books/a": "to be or not", "/books/b": "to be"})
         op = mr.submit(dl.Job("word_count"), "/books/*", "/counts")
         assert mr.run_until(op)
         mr.run_for("60s")

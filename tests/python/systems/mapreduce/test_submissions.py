@@ -129,11 +129,10 @@ def test_a_chained_job_reads_the_output_of_the_submission_before_it():
     assert finished(mr) == [counts(1)] * 2 and recorded.calls == []
 
 
-def test_clearing_the_cache_changes_nothing():
+def test_a_change_after_the_submission_changes_nothing():
     recorded, mr = Recorded(), cluster()
     mr.submit(recorded.job, "/in/*", "/out")
     recorded.change()
-    dl.mapreduce.clear_cache()
     assert finished(mr) == [counts(1)] and recorded.calls == []
 
 

@@ -495,7 +495,7 @@ def test_has_leader_ignores_removed_servers():
         (lambda raft: raft.set_timing("n0"), "node"),
         (lambda raft: raft.crash("n0").tick("n0"), "node"),
         (lambda raft: raft.compact("n0", 0), "index"),
-        (lambda raft: raft.beat("n0"), "node"),
+        (lambda raft: raft.send_heartbeats("n0"), "node"),
         (lambda raft: raft.crash("n0").campaign("n0"), "node"),
         (lambda raft: dl.Raft(["a"], manual=True).campaign("a").campaign("a"), "node"),
         (lambda raft: dl.Raft(1, read_mode="lease"), "lease_drift"),

@@ -16,7 +16,7 @@ def leader_of_three(**options):
 
 def test_a_heartbeat_holds_back_an_election_by_ticks():
     raft = leader_of_three()
-    raft.tick("n1", 2).beat("n0").settle()
+    raft.tick("n1", 2).send_heartbeats("n0").settle()
     assert raft.tick("n1", 1).state("n1")["role"] == "follower"  # 50 ms after the heartbeat
     assert raft.tick("n1", 1).state("n1")["role"] == "follower"
     assert raft.tick("n1", 1).state("n1")["role"] == "candidate"
@@ -210,9 +210,8 @@ def test_a_leader_appends_a_repeated_command_once():
         client.send("n0", ("put", "x", 1), seq=1, retry=1)
 
 
-@pytest.mark.parametrize("method", ["send_heartbeats", "beat"])
-def test_heartbeats_are_sent_under_the_new_and_the_old_name(method):
+def test_heartbeats_are_sent_on_request():
     raft = dl.Raft(3, manual=True).campaign("n0")
     raft.settle()
-    getattr(raft, method)("n0")
+    raft.send_heartbeats("n0")
     assert len(raft.pending(kind="message", label="append_entries")) == 2

@@ -54,7 +54,7 @@ def test_a_cached_result_survives_a_leader_change():
 
 
 def test_a_retry_completes_a_pending_command():
-    raft = counter(retry="10s")
+    raft = counter(timeout="10s")
     session = raft.client("ann").session()
     raft.run_until(raft.has_leader)
     raft.run_for("100ms")

@@ -110,7 +110,7 @@ def test_commands_executed_twice_are_found_with_every_machine(machine):
 
 def stale(machine, seed, **options):
     """Run a cluster in which a partitioned leader serves local reads."""
-    raft = dl.Raft(3, seed=seed, machine=machine, read_mode="local", trace="off", retry="30ms")
+    raft = dl.Raft(3, seed=seed, machine=machine, read_mode="local", trace="off", timeout="30ms")
     if isinstance(machine, str):
         options = {"reads": 0.5, "keys": None if machine == "counter" else 2}
     raft.workload(4, rate=150, until="3s", **options)

@@ -18,7 +18,7 @@ def started(system=dl.PrimaryBackup, nodes=3, **options):
 
 @pytest.mark.parametrize("system", [dl.PrimaryBackup, dl.Chain])
 def test_a_removed_server_gets_no_new_lease_when_its_heartbeats_resume(system) -> None:
-    cluster, ann, bob = started(system, reads="lease", detector=TIMEOUT, retry="1s")
+    cluster, ann, bob = started(system, reads="lease", detector=TIMEOUT, timeout="1s")
     reader = cluster.config()["serving"][0 if system is dl.PrimaryBackup else -1]
     others = [name for name in ("n0", "n1", "n2") if name != reader]
     cluster.partition([reader, "bob"], ["cfg", *others, "ann"]).run(until="1s")

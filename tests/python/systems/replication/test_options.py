@@ -21,7 +21,7 @@ def test_one_voter_appends_commits_and_compacts_in_one_step(entries):
 
 def test_client_retries_do_not_multiply_the_reads_that_a_follower_forwards():
     network = dl.Network(latency="1ms", count_kinds=True)
-    raft = dl.Raft(3, read_mode="follower", retry="30ms", network=network, seed=1).run_for("1s")
+    raft = dl.Raft(3, read_mode="follower", timeout="30ms", network=network, seed=1).run_for("1s")
     ann = raft.client("ann")
     raft.cut("ann", raft.leader).omit(raft.leader, send=1.0, kind="read_index_reply")
     read = ann.get("x")
@@ -167,7 +167,7 @@ def test_without_probes_hints_may_stay():
     ("system", "reads"), [(dl.PrimaryBackup, "confirm"), (dl.Chain, "confirm"), (dl.Chain, ("any", "confirm"))]
 )
 def test_a_read_is_confirmed_although_retries_come_within_a_round_trip(system, reads):
-    cluster = system(3, reads=reads, retry="10ms", network=dl.Network(latency="20ms"), check_invariants=True)
+    cluster = system(3, reads=reads, timeout="10ms", network=dl.Network(latency="20ms"), check_invariants=True)
     assert cluster.run_until(cluster.client("ann").get("x"), "1s")
 
 
@@ -188,9 +188,9 @@ def test_a_new_leader_of_the_service_ignores_joins_of_earlier_incarnations():
 @pytest.mark.parametrize(
     "make",
     [
-        lambda: dl.Raft(3, election_timeout=("30s", "60s"), heartbeat="5s", retry="5s"),
+        lambda: dl.Raft(3, election_timeout=("30s", "60s"), heartbeat="5s", timeout="5s"),
         lambda: dl.Dynamo(4, probe="60s", gossip=None, anti_entropy=None),
-        lambda: dl.Chain(3, retry="40s", network=dl.Network(loss=0.1)),
+        lambda: dl.Chain(3, timeout="40s", network=dl.Network(loss=0.1)),
     ],
     ids=["Raft", "Dynamo", "Chain"],
 )

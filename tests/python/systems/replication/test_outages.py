@@ -53,7 +53,7 @@ def test_an_outage_ends_with_a_later_epoch_if_clients_miss_its_own() -> None:
 
 
 @pytest.mark.parametrize("system", [dl.PrimaryBackup, dl.Chain, dl.ActiveReplication])
-@pytest.mark.parametrize("detector", [dl.Told("10ms"), dl.Timeout("100ms")])
+@pytest.mark.parametrize("detector", [dl.PerfectDetector("10ms"), dl.Timeout("100ms")])
 def test_later_events_do_not_change_an_outage(system: Any, detector: Any) -> None:
     random = np.random.default_rng(1)
     cluster, known = system(3, network=DELAY, detector=detector), []

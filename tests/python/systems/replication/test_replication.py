@@ -54,7 +54,7 @@ def links(given: Any) -> Any:
     rows += [[1] * (len(order) + 2), [client[b] for b in numbers] + [1, 0]]
     between = [[ms(it) for it in row] for row in rows]
     network = dl.Network(latency=0.0, places=range(len(rows)), between=between)
-    cluster = SCHEMES[given["scheme"]](order, network=network, retry="10s")
+    cluster = SCHEMES[given["scheme"]](order, network=network, timeout="10s")
     op = cluster.client("ann").put("x", 1)
     cluster.run_until(op)
     return {"write_ms": delays(op.latency)}
@@ -62,7 +62,7 @@ def links(given: Any) -> Any:
 
 def crash(given: Any, cut: str | None = None, **options: Any) -> Any:
     cluster = SCHEMES[given.get("scheme", "primary_backup")](
-        given["servers"], machine="counter", network=DELAY, detector=dl.Told(ms(given["notice"])), **options
+        given["servers"], machine="counter", network=DELAY, detector=dl.PerfectDetector(ms(given["notice"])), **options
     )
     op = cluster.client("ann").add(5)
     if cut is not None:
@@ -109,7 +109,7 @@ def standing(given: Any) -> Any:
 def split_brain(given: Any) -> Any:
     mutant = None if given["fencing"] else "no_fencing"
     cluster = dl.PrimaryBackup(
-        given["servers"], machine="counter", network=DELAY, retry=ms(given["retry"]), mutant=mutant
+        given["servers"], machine="counter", network=DELAY, timeout=ms(given["timeout"]), mutant=mutant
     )
     a, b = cluster.client("a"), cluster.client("b")
     cluster.cut("cfg", "b", oneway=True)
@@ -149,7 +149,7 @@ def epoch_of_ours(given: Any) -> Any:
 def throughput(given: Any) -> Any:
     times = {name: ms(it) for name, it in given["service_ms"].items()}
     service = {"*": {"request": times["first"], "forward": times["others"], "query": times["read"], "*": 0.0}}
-    options: dict[str, Any] = {"network": DELAY, "service": service, "retry": "60s"}
+    options: dict[str, Any] = {"network": DELAY, "service": service, "timeout": "60s"}
     if given["scheme"] == "any_server":
         cluster, clients = dl.Chain(given["servers"], reads="any", **options), 100
     else:
@@ -364,7 +364,7 @@ def test_requests_continue_but_failover_stops_while_the_service_is_down() -> Non
 def test_latencies_of_van_renesse_and_schneider() -> None:
     """Van Renesse and Schneider, section 4.1: 94 ms for an update of three servers, and 7 ms for a query."""
     service = {"*": {"request": "50ms", "forward": "20ms", "query": "5ms", "*": 0.0}}
-    chain = dl.Chain(3, network=DELAY, service=service, retry="10s")
+    chain = dl.Chain(3, network=DELAY, service=service, timeout="10s")
     ann = chain.client("ann")
     write = ann.put("x", 1)
     assert chain.run_until(write) and delays(write.latency) == 94
@@ -490,7 +490,7 @@ def test_a_disk_that_drops_synced_writes_loses_acknowledged_data() -> None:
         ({"nodes": 0}, "nodes"),
         ({"nodes": ["a", "a"]}, "nodes"),
         ({"nodes": ["cfg"]}, "nodes"),
-        ({"retry": 0}, "retry"),
+        ({"timeout": 0}, "timeout"),
         ({"reads": "lease", "lease": 0}, "lease"),
         ({"reads": "lease", "lease": "100ms", "detector": dl.Timeout("100ms")}, "lease"),
         ({"lease": "1ms"}, "lease"),
@@ -527,9 +527,9 @@ def test_outages_are_read_from_a_trace(kind: Any) -> None:
 
 
 def test_a_chain_without_epochs_can_have_two_heads() -> None:
-    guess = dl.Timeout("200ms", every="50ms")
+    guess = dl.Timeout("200ms", heartbeat="50ms")
     found = dl.swarm(
-        lambda seed: dl.Chain(seed=seed, arbiter=None, detector=guess), within=[], beyond=["partition"], enough=1
+        lambda seed: dl.Chain(seed=seed, arbiter=None, detector=guess), within=[], beyond=["partition"], max_failures=1
     )
     assert found.failures[0].broken == "OnePrimary"
 
@@ -608,9 +608,8 @@ def test_the_largest_flag_is_followed_by_the_largest_epoch() -> None:
     assert pair.run_for("1s").primary == "n1"
 
 
-@pytest.mark.parametrize("method", ["execute_at", "ask"])
-def test_a_client_chooses_its_server_under_the_new_and_the_old_name(method: str) -> None:
+def test_a_client_chooses_its_server() -> None:
     chain = dl.Chain(3, reads="weak", network=DELAY)
-    read = getattr(chain.client("ann"), method)("n1", ("get", "x"))
+    read = chain.client("ann").execute_at("n1", ("get", "x"))
     assert chain.run_until(read)
     assert by(read) == "n1"

@@ -33,7 +33,7 @@ def delivered(case):
     """Make the calls of a case one after another. Return the idle cluster and the calls."""
     rpc = dl.Rpc(
         "counter",
-        clients=["ann"],
+        nodes=["ann"],
         semantics=case["semantics"],
         retry=retry_of(case["retry"]),
         compute=ms(case.get("compute", 0)),
@@ -104,10 +104,10 @@ def test_segments_cases(case):
 @cases("timers")
 def test_timers_cases(case):
     trips = dl.clocks.RoundTrips()
-    timeouts = [trips.timeout(least=case["least"])]
+    timeouts = [trips.timeout(minimum=case["least"])]
     for sample in case["samples"]:
         trips = trips.measured(sample)
-        timeouts.append(trips.timeout(least=case["least"]))
+        timeouts.append(trips.timeout(minimum=case["least"]))
     assert timeouts == pytest.approx(case["rto"], abs=2e-9)
     assert (trips.smoothed, trips.variation) == pytest.approx((case["srtt"], case["rttvar"]), abs=2e-9)
 
@@ -176,7 +176,7 @@ def close_to(count, calls, expected, spread):
 def lossy(case, semantics, calls, **retry):
     network = dl.Network(latency="1ms", loss=case["loss"])
     options = {"seed": 1, "semantics": semantics, "network": network, "trace": "off"}
-    rpc = dl.Rpc("counter", clients=10, retry=dl.Retry("10ms", **retry), **options)
+    rpc = dl.Rpc("counter", nodes=10, retry=dl.Retry("10ms", **retry), **options)
     load = rpc.workload("Counter.Add", 1, limit=calls)
     rpc.run()
     return rpc, load.counts()
@@ -190,7 +190,7 @@ def hops(layers, tries):
         timeout = None
 
         def get(self):
-            return (yield self.call(f"{self.following}.get", attempt=self.timeout))
+            return (yield self.call(f"{self.following}.get", timeout=self.timeout))
 
     row = []
     for layer in range(layers):
@@ -221,7 +221,7 @@ def test_laws_cases(case):
         row, last = hops(case["layers"], case["tries"])
         rpc = dl.Rpc(row, semantics="at-most-once", retry=dl.Retry("1ms", tries=case["tries"]), latency="0.1ms")
         call = (
-            rpc.crash(last).client("ann").call("Hop0.get", attempt=0.01 * (2 * case["tries"]) ** (case["layers"] + 1))
+            rpc.crash(last).client("ann").call("Hop0.get", timeout=0.01 * (2 * case["tries"]) ** (case["layers"] + 1))
         )
         assert rpc.run_until(call, timeout="1h") and call.status == "info"
         assert requests_to(rpc, last) == case["requests_at_the_last"]

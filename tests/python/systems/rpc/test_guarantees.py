@@ -36,7 +36,7 @@ def requests(rpc):
 
 def test_hedged_request_overtakes_a_slow_first_one():
     retry = dl.Retry("1s", hedge="50ms")
-    rpc = dl.Rpc("counter", clients=["ann"], retry=retry, latency="10ms", check_invariants=True)
+    rpc = dl.Rpc("counter", nodes=["ann"], retry=retry, latency="10ms", check_invariants=True)
     rpc.script_messages("ann", "server", ["300ms"])
     call = rpc.client("ann").call("Counter.Add", 1)
     assert rpc.run_until(call)
@@ -63,7 +63,7 @@ def test_last_hedged_request_gets_a_full_timeout():
 def test_hedging_cuts_tail_latency():
     def slowest(hedge):
         network = dl.Network(latency="1ms", loss=0.05)
-        rpc = dl.Rpc("counter", clients=5, seed=3, retry=dl.Retry("200ms", hedge=hedge), network=network, trace="off")
+        rpc = dl.Rpc("counter", nodes=5, seed=3, retry=dl.Retry("200ms", hedge=hedge), network=network, trace="off")
         load = rpc.workload("Counter.Add", 1, limit=2_000)
         assert rpc.run().service_state() == 2_000
         return sorted(load.latency.values)[-40]
@@ -132,7 +132,7 @@ def test_deadline_propagates_to_nested_calls():
 
 def test_each_attempt_has_its_own_timeout():
     rpc = dl.Rpc("counter", retry=dl.Retry("100ms"), latency="10ms").crash("server")
-    call = rpc.client("ann").call("Counter.Add", 1, attempt="30ms", deadline="300ms")
+    call = rpc.client("ann").call("Counter.Add", 1, timeout="30ms", deadline="300ms")
     assert rpc.run_until(call)
     sent = [round(row["time"], 6) for row in rpc.trace.rows("send", "request")]
     assert sent == [0.0, 0.13, 0.26]  # a timeout of 30 ms, then a backoff of 100 ms
@@ -180,7 +180,7 @@ class Till(dl.Service):
     ],
 )
 def test_a_call_that_has_paid_never_fails(semantics, to_server, to_client, status):
-    rpc = dl.Rpc(Till(), clients=["ann"], semantics=semantics, latency="10ms", check_invariants=True)
+    rpc = dl.Rpc(Till(), nodes=["ann"], semantics=semantics, latency="10ms", check_invariants=True)
     rpc.script_messages("ann", "server", to_server).script_messages("server", "ann", to_client)
     call = rpc.client("ann").call("Till.pay", 7)
     assert rpc.run().service_state() == {"cash": 3} and call.status == status
@@ -190,7 +190,7 @@ def test_a_call_that_has_paid_never_fails(semantics, to_server, to_client, statu
 def test_a_call_that_has_failed_never_pays(semantics):
     """A duplicate of the failed request arrives when there is enough cash, with or without a restart."""
     for crashes in (False, True):
-        rpc = dl.Rpc(Till(), clients=["ann", "bob"], semantics=semantics, latency="10ms", check_invariants=True)
+        rpc = dl.Rpc(Till(), nodes=["ann", "bob"], semantics=semantics, latency="10ms", check_invariants=True)
         call = rpc.script_messages("ann", "server", ["twice"]).client("ann").call("Till.pay", 12)
         rpc.run_for("0.2ms")
         rpc.client("bob").call("Till.pay", -10)
@@ -202,7 +202,7 @@ def test_a_call_that_has_failed_never_pays(semantics):
 
 @pytest.mark.parametrize("semantics", ["maybe", "at-least-once", "at-most-once", "exactly-once"])
 def test_raising_method_fails_and_state_survives_a_crash_under_all_semantics(semantics):
-    rpc = dl.Rpc(Till(), clients=["ann"], semantics=semantics, latency="10ms", check_invariants=True)
+    rpc = dl.Rpc(Till(), nodes=["ann"], semantics=semantics, latency="10ms", check_invariants=True)
     pays, raises = (rpc.client("ann").call("Till.pay", it) for it in (7, 7))
     rpc.run()
     assert (pays.status, raises.status, raises.error) == ("ok", "fail", "not enough")
@@ -221,7 +221,7 @@ def test_method_slower_than_the_timeout_runs_twice_under_at_least_once():
 
 
 def test_reconnected_client_gets_the_result_of_a_running_method():
-    rpc = dl.Rpc("counter", clients=["ann"], latency="10ms", compute="10min", transport="tcp", check_invariants=True)
+    rpc = dl.Rpc("counter", nodes=["ann"], latency="10ms", compute="10min", transport="tcp", check_invariants=True)
     call = rpc.client("ann").call("Counter.Add", 1)
     rpc.run_for("1s")
     rpc.partition(["ann"], ["server"]).run_for("4min")
@@ -330,7 +330,7 @@ def test_unsupported_reply_type_is_rejected():
 
 
 def test_a_method_runs_on_when_the_connection_has_broken():
-    rpc = dl.Rpc("counter", clients=["ann"], latency="10ms", compute="10min", **GO)
+    rpc = dl.Rpc("counter", nodes=["ann"], latency="10ms", compute="10min", **GO)
     call = rpc.client("ann").call("Counter.Add", 1)
     rpc.run_for("1s")
     rpc.partition(["ann"], ["server"])
@@ -361,7 +361,7 @@ def test_a_server_that_vanishes_is_noticed_after_150_seconds():
 
 @pytest.mark.parametrize("semantics", ["maybe", "at-least-once", "at-most-once", "exactly-once"])
 def test_run_over_tcp_becomes_idle(semantics):
-    rpc = dl.Rpc("counter", clients=3, transport="tcp", semantics=semantics, latency="10ms", check_invariants=True)
+    rpc = dl.Rpc("counter", nodes=3, transport="tcp", semantics=semantics, latency="10ms", check_invariants=True)
     load = rpc.workload("Counter.Add", 1, limit=50)
     assert rpc.run().service_state() == 50 and load.counts()["ok"] == 50
     assert rpc.now < 16  # the run does not wait for the keep-alive probes of idle connections
@@ -403,7 +403,7 @@ def test_damaged_bytes_are_answered_with_an_error():
 
 @pytest.mark.parametrize("semantics", ["maybe", "at-least-once", "at-most-once", "exactly-once"])
 def test_corrupt_request_does_not_fail_its_call(semantics):
-    rpc = dl.Rpc("counter", clients=["ann"], latency="10ms", semantics=semantics, check_invariants=True)
+    rpc = dl.Rpc("counter", nodes=["ann"], latency="10ms", semantics=semantics, check_invariants=True)
     call = rpc.client("ann").call("Counter.Add", 1)
     (message,) = rpc.run(until="5ms").messages
     request = message["message"]["rpc"]["request"]
@@ -446,7 +446,7 @@ def test_both_ends_may_close_at_once():
 
 @pytest.mark.parametrize("semantics", ["at-most-once", "exactly-once"])
 def test_semantics_hold_under_model_checking(semantics):
-    rpc = dl.Rpc("counter", clients=["ann"], semantics=semantics, retry=dl.Retry("1s"))
+    rpc = dl.Rpc("counter", nodes=["ann"], semantics=semantics, retry=dl.Retry("1s"))
     rpc.client("ann").call("Counter.Add", 1)
     faults = dl.Budget(crashes=1, drops=1, duplicates=1, timeouts=1)
     found = rpc.explore(faults=faults, crashable=["server"])
@@ -454,7 +454,7 @@ def test_semantics_hold_under_model_checking(semantics):
 
 
 def test_semantics_over_tcp_hold_under_model_checking():
-    rpc = dl.Rpc("counter", clients=["ann"], semantics="at-most-once", transport="tcp", check_invariants=True)
+    rpc = dl.Rpc("counter", nodes=["ann"], semantics="at-most-once", transport="tcp", check_invariants=True)
     rpc.client("ann").call("Counter.Add", 1)
     for budget in ({"drops": 1}, {"duplicates": 1}, {"crashes": 1}):
         faults = dl.Budget(timeouts=1, **budget)  # bounds the retransmissions
@@ -468,7 +468,7 @@ def test_semantics_over_tcp_hold_under_model_checking():
 def test_model_checking_finds_each_mutant(mutant):
     semantics = "at-most-once" if mutant in ("ignore_lives", "assume_done", "assume_failed") else "exactly-once"
     retry = dl.Retry("1s", tries=2) if semantics == "at-most-once" else None
-    rpc = dl.Rpc("counter", clients=["ann"], semantics=semantics, retry=retry, mutant=mutant)
+    rpc = dl.Rpc("counter", nodes=["ann"], semantics=semantics, retry=retry, mutant=mutant)
     rpc.client("ann").call("Counter.Add", 1)
     faults = dl.Budget(crashes=1, drops=2, duplicates=1, timeouts=2)
     found = rpc.explore(faults=faults, crashable=["server"])
@@ -478,7 +478,7 @@ def test_model_checking_finds_each_mutant(mutant):
 @pytest.mark.parametrize("transport", ["datagrams", "tcp"])
 def test_monitor_started_late_reports_no_false_violation(transport):
     def counter():
-        rpc = dl.Rpc("counter", clients=["ann"], latency="10ms", transport=transport)
+        rpc = dl.Rpc("counter", nodes=["ann"], latency="10ms", transport=transport)
         return rpc, rpc.client("ann").call("Counter.Add", 1)
 
     for begun in (None, "0s", "5ms", "15ms", "31ms"):  # including a reply in flight and a new connection
@@ -528,7 +528,7 @@ def test_the_exploration_of_a_call_ends(semantics, transport):
 def test_call_to_an_unreachable_server_is_reported(semantics, transport):
     options = {"semantics": semantics, "transport": transport, "latency": "10ms"}
     for retry, trouble in itertools.product((None, dl.Retry("100ms")), ("crash", "pause", "partition")):
-        rpc = dl.Rpc("counter", clients=["ann"], retry=retry, **options)
+        rpc = dl.Rpc("counter", nodes=["ann"], retry=retry, **options)
         call = rpc.client("ann").call("Counter.Add", 1)
         later = rpc.at("5ms")
         _ = later.partition(["ann"], ["server"]) if trouble == "partition" else getattr(later, trouble)("server")
@@ -553,7 +553,7 @@ def test_blocked_nested_call_is_reported():
 
 
 def test_run_ends_with_a_server_down_if_every_call_can_end():
-    rpc = dl.Rpc("counter", clients=["ann"], latency="10ms").crash("server")
+    rpc = dl.Rpc("counter", nodes=["ann"], latency="10ms").crash("server")
     waits = rpc.client("ann").call("Counter.Add", 1, deadline="3s")
     assert rpc.run().now < 4 and waits.error == "deadline"
     cancelled = rpc.client("ann").call("Counter.Add", 1)
@@ -574,9 +574,7 @@ def test_each_mutant_violates_its_invariant_in_a_swarm(system):
 
 
 def test_no_call_runs_twice_when_clients_restart_while_methods_run():
-    found = dl.swarm(
-        lambda seed: dl.Rpc("counter", clients=3, seed=seed, compute=("0ms", "100ms")), runs=scaled(15, 40)
-    )
+    found = dl.swarm(lambda seed: dl.Rpc("counter", nodes=3, seed=seed, compute=("0ms", "100ms")), runs=scaled(15, 40))
     assert found.ok, found.failures[:1] or found
 
 
@@ -593,7 +591,7 @@ def test_semantics_hold_under_random_faults(semantics, transport):
 @pytest.mark.parametrize("semantics", ["maybe", "at-least-once", "at-most-once", "exactly-once"])
 def test_a_call_that_fails_has_no_effect_under_random_faults(semantics, transport):
     def till(seed):
-        rpc = dl.Rpc(Till(), clients=3, semantics=semantics, transport=transport, seed=seed, compute=("0ms", "20ms"))
+        rpc = dl.Rpc(Till(), nodes=3, semantics=semantics, transport=transport, seed=seed, compute=("0ms", "20ms"))
         rpc.workload("Till.pay", 7, rate=20, until="2s")
         rpc.workload("Till.pay", -5, rate=20, until="2s")
         return rpc
@@ -625,7 +623,7 @@ def test_endure_reuses_the_workload_call_of_a_custom_service():
             return self.total
 
     def till(seed):
-        rpc = dl.Rpc(Till(), clients=2, seed=seed)
+        rpc = dl.Rpc(Till(), nodes=2, seed=seed)
         rpc.workload("Till.add", 3, rate=20, until="1s")
         return rpc
 

@@ -117,7 +117,7 @@ def test_functions_outside_of_the_class_may_change_the_state_too():
             return number
 
     for method in ("order", "order_later"):
-        rpc = dl.Rpc([Shop(), Ledger()], clients=2, latency="10ms", check_invariants=True)
+        rpc = dl.Rpc([Shop(), Ledger()], nodes=2, latency="10ms", check_invariants=True)
         calls = [rpc.client(name).call(f"Shop.{method}") for name in rpc.clients]
         rpc.run()
         assert outcomes(calls) == [("ok", 1), ("ok", 2)] and rpc.service_state("shop") == {"orders": 2}
@@ -125,7 +125,7 @@ def test_functions_outside_of_the_class_may_change_the_state_too():
 
 
 def test_forwarding_methods_run_concurrently():
-    rpc = dl.Rpc([Front(), Ledger()], clients=5, latency="10ms")
+    rpc = dl.Rpc([Front(), Ledger()], nodes=5, latency="10ms")
     calls = [rpc.client(name).call("Front.note", name) for name in rpc.clients]
     rpc.run()
     assert {round(it.latency * 1000) for it in calls} == {40}
@@ -150,7 +150,7 @@ def test_services_that_call_each_other_do_not_deadlock():
     class South(Bank):
         other = "North"
 
-    rpc = dl.Rpc([North(), South()], clients=4, latency="10ms", check_invariants=True)
+    rpc = dl.Rpc([North(), South()], nodes=4, latency="10ms", check_invariants=True)
     calls = [rpc.client(f"c{it}").call(f"{('North', 'South')[it % 2]}.send", 4 + it) for it in range(4)]
     rpc.run()
     assert [it.status for it in calls] == ["ok"] * 4 and rpc.now < 1
@@ -200,7 +200,7 @@ def test_at_most_once_rejects_a_nested_call_retried_after_a_restart():
 @pytest.mark.parametrize("transport", ["datagrams", "tcp"])
 def test_every_order_is_noted_once_under_random_faults(transport):
     def orders(seed):
-        rpc = dl.Rpc([Shop(), Ledger()], clients=3, seed=seed, transport=transport, compute=("0ms", "20ms"))
+        rpc = dl.Rpc([Shop(), Ledger()], nodes=3, seed=seed, transport=transport, compute=("0ms", "20ms"))
         rpc.workload("Shop.order", rate=10, until="2s")
         return rpc
 
@@ -264,7 +264,7 @@ def test_raising_method_fails_definitely_only_if_no_service_changed(method, stat
 @pytest.mark.parametrize("how", ["cancel", "deadline"])
 def test_replies_are_evicted_after_cancellation_or_deadline(semantics, how):
     rpc = dl.Rpc(
-        [Front(), Ledger()], clients=["ann"], semantics=semantics, latency="10ms", compute={"Ledger.note": "50ms"}
+        [Front(), Ledger()], nodes=["ann"], semantics=semantics, latency="10ms", compute={"Ledger.note": "50ms"}
     )
     call = rpc.client("ann").call("Front.note", "x", deadline="40ms" if how == "deadline" else None)
     rpc.run_for("30ms")

@@ -212,17 +212,16 @@ def test_maximum_timeout_must_not_be_below_the_minimum():
     with pytest.raises(dl.ParameterError, match="max_rto: .* min_rto"):
         dl.Tcp(min_rto="10s", max_rto="1s")
     with pytest.raises(dl.ParameterError, match="most: .* min_rto"):
-        dl.Tcp(least="10s", most="1s")
+        dl.Tcp(min_rto="10s", max_rto="1s")
 
 
-def test_old_names_of_the_retransmission_options_still_work():
+def test_the_retransmission_options_change_a_run_with_an_outage():
     def run(**options):
         tcp = dl.Tcp([("connect",), ("wait", 1), ("send", 1)], [("listen",)], **options)
         tcp.at(0.5).crash("b")
         return tcp.run().fingerprint
 
-    new = run(min_rto="2s", max_rto="5s", syn_retries=1, data_retries=3)
-    assert run(least="2s", most="5s", tries=1, repeats=3) == new != run()
+    assert run(min_rto="2s", max_rto="5s", syn_retries=1, data_retries=3) != run()
 
 
 @pytest.mark.parametrize(

@@ -518,7 +518,7 @@ def test_invalid_calls_are_rejected() -> None:
         (lambda: bank.leader("g9"), "group: expected one of g0, g1"),
         (lambda: bank.versions("A"), "key"),
         (lambda: bank.transfer_leadership("g0", "ann"), "to: expected one of"),
-        (lambda: bank.hand_over("g0", "ann"), "to: expected one of"),
+        (lambda: bank.transfer_leadership("g0", "ann"), "to: expected one of"),
         (lambda: bank.fork().crash("z0.0").safe_time("g0", node="z0.0"), "node: expected a server that is up"),
         (lambda: bank.history.check("linearizable"), "linearizable"),
     ]:

@@ -145,13 +145,10 @@ def test_cristian_and_berkeley_by_worked_numbers():
     assert berkeley.status("m0") == {"role": "member", "adjusted": -1200.0}
 
 
-def test_old_names_of_delay_and_timeout_bounds_still_work():
-    new = dl.Cristian(1, max_delay="1s", min_delay="1us", seed=1).run_for("1min")
-    old = dl.Cristian(1, most_delay="1s", least_way="1us", seed=1).run_for("1min")
-    assert old.clock("c0") == new.clock("c0")
+def test_a_timeout_from_round_trips_stays_within_its_bounds():
     trips = dl.clocks.RoundTrips(["1s"])
-    assert trips.timeout(least="5s", most="9s") == trips.timeout(minimum="5s", maximum="9s") == 5.0
-    assert trips.timeout(most="2s") == trips.timeout(maximum="2s") == 2.0
+    assert trips.timeout(minimum="5s", maximum="9s") == 5.0
+    assert trips.timeout(maximum="2s") == 2.0
 
 
 def test_resync_period_is_delta_by_two_rho():
@@ -369,7 +366,7 @@ def test_invalid_arguments_are_rejected():
         (lambda: dl.MutualExclusion().workload(["n1", "n1"]), r"clients: .*none twice, got \['n1', 'n1'\]"),
         (lambda: dl.Cristian(["server"]), "nodes"),
         (lambda: dl.Cristian(max_delay=0), "max_delay"),
-        (lambda: dl.Cristian(most_delay=0), "most_delay"),
+        (lambda: dl.Cristian(max_delay=0), "max_delay"),
         (lambda: dl.Berkeley(["master"]), "nodes"),
         (lambda: dl.TrueTime(gps=0, atomic=0), "gps"),
         (lambda: dl.TrueTime(0), "nodes"),

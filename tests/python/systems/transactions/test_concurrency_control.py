@@ -81,7 +81,7 @@ def test_a_negative_transfer_cannot_overdraw_either(control, amount, left):
 
 @pytest.mark.parametrize("facade", [dl.Transactions, dl.Spanner])
 def test_aborts_are_counted_by_the_reasons_of_transactions(facade):
-    bank = facade(1, seed=1, attempts=1)
+    bank = facade(1, seed=1, tries=1)
     alice = bank.client("alice")
     ops = [alice.transaction(it) for it in ([("put", "x", "a"), ("add", "x", 1)], [("take", "y", 1)])]
     bank.run_for("2s")
@@ -168,7 +168,7 @@ def test_a_vote_for_a_wounded_transaction_violates_an_invariant():
 
 
 def test_transfers_preserve_the_total_balance(control):
-    bank = dl.Transactions(3, seed=4, check_invariants=True, **{**control, "attempts": None})
+    bank = dl.Transactions(3, seed=4, check_invariants=True, **{**control, "tries": None})
     load = bank.workload(clients=6, mix="bank", keys=dl.Zipf(8), limit=300)
     bank.run_for("60s")
     assert load.counts()["ok"] == 300
@@ -186,7 +186,7 @@ def test_a_deadlock_costs_one_transaction():
 
 
 def test_retried_transactions_eventually_commit():
-    cluster = dl.Transactions(1, control="occ", attempts=None, seed=3)
+    cluster = dl.Transactions(1, control="occ", tries=None, seed=3)
     ops = [cluster.client(f"c{i}").transaction([("add", "x", 1)]) for i in range(10)]
     assert all(cluster.run_until(op) for op in ops)
     cluster.run_for("1s")
@@ -228,7 +228,7 @@ def test_a_cluster_is_saved_loaded_and_forked(tmp_path):
         ({"policy": "none"}, "policy"),
         ({"deadlock": "pray"}, "deadlock"),
         ({"victim": "oldest"}, "victim"),
-        ({"attempts": 0}, "attempts"),
+        ({"tries": 0}, "tries"),
         ({"nodes": 0}, "nodes"),
         ({"nodes": ["tc"]}, "nodes"),
         ({"placement": {"x": "n9"}}, "placement"),
@@ -278,7 +278,7 @@ def test_only_transactional_clients_accept_multi_key_workloads():
 
 @pytest.mark.parametrize("facade", [dl.Transactions, dl.Spanner])
 def test_a_rejected_append_leaves_the_history_checkable(facade):
-    bank = facade(1, seed=1, attempts=1)
+    bank = facade(1, seed=1, tries=1)
     alice = bank.client("alice")
     ops = []
     for step in [("put", "x", 1), ("append", "x", 2), ("get", "x")]:
