@@ -23,6 +23,7 @@ from typing import Any, NamedTuple, Self, TypeVar, cast
 from .._core import encode, later_version, load_data, save_data
 from ..errors import SaveFileError
 from ._moved import stored_module
+from .migrations import upgrade
 
 __all__ = [
     "Savable",
@@ -345,7 +346,8 @@ def _opened_tuple(cls: type[Any], saved: Any) -> Any:
             opened.__dict__.update(fields)
         return opened
 
-    return _restore(cls, made, saved)
+    with _opening(saved):
+        return _restore(cls, made, saved)
 
 
 def _restore(cls: type, make: Callable[[Any], Any], saved: Any) -> Any:
@@ -354,7 +356,7 @@ def _restore(cls: type, make: Callable[[Any], Any], saved: Any) -> Any:
     if isinstance(saved, bytes) and (fields := getattr(cls, "__dataclass_fields__", getattr(cls, "_fields", ()))):
         refuse_later(cls.__name__, later_version(saved), set(parts) - {*fields, *cls.__annotations__, _ITEMS})
     try:
-        return make(parts)
+        return make(upgrade(cls.__name__, version, parts) if (version := saving_version()) else parts)
     except (AttributeError, KeyError, TypeError) as error:
         raise SaveFileError(f"this saved {cls.__name__} has parts that this version does not know: {error}") from error
 
