@@ -5,8 +5,8 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::hint::black_box;
 
-use distlab::protocols::{AnyMsg, AnyNode, echo};
-use distlab::sim::{Config, Purpose, Rng, Span, Time, TraceLevel, World};
+use distlab_protocols::{AnyMsg, AnyNode, echo};
+use distlab_sim::{Config, Purpose, Rng, Span, Time, TraceLevel, World};
 use divan::Bencher;
 use divan::counter::ItemsCount;
 

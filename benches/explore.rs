@@ -1,6 +1,6 @@
 //! Model checking of the two-phase commit specification, with one thread and with two.
-use distlab::check::explore::specs::TwoPhase;
-use distlab::check::explore::{Options, explore};
+use distlab_check::explore::specs::TwoPhase;
+use distlab_check::explore::{Options, explore};
 use divan::Bencher;
 use divan::counter::ItemsCount;
 

@@ -3,9 +3,9 @@
 //! The worlds use the union of all protocols, as the Python bindings do.
 use std::sync::Arc;
 
-use distlab::components::content::Content;
-use distlab::protocols::{AnyCall, AnyNode, gfs, map_reduce};
-use distlab::sim::{Config, DiskModel, Distribution, Fault, Network, NodeId, Time, TraceLevel, World};
+use distlab_components::content::Content;
+use distlab_protocols::{AnyCall, AnyNode, gfs, map_reduce};
+use distlab_sim::{Config, DiskModel, Distribution, Fault, Network, NodeId, Time, TraceLevel, World};
 use divan::Bencher;
 
 const MS: Time = 1_000_000;
@@ -100,7 +100,7 @@ fn clone_15_000(bencher: Bencher) {
 
 /// Returns the number of under-replicated chunks.
 fn under_replicated(world: &World<AnyNode>) -> i64 {
-    use distlab::sim::{Protocol as _, Value};
+    use distlab_sim::{Protocol as _, Value};
     let master = world.node(NodeId(0));
     let status = master.state().map(|it| it.status(master.disk())).unwrap_or_default();
     let found = status.iter().find(|it| it.0 == "lacking").map(|it| &it.1);
@@ -119,7 +119,7 @@ fn sort_of_2004(bencher: Bencher, share: u32) {
     });
 }
 
-fn sort(share: u32) -> (World<AnyNode>, distlab::sim::OpId) {
+fn sort(share: u32) -> (World<AnyNode>, distlab_sim::OpId) {
     let of = |all: u32| all * share / 1_000;
     let machines = of(1_700);
     let coordinator = NodeId(machines + 1);

@@ -3,12 +3,12 @@
 //! The worlds use the union of all protocols and the default network of the Python bindings.
 use std::sync::Arc;
 
-use distlab::components::versions::Rule;
-use distlab::protocols::dynamo::{self, Coordinator, Hints, Member, Plan, Repair, Ring};
-use distlab::protocols::swim::{self, Targets};
-use distlab::protocols::{AnyNode, raft};
-use distlab::sim::workload::{Mix, Workload};
-use distlab::sim::{self, Network, NodeId, Time, TraceLevel, World};
+use distlab_components::versions::Rule;
+use distlab_protocols::dynamo::{self, Coordinator, Hints, Member, Plan, Repair, Ring};
+use distlab_protocols::swim::{self, Targets};
+use distlab_protocols::{AnyNode, raft};
+use distlab_sim::workload::{Mix, Workload};
+use distlab_sim::{self as sim, Network, NodeId, Time, TraceLevel, World};
 use divan::Bencher;
 use divan::counter::ItemsCount;
 

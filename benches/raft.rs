@@ -1,9 +1,9 @@
 //! Raft through the whole simulator: network, disk, timers, the union of all protocols.
-use distlab::components::store::Op;
-use distlab::protocols::AnyCall;
-use distlab::protocols::AnyNode;
-use distlab::protocols::raft::{self, Call, Role, Server};
-use distlab::sim::{Config, Invariants, NodeId, OpId, Time, TraceLevel, World};
+use distlab_components::store::Op;
+use distlab_protocols::AnyCall;
+use distlab_protocols::AnyNode;
+use distlab_protocols::raft::{self, Call, Role, Server};
+use distlab_sim::{Config, Invariants, NodeId, OpId, Time, TraceLevel, World};
 use divan::Bencher;
 use divan::counter::ItemsCount;
 
@@ -128,5 +128,5 @@ fn save(bencher: Bencher) {
     let mut cluster = Cluster::new(5, Config::default());
     cluster.one_by_one(10_000);
     bencher
-        .bench_local(|| distlab::data::file::save("cluster", &distlab::data::write(&cluster.world).unwrap()));
+        .bench_local(|| distlab_data::file::save("cluster", &distlab_data::write(&cluster.world).unwrap()));
 }

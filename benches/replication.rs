@@ -3,12 +3,12 @@
 //! The worlds use the union of all protocols, as the Python bindings do.
 use std::sync::Arc;
 
-use distlab::components::store::{MachineKind, Op};
-use distlab::protocols::configuration::{self, Arbiter, Scheme, Service};
-use distlab::protocols::detector::Detector;
-use distlab::protocols::replicas::{Acks, Authority, Call, Client, Config, Node, Readers, Replicate, Server};
-use distlab::protocols::{AnyCall, AnyMsg, AnyNode, echo};
-use distlab::sim::{self, NodeId, Span, Time, TraceLevel, World};
+use distlab_components::store::{MachineKind, Op};
+use distlab_protocols::configuration::{self, Arbiter, Scheme, Service};
+use distlab_protocols::detector::Detector;
+use distlab_protocols::replicas::{Acks, Authority, Call, Client, Config, Node, Readers, Replicate, Server};
+use distlab_protocols::{AnyCall, AnyMsg, AnyNode, echo};
+use distlab_sim::{self as sim, NodeId, Span, Time, TraceLevel, World};
 use divan::Bencher;
 use divan::counter::ItemsCount;
 

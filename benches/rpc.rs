@@ -1,10 +1,10 @@
 //! Call rate of RPC through the whole simulator: client, network, server and reply cache.
 use std::sync::Arc;
 
-use distlab::protocols::AnyNode;
-use distlab::protocols::rpc::{Config, Node, Semantics, Service, Transport};
-use distlab::sim::workload::{Mix, Workload};
-use distlab::sim::{Config as Setup, NodeId, Time, Value, World};
+use distlab_protocols::AnyNode;
+use distlab_protocols::rpc::{Config, Node, Semantics, Service, Transport};
+use distlab_sim::workload::{Mix, Workload};
+use distlab_sim::{Config as Setup, NodeId, Time, Value, World};
 use divan::Bencher;
 use divan::counter::ItemsCount;
 

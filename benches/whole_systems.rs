@@ -2,9 +2,9 @@
 //!
 //! The worlds use the union of all protocols, as the Python bindings do. The baseline is `bounce` in
 //! `engine.rs`.
-use distlab::components::content::Content;
-use distlab::protocols::{AnyCall, AnyMsg, AnyNode, carrier, echo};
-use distlab::sim::{Config, DiskModel, Distribution, Network, NodeId, Time, TraceLevel, World};
+use distlab_components::content::Content;
+use distlab_protocols::{AnyCall, AnyMsg, AnyNode, carrier, echo};
+use distlab_sim::{Config, DiskModel, Distribution, Network, NodeId, Time, TraceLevel, World};
 use divan::Bencher;
 use divan::counter::ItemsCount;
 

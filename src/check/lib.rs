@@ -16,6 +16,5 @@ pub mod deliveries;
 pub mod explore;
 pub mod plans;
 pub mod races;
-#[doc(hidden)]
 pub mod scc;
 pub mod stale_chunks;

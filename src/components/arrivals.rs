@@ -17,8 +17,6 @@ const MAX_INTERVAL: u64 = 1 << 50;
 
 /// Maximum number of intervals in the window.
 pub const MAX_WINDOW: u32 = 10_000;
-#[doc(hidden)]
-pub use MAX_WINDOW as WIDEST;
 
 /// The most recent intervals between arrivals. The sums are exact, so the variance of equal intervals is 0
 /// and is never negative.

@@ -92,11 +92,6 @@ pub fn register(origin: Origin) -> bool {
     ORIGIN.set(origin).is_ok()
 }
 
-#[doc(hidden)]
-pub use self::MachineInfo as Here;
-#[doc(hidden)]
-pub use register as come_from;
-
 /// Returns the registered callbacks, or `None` if `register` has not been called.
 pub fn origin() -> Option<&'static Origin> {
     ORIGIN.get()

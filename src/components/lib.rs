@@ -13,10 +13,8 @@ pub mod json;
 pub mod locks;
 pub mod membership;
 pub mod program;
-#[doc(hidden)]
 pub mod replacement;
 pub mod retransmission;
-#[doc(hidden)]
 pub mod schedules;
 pub mod serial;
 pub mod staleness;
@@ -24,8 +22,3 @@ pub mod store;
 pub mod text;
 pub mod versions;
 pub mod volumes;
-
-/// The former name of a sorted map whose keys mostly arrive in ascending order.
-pub mod ascending {
-    pub use distlab_sim::SortedMap as Ascending;
-}

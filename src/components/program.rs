@@ -6,8 +6,6 @@
 //! that key.
 use std::sync::Arc;
 
-#[doc(hidden)]
-pub use self::KeyAccess as Need;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Access as Kind, Request, SortedMap, Value};
 
@@ -169,7 +167,6 @@ pub enum Style {
 /// The access to a key that a transaction requests.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[serde(rename = "Need")]
 pub enum KeyAccess {
     /// A read without a lock.
     Look,
@@ -374,29 +371,4 @@ fn value_after(op: &Op, current: &Value) -> Result<Value, Reason> {
 /// Formats an access as the list `[kind, key, value]` that histories use.
 fn history_access(kind: &str, key: &Arc<str>, value: Value) -> Value {
     [kind.into(), key.clone().into(), value].into_iter().collect()
-}
-
-// Former names of public methods, which forward to the current ones.
-#[doc(hidden)]
-impl Reason {
-    pub fn may_pass(self) -> bool {
-        self.is_retryable()
-    }
-}
-
-#[doc(hidden)]
-impl Run {
-    pub fn take(
-        &mut self,
-        program: &[Op],
-        style: Style,
-        value: &Value,
-        version: Version,
-    ) -> Result<(), Reason> {
-        self.supply(program, style, value, version)
-    }
-
-    pub fn again(&mut self) {
-        self.restart();
-    }
 }

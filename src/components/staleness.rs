@@ -59,8 +59,6 @@ pub struct Trials {
 
 /// The maximum number of replicas.
 pub const MAX_REPLICAS: u32 = 1_000;
-#[doc(hidden)]
-pub use MAX_REPLICAS as MOST_REPLICAS;
 
 /// The number of trials that share a random stream. It is fixed, so that results do not depend on the number
 /// of threads.

@@ -16,7 +16,6 @@ use xxhash_rust::xxh3::Xxh3;
 use zstd::bulk::Compressor;
 use zstd::zstd_safe::CParameter;
 
-#[doc(hidden)]
 pub use crate::writer::stream::Part;
 use crate::{Error, Writer};
 
@@ -72,9 +71,6 @@ pub enum OpenError {
     Damaged(String),
 }
 
-#[doc(hidden)]
-pub use {MAX_BODY_LEN as LONGEST, OpenError as Refused};
-
 /// Wraps `body` in the container format. `kind` is a single word that names the kind of object.
 ///
 /// ```
@@ -100,7 +96,6 @@ fn header_line(kind: &str) -> Vec<u8> {
 }
 
 /// The place where [`stream`] puts the compressed body until the start of the file is known.
-#[doc(hidden)]
 pub trait Spool: Sync {
     /// Takes over the next Zstandard frame.
     fn store(&self, frame: Vec<u8>) -> Part;
@@ -112,7 +107,6 @@ pub trait Spool: Sync {
 ///
 /// The checksum, the length and the name table precede the body, but depend on all of it. So the caller has to copy the
 /// spool to the file afterwards. `has_room` returns `true` if so many more bytes fit into memory.
-#[doc(hidden)]
 pub fn stream<T: Serialize + ?Sized>(
     kind: &str,
     value: &T,
@@ -188,7 +182,6 @@ pub fn open(kind: &str, bytes: &[u8]) -> Result<Vec<u8>, OpenError> {
 }
 
 /// Like [`open`], but fails unless `has_room` accepts the size of the body.
-#[doc(hidden)]
 pub fn open_within(kind: &str, bytes: &[u8], has_room: crate::HasRoom<'_>) -> Result<Vec<u8>, OpenError> {
     let damaged = || OpenError::Damaged(kind.to_owned());
     if !is_saved(bytes) {

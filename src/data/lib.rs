@@ -20,7 +20,6 @@ mod error;
 pub mod file;
 mod names;
 mod parts;
-#[doc(hidden)]
 pub mod pieces;
 pub mod positional;
 mod reader;
@@ -39,15 +38,11 @@ pub use samples::{Variant, samples, variants};
 pub use serde::de::Deserialize;
 use serde::de::DeserializeOwned;
 pub use serde::ser::Serialize;
-#[doc(hidden)]
 pub use token::put_number;
 pub use token::{Token, Tokens};
 pub use writer::{Scratch, Writer};
-#[doc(hidden)]
-pub use {NameTable as Known, Scratch as Desk, Selection as Parts, read_from as take, side_table as aside};
 
 /// Returns `true`, as the default of a saved flag.
-#[doc(hidden)]
 pub fn yes() -> bool {
     true
 }
@@ -93,11 +88,9 @@ pub fn read_known<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, bool), Error>
 }
 
 /// A function that returns `true` if so many more bytes fit into memory.
-#[doc(hidden)]
 pub type HasRoom<'a> = &'a mut dyn FnMut(usize) -> bool;
 
 /// Like [`read_known`], but regularly asks `has_room` for the memory that it may need next, and fails without it.
-#[doc(hidden)]
 pub fn read_within<T: DeserializeOwned>(bytes: &[u8], has_room: HasRoom<'_>) -> Result<(T, bool), Error> {
     let (names, body) = NameTable::read(bytes)?;
     let mut body = source::Body::new(Tokens::new(body, &names));

@@ -13,8 +13,6 @@
 //! });
 //! assert_eq!(kept.as_deref(), Some(&7));
 //! ```
-#[doc(hidden)]
-pub use self::ErasedValue as Kept;
 use std::any::Any;
 use std::cell::RefCell;
 use std::sync::Arc;

@@ -72,9 +72,6 @@ pub enum Item<'a> {
     Foreign,
 }
 
-#[doc(hidden)]
-pub use {Expected as Wanted, Item as Given};
-
 /// The sharing status of the next value.
 #[derive(Clone, Copy, Debug)]
 pub enum Shared {

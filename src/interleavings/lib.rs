@@ -20,11 +20,7 @@ mod simplify;
 mod tests;
 mod walk;
 
-#[doc(hidden)]
-pub use self::FindingLists as Shown;
 pub use findings::{FindingLists, Findings, Outcome};
-#[doc(hidden)]
-pub use sample::Scheduler as Lots;
 pub use sample::{Sampled, Scheduler, sample};
 pub use search::{Explored, Failure, explore};
 pub use simplify::simplify;

@@ -6,7 +6,7 @@ use distlab_sim::{Fingerprint, SortedMap};
 use super::findings::{Findings, Outcome};
 use super::sample::Scheduler;
 use super::schedule::Schedule;
-use distlab_check::explore::WalkRng as Rng;
+use distlab_check::explore::Rng;
 
 /// Number of steps after which a walk is first checked for a hang. The interval then grows by a factor of 4.
 const FIRST_CHECK: u64 = 256;

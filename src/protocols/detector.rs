@@ -36,8 +36,6 @@
 //! ```
 use std::collections::VecDeque;
 
-#[doc(hidden)]
-pub use self::PeerStatus as Standing;
 use distlab_components::arrivals::Arrivals;
 use distlab_components::configuration::Member;
 use distlab_data::{Deserialize, Serialize};
@@ -185,7 +183,6 @@ pub struct Node {
 
 /// The heartbeat history of one watched node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Rhythm")]
 struct BeatHistory {
     /// Local time at which the last heartbeat arrived.
     last: Option<Reading>,
@@ -452,27 +449,5 @@ impl Protocol for Node {
     }
     fn watches(&self) -> bool {
         self.detector.distinguishes_incarnations()
-    }
-}
-
-// Former names of public methods, which forward to the current ones.
-#[doc(hidden)]
-impl Phi {
-    pub fn patience(&self, arrivals: &Arrivals) -> Time {
-        self.timeout(arrivals)
-    }
-}
-
-#[doc(hidden)]
-impl Detector {
-    pub fn tells_lives_apart(&self) -> bool {
-        self.distinguishes_incarnations()
-    }
-}
-
-#[doc(hidden)]
-impl Node {
-    pub fn is_told(&self) -> bool {
-        self.is_perfect()
     }
 }

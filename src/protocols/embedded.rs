@@ -13,10 +13,10 @@ use super::{CompactCall, CompactReply, load_balancer};
 
 /// A call with a [body](distlab_sim::joining::Carriers), which only the requests of pools have. It needs no
 /// allocation, because a system keeps one for each tier and request.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Relayed {
     key: Option<Arc<str>>,
+    /// The body.
     pub body: Value,
 }
 
@@ -128,12 +128,16 @@ macro_rules! embedded {
             $($Variant(held_reply::$Variant)),* }
 
         /// A protocol whose nodes may be an [`AnyNode`].
-        #[doc(hidden)]
         pub trait Embedder: Protocol {
+            /// Selects the disk of the embedded node.
             fn disk(disk: &mut Self::Disk) -> &mut AnyDisk;
+            /// Wraps a message.
             fn msg(msg: AnyMsg) -> Self::Msg;
+            /// Wraps a timer.
             fn timer(timer: AnyTimer) -> Self::Timer;
+            /// Wraps a reply.
             fn reply(reply: CompactReply) -> Self::Reply;
+            /// Wraps a write.
             fn write(write: AnyWrite) -> <Self::Disk as Storage>::Write;
         }
 
@@ -150,16 +154,17 @@ macro_rules! embedded {
             })*
         }
 
-        #[doc(hidden)]
         impl AnyNode {
-            // A match of a pair would copy the input.
+            /// Handles a message in the context of an embedder.
             pub fn on_message_in<P: Embedder>(&mut self, cx: &mut Cx<'_, P>, from: NodeId, msg: AnyMsg) {
+                // A match of a pair would copy the input.
                 match self { $(Self::$Variant(node) => if let AnyMsg::$Variant(msg) = msg {
                     return cx.lift_with(
                         |disk| disk::$module(P::disk(disk)), embed::$module(), |cx| node.on_message(cx, from, msg));
                 })* }
                 cx.note("foreign message", 0);
             }
+            /// Handles a timer in the context of an embedder.
             pub fn on_timer_in<P: Embedder>(&mut self, cx: &mut Cx<'_, P>, timer: AnyTimer) {
                 match self { $(Self::$Variant(node) => if let AnyTimer::$Variant(timer) = timer {
                     return cx.lift_with(
@@ -167,6 +172,7 @@ macro_rules! embedded {
                 })* }
                 cx.note("foreign timer", 0);
             }
+            /// Handles a request in the context of an embedder.
             pub fn on_call_in<P: Embedder>(&mut self, cx: &mut Cx<'_, P>, op: OpId, call: CompactCall) {
                 match self { $(Self::$Variant(node) => if let CompactCall::$Variant(call) = call {
                     return cx.lift_with(
@@ -177,12 +183,14 @@ macro_rules! embedded {
                 })* }
                 cx.reply(op, P::reply(CompactReply::Foreign));
             }
+            /// Handles the result of a call to another part in the context of an embedder.
             pub fn on_result_in<P: Embedder>(&mut self, cx: &mut Cx<'_, P>, result: distlab_sim::joining::CallResult) {
                 match self {
                     $(Self::$Variant(node) => cx.lift_with(
                         |disk| disk::$module(P::disk(disk)), embed::$module(), |cx| node.on_result(cx, result)),)*
                 }
             }
+            /// Returns `true` if `call` is a request of this node's protocol.
             pub fn accepts_compact(&self, call: &CompactCall) -> bool {
                 match (self, call) {
                     $((Self::$Variant(node), CompactCall::$Variant(call)) => node.accepts_call(call),)*

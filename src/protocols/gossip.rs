@@ -50,7 +50,7 @@ pub enum Style {
 
 /// The rule by which a node loses interest in a rumor, and stops spreading it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Boredom", rename_all = "snake_case")]
+#[serde(rename_all = "snake_case")]
 pub enum StopRule {
     /// After this many consecutive unnecessary contacts, that is, contacts with peers that already had the
     /// rumor.
@@ -58,9 +58,6 @@ pub enum StopRule {
     /// With probability 1/k at each unnecessary contact, where k is this value.
     Coin(u32),
 }
-
-#[doc(hidden)]
-pub use StopRule as Boredom;
 
 /// The gossip state of one node.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

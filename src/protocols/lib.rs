@@ -21,7 +21,6 @@ const _: () = assert!(size_of::<AnyMsg>() <= 64, "messages are moved by value: s
 
 pub use distlab_components::foreign;
 pub use embedded::Relayed;
-#[doc(hidden)]
 pub use load_balancer::{
     balancer::routing::{PoolRouting, PoolServer},
     plain::PlainPool,

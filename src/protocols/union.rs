@@ -240,12 +240,6 @@ macro_rules! protocols {
             fn calls_out(&self) -> bool {
                 match self { $(Self::$Variant(node) => node.calls_out(),)* }
             }
-            fn says(&self, msg: &AnyMsg) -> bool {
-                self.accepts_message(msg)
-            }
-            fn is_asked(&self, call: &AnyCall) -> bool {
-                self.accepts_call(call)
-            }
             fn accepts_message(&self, msg: &AnyMsg) -> bool {
                 match (self, msg) {
                     $((Self::$Variant(node), AnyMsg::$Variant(msg)) => node.accepts_message(msg),)*

@@ -29,7 +29,6 @@ mod interface;
 mod invalid;
 mod machine;
 mod network;
-mod old_names;
 #[doc(hidden)]
 pub mod parallel;
 mod random;
@@ -102,14 +101,4 @@ pub use {
     recorders::waits::{Wait, Waiter, Waits},
     values::bytes::BytesVisitor,
     world::{Activity, BusyTime, Content, TimerKind, WorldPart, size_of_message},
-};
-
-// Former names, kept for compatibility.
-#[doc(hidden)]
-pub use self::HeldOutput as Held;
-#[doc(hidden)]
-pub use {
-    EventPositions as Moments, FaultKind as Strike, Ghost as Aside, LieKind as How, NO_NODE as NOBODY,
-    NodeSnapshot as NodeMoment, ScriptedFate as Foretold, TimeEstimate as Believed, WorldSnapshot as Moment,
-    make_mut as own,
 };

@@ -1,9 +1,9 @@
 //! Tests of distributed mutual exclusion: safety, liveness and message counts.
 
-use distlab::protocols::mutual_exclusion::{Algorithm, Call, Config, Mutant, Node, Phase, Reply};
-use distlab::sim::{
-    self, Distribution, Error, Fault, Invariants, Network, NodeId, OpId, Protocol as _, Purpose, Rng, Time,
-    World,
+use distlab_protocols::mutual_exclusion::{Algorithm, Call, Config, Mutant, Node, Phase, Reply};
+use distlab_sim::{
+    self as sim, Distribution, Error, Fault, Invariants, Network, NodeId, OpId, Protocol as _, Purpose, Rng,
+    Time, World,
 };
 
 use crate::shared::each_seed;

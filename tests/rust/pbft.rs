@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
-use distlab::components::store::{Answer, MachineKind, Op};
-use distlab::protocols::pbft::{Call, Client, Config, Node, Replica, Reply};
-use distlab::sim::{
-    self, Distribution, Fault, Invariants, Network, NodeId, Probability, Rng, Span, Time, Value, World,
+use distlab_components::store::{Answer, MachineKind, Op};
+use distlab_protocols::pbft::{Call, Client, Config, Node, Replica, Reply};
+use distlab_sim::{
+    self as sim, Distribution, Fault, Invariants, Network, NodeId, Probability, Rng, Span, Time, Value, World,
 };
 
 use crate::shared::lists::{Observation, check_list};

@@ -5,10 +5,10 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use distlab::check::causality::{Causality, Columns};
-use distlab::protocols::snapshot::{Algorithm, Global, Id, Msg, Recorded, Snapshot};
-use distlab::protocols::{bank, raft};
-use distlab::sim::{
+use distlab_check::causality::{Causality, Columns};
+use distlab_protocols::snapshot::{Algorithm, Global, Id, Msg, Recorded, Snapshot};
+use distlab_protocols::{bank, raft};
+use distlab_sim::{
     Config, DiskModel, Distribution, Invariants, Network, NodeId, Protocol, Row, RowKind, Time, TraceLevel,
     World, workload::Workload,
 };
@@ -251,7 +251,7 @@ fn message_loss_breaks_both_algorithms() {
             let mut world = bank(seed, 3, true);
             world.run_until(3_000_000).unwrap();
             let lost = world.pending().iter().find_map(|it| match it.kind {
-                distlab::sim::PendingKind::Message(..) => Some(it.id),
+                distlab_sim::PendingKind::Message(..) => Some(it.id),
                 _ => None,
             });
             let Some(lost) = lost else { continue };
@@ -291,9 +291,9 @@ fn only_the_message_that_crosses_the_cut_is_recorded() {
         world.deliver(world.pending_call(op).unwrap()).unwrap();
     };
     let next = |world: &World<Snapshot<bank::Node>>, from: NodeId, to: NodeId| {
-        let matches = |it: &distlab::sim::Pending<'_, _>| {
+        let matches = |it: &distlab_sim::Pending<'_, _>| {
             it.node == Some(to)
-                && matches!(it.kind, distlab::sim::PendingKind::Message(sender, _) if sender == from)
+                && matches!(it.kind, distlab_sim::PendingKind::Message(sender, _) if sender == from)
         };
         world.pending().iter().find(|it| matches(it)).unwrap().id
     };

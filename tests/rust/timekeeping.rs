@@ -3,9 +3,9 @@
 
 use std::cell::Cell;
 
-use distlab::components::clocks::Discipline;
-use distlab::protocols::{berkeley, cristian, ntp};
-use distlab::sim::{
+use distlab_components::clocks::Discipline;
+use distlab_protocols::{berkeley, cristian, ntp};
+use distlab_sim::{
     Config, Distribution, Error, Fault, Invariants, Network, NodeId, Places, Probability, Protocol, Purpose,
     Rng, Span, Time, World,
 };

@@ -1,9 +1,9 @@
 //! Tests of TrueTime: the uncertainty interval, the rejection of faulty masters, and commit wait.
 
-use distlab::protocols::truetime::{Call, Config, Kind, Mutant, Node, Reply};
-use distlab::sim::{
-    self, Distribution, Error, Fault, Invariants, Network, NodeId, OpId, Protocol, Purpose, Rng, Span, Time,
-    World,
+use distlab_protocols::truetime::{Call, Config, Kind, Mutant, Node, Reply};
+use distlab_sim::{
+    self as sim, Distribution, Error, Fault, Invariants, Network, NodeId, OpId, Protocol, Purpose, Rng, Span,
+    Time, World,
 };
 
 use crate::shared::each_seed;

@@ -1,6 +1,6 @@
 //! Tests of the simulator, using a minimal protocol.
 
-use distlab::sim::{
+use distlab_sim::{
     Broken, Config, Cx, DiskModel, Distribution, Error, Fault, Invariants, Limits, Monitor, Network, NodeId,
     OpId, Outcome, PendingKind, Plan, Probability, Protocol, RowKind, Span, Step, Time, TraceLevel, View,
     Weather, Whole, World, trials,

@@ -12,7 +12,6 @@
 
 mod cut;
 mod layout;
-mod old_names;
 mod path;
 mod vectors;
 

@@ -12,12 +12,6 @@ use super::{
     views,
 };
 
-#[doc(hidden)]
-pub use self::{
-    CheckOutcome as Judgement, applicable_models as ladder, check as judge,
-    check_and_shrink as judge_and_shrink,
-};
-
 /// The type of the objects on which a history operates.
 pub enum Objects<'a> {
     /// One of the built-in specifications.

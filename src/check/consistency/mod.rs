@@ -28,7 +28,6 @@ pub mod eventual;
 pub mod history;
 pub mod linearizable;
 pub mod model;
-mod old_names;
 mod reads_from;
 pub mod release;
 mod rounds;
@@ -42,8 +41,6 @@ pub mod verdict;
 pub mod views;
 
 pub use budget::Budget;
-#[doc(hidden)]
-pub use checker as judge;
 pub use criterion::Criterion;
 pub use error::Error;
 pub use history::History;

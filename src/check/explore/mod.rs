@@ -29,14 +29,13 @@ mod visited;
 pub(crate) mod walks;
 pub mod world;
 
-#[doc(hidden)]
-pub use self::walks::Rng as WalkRng;
 use breadth::Batch;
 use config::Config;
 pub use model::{Claim, Model, Property};
 pub use options::{Limits, Options, Strategy};
 use poller::{Poller, SharedProgress};
 pub use report::{Counterexample, Failed, Graph, Level, Outcome, Progress, Report, Stopped};
+pub use walks::Rng;
 
 /// Checks the properties of `model` in its reachable states.
 ///

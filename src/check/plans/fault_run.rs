@@ -13,7 +13,6 @@ use crate::plans::episodes::{Episode, episodes};
 /// The criteria that a run must meet after its faults, in addition to its invariants.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[serde(rename = "Terms")]
 pub struct RecoveryCriteria {
     /// The time at which all remaining faults are repaired, in nanoseconds.
     pub healed: Time,
@@ -36,7 +35,6 @@ pub struct RecoveryCriteria {
 /// another, or than zero.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[serde(rename = "Amid")]
 pub struct Situation {
     /// The description of the situation in coverage reports.
     pub words: String,

@@ -7,7 +7,6 @@
 mod episodes;
 mod fault_run;
 mod limits;
-mod old_names;
 mod shrink;
 mod weaker;
 
@@ -15,11 +14,6 @@ use distlab_sim::{Fault, Time};
 pub use episodes::{Episode, ends, episodes};
 pub use fault_run::{FaultRun, RecoveryCriteria, RecoveryFailure, Situation};
 pub use shrink::{Effort, Shrunk, shrink, shrink_in_groups};
-#[doc(hidden)]
-pub use {
-    Episode as Strike, FaultRun as Ordeal, RecoveryCriteria as Terms, RecoveryFailure as Broken,
-    Shrunk as Smallest, Situation as Amid, episodes::episodes as strikes, shrink::shrink as smallest,
-};
 
 /// A fault plan: faults with their times in nanoseconds, ordered by time.
 pub type Plan = Vec<(Time, Fault)>;

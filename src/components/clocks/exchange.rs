@@ -46,14 +46,12 @@ impl Exchange {
     }
 
     /// Returns the estimate of the server's clock at T4.
-    #[doc(hidden)]
     pub fn server_time(&self) -> i64 {
         self.returned.saturating_add(self.offset())
     }
 
     /// Returns twice the largest error of the offset, if no message takes less than `min_delay` (Cristian
     /// 1989). Doubling keeps it an integer.
-    #[doc(hidden)]
     pub fn twice_error_bound(&self, min_delay: u64) -> u64 {
         u64::try_from(self.delay()).unwrap_or(0).saturating_sub(min_delay.saturating_mul(2))
     }

@@ -37,7 +37,6 @@ pub struct Progress {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Seen")]
 struct ClockSample {
     incarnation: u32,
     reading: i64,

@@ -13,26 +13,20 @@ mod hybrid;
 mod interval;
 mod invariants;
 mod lamport;
-mod old_names;
 mod round_trips;
 mod software;
 mod vector;
 
 pub use agreement::{marzullo, truechimers};
-#[doc(hidden)]
 pub use average::{ClockGroup, largest_groups};
 use distlab_data::{Deserialize, Serialize};
-#[doc(hidden)]
 pub use drift::{drifted_reading, max_drift, resync_period};
 pub use exchange::Exchange;
-#[doc(hidden)]
 pub use exchange::{round_trip_delay, twice_offset};
 pub use hybrid::Hybrid;
 pub use interval::Interval;
-#[doc(hidden)]
 pub use interval::{ends_around, width};
 pub use invariants::{Progress, within_bound};
-#[doc(hidden)]
 pub use lamport::Increment;
 pub use lamport::{Lamport, Rule, possible_relations};
 pub use round_trips::RoundTrips;

@@ -60,7 +60,6 @@ impl Software {
 
     /// Returns the hardware reading when the target was set, the correction and the amount left to slew at that
     /// reading, and the slew rate in parts per billion.
-    #[doc(hidden)]
     #[inline]
     pub fn parameters(&self) -> [i64; 4] {
         [self.since, self.ahead, self.left, self.slew_ppb.into()]

@@ -76,7 +76,6 @@ impl Collecting {
 /// A node's record of the outcome of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[serde(rename = "Settled")]
 pub enum RecordedOutcome {
     /// The transaction committed.
     Committed {

@@ -8,8 +8,6 @@ mod work;
 use std::fmt;
 use std::sync::Arc;
 
-#[doc(hidden)]
-pub use self::RecordedOutcome as Settled;
 pub use describe::{compose, describe};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::NodeId;

@@ -32,10 +32,6 @@ use tree::{Run, Source, Tree};
 
 /// Maximum length of a content, in bytes.
 pub const MAX_LEN: u64 = 1 << 62;
-#[doc(hidden)]
-pub use self::ByteOwner as Keeper;
-#[doc(hidden)]
-pub use MAX_LEN as MOST;
 
 /// A byte string that is cheap to clone, slice and concatenate.
 ///

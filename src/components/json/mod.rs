@@ -20,8 +20,6 @@ use std::sync::Arc;
 
 pub use compact::{read_size, read_text, write_size, write_text};
 pub use read::DecodeError;
-#[doc(hidden)]
-pub use read::DecodeError as Damaged;
 pub use write::{write_int, write_string};
 
 /// A JSON value. Floats are stored as their bits, so that values can be ordered and hashed exactly.

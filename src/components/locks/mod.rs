@@ -11,7 +11,6 @@
 //!   victims.
 //!
 //! The owner of a lock is a transaction. Owners are ordered by age: the smaller owner is the older one.
-mod old_names;
 mod table;
 mod waits;
 

@@ -12,7 +12,6 @@
 //! | `change.rs` | transitions between configurations, and the reasons to refuse one |
 mod change;
 pub mod quorum;
-#[doc(hidden)]
 pub mod votes;
 
 use std::fmt::{self, Display};

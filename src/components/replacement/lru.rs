@@ -44,7 +44,6 @@ pub struct Lru<P: PageMap> {
 
 impl<P: PageMap> Lru<P> {
     /// Creates `frames` empty frames.
-    #[doc(hidden)]
     pub fn new(frames: usize) -> Self {
         let mut new =
             Self { frames, resident: 0, map: P::new(), log: Vec::new(), bits: Vec::new(), first: 0, end: 0 };

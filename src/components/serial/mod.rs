@@ -14,7 +14,6 @@
 //! let verdict = validate(&batch, Policy::All);
 //! assert_eq!(verdict.order, [3, 0, 2, 1]); // T4, T1, T3, T2
 //! ```
-mod old_names;
 mod timestamps;
 
 use std::sync::Arc;

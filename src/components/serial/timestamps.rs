@@ -59,7 +59,6 @@ pub fn one_by_one(batch: &[Footprint], timestamps: &[u64]) -> Vec<(bool, bool)> 
 ///
 /// Unlike [`one_by_one`], it aborts the readers of a version whose writer aborts, and the second writer of a
 /// version.
-#[doc(hidden)]
 pub fn commits_in_order(batch: &[Footprint]) -> Vec<usize> {
     let created: BTreeSet<&(Arc<str>, u64)> = batch.iter().flat_map(|footprint| &footprint.writes).collect();
     // For each key, the latest version that a committed transaction has written, and has read or written.

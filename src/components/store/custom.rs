@@ -50,11 +50,6 @@ pub fn set_factory(factory: Factory) -> bool {
     FACTORY.set(factory).is_ok()
 }
 
-#[doc(hidden)]
-pub use self::NewMachine as Made;
-#[doc(hidden)]
-pub use {Factory as Origin, set_factory as come_from};
-
 /// An instance of a user-defined state machine. It is compared and serialized as its kind and its state with
 /// aliases. Clones are copy-on-write.
 #[derive(Clone)]

@@ -147,12 +147,8 @@ pub struct Trashed {
     file: File,
 }
 
-#[doc(hidden)]
-pub use ChunkMeta as Known;
-
 /// The persistent metadata of a chunk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Known")]
 pub struct ChunkMeta {
     /// The latest version that may have been sent to a chunkserver.
     pub tried: u32,

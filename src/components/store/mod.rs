@@ -118,12 +118,7 @@ machines! {
     List(Lists),
 }
 
-impl Machine {
-    /// Applies `op` like [`apply`](Self::apply), and stores the result in `answer`.
-    pub fn apply_into(&mut self, op: &Op, answer: &mut Answer) {
-        *answer = self.apply(op);
-    }
-}
+impl Machine {}
 
 impl Default for Machine {
     fn default() -> Self {

@@ -36,8 +36,6 @@ mod clock;
 mod dots;
 mod list;
 mod merge;
-mod old_names;
-#[doc(hidden)]
 pub mod replaced;
 mod seen;
 mod siblings;
@@ -47,8 +45,6 @@ mod trie;
 
 use std::sync::Arc;
 
-#[doc(hidden)]
-pub use self::DotSet as Seen;
 pub use clock::{Clock, Entry};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, Reading, Value};
@@ -129,10 +125,6 @@ impl Version {
     fn may_drop(&self, other: &Self) -> bool {
         !matches!(self.stamp, Stamp::Seen) || self.seen.has(other.dot)
     }
-
-    /// Does nothing. Kept so that existing callers compile.
-    #[doc(hidden)]
-    pub fn prefetch(self: &Arc<Self>) {}
 
     /// Returns the ID that identifies the write on all nodes: its request ID if it has one, otherwise its
     /// dot.

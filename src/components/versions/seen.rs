@@ -23,7 +23,6 @@ const MAX_RUNS: usize = 64;
 /// storage. The set is compared, printed and serialized as its list of runs.
 #[derive(Clone, Default, Deserialize)]
 #[serde(try_from = "Saved")]
-#[serde(rename = "Seen")]
 pub struct DotSet {
     /// The runs that are not in `tail`, or `None` if there are none.
     older: Option<Arc<[Run]>>,
@@ -79,7 +78,6 @@ impl Tail {
 
 /// The serialized form of a [`DotSet`].
 #[derive(Deserialize)]
-#[serde(rename = "Seen")]
 struct Saved(Vec<Run>);
 
 impl TryFrom<Saved> for DotSet {
@@ -188,10 +186,6 @@ impl DotSet {
     fn older(&self) -> &[Run] {
         self.older.as_deref().unwrap_or_default()
     }
-
-    /// Does nothing. Kept so that existing callers compile.
-    #[doc(hidden)]
-    pub fn prefetch(&self) {}
 
     /// Returns the runs, sorted by actor and count.
     pub fn runs(&self) -> Cow<'_, [Run]> {

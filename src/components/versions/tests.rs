@@ -191,7 +191,6 @@ fn different_sets_have_different_hashes() {
 #[test]
 fn deserialization_accepts_unsorted_runs_and_rejects_invalid_ones() {
     #[derive(Serialize)]
-    #[serde(rename = "Seen")]
     struct RawRuns(Vec<Run>);
     let read = |runs: &[(u32, u32, u32)]| {
         let run = |&(node, first, last)| Run { actor: Actor::new(NodeId(node)), first, last };

@@ -96,7 +96,6 @@ pub struct Scratch {
 
 impl Scratch {
     /// Makes the serialization of a large value fail unless `has_room` accepts the bytes that it needs.
-    #[doc(hidden)]
     pub fn limit_memory(&mut self, has_room: fn(usize) -> bool) {
         self.has_room = Some(has_room);
     }

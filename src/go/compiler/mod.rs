@@ -62,9 +62,6 @@ mod types;
 mod value;
 
 pub use diagnostic::Diagnostic;
-// Earlier names of public items, kept so that existing code compiles.
-#[doc(hidden)]
-pub use {Compiled as Made, Diagnostic as Problem, MAX_SOURCE_BYTES as LONGEST};
 
 use self::compile::Dialect;
 use crate::runtime::Program;

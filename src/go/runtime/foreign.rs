@@ -23,7 +23,6 @@ use super::word::{NIL, Word, is_reference, small};
 
 /// A value of the host language.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(rename = "Given")]
 pub enum HostValue {
     /// Python's `None`.
     #[default]

@@ -14,7 +14,6 @@ use super::run::{End, Processor, Run, State};
 
 /// The current status of a goroutine, as in a goroutine dump.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "Waiting")]
 pub struct GoroutineInfo {
     /// The goroutine's number.
     pub goroutine: u32,

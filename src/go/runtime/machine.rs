@@ -100,7 +100,6 @@ pub(super) struct Machine {
 
 /// The creation site of a goroutine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "Birth")]
 pub struct CreationSite {
     /// The number of the goroutine that started it; 0 if there is none.
     pub parent: u32,
@@ -122,7 +121,6 @@ pub(super) enum Mode {
 
 /// The source of nondeterministic choices, such as among ready `select` cases.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(rename = "Chance")]
 pub(super) enum ChoiceSource {
     /// A random number generator.
     Drawn(Rng),

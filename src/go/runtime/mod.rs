@@ -58,7 +58,6 @@ mod machine;
 mod map_order;
 mod memory;
 mod native;
-mod old_names;
 mod omission;
 mod output;
 mod panics;
@@ -83,8 +82,6 @@ mod timer;
 mod word;
 mod zone;
 
-#[doc(hidden)]
-pub use self::CreationSite as Birth;
 pub use deadlock::{Deadlock, Leak, Member};
 pub use execute::MAX_PROCESSORS;
 pub use foreign::{
@@ -97,8 +94,6 @@ pub use instr::{Atomic, Binary, Instr, NO_REG, Reg, Texts, Unary};
 pub use lookahead::Future;
 pub use machine::CreationSite;
 pub use native::Native;
-#[doc(hidden)]
-pub use old_names::*;
 pub use omission::Omission;
 pub use output::{Output, Printed};
 pub use program::{
@@ -110,7 +105,5 @@ pub use reduction::Reduction;
 pub use replay::{ReplayError, StepDescription};
 pub use run::{Costs, End, Error, Order, Pause, Run, Settings};
 pub use state::{Found, State, Step};
-#[doc(hidden)]
-pub use timeline::RunInterval as Turn;
 pub use timeline::{RunInterval, Slice, StopReason, Timeline};
 pub use word::{MAX_SMALL_INT, Word};

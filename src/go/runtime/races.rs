@@ -98,7 +98,7 @@ pub struct Shadow {
 
 /// The kind of a memory access.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Manner", rename_all = "snake_case")]
+#[serde(rename_all = "snake_case")]
 pub enum AccessKind {
     /// A read.
     Read,

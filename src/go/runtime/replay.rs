@@ -13,7 +13,6 @@ use super::word::{NIL, object, reference};
 
 /// A readable description of a step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "Told")]
 pub struct StepDescription {
     /// The number of the goroutine; 0 if the step fires a timer.
     pub goroutine: u32,

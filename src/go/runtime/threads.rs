@@ -11,8 +11,6 @@
 //! Silberschatz, Galvin and Gagne, *Operating System Concepts*, and Stallings, *Operating Systems*.
 use std::collections::VecDeque;
 
-#[doc(hidden)]
-pub use self::CpuBurst as Turn;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Invalid, SortedMap, SortedSet, Time};
 
@@ -90,7 +88,6 @@ pub struct Plan {
 
 /// A CPU burst, or one time slice of it, that ran on a core.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "Turn")]
 pub struct CpuBurst {
     /// The index of the task.
     pub task: u32,

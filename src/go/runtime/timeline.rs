@@ -4,7 +4,6 @@ use distlab_sim::Time;
 
 /// A turn: an interval in which one goroutine ran on one processor without interruption.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename = "Turn")]
 pub struct RunInterval {
     /// The index of the processor, starting at 0.
     pub processor: u32,
@@ -29,7 +28,7 @@ pub struct RunInterval {
 
 /// The reason why a goroutine stopped running on its processor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Why", rename_all = "snake_case")]
+#[serde(rename_all = "snake_case")]
 pub enum StopReason {
     /// The goroutine is still running.
     Runs,

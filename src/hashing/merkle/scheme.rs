@@ -277,9 +277,6 @@ impl Scheme {
     }
 }
 
-#[doc(hidden)]
-pub use self::MAX_HASH_BYTES as WIDEST;
-
 #[cfg(test)]
 mod tests {
     use super::*;

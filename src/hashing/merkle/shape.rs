@@ -240,9 +240,6 @@ fn part(offset: u128, end: u128, depth: u32) -> u32 {
     }
 }
 
-#[doc(hidden)]
-pub use self::MAX_DEPTH as DEEPEST;
-
 #[cfg(test)]
 mod tests {
     use super::*;

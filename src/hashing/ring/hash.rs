@@ -197,11 +197,6 @@ fn first_16(digest: &[u8]) -> u128 {
     digest.iter().take(16).fold(0, |number, byte| number << 8 | u128::from(*byte))
 }
 
-/// Returns the XXH3 hash of the eight little-endian bytes of an integer.
-pub fn xxh3_of_8(int: u64) -> u64 {
-    Xxh3::narrow_int(int)
-}
-
 /// The integer type of a left-aligned hash: `u64`, or `u128` for rings wider than 64 bits.
 pub trait Word: Copy + Ord + Send + Sync + fmt::Debug + 'static {
     /// Width of the word in bits.
@@ -290,7 +285,7 @@ mod tests {
     fn integer_hash_equals_xxh3_of_its_bytes() {
         for i in 0..10_000u64 {
             let int = i.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ i;
-            assert_eq!(xxh3_of_8(int), xxh3_64(&int.to_le_bytes()), "{int}");
+            assert_eq!(Xxh3::narrow_int(int), xxh3_64(&int.to_le_bytes()), "{int}");
         }
     }
 

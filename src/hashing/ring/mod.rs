@@ -18,9 +18,7 @@
 //! transfers after a ring changes.
 pub mod alphabet;
 pub mod bounded;
-#[doc(hidden)]
 pub mod chord;
-#[doc(hidden)]
 pub mod given;
 pub mod hash;
 pub mod hashring;

@@ -48,7 +48,6 @@ impl Tally {
 /// The parameters from which a Maglev, rendezvous or multi-probe placement is rebuilt. They determine it
 /// fully, because these algorithms keep no history of past changes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(rename = "Made")]
 pub struct Params {
     /// The servers that keys are assigned to.
     pub servers: Servers,
@@ -139,6 +138,3 @@ pub const fn mix(mut bits: u64) -> u64 {
     bits = (bits ^ bits >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
     bits ^ bits >> 31
 }
-
-#[doc(hidden)]
-pub use self::Params as Made;

@@ -311,9 +311,6 @@ pub fn schedule_while(
     times
 }
 
-#[doc(hidden)]
-pub use self::Options as Wanted;
-
 #[cfg(test)]
 mod tests {
     use distlab_sim::{Purpose, Rng};

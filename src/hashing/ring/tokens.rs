@@ -207,12 +207,6 @@ pub fn in_gaps(taken: &[Vec<u128>], counts: &[usize], bits: u32) -> Result<Vec<V
     Ok(counts.iter().map(|count| (0..*count).map(|_| place()).collect()).collect())
 }
 
-#[doc(hidden)]
-pub use self::MAX_VNODES as MOST;
-
-#[doc(hidden)]
-pub use self::check_total as few;
-
 #[cfg(test)]
 mod tests {
     use super::*;

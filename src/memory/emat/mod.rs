@@ -7,7 +7,6 @@ mod formula;
 
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Invalid;
-#[doc(hidden)]
 pub use formula::Formula;
 
 /// The variant of the formula, which determines the cost of a TLB miss.

@@ -58,7 +58,6 @@ impl Entry {
 /// A page table entry decoded for display.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[allow(missing_docs)] // each flag is named after its bit in `flag`
-#[serde(rename = "Shown")]
 pub struct EntryView {
     pub present: bool,
     pub writable: bool,

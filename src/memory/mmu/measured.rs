@@ -42,7 +42,6 @@ impl Counters {
     }
 
     /// Divides the time of all counted events by kind.
-    #[doc(hidden)]
     pub fn costs(&self, times: &Times) -> Costs {
         let total = |count: u64, ns: f64| count as f64 * ns;
         let (fault_ns, write_back_ns) = self.fault_and_write_back_ns(times);
@@ -58,7 +57,6 @@ impl Counters {
     }
 
     /// Returns the mean time of the memory accesses of a page walk, in nanoseconds; 0 without walks.
-    #[doc(hidden)]
     pub fn mean_walk_ns(&self, times: &Times) -> f64 {
         times.memory * self.walk_references as f64 / self.walks.max(1) as f64
     }
@@ -83,7 +81,6 @@ impl Counters {
     }
 
     /// Returns the terms with which the formula gives the mean time of the counted accesses.
-    #[doc(hidden)]
     pub fn emat(&self, times: &Times) -> Result<Emat, Invalid> {
         self.check_modelled(times)?;
         let per = |total: f64, count: u64| if count == 0 { 0.0 } else { total / count as f64 };

@@ -10,7 +10,6 @@ mod error;
 mod fast_path;
 mod frames;
 mod geometry;
-#[doc(hidden)]
 pub mod layout;
 mod machine;
 mod measured;
@@ -35,7 +34,6 @@ pub use entry::EntryView;
 pub use error::{Denial, Error};
 pub use geometry::{Geometry, MAX_LEVELS, PRESETS};
 pub use machine::{Config, Counters, Machine, Times, Usage};
-#[doc(hidden)]
 pub use measured::Costs;
 pub use nested::NestedConfig;
 pub use pages::Backing;
@@ -48,11 +46,3 @@ pub use tlb::{ArrayConfig, TlbConfig};
 pub use translate::{TlbLookup, Translation, WalkCacheHit};
 pub use walk_cache::WalkCacheConfig;
 pub use ways::{Eviction, Shape};
-
-#[doc(hidden)]
-pub use self::CpuInterval as Turn;
-#[doc(hidden)]
-pub use self::{
-    EntryView as Shown, JobStats as Fared, SchedulerConfig as Turns, StopReason as Why, TlbLookup as TlbLook,
-    WalkCacheHit as Shortcut,
-};

@@ -38,7 +38,6 @@ pub struct SchedulerConfig {
 
 /// An interval in which the CPU ran one job or waited.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-#[serde(rename = "Turn")]
 pub struct CpuInterval {
     /// Index of the job, or `None` if all jobs were blocked.
     pub job: Option<u32>,
@@ -52,7 +51,6 @@ pub struct CpuInterval {
 
 /// The statistics of one job.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
-#[serde(rename = "Fared")]
 pub struct JobStats {
     /// CPU time in nanoseconds.
     pub cpu_ns: f64,

@@ -10,7 +10,6 @@ use super::table::TableId;
 
 /// The result of one TLB lookup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename = "TlbLook")]
 pub struct TlbLookup {
     /// The name of the TLB: `itlb`, `dtlb`, `tlb` (a unified first level) or `second`.
     pub tlb: &'static str,
@@ -20,7 +19,6 @@ pub struct TlbLookup {
 
 /// A walk cache hit, which lets a page walk skip the upper levels.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename = "Shortcut")]
 pub struct WalkCacheHit {
     /// The level at which the walk starts.
     pub level: usize,

@@ -28,14 +28,10 @@ pub mod simulate;
 pub use distlab_components::replacement::LruSet;
 use distlab_components::replacement::{lru, page_map};
 pub use index::{Direct, Hashed, Index};
-#[doc(hidden)]
 pub use initial::InitialPage;
-#[doc(hidden)]
 pub use kind::Algorithm;
 pub use kind::{Kind, NEEDS_THE_FUTURE, Options};
-#[doc(hidden)]
 pub use lfu_variants::LfuVariant;
-#[doc(hidden)]
 pub use queue_states::{QueueState, queue_states};
 pub use replacement::{Access, Counts, Policy, Repeat, Replacement};
 

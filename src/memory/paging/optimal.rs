@@ -225,6 +225,3 @@ impl IndexSet {
         at as u32
     }
 }
-
-#[doc(hidden)]
-pub use self::OptAccess as Met;

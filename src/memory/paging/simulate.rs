@@ -77,7 +77,6 @@ impl References<'_> {
 }
 
 /// The input of a simulation, apart from the policy and the number of frames.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct Run<'a> {
     /// The reference string.

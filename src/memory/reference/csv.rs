@@ -155,7 +155,6 @@ impl Csv {
 
     /// Returns the names of the columns, which are empty without a header, and the index of the column of
     /// addresses. Returns `None` until the first row has been read.
-    #[doc(hidden)]
     pub fn detected_columns(&self) -> Option<(&[String], usize)> {
         self.layout.map(|layout| (&self.names[..], layout.columns.address))
     }

@@ -2,8 +2,6 @@
 use std::fmt;
 use std::io;
 
-#[doc(hidden)]
-pub use self::Location as Place;
 use distlab_sim::Invalid;
 use thiserror::Error;
 

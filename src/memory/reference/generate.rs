@@ -297,9 +297,6 @@ fn sample(set: &mut [u64], n: u64, rng: &mut Rng) {
     set.copy_from_slice(&all);
 }
 
-#[doc(hidden)]
-pub use self::MAX_SHUFFLED as MOST_SHUFFLED;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -20,8 +20,6 @@ pub mod reader;
 pub mod stream;
 pub mod zipf;
 
-#[doc(hidden)]
-pub use self::Location as Place;
 pub use error::{Location, TraceError};
 pub use pieces::Pieces;
 

@@ -113,9 +113,6 @@ pub fn cut(
     Ok(out)
 }
 
-#[doc(hidden)]
-pub use self::SplitError as Uncut;
-
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

@@ -309,9 +309,6 @@ impl Sink {
     }
 }
 
-#[doc(hidden)]
-pub use self::MAX_LINE_LEN as LONGEST_LINE;
-
 #[cfg(test)]
 mod tests {
     use super::*;

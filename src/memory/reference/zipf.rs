@@ -168,9 +168,6 @@ impl Feistel {
     }
 }
 
-#[doc(hidden)]
-pub use self::MAX_TABLE_RANKS as LARGEST_TABLE;
-
 #[cfg(test)]
 mod tests {
     use distlab_sim::Purpose;

@@ -55,7 +55,6 @@ struct Lane {
 
 /// A transaction in flight.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Work")]
 struct Transaction {
     op: OpId,
     txn: TxnId,
@@ -238,7 +237,7 @@ impl Client {
         if *work.epochs.entry(from).or_insert(epoch) != epoch && style == Style::Locked {
             return self.abort(cx, txn.lane, Reason::Lost);
         }
-        match work.run.take(&work.program, style, &item.value, item.version) {
+        match work.run.supply(&work.program, style, &item.value, item.version) {
             Ok(()) => self.proceed(cx, txn.lane),
             Err(reason) => self.abort(cx, txn.lane, reason),
         }
@@ -274,7 +273,7 @@ impl Client {
             let servers: distlab_sim::SortedSet<_> = work.epochs.keys().copied().chain(pending).collect();
             servers.into_iter().for_each(|server| cx.send(server, Msg::Release { txn: work.txn }));
         }
-        if !reason.may_pass() || config.attempts.is_some_and(|max| work.txn.attempt >= max) {
+        if !reason.is_retryable() || config.attempts.is_some_and(|max| work.txn.attempt >= max) {
             return self.finish(cx, lane, Err(reason));
         }
         // Exponential backoff.

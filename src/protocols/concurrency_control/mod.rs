@@ -56,11 +56,8 @@ mod disk;
 mod invariants;
 pub(crate) mod lock_waits;
 mod message;
-mod old_names;
 mod server;
 
-#[doc(hidden)]
-pub use self::KeyAccess as Need;
 pub use client::Client;
 pub use config::{Config, Control, Deadlock, Mutant};
 pub use coordinator::{Coordinator, Round};

@@ -73,7 +73,6 @@ pub enum Msg {
 
 /// The announcement of a configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Told")]
 pub struct Announcement {
     /// The new configuration: its epoch and its members.
     pub config: Configuration,

@@ -53,5 +53,3 @@ pub use message::{Announcement, Call, Msg, Reply, Timer};
 pub use raft_store::RaftStore;
 pub use service::Service;
 pub use service::Service as Node;
-#[doc(hidden)]
-pub use {Announcement as Told, RaftStore as Keeper};

@@ -26,7 +26,6 @@ const STORE: OpId = OpId(1);
 
 /// The Raft server that is embedded in a node of a replicated configuration service.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Keeper")]
 pub struct RaftStore {
     raft: Box<raft::Node>,
     /// Whether this node is the Raft leader.

@@ -53,7 +53,6 @@ pub struct Service {
 
 /// A test-and-set request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Test")]
 struct TestAndSet {
     from: NodeId,
     value: u32,
@@ -62,7 +61,6 @@ struct TestAndSet {
 
 /// A server's request to join.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Knock")]
 struct JoinRequest {
     incarnation: u32,
     /// The incarnation since which the server's disk is intact.
@@ -580,7 +578,7 @@ impl Protocol for Service {
     }
 
     fn watches(&self) -> bool {
-        self.config.detector.tells_lives_apart() && self.config.arbiter == Arbiter::Epoch
+        self.config.detector.distinguishes_incarnations() && self.config.arbiter == Arbiter::Epoch
     }
 
     fn status(&self, disk: &Disk) -> Status {

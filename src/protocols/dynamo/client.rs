@@ -54,7 +54,6 @@ pub struct Client {
 
 /// The client's cached state for one key.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Known")]
 struct KeyState {
     siblings: Siblings,
     /// The node that responded first to the coordinator of the last read.
@@ -69,7 +68,6 @@ struct KeyState {
 
 /// An operation in flight.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Asking")]
 struct PendingOp {
     op: OpId,
     ask: Arc<ClientRequest>,

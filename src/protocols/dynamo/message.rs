@@ -16,7 +16,6 @@ use crate::gossip;
 
 /// A client's request to a coordinator.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename = "Ask")]
 pub struct ClientRequest {
     /// The client, its lane (a slot for one concurrent operation) and the sequence number that identify the
     /// request.
@@ -79,7 +78,6 @@ impl ClientRequest {
 /// The operation that a client requests.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[serde(rename = "What")]
 pub enum RequestKind {
     /// Reads all versions.
     Get,
@@ -220,7 +218,6 @@ impl Packet {
 
 /// A node of a Merkle tree: its position and its hash.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Spot")]
 pub struct MerkleNode {
     /// The partition that the tree covers.
     pub part: u32,
@@ -374,7 +371,6 @@ pub enum Timer {
 /// Per-operation options.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[serde(rename = "Manner")]
 pub struct RequestOptions {
     /// Quorum sizes that override the configured ones.
     #[serde(default)]

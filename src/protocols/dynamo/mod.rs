@@ -62,7 +62,6 @@ mod hints;
 mod invariants;
 pub mod members;
 mod message;
-mod old_names;
 pub mod reach;
 pub mod ring;
 mod server;
@@ -83,22 +82,10 @@ pub use message::{
 };
 pub use ring::{Member, Plan, Ring, RingKey};
 pub use server::Server;
-#[doc(hidden)]
-pub use sharded_map::ShardedMap as Shelves;
 pub use sharded_map::ShardedMap;
 use smallvec::SmallVec;
 pub use table::{Key, Table};
 
-#[doc(hidden)]
-pub use self::ClientRequest as Ask;
-#[doc(hidden)]
-pub use self::MerkleNode as Spot;
-#[doc(hidden)]
-pub use self::RequestKind as What;
-#[doc(hidden)]
-pub use self::RequestOptions as Manner;
-#[doc(hidden)]
-pub use self::RingKey as Place;
 use crate::gossip;
 
 /// A short list of nodes, usually no longer than the replication factor.

@@ -6,13 +6,9 @@ use distlab_sim::{Cx, NodeId, SortedSet, Span, Time};
 use super::Node;
 use super::message::{Msg, Timer};
 
-#[doc(hidden)]
-pub use self::Unreachable as Silent;
-
 /// The nodes that timed out and have sent no message since. Requests avoid them, and they are pinged
 /// periodically.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Silent")]
 pub struct Unreachable(pub SortedSet<NodeId>);
 
 impl Unreachable {

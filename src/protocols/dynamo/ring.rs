@@ -7,8 +7,6 @@ use std::cmp::Ordering;
 use std::hash::{Hash, Hasher};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
-#[doc(hidden)]
-pub use self::RingKey as Place;
 use distlab_data::{Deserialize, Serialize};
 use distlab_hashing::ring::Hash as HashFunction;
 use distlab_hashing::ring::hashring::Settings;
@@ -63,7 +61,6 @@ pub enum Step {
 /// A key together with its position on the ring. It is serialized as the key alone.
 #[derive(Clone, Debug, Eq, Serialize, Deserialize)]
 #[serde(from = "Arc<str>", into = "Arc<str>")]
-#[serde(rename = "Place")]
 pub struct RingKey {
     /// The hash of the key, which is its position on the ring.
     pub hash: u64,

@@ -68,7 +68,6 @@ pub struct Client {
 
 /// A mutation of a chunk that the primary has acknowledged.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Landed")]
 pub struct AckedMutation {
     /// The request that was acknowledged.
     pub tag: Tag,

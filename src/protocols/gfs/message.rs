@@ -7,16 +7,6 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, Reading};
 use smallvec::SmallVec;
 
-#[doc(hidden)]
-pub use self::ClientWrite as Whole;
-#[doc(hidden)]
-pub use self::InstalledReplicas as Stock;
-#[doc(hidden)]
-pub use self::NamespaceRequest as Ask;
-#[doc(hidden)]
-pub use self::NamespaceResponse as Told;
-#[doc(hidden)]
-pub use self::NodeLocation as Place;
 use super::disk::{Journal, Marks};
 use super::names::{Handle, Reason, Record, Verb};
 use crate::raft;
@@ -41,7 +31,6 @@ pub struct DataId {
 
 /// The location of a node: its ID and its rack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Place")]
 pub struct NodeLocation {
     /// The node's ID.
     pub node: NodeId,
@@ -230,7 +219,6 @@ pub struct Chunk {
 
 /// A request for a namespace operation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Ask")]
 pub struct NamespaceRequest {
     /// The ID of this request.
     pub tag: Tag,
@@ -240,7 +228,6 @@ pub struct NamespaceRequest {
 
 /// The response to a namespace operation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Told")]
 pub struct NamespaceResponse {
     /// The request that this responds to.
     pub tag: Tag,
@@ -278,7 +265,6 @@ pub struct Pushing {
 /// The client write to which a mutation belongs; one write may span several chunks. Replicas record it, so
 /// that file regions can be classified as defined, consistent or inconsistent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Whole")]
 pub struct ClientWrite {
     /// The ID of the operation.
     pub op: u64,
@@ -473,7 +459,6 @@ pub struct Copied {
 /// The replicas of files that are preloaded during setup. A chunkserver stores them without the write
 /// protocol.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename = "Stock")]
 pub struct InstalledReplicas(pub Vec<(Handle, Content)>);
 
 /// Produces the same hash as the derived implementation. The digests are loaded in batches so that their

@@ -51,7 +51,6 @@ mod disk;
 mod invariants;
 mod master;
 mod message;
-mod old_names;
 mod server;
 
 pub use client::{AckedMutation, Client};
@@ -67,12 +66,6 @@ pub use master::{Lease, Master};
 pub use message::*;
 pub use names::{Change, ChunkMeta, File, Handle, Name, Names, Reason, Record, Trashed, Verb};
 pub use server::{PrimaryState, Role, Server};
-
-// Former names, which keep working.
-#[doc(hidden)]
-pub use self::ChunkMeta as Known;
-#[doc(hidden)]
-pub use self::{AckedMutation as Landed, PrimaryState as Lead, ReplicaMap as Shelf};
 
 /// Size of a message without its payload, in bytes.
 const HEADER: u64 = 64;

@@ -18,7 +18,6 @@ pub struct Disk {
 
 impl Disk {
     /// Visits the rows of a log of the statistics that are within bounds. Returns `None` for an unknown name.
-    #[doc(hidden)]
     pub fn select_rows(&self, log: &str, bounds: &Bounds, visit: &mut dyn FnMut([u64; 4])) -> Option<()> {
         let log = match log {
             "visits" => &self.stats.visits,

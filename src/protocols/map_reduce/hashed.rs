@@ -121,7 +121,6 @@ distlab_sim::impl_by_key!([Hash], MapEventLog, |log| log.sum);
 /// The outputs of a job's winning (first-to-finish) map attempts that one machine stores, with their cached
 /// hash.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename = "Kept")]
 pub struct StoredOutputs {
     /// The machine's era (fencing token) when the outputs were produced.
     pub era: u32,

@@ -99,7 +99,6 @@ pub enum Output {
 
 /// Identifies the output of one attempt of a map task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Made")]
 pub struct MapOutputId {
     /// Index of the map task.
     pub task: u32,

@@ -60,7 +60,6 @@ pub struct Machine {
 
 /// A machine's local state for one job.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Held")]
 pub struct LocalJob {
     job: Submitted,
     /// The map attempts whose output is on the local disk.

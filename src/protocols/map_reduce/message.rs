@@ -141,7 +141,7 @@ pub struct Tasks {
 
 /// An event of the map phase, from which reduce tasks learn where to fetch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "News", rename_all = "snake_case")]
+#[serde(rename_all = "snake_case")]
 pub enum MapEvent {
     /// A map task has completed on a machine.
     Made {
@@ -253,7 +253,7 @@ pub struct Row {
 
 /// The outcome of an attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "How", rename_all = "snake_case")]
+#[serde(rename_all = "snake_case")]
 pub enum AttemptStatus {
     /// The attempt is still running.
     Running,

@@ -51,7 +51,6 @@ mod invariants;
 mod job;
 mod machine;
 mod message;
-mod old_names;
 mod shuffle;
 
 pub use config::{Config, Costs, Mutant};
@@ -69,19 +68,6 @@ pub use message::*;
 pub use shuffle::Shuffle;
 
 use crate::gfs;
-
-// Former names, which keep working.
-#[doc(hidden)]
-pub use self::MapOutputId as Made;
-#[doc(hidden)]
-pub use self::StoredOutputs as Kept;
-#[doc(hidden)]
-pub use self::WinningAttempt as Won;
-#[doc(hidden)]
-pub use self::{
-    AttemptStatus as How, FetchedOutputs as Had, JobState as Course, LiveAttempt as Live, LocalJob as Held,
-    MachineInfo as Seen, MapEvent as News, MapEventLog as Chronicle, RATE_INTERVAL as RATES,
-};
 
 /// Size of a message without its payload, in bytes.
 const HEADER: u64 = 64;

@@ -54,7 +54,6 @@
 mod config;
 mod invariants;
 mod message;
-mod old_names;
 mod stage;
 mod upstream;
 

@@ -49,7 +49,6 @@ pub struct Client {
 
 /// An operation that waits for replies.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Asking")]
 struct PendingOp {
     op: OpId,
     request: Arc<Request>,

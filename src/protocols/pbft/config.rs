@@ -41,7 +41,6 @@ pub struct Config {
 /// first.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[serde(rename = "Faces")]
 pub enum Equivocation {
     /// A random subset. The model checker tries every subset.
     Any,

@@ -68,12 +68,6 @@ pub use message::{
 pub use proof::{Proof, Proofs, Statement};
 pub use replica::{Replica, Votes};
 
-// Former names, which keep working.
-#[doc(hidden)]
-pub use self::Equivocation as Faces;
-#[doc(hidden)]
-pub use self::Statement as Said;
-
 /// A node of a PBFT cluster.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

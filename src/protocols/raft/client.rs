@@ -70,7 +70,6 @@ struct Lane {
 
 /// An operation that has been sent and has no response yet.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Asking")]
 struct InFlight {
     op: OpId,
     msg: Msg,

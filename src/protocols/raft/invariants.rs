@@ -54,7 +54,6 @@ pub struct Monitor {
 
 /// The state of a server after its last step.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Seen")]
 struct ServerSummary {
     incarnation: u32,
     term: u64,
@@ -474,7 +473,6 @@ struct Prefixes {
 
 /// A log entry, with the hashes of the prefixes that end at it and before it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Known")]
 struct ObservedEntry {
     prefix: Prefix,
     before: Prefix,

@@ -282,7 +282,7 @@ pub enum Call {
 
 /// The kind of transition from one configuration to another.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Way", rename_all = "snake_case")]
+#[serde(rename_all = "snake_case")]
 pub enum Transition {
     /// Joint consensus. The joint configuration is left automatically once it is committed.
     #[default]

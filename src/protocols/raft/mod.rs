@@ -71,7 +71,6 @@ mod disk;
 mod invariants;
 mod log;
 mod message;
-mod old_names;
 mod progress;
 mod replica;
 mod server;
@@ -97,8 +96,6 @@ pub use server::{
 };
 pub use snapshot::Snapshot;
 pub(crate) use snapshot::size;
-#[doc(hidden)]
-pub use {ConfigEntry as Adopted, Requester as Asker, Transition as Way};
 
 /// A node of a Raft cluster.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

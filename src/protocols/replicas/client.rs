@@ -60,7 +60,6 @@ pub struct Client {
 
 /// An operation that has been sent and is not complete yet.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Asking")]
 struct InFlight {
     op: OpId,
     command: Arc<Command>,

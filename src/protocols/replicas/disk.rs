@@ -19,7 +19,6 @@ pub enum Disk {
 
 /// The persistent state of a server.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Kept")]
 pub struct PersistentState {
     /// Number of times the node has started.
     pub incarnation: u32,

@@ -101,7 +101,6 @@ impl Index {
 
 /// A summary of a server's replica after its last step.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Seen")]
 struct ReplicaSummary {
     /// The index of the last applied request.
     applied: u64,

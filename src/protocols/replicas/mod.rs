@@ -55,8 +55,6 @@ pub use invariants::Monitor;
 pub use message::{Call, Msg, Reply, Timer};
 pub use server::{Link, RoleState, Server, Waiting};
 pub use state::{Command, Effect, Entry, Named, Replica, Snapshot};
-#[doc(hidden)]
-pub use {PersistentState as Kept, RoleState as Office};
 
 use crate::configuration::{self, Service};
 use crate::detector;

@@ -88,7 +88,6 @@ pub struct Open {
 /// The originator of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[serde(rename = "Asker")]
 pub enum Originator {
     /// An operation submitted by the application.
     Op(OpId),

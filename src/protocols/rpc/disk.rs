@@ -69,7 +69,6 @@ pub enum Write {
 
 /// An unfinished method that has made nested calls.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Begun")]
 pub struct UnfinishedMethod {
     /// The packed header of its request.
     pub head: [u64; 4],
@@ -87,7 +86,6 @@ pub struct UnfinishedMethod {
 
 /// The identity of a nested call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Asked")]
 pub struct NestedCallId {
     /// The call number.
     pub number: u64,

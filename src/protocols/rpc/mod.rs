@@ -56,7 +56,6 @@ mod disk;
 mod invariants;
 mod message;
 mod nested;
-mod old_names;
 mod reply_cache;
 mod retry;
 mod server;
@@ -80,8 +79,6 @@ use distlab_sim::{
 };
 pub use invariants::{INVARIANTS, Monitor};
 pub use message::{Call, Kind, Msg, Packet, Reply, Timer};
-#[doc(hidden)]
-pub use old_names::*;
 pub use server::ServerState;
 pub use service::Service;
 pub use shape::Shape;
@@ -121,12 +118,6 @@ impl Node {
     /// Returns a node that has not started yet.
     pub fn new(config: Arc<Config>, service: Option<Service>) -> Self {
         Self { config, service, ..Self::default() }
-    }
-
-    /// Returns the node with these per-node settings: repeated hedging, retryable errors and random execution
-    /// times.
-    pub fn with_options(self, options: Arc<Options>) -> Self {
-        Self { options, ..self }
     }
 
     /// Returns the session that qualifies the node's call numbers, normally its incarnation. An exactly-once

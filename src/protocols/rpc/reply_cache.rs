@@ -14,7 +14,7 @@ pub type ReplyCache = SortedMap<NodeId, ClientRecord>;
 
 /// The cached state of one client.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Known", default)]
+#[serde(default)]
 pub struct ClientRecord {
     /// The client's latest session. It no longer waits for calls of earlier sessions.
     session: u32,
@@ -26,7 +26,6 @@ pub struct ClientRecord {
 
 /// An incremental update of a [`ClientRecord`]. Its size does not depend on the number of cached replies.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Amendment")]
 pub struct RecordUpdate {
     session: u32,
     below: u64,

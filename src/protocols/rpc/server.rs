@@ -30,7 +30,7 @@ use crate::tcp::Socket;
 
 /// The volatile state of a server.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Desk", default, deny_unknown_fields)]
+#[serde(default, deny_unknown_fields)]
 pub struct ServerState {
     /// The running methods, by id. `count` is the next id.
     pub(super) works: SortedMap<u64, Work>,

@@ -46,7 +46,6 @@ pub enum MethodResult {
 
 /// A call that a method makes to another service.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Question")]
 pub struct NestedCall {
     /// The position among the method's nested calls, starting at 0.
     pub place: u32,

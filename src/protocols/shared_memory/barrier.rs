@@ -23,7 +23,6 @@ const MANAGER: NodeId = NodeId(0);
 
 /// The machines that have arrived at the barrier, with their requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Gathered")]
 pub struct BarrierArrivals(SortedMap<NodeId, (Tag, Arc<Arrival>)>);
 
 impl BarrierArrivals {

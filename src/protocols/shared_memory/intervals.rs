@@ -20,7 +20,6 @@ use super::message::{Interval, IntervalUpdate};
 
 /// The intervals of all machines that one machine has seen.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Knowledge")]
 pub struct IntervalLog {
     /// The vector timestamp: for each machine, the number of its completed intervals that have been seen.
     pub vector: Vec<u32>,

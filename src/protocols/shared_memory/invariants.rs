@@ -37,7 +37,6 @@ struct Word {
 /// Vector clocks that track which epochs happened before the current epoch of each machine. An epoch is the
 /// part of a machine's execution up to its next release or barrier arrival.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Order")]
 struct HappensBefore {
     /// For each machine, the number of log events processed, and the processed length in bytes of the last
     /// one, which may still grow.

@@ -5,10 +5,6 @@ use distlab_components::content::Content;
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{NodeId, OpId, Value};
 
-#[doc(hidden)]
-pub use self::DiffRequest as Want;
-#[doc(hidden)]
-pub use self::IntervalUpdate as News;
 use super::diff::Diff;
 use super::programs::Program;
 
@@ -79,7 +75,6 @@ pub enum Msg {
 
 /// A request for access to a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Place")]
 pub struct PageRequest {
     /// The page number.
     pub page: u32,
@@ -104,7 +99,6 @@ pub struct Answer {
 
 /// A request for a lock.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Wish")]
 pub struct LockRequest {
     /// Number of the lock.
     pub lock: u32,
@@ -128,7 +122,6 @@ pub struct Grant {
 
 /// A vector timestamp, with the intervals that the receiver lacks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "News")]
 pub struct IntervalUpdate {
     /// The sender's vector timestamp.
     pub vector: Vec<u32>,
@@ -180,7 +173,6 @@ pub struct Departure {
 
 /// A request for the diffs of a page.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Want")]
 pub struct DiffRequest {
     /// The page number.
     pub page: u32,
@@ -192,7 +184,6 @@ pub struct DiffRequest {
 
 /// A diff of a page, with the interval to which it is attributed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Dated")]
 pub struct TimestampedDiff {
     /// The sort key of the interval, which is consistent with happens-before.
     pub order: u64,

@@ -67,13 +67,6 @@ pub use message::*;
 pub use owned::Managed;
 pub use requests::{Pending, RequestKind, Served};
 
-// Former names, which keep working.
-#[doc(hidden)]
-pub use self::{
-    BarrierArrivals as Gathered, IntervalLog as Knowledge, LockRequest as Wish, PageRequest as Place,
-    ProgramHistory as Deeds, ProgramOp as Deed, RequestKind as What, TimestampedDiff as Dated,
-};
-
 /// Size of a message without its payload, in bytes.
 const HEADER: u64 = 64;
 

@@ -40,7 +40,7 @@ pub struct Pending {
 
 /// The kind of an outstanding request.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "What", rename_all = "snake_case")]
+#[serde(rename_all = "snake_case")]
 pub enum RequestKind {
     /// The acquisition of this lock.
     Lock(u32),

@@ -35,7 +35,6 @@
 mod global;
 mod message;
 mod monitor;
-mod old_names;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -383,12 +382,6 @@ impl<P: Protocol> Protocol for Snapshot<P> {
     }
     fn calls_out(&self) -> bool {
         self.inner.calls_out()
-    }
-    fn says(&self, msg: &Msg<P>) -> bool {
-        self.accepts_message(msg)
-    }
-    fn is_asked(&self, call: &P::Call) -> bool {
-        self.accepts_call(call)
     }
     fn accepts_message(&self, msg: &Msg<P>) -> bool {
         msg.application().is_none_or(|msg| self.inner.accepts_message(msg))

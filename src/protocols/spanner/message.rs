@@ -52,7 +52,6 @@ pub struct Share {
 
 /// The response to a locking read: the value, and the token for the lock.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Held")]
 pub struct LockedRead {
     /// The reading transaction.
     pub txn: Txn,
@@ -81,7 +80,6 @@ pub struct Query {
 
 /// The response to a [`Query`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Seen")]
 pub struct QueryResponse {
     /// The client's ID for the read.
     pub number: u64,
@@ -331,7 +329,6 @@ pub enum Call {
 
 /// The state of a replica, as returned by [`Call::Look`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Look")]
 pub struct ReplicaState {
     /// The safe time: no further write can get a timestamp at or below it.
     pub safe: Stamp,
@@ -366,7 +363,6 @@ pub struct InDoubt {
 /// The timestamp of a snapshot read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[serde(rename = "When")]
 pub enum ReadTimestamp {
     /// An absolute timestamp.
     Stamp(Stamp),

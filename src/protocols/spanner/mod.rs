@@ -72,29 +72,9 @@ pub use message::{
     Call, InDoubt, Keys, LockedRead, Msg, Query, QueryResponse, ReadTimestamp, ReplicaState, Reply, Share,
     Ticket, Timer,
 };
-#[doc(hidden)]
-pub use rules::inquiry_action as asked;
 pub use rules::{InquiryAction, LockStep, RuleInput, RuleOutput, commit_stamp, inquiry_action};
 pub use server::{Group, LeaderState, ServedRead, Server, Stage, TxnState, Votes};
-#[doc(hidden)]
-pub use server::{LeaderState as Office, TxnState as Member};
 
-#[doc(hidden)]
-pub use self::InquiryAction as Asked;
-#[doc(hidden)]
-pub use self::LockedRead as Held;
-#[doc(hidden)]
-pub use self::QueryResponse as Seen;
-#[doc(hidden)]
-pub use self::ReadTimestamp as When;
-#[doc(hidden)]
-pub use self::ReplicaState as Look;
-#[doc(hidden)]
-pub use self::RuleInput as Question;
-#[doc(hidden)]
-pub use self::RuleOutput as Said;
-#[doc(hidden)]
-pub use self::ServedRead as Shown;
 use crate::truetime;
 
 /// A node of a Spanner cluster.

@@ -20,7 +20,6 @@ pub fn commit_stamp(latest: Stamp, prepared: impl IntoIterator<Item = Stamp>, la
 /// The coordinator's reaction to a query for the outcome of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[serde(rename = "Asked")]
 pub enum InquiryAction {
     /// Reports the logged outcome, for a commit once its timestamp has passed.
     Ended(End),
@@ -43,7 +42,6 @@ pub fn inquiry_action(outcome: Option<End>, deciding: bool) -> InquiryAction {
 /// A hypothetical situation on which a rule is evaluated.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
-#[serde(rename = "Question")]
 pub enum RuleInput {
     /// Computes a commit timestamp.
     Stamp {
@@ -107,7 +105,6 @@ pub enum LockStep {
 /// The answer to a [`RuleInput`].
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[serde(rename = "Said")]
 pub enum RuleOutput {
     /// The commit timestamp.
     Stamp(Stamp),

@@ -15,7 +15,6 @@ impl Incarnation {
 /// The status of a member. Within one incarnation, each status overrides those declared before it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[serde(rename = "Standing")]
 pub enum MemberStatus {
     /// The member is considered to be up.
     #[default]
@@ -37,7 +36,6 @@ impl MemberStatus {
 
 /// A membership update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Rumour")]
 pub struct MemberUpdate {
     /// The member that the update describes.
     pub about: NodeId,

@@ -56,12 +56,6 @@ mod updates;
 
 use std::sync::Arc;
 
-#[doc(hidden)]
-pub use self::MemberEntry as Known;
-#[doc(hidden)]
-pub use self::MemberStatus as Standing;
-#[doc(hidden)]
-pub use self::MemberUpdate as Rumour;
 pub use config::{Config, Mutant, Targets};
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{
@@ -116,7 +110,6 @@ pub struct Node {
 
 /// An entry of the member list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Known")]
 pub struct MemberEntry {
     /// The highest incarnation received for the member.
     pub incarnation: Incarnation,

@@ -27,7 +27,6 @@ pub(super) struct Flight {
 
 /// The congestion control state. Without congestion control, only `window` is used, and it stays constant.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Reno")]
 pub(super) struct Control {
     /// The congestion window (cwnd), in sequence numbers.
     pub window: u64,

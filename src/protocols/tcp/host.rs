@@ -34,7 +34,6 @@ pub struct Host {
 /// The listening mode of a host.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[serde(rename = "Listens")]
 pub enum ListenMode {
     /// No connection is accepted.
     #[default]

@@ -55,7 +55,6 @@ mod host;
 mod incoming;
 mod invariants;
 mod message;
-mod old_names;
 mod outgoing;
 mod program;
 mod segment;
@@ -64,8 +63,6 @@ mod tests;
 
 use std::sync::Arc;
 
-#[doc(hidden)]
-pub use self::ListenMode as Listens;
 pub use config::{Config, Congestion, Counts, KeepAlive, Mutant, Options};
 pub(crate) use connection::Endpoint;
 pub use connection::{Connection, Failure, State};

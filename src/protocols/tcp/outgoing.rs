@@ -31,7 +31,7 @@ pub struct Sent {
 
 /// The kinds of segments that are retransmitted until they are acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "What", rename_all = "snake_case")]
+#[serde(rename_all = "snake_case")]
 pub enum SentKind {
     /// A SYN, which opens the stream.
     Syn,

@@ -67,7 +67,6 @@ pub enum Msg {
 
 /// The state of an in-doubt participant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Standing")]
 pub struct InDoubtState {
     /// Whether the participant has received the pre-commit.
     pub precommitted: bool,

@@ -66,8 +66,6 @@ use distlab_sim::{
 pub use message::{InDoubtState, Msg, Timer};
 pub use participant::Participant;
 
-#[doc(hidden)]
-pub use self::InDoubtState as Standing;
 use super::two_phase_commit as two_phase;
 pub use super::two_phase_commit::{Call, Client, ClientConfig, Reply};
 

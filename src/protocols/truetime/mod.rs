@@ -43,8 +43,6 @@ mod message;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-#[doc(hidden)]
-pub use self::OffsetBounds as Known;
 pub use config::{Config, Kind, Mutant};
 use distlab_components::clocks::{Interval, marzullo};
 use distlab_data::{Deserialize, Serialize};
@@ -81,7 +79,6 @@ pub struct Node {
 
 /// Bounds on the offset of the true time from the hardware clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Known")]
 pub struct OffsetBounds {
     /// The interval that contained the true time minus the hardware reading at `at`.
     pub ahead: Interval,

@@ -34,7 +34,6 @@ pub struct Client {
 
 /// A transaction that waits for its outcome.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Asking")]
 struct InFlight {
     op: OpId,
     /// The coordinator incarnation in which the transaction may begin. It stays fixed across retries.

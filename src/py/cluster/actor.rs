@@ -305,12 +305,6 @@ impl Protocol for Actor {
             Self::External => false,
         }
     }
-    fn says(&self, msg: &Msg) -> bool {
-        self.accepts_message(msg)
-    }
-    fn is_asked(&self, call: &Call) -> bool {
-        self.accepts_call(call)
-    }
     fn accepts_message(&self, msg: &Msg) -> bool {
         match (self.core(), msg) {
             (Self::Builtin(node), Msg::Builtin(msg)) => node.accepts_message(msg),

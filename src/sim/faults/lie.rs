@@ -28,9 +28,6 @@ pub enum LieKind {
     Own(u64),
 }
 
-#[doc(hidden)]
-pub use LieKind as How;
-
 /// Returns a copy of `msg` with the field at `path` set to `value`.
 ///
 /// The path consists of field names and list indices, separated by dots. Enum variants may be omitted.

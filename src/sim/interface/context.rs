@@ -410,12 +410,7 @@ impl<'a, P: Protocol> Cx<'a, P> {
     /// Runs `body` in the context of the sub-protocol `Q`, wrapping its effects as `part` describes. This is
     /// how protocols are composed, and how one world runs different protocols.
     pub fn lift<Q: Protocol>(&mut self, part: &Part<P, Q>, body: impl FnOnce(&mut Cx<'_, Q>)) {
-        self.lift_through(part.disk, part.wrapping(false), body);
-    }
-    /// Like [`lift`](Self::lift), but discards the messages and replies of the sub-protocol. Use it for a
-    /// replicated component that runs on every replica while only the leader communicates.
-    pub fn lift_muted<Q: Protocol>(&mut self, part: &Part<P, Q>, body: impl FnOnce(&mut Cx<'_, Q>)) {
-        self.lift_through(part.disk, part.wrapping(true), body);
+        self.lift_through(part.disk, part.wrapping(), body);
     }
     /// Like [`lift`](Self::lift), but passes each effect of the sub-protocol through `wrap`, which may
     /// record, change or drop it (a snapshot recorder needs this). `disk` selects the sub-protocol's disk. It
@@ -472,13 +467,10 @@ pub struct Part<P: Protocol, Q: Protocol> {
 }
 
 impl<P: Protocol, Q: Protocol> Part<P, Q> {
-    /// Returns the function that wraps the effects of `Q`, and drops its messages and replies if `muted`. It
-    /// has the same type at every call site, so it is compiled only once.
-    fn wrapping(&self, muted: bool) -> impl FnMut(Effect<Q>) -> Option<Effect<P>> {
-        move |effect| match effect {
-            Effect::Send(..) | Effect::Reply(..) if muted => None,
-            effect => Some(effect.map(self.msg, self.timer, self.reply, self.write)),
-        }
+    /// Returns the function that wraps the effects of `Q`. It has the same type at every call site, so it is
+    /// compiled only once.
+    fn wrapping(&self) -> impl FnMut(Effect<Q>) -> Option<Effect<P>> {
+        move |effect| Some(effect.map(self.msg, self.timer, self.reply, self.write))
     }
 }
 

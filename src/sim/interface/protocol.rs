@@ -269,21 +269,11 @@ pub trait Protocol: Data {
     // -- Worlds that mix protocols, or run user-supplied code.
 
     /// Returns `true` if `msg` belongs to this node's protocol.
-    fn accepts_message(&self, msg: &Self::Msg) -> bool {
-        self.says(msg)
-    }
-    /// Returns `true` if `call` is a request of this node's protocol.
-    fn accepts_call(&self, call: &Self::Call) -> bool {
-        self.is_asked(call)
-    }
-    /// The old name of [`accepts_message`](Self::accepts_message), whose default calls it.
-    #[doc(hidden)]
-    fn says(&self, _msg: &Self::Msg) -> bool {
+    fn accepts_message(&self, _msg: &Self::Msg) -> bool {
         true
     }
-    /// The old name of [`accepts_call`](Self::accepts_call), whose default calls it.
-    #[doc(hidden)]
-    fn is_asked(&self, _call: &Self::Call) -> bool {
+    /// Returns `true` if `call` is a request of this node's protocol.
+    fn accepts_call(&self, _call: &Self::Call) -> bool {
         true
     }
     /// Returns `true` if the handlers call user-supplied code, such as Python functions, which may raise an

@@ -54,7 +54,6 @@ impl DiskModel {
 /// An outgoing message or reply that is held back until a sync completes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(bound = "")]
-#[serde(rename = "Held")]
 pub enum HeldOutput<P: Protocol> {
     /// A message to a node.
     Send(NodeId, P::Msg),

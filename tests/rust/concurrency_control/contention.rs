@@ -1,8 +1,8 @@
 //! Workload tests: transfers preserve the total balance, and contention causes aborts.
-use distlab::check::consistency::Model;
-use distlab::protocols::concurrency_control::Control;
-use distlab::sim::workload::{Keys, Mix, Workload};
-use distlab::sim::{Outcome, Span, Value};
+use distlab_check::consistency::Model;
+use distlab_protocols::concurrency_control::Control;
+use distlab_sim::workload::{Keys, Mix, Workload};
+use distlab_sim::{Outcome, Span, Value};
 
 use super::{CONTROLS, Cluster, SECOND, get};
 use crate::shared::each_seed;

@@ -1,6 +1,6 @@
 //! Tests with crashes at chosen moments.
-use distlab::protocols::concurrency_control::{Control, Deadlock, Reply};
-use distlab::sim::{self, Fault, Value};
+use distlab_protocols::concurrency_control::{Control, Deadlock, Reply};
+use distlab_sim::{self as sim, Fault, Value};
 
 use super::{CONTROLS, Cluster, DETECT, MS, SECOND, add, get, locking, put};
 

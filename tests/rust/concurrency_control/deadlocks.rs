@@ -1,6 +1,6 @@
 //! Tests of deadlock detection, prevention and timeouts.
-use distlab::check::consistency::Model;
-use distlab::protocols::concurrency_control::{Deadlock, Op, Reason, Reply};
+use distlab_check::consistency::Model;
+use distlab_protocols::concurrency_control::{Deadlock, Op, Reason, Reply};
 
 use super::{Cluster, DETECT, MS, SECOND, TIMEOUT, add, get, locking, put};
 use crate::shared::each_seed;
@@ -12,7 +12,7 @@ fn ring(n: u32, deadlock: Deadlock, seed: u64) -> (Cluster, Vec<Reply>) {
         n,
         n,
         locking(deadlock),
-        distlab::sim::Config { seed, ..Default::default() },
+        distlab_sim::Config { seed, ..Default::default() },
         |config| {
             config.placement =
                 (0..n).map(|it| (format!("k{it}").into(), config.servers[it as usize])).collect();
@@ -108,7 +108,7 @@ fn an_upgrade_can_deadlock_and_is_resolved() {
 fn no_transaction_starves() {
     for deadlock in [DETECT, Deadlock::WoundWait, Deadlock::WaitDie] {
         crate::shared::some_seeds(20..=300, |seed| {
-            let world = distlab::sim::Config { seed, ..Default::default() };
+            let world = distlab_sim::Config { seed, ..Default::default() };
             let mut cluster = Cluster::with(2, 6, locking(deadlock), world, |it| it.attempts = None);
             cluster.run(5 * MS);
             let mut ops = Vec::new();

@@ -1,7 +1,7 @@
 //! Randomized fault injection: runs transactions under random faults, and checks the history afterwards.
-use distlab::check::consistency::Model;
-use distlab::protocols::concurrency_control::{Control, Mutant, Op};
-use distlab::sim::{self, DiskModel, Distribution, Fault, NodeId, Protocol, Rng, Weather};
+use distlab_check::consistency::Model;
+use distlab_protocols::concurrency_control::{Control, Mutant, Op};
+use distlab_sim::{self as sim, DiskModel, Distribution, Fault, NodeId, Protocol, Rng, Weather};
 
 use super::{CONTROLS, Cluster, MS, append, get, graph, locking, put};
 use crate::shared::{each_seed, test_rng};
@@ -160,8 +160,8 @@ scenarios! {
 /// Guards against vacuous runs: transactions must commit, and abort for many different reasons.
 #[test]
 fn faults_cause_aborts_for_every_reason() {
-    use distlab::components::serial::Policy;
-    use distlab::protocols::concurrency_control::Deadlock;
+    use distlab_components::serial::Policy;
+    use distlab_protocols::concurrency_control::Deadlock;
     let cases = [
         (graph(Policy::All, 2 * MS), vec!["abort: stale", "abort: cycle"]),
         (Control::Timestamp, vec!["abort: timestamp", "abort: silent"]),

@@ -1,8 +1,8 @@
 //! Tests of transactions whose operations interleave (lecture notes, Figure 2.34).
 use std::collections::BTreeMap;
 
-use distlab::check::consistency::Model;
-use distlab::protocols::concurrency_control::{Control, Op};
+use distlab_check::consistency::Model;
+use distlab_protocols::concurrency_control::{Control, Op};
 
 use super::{CONTROLS, Cluster, MS, SECOND, add, get, put};
 

@@ -9,14 +9,14 @@ mod script;
 
 use std::sync::Arc;
 
-use distlab::check::consistency::checker::{Objects, check_and_shrink};
-use distlab::check::consistency::{Budget, History, Model, Spec, Verdict};
-use distlab::components::locks::Victim;
-use distlab::components::serial::Policy;
-use distlab::protocols::concurrency_control::{
+use distlab_check::consistency::checker::{Objects, check_and_shrink};
+use distlab_check::consistency::{Budget, History, Model, Spec, Verdict};
+use distlab_components::locks::Victim;
+use distlab_components::serial::Policy;
+use distlab_protocols::concurrency_control::{
     Call, Client, Config, Control, Coordinator, Deadlock, Disk, Node, Op, Reply, Server,
 };
-use distlab::sim::{self, Fault, Invariants, NodeId, OpId, Span, Time, Value, World};
+use distlab_sim::{self as sim, Fault, Invariants, NodeId, OpId, Span, Time, Value, World};
 
 pub const MS: Time = 1_000_000;
 pub const SECOND: Time = 1_000 * MS;

@@ -1,6 +1,6 @@
 //! Mutation tests: the checks must detect each deliberate bug.
-use distlab::components::serial::Policy;
-use distlab::protocols::concurrency_control::{Control, Deadlock, Mutant};
+use distlab_components::serial::Policy;
+use distlab_protocols::concurrency_control::{Control, Deadlock, Mutant};
 
 use super::fault_injection::FaultRun;
 use super::{DETECT, MS, TIMEOUT, graph, locking};

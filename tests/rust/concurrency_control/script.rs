@@ -15,11 +15,11 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use distlab::components::serial::Policy;
-use distlab::protocols::concurrency_control::{
-    Call, Control, Deadlock, Msg, Need, Node, Op, Reply, Timer, TxnId,
+use distlab_components::serial::Policy;
+use distlab_protocols::concurrency_control::{
+    Call, Control, Deadlock, KeyAccess, Msg, Node, Op, Reply, Timer, TxnId,
 };
-use distlab::sim::{self, Fault, NodeId, OpId, PendingKind, RowKind, Value};
+use distlab_sim::{self as sim, Fault, NodeId, OpId, PendingKind, RowKind, Value};
 
 use super::{Cluster, DETECT, MS, graph, locking};
 use crate::shared::golden;
@@ -230,7 +230,9 @@ fn describe(cluster: &Cluster, msg: &Msg) -> String {
     let of = |txn: &TxnId| name(cluster, *txn);
     let end = |end: &Result<(), _>| end.map_or_else(|why| format!("no: {why:?}"), |()| "yes".to_owned());
     match msg {
-        Msg::Access { txn, key, need: Need::Write(value), .. } => format!("Write {} {key}={value}", of(txn)),
+        Msg::Access { txn, key, need: KeyAccess::Write(value), .. } => {
+            format!("Write {} {key}={value}", of(txn))
+        }
         Msg::Access { txn, key, need, .. } => format!("{need:?} {} {key}", of(txn)),
         Msg::Answer { txn, item, .. } => format!("Answer {} {} v{}", of(txn), item.value, item.version),
         Msg::Refused { txn, reason } => format!("Refused {} {reason:?}", of(txn)),

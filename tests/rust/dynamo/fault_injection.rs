@@ -2,10 +2,10 @@
 //! of all writes.
 use super::*;
 use crate::shared::{each_seed, random_fault, repair_all, test_rng};
-use distlab::check::consistency::checker::{Objects, check_and_shrink};
-use distlab::check::consistency::{Budget, History, Model};
-use distlab::protocols::dynamo::Mutant;
-use distlab::sim::{DiskModel, Distribution, Network, Rng};
+use distlab_check::consistency::checker::{Objects, check_and_shrink};
+use distlab_check::consistency::{Budget, History, Model};
+use distlab_protocols::dynamo::Mutant;
+use distlab_sim::{DiskModel, Distribution, Network, Rng};
 
 /// The parameters of a run with random faults.
 #[derive(Clone, Copy, Debug)]

@@ -1,8 +1,8 @@
 //! Tests how fast gossip spreads a join to all members.
 use super::*;
 use crate::shared::some_seeds;
-use distlab::protocols::dynamo::members::Topic;
-use distlab::sim::{Distribution, Network};
+use distlab_protocols::dynamo::members::Topic;
+use distlab_sim::{Distribution, Network};
 use std::cell::Cell;
 
 /// According to Demers et al. (1987), push-pull gossip reaches 100 nodes in 6.5 rounds on average. A round

@@ -6,13 +6,13 @@ mod mutants;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use distlab::components::versions::{Siblings, Version};
-use distlab::protocols::dynamo::members::Change;
-use distlab::protocols::dynamo::{
+use distlab_components::versions::{Siblings, Version};
+use distlab_protocols::dynamo::members::Change;
+use distlab_protocols::dynamo::{
     Call, Client, Config, Coordinator, Hints, Member, Node, Plan, Quorum, Repair, Reply, RequestOptions,
     Ring, RingKey, Server,
 };
-use distlab::sim::{self, Error, Invariants, NodeId, OpId, Time, World};
+use distlab_sim::{self as sim, Error, Invariants, NodeId, OpId, Time, World};
 
 pub const MS: Time = 1_000_000;
 
@@ -28,7 +28,7 @@ pub fn config(servers: u32) -> Config {
         window: 600_000 * MS,
         most_hints: 1_000,
         hint_rate: 10_000,
-        versions: distlab::components::versions::Rule::Dotted,
+        versions: distlab_components::versions::Rule::Dotted,
         repair: Repair::After,
         compare: Some(200 * MS),
         leaves: 4,
@@ -162,7 +162,7 @@ pub fn get(key: &str) -> Call {
 /// Returns the request ID and the causal history of an acknowledged write.
 pub fn written(
     reply: &Reply,
-) -> Option<(distlab::components::versions::Dot, &distlab::components::versions::DotSet)> {
+) -> Option<(distlab_components::versions::Dot, &distlab_components::versions::DotSet)> {
     match reply {
         Reply::Put { request: Some(name), context: Some(context), .. } => Some((*name, &context.seen)),
         _ => None,

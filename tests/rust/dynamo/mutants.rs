@@ -1,7 +1,7 @@
 //! Mutation tests: the invariants must detect each deliberate bug.
 use super::fault_injection::FaultRun;
 use super::*;
-use distlab::protocols::dynamo::Mutant;
+use distlab_protocols::dynamo::Mutant;
 
 /// Each mutant violates the invariant that its rule protects, under faults that the correct protocol
 /// survives.

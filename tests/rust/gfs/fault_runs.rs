@@ -2,7 +2,7 @@
 //! data was lost.
 use super::*;
 use crate::shared::{each_seed, test_rng};
-use distlab::sim::{DiskModel, Rng, Weather};
+use distlab_sim::{DiskModel, Rng, Weather};
 
 /// The parameters of a random fault run.
 #[derive(Clone, Copy, Debug)]

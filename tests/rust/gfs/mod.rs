@@ -8,12 +8,12 @@ mod script;
 
 use std::sync::Arc;
 
-use distlab::components::content::Content;
-use distlab::protocols::gfs::{
+use distlab_components::content::Content;
+use distlab_protocols::gfs::{
     Ack, Call, Client, Config, LogKind, Master, Mutant, Node, NodeLocation, Push, Reply, Server, Verb,
 };
-use distlab::sim::{
-    self, Distribution, Fault, Invariants, Network, NodeId, OpId, Protocol, Time, Value, World,
+use distlab_sim::{
+    self as sim, Distribution, Fault, Invariants, Network, NodeId, OpId, Protocol, Time, Value, World,
 };
 
 pub const MS: Time = 1_000_000;

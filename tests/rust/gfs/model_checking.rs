@@ -1,7 +1,7 @@
 //! Model checking of a small file system.
 use super::*;
-use distlab::check::explore::world::{Budget, Clocks, Setup, Worlds};
-use distlab::check::explore::{Limits, Model, Options, explore};
+use distlab_check::explore::world::{Budget, Clocks, Setup, WorldModel};
+use distlab_check::explore::{Limits, Model, Options, explore};
 
 /// Returns the first invariant that is violated in some order of events, if any, and the number of states
 /// visited.
@@ -15,7 +15,7 @@ fn explored(mutant: Option<Mutant>, budget: Budget, calls: &[Call]) -> (Option<S
     let calls =
         cluster.clients.iter().zip(calls).map(|(client, call)| (*client, vec![call.clone()])).collect();
     let setup = Setup { budget, calls, clock: Clocks::Frozen, ..Setup::default() };
-    let worlds = Worlds::new(&cluster.world, setup, ()).unwrap();
+    let worlds = WorldModel::new(&cluster.world, setup, ()).unwrap();
     let limits = Limits { states: Some(300_000), ..Limits::default() };
     let report = explore(&worlds, &Options { limits, ..Options::default() }, &mut |_| true)
         .unwrap_or_else(|failed| panic!("{}", failed.error));

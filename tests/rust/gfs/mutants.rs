@@ -1,8 +1,8 @@
 //! Mutation tests, which check that each deliberate bug is detected, and scenarios for individual rules.
 use super::fault_runs::FaultRun;
 use super::*;
-use distlab::protocols::gfs::{Beat, Ended, Msg};
-use distlab::sim::{DiskModel, Pending, PendingKind};
+use distlab_protocols::gfs::{Beat, Ended, Msg};
+use distlab_sim::{DiskModel, Pending, PendingKind};
 
 #[test]
 fn random_fault_runs_detect_each_mutant() {

@@ -11,7 +11,7 @@ fn raft_cluster(mutant: Option<Mutant>, servers: u32) -> Cluster {
 }
 
 /// Returns the namespace of each master.
-fn namespaces(cluster: &Cluster) -> Vec<&distlab::protocols::gfs::Names> {
+fn namespaces(cluster: &Cluster) -> Vec<&distlab_protocols::gfs::Names> {
     let state = |id: &NodeId| match cluster.world.node(*id).state() {
         Some(Node::Master(master)) => &master.names,
         _ => panic!("the master is down"),

@@ -7,7 +7,7 @@
 //! | `pass ms=3000` | lets time pass; heartbeats are not shown |
 use super::*;
 use crate::shared::golden::{self, Words};
-use distlab::sim::{RowKind, TraceLevel};
+use distlab_sim::{RowKind, TraceLevel};
 
 /// The labels of heartbeats and their responses, which are not shown.
 const HEARTBEATS: [&str; 2] = ["beat", "orders"];

@@ -1,7 +1,7 @@
 //! Random crashes, partitions and message loss during a job must not change its output or its counters.
 use super::*;
 use crate::shared::{each_seed, test_rng};
-use distlab::sim::{DiskModel, Rng, Weather};
+use distlab_sim::{DiskModel, Rng, Weather};
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct FaultRun {

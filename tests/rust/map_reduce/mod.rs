@@ -5,14 +5,14 @@ mod re_execution;
 
 use std::sync::Arc;
 
-use distlab::components::content::Content;
-use distlab::protocols::gfs::{self, Ack, NodeLocation, Push};
-use distlab::protocols::map_reduce::{
+use distlab_components::content::Content;
+use distlab_protocols::gfs::{self, Ack, NodeLocation, Push};
+use distlab_protocols::map_reduce::{
     AttemptStatus, Call, Config, Coordinator, Costs, DRAFTS, Input, Job, JobState, Kind, Machine, Mutant,
     Node, Output, Pieces, Reply, Split, Summary,
 };
-use distlab::sim::{
-    self, Distribution, Fault, Invariants, Network, NodeId, OpId, Protocol as _, Time, World,
+use distlab_sim::{
+    self as sim, Distribution, Fault, Invariants, Network, NodeId, OpId, Protocol as _, Time, World,
 };
 
 pub const MS: Time = 1_000_000;

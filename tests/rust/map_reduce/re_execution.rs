@@ -1,6 +1,6 @@
 //! The re-execution of tasks after failures, and the cleanup of failed jobs.
 use super::*;
-use distlab::protocols::map_reduce::Failure;
+use distlab_protocols::map_reduce::Failure;
 
 #[test]
 fn without_failures_every_task_runs_once() {

@@ -5,7 +5,7 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::{Broken, Crash, Cx, Fault, Monitor, Span};
 
 use super::*;
-use distlab::check::explore::{Limits, Options, Report, Stopped, Strategy, explore};
+use distlab_check::explore::{Limits, Options, Report, Stopped, Strategy, explore};
 
 /// Reports events to node 0 as numbers, which that node keeps.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

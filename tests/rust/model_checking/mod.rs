@@ -17,7 +17,7 @@ mod support;
 
 use std::collections::BTreeMap;
 
-use distlab::check::explore::world::*;
-use distlab::check::explore::{Model, Property};
+use distlab_check::explore::world::*;
+use distlab_check::explore::{Model, Property};
 use distlab_sim::{Config, DiskModel, Fingerprint, Network, NodeId, OpId, Protocol, World};
 use support::*;

@@ -4,7 +4,7 @@ use distlab_sim::{Cx, Invariants, Op};
 
 use super::chaos::Chaos;
 use super::*;
-use distlab::check::explore::{Claim, Limits, Options, Report, Strategy, explore};
+use distlab_check::explore::{Claim, Limits, Options, Report, Strategy, explore};
 
 fn run<P: Protocol, J: Checker<P>>(model: &WorldModel<P, J>, options: &Options) -> Report<WorldModel<P, J>>
 where

@@ -8,7 +8,7 @@ use distlab_sim::{Cx, Invariants, Span, Whole};
 
 use super::pings::Pinger;
 use super::*;
-use distlab::check::explore::{Limits, Options, Strategy, explore};
+use distlab_check::explore::{Limits, Options, Strategy, explore};
 
 /// A node whose sends, writes and timers are a pseudo-random function of its `seed`. It reacts to a limited
 /// number of inputs, so the state space is finite.

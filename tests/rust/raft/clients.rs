@@ -1,9 +1,9 @@
 //! Clients: exactly-once execution across leader changes.
 use super::fault_runs::{check_linearizable, final_list};
 use super::*;
-use distlab::components::store::Answer;
-use distlab::protocols::raft::{Command, Entries, Entry, Msg, ReadMode, Session};
-use distlab::sim::{Access, Fault, Network, Outcome, Protocol, Request};
+use distlab_components::store::Answer;
+use distlab_protocols::raft::{Command, Entries, Entry, Msg, ReadMode, Session};
+use distlab_sim::{Access, Fault, Network, Outcome, Protocol, Request};
 
 /// The leader commits and crashes before it responds, and the client retries at the next leader.
 #[test]
@@ -286,7 +286,7 @@ fn forged_messages_are_harmless() {
         leader_commit: u64::MAX,
         round: u32::MAX,
     };
-    let response = distlab::protocols::raft::Response::NotLeader { hint: Some(NodeId(u32::MAX)) };
+    let response = distlab_protocols::raft::Response::NotLeader { hint: Some(NodeId(u32::MAX)) };
     for node in [leader, client] {
         for msg in [
             append(u64::MAX),

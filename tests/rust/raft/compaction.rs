@@ -1,9 +1,9 @@
 //! Log compaction and InstallSnapshot.
-use distlab::components::store::Answer;
-use distlab::protocols::raft::{
+use distlab_components::store::Answer;
+use distlab_protocols::raft::{
     Command, Compaction, Entry, Memory, Msg, Progress, ReadMode, Session, Snapshot,
 };
-use distlab::sim::{DiskModel, Distribution, Weather};
+use distlab_sim::{DiskModel, Distribution, Weather};
 
 use super::fault_runs::{FaultRun, compaction};
 use super::*;
@@ -205,7 +205,7 @@ fn independent_snapshots_equal_a_replay_of_the_log() {
         for id in [0, 1].map(NodeId) {
             let it = snapshot(&it, id);
             let mut replica = it.replica.clone();
-            replica = distlab::protocols::raft::Replica::new(&replica.machine.kind());
+            replica = distlab_protocols::raft::Replica::new(&replica.machine.kind());
             whole.iter_from(1).take(it.last_included_index as usize).enumerate().for_each(|(at, entry)| {
                 let index = at as u64 + 1;
                 replica.apply(index, &entry.command, Memory::All);

@@ -2,8 +2,8 @@
 use std::collections::BTreeSet;
 
 use super::*;
-use distlab::protocols::raft::Timer;
-use distlab::sim::{Distribution, Network, Span};
+use distlab_protocols::raft::Timer;
+use distlab_sim::{Distribution, Network, Span};
 
 /// Each timeout is drawn independently from the whole range, and two servers rarely draw the
 /// same.

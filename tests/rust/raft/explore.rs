@@ -1,11 +1,11 @@
 //! Model checking of Raft. The invariants hold in every interleaving within a budget, and mutants give
 //! counterexamples that replay in the simulator.
-use distlab::check::explore::world::{Budget, Messages, Replay, Setup, Step, Worlds};
-use distlab::check::explore::{Limits, Model, Options, Outcome, Report, explore};
-use distlab::components::store::Op;
-use distlab::protocols::raft::{Call, Config, Mutant, Node, Server};
-use distlab::sim::{
-    self, DiskModel, Distribution, Fingerprint, Invariants, NodeId, PendingKind, Span, Time, World,
+use distlab_check::explore::world::{Budget, Messages, Replay, Setup, Step, WorldModel};
+use distlab_check::explore::{Limits, Model, Options, Outcome, Report, explore};
+use distlab_components::store::Op;
+use distlab_protocols::raft::{Call, Config, Mutant, Node, Server};
+use distlab_sim::{
+    self as sim, DiskModel, Distribution, Fingerprint, Invariants, NodeId, PendingKind, Span, Time, World,
 };
 
 const MS: Time = 1_000_000;
@@ -35,7 +35,7 @@ fn timeouts(timeouts: u32) -> Budget {
     Budget { timeouts: Some(timeouts), ..Budget::default() }
 }
 
-fn run(worlds: &Worlds<Node, ()>, max_states: u64) -> Report<Worlds<Node, ()>> {
+fn run(worlds: &WorldModel<Node, ()>, max_states: u64) -> Report<WorldModel<Node, ()>> {
     let limits = Limits { states: Some(max_states), ..Limits::default() };
     explore(worlds, &Options { limits, ..Options::default() }, &mut |_| true)
         .unwrap_or_else(|failed| panic!("{}", failed.error))
@@ -44,7 +44,7 @@ fn run(worlds: &Worlds<Node, ()>, max_states: u64) -> Report<Worlds<Node, ()>> {
 /// Asserts that the search is exhaustive and finds no violation. Returns the number of states.
 #[track_caller]
 fn holds(world: &World<Node>, setup: Setup<Node>) -> u64 {
-    let worlds = Worlds::new(world, setup, ()).unwrap();
+    let worlds = WorldModel::new(world, setup, ()).unwrap();
     let report = run(&worlds, 1_000_000);
     assert_eq!(report.stopped, None);
     assert_eq!(report.properties.len(), 12);
@@ -59,7 +59,7 @@ fn holds(world: &World<Node>, setup: Setup<Node>) -> u64 {
 /// Asserts that the search finds a violation, and that its counterexample also fails in the simulator.
 #[track_caller]
 fn breaks(world: &World<Node>, setup: Setup<Node>, max_states: u64) -> (String, usize) {
-    let worlds = Worlds::new(world, setup, ()).unwrap();
+    let worlds = WorldModel::new(world, setup, ()).unwrap();
     let report = run(&worlds, max_states);
     let found = report
         .counterexamples
@@ -125,7 +125,7 @@ fn one_double_voter_makes_two_leaders() {
     let world = servers(3, DiskModel::default(), |_| {});
     let invariants = Invariants::Named(["ElectionSafety".to_owned()].into());
     let honest = Setup { budget: timeouts(2), invariants, ..Setup::default() };
-    assert!(run(&Worlds::new(&world, honest.clone(), ()).unwrap(), 1_000_000).counterexamples.is_empty());
+    assert!(run(&WorldModel::new(&world, honest.clone(), ()).unwrap(), 1_000_000).counterexamples.is_empty());
     let budget = Budget { lies: Some(1), ..timeouts(2) };
     let liar = Setup { budget, liars: Some(vec![NodeId(2)]), ..honest };
     let (broken, steps) = breaks(&world, liar, 1_000_000);
@@ -227,14 +227,14 @@ fn the_explorer_and_the_simulator_agree_on_raft() {
         };
         let calls = vec![(NodeId(0), vec![put(1), put(2)]), (NodeId(1), vec![put(3)])];
         let worlds =
-            Worlds::new(&world, Setup { budget, calls: calls.clone(), ..Setup::default() }, ()).unwrap();
+            WorldModel::new(&world, Setup { budget, calls: calls.clone(), ..Setup::default() }, ()).unwrap();
         let mut state = worlds.initial().unwrap().swap_remove(0);
         let mut replay = Replay::new(&world, &calls).unwrap();
         let starts = worlds.steps(std::slice::from_ref(&state), &[]).unwrap();
         starts.iter().for_each(|step| replay.step(step).unwrap());
         let mut actions = Vec::new();
         for at in 0..120 {
-            let (view, moment) = (worlds.view(&state), replay.world().moment().unwrap());
+            let (view, moment) = (worlds.view(&state), replay.world().snapshot().unwrap());
             for (id, node) in (0..).map(NodeId).zip(&moment.nodes) {
                 assert_eq!(view.state(id), node.state.as_ref(), "seed {seed}, step {at}");
                 assert_eq!(view.disk(id), &node.disk, "seed {seed}, step {at}");

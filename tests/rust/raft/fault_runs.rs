@@ -1,7 +1,7 @@
 //! Random fault runs with all kinds of faults, followed by checks of convergence and linearizability.
-use distlab::components::store::{Answer, Op};
-use distlab::protocols::raft::{Call, Compaction, Mutant, Node, ReadMode, Reply};
-use distlab::sim::{self, DiskModel, Distribution, Fault, History, NodeId, Rng, Time, Value, Weather};
+use distlab_components::store::{Answer, Op};
+use distlab_protocols::raft::{Call, Compaction, Mutant, Node, ReadMode, Reply};
+use distlab_sim::{self as sim, DiskModel, Distribution, Fault, History, NodeId, Rng, Time, Value, Weather};
 
 use super::{Cluster, MS, push, test_rng};
 use crate::shared::lists::{Observation, check_list};

@@ -1,6 +1,6 @@
 //! Pre-vote, check-quorum, leader stickiness and leadership transfer.
 use super::*;
-use distlab::protocols::raft::Timer;
+use distlab_protocols::raft::Timer;
 
 const TIMEOUT: Time = 300 * MS;
 

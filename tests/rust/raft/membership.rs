@@ -1,7 +1,7 @@
 //! Cluster membership changes.
-use distlab::components::membership::Membership;
-use distlab::protocols::raft::{Command, ConfEffective, Entry, Msg, Mutant, Timer, Transition};
-use distlab::sim::{Distribution, Network};
+use distlab_components::membership::Membership;
+use distlab_protocols::raft::{Command, ConfEffective, Entry, Msg, Mutant, Timer, Transition};
+use distlab_sim::{Distribution, Network};
 
 use super::fault_runs::{check_linearizable, compaction, final_list};
 use super::*;

@@ -14,9 +14,9 @@ mod replication;
 mod safety;
 mod script;
 
-use distlab::components::store::Op;
-use distlab::protocols::raft::{Call, Client, ClientConfig, Config, Disk, Node, Reply, Role, Server};
-use distlab::sim::{self, Fault, Invariants, NodeId, OpId, Rng, Time, World};
+use distlab_components::store::Op;
+use distlab_protocols::raft::{Call, Client, ClientConfig, Config, Disk, Node, Reply, Role, Server};
+use distlab_sim::{self as sim, Fault, Invariants, NodeId, OpId, Rng, Time, World};
 
 use crate::shared::{each_seed, test_rng};
 

@@ -3,7 +3,7 @@ use super::fault_runs::FaultRun;
 use super::membership::{MembershipRun, USUAL};
 use super::safety::Figure8;
 use super::*;
-use distlab::protocols::raft::{Mutant, ReadMode};
+use distlab_protocols::raft::{Mutant, ReadMode};
 
 /// The kind of run that should expose a mutant, with the maximum number of seeds.
 enum Scenario {

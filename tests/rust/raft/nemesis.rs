@@ -1,8 +1,9 @@
 //! Raft under a workload and a nemesis (random fault injector) that stays within Raft's fault model.
-use distlab::protocols::raft::ReadMode;
-use distlab::sim::workload::{Arrivals, Keys, Workload, Ycsb};
-use distlab::sim::{
-    self, DiskModel, Distribution, Hazard, Nemesis, Outcome, Probability, Scope, Strike, Time, Weather,
+use distlab_protocols::raft::ReadMode;
+use distlab_sim::workload::{Arrivals, Keys, Workload, Ycsb};
+use distlab_sim::{
+    self as sim, DiskModel, Distribution, FaultKind, Hazard, Nemesis, Outcome, Probability, Scope, Time,
+    Weather,
 };
 
 use super::{Cluster, MS, SECOND, each_seed};
@@ -26,25 +27,25 @@ fn hazards() -> Vec<Hazard> {
     let weather = Weather { loss: p(0.3), duplicate: p(0.3), corrupt: p(0.1), delay };
     let each = Hazard {
         every: Distribution::Exponential { mean: 8 * SECOND },
-        ..hazard(Strike::Pause, Scope::Each)
+        ..hazard(FaultKind::Pause, Scope::Each)
     };
     vec![
-        hazard(Strike::Crash { torn: p(0.5) }, Scope::Any),
-        hazard(Strike::Crash { torn: p(0.0) }, Scope::Zone),
+        hazard(FaultKind::Crash { torn: p(0.5) }, Scope::Any),
+        hazard(FaultKind::Crash { torn: p(0.0) }, Scope::Zone),
         each,
-        hazard(Strike::Slow { factor: 20.0, extra: MS }, Scope::Any),
-        hazard(Strike::Omit { send: p(0.3), receive: p(0.3) }, Scope::Any),
-        hazard(Strike::Isolate, Scope::Any),
-        hazard(Strike::ClockJump { most: u32::MAX }, Scope::Any),
-        hazard(Strike::ClockDrift { most_ppb: 500_000_000 }, Scope::Any),
-        hazard(Strike::ClockFreeze, Scope::Any),
-        hazard(Strike::DiskSlow { factor: 10.0, extra: 20 * MS }, Scope::Any),
-        hazard(Strike::DiskFull, Scope::Any),
-        hazard(Strike::Cut { oneway: false }, Scope::Any),
-        hazard(Strike::Cut { oneway: true }, Scope::Any),
-        hazard(Strike::Weather(weather.clone()), Scope::Any),
-        hazard(Strike::Storm(weather), Scope::Any),
-        hazard(Strike::Partition, Scope::Any),
+        hazard(FaultKind::Slow { factor: 20.0, extra: MS }, Scope::Any),
+        hazard(FaultKind::Omit { send: p(0.3), receive: p(0.3) }, Scope::Any),
+        hazard(FaultKind::Isolate, Scope::Any),
+        hazard(FaultKind::ClockJump { most: u32::MAX }, Scope::Any),
+        hazard(FaultKind::ClockDrift { most_ppb: 500_000_000 }, Scope::Any),
+        hazard(FaultKind::ClockFreeze, Scope::Any),
+        hazard(FaultKind::DiskSlow { factor: 10.0, extra: 20 * MS }, Scope::Any),
+        hazard(FaultKind::DiskFull, Scope::Any),
+        hazard(FaultKind::Cut { oneway: false }, Scope::Any),
+        hazard(FaultKind::Cut { oneway: true }, Scope::Any),
+        hazard(FaultKind::Weather(weather.clone()), Scope::Any),
+        hazard(FaultKind::Storm(weather), Scope::Any),
+        hazard(FaultKind::Partition, Scope::Any),
     ]
 }
 
@@ -97,7 +98,8 @@ fn raft_does_not_survive_the_loss_of_synced_writes() {
         lasts: Distribution::Exponential { mean: SECOND },
         role: None,
     };
-    let beyond = vec![often(Strike::DiskLie { probability: p(1.0) }), often(Strike::Crash { torn: p(0.5) })];
+    let beyond =
+        vec![often(FaultKind::DiskLie { probability: p(1.0) }), often(FaultKind::Crash { torn: p(0.5) })];
     let broken = (0..10).filter(|&seed| run_under(beyond.clone(), seed).world.run_until(CHAOS).is_err());
     assert!(broken.count() >= 5);
 }

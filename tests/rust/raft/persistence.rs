@@ -1,7 +1,7 @@
 //! Persistence: slow disks, restarts, and disks that lose data.
 use super::fault_runs::{FaultRun, final_list};
 use super::*;
-use distlab::sim::{DiskModel, Distribution};
+use distlab_sim::{DiskModel, Distribution};
 
 fn on_slow_disks(servers: u32, seed: u64, sync: Time) -> Cluster {
     let disk = DiskModel { sync: Distribution::Constant(sync), fsync: true, ..DiskModel::default() };

@@ -1,7 +1,7 @@
 //! Reads that bypass the log: lease reads, follower reads and session reads.
-use distlab::components::store::Answer;
-use distlab::protocols::raft::{Chunk, Msg, Mutant, ReadMode};
-use distlab::sim::Value;
+use distlab_components::store::Answer;
+use distlab_protocols::raft::{Chunk, Msg, Mutant, ReadMode};
+use distlab_sim::Value;
 
 use super::fault_runs::FaultRun;
 use super::*;

@@ -1,7 +1,7 @@
 //! The cost of log replication, and the speed at which divergent logs are repaired.
 use super::*;
-use distlab::protocols::raft::{ClientConfig, Command};
-use distlab::sim::{Network, Row, RowKind, TraceLevel};
+use distlab_protocols::raft::{ClientConfig, Command};
+use distlab_sim::{Network, Row, RowKind, TraceLevel};
 
 /// Counts the rows of the trace that have this kind and label.
 fn count(cluster: &Cluster, kind: RowKind, label: &str) -> usize {

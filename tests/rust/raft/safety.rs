@@ -1,8 +1,8 @@
 //! Safety under arbitrary faults, and liveness after their repair.
 use super::fault_runs::{FaultRun, final_list};
 use super::*;
-use distlab::protocols::raft::{Mutant, ReadMode};
-use distlab::sim::{Distribution, Network, Weather};
+use distlab_protocols::raft::{Mutant, ReadMode};
+use distlab_sim::{Distribution, Network, Weather};
 
 /// Runs with crashes, torn writes, pauses, partitions, message loss, duplication and delay, clocks at half to
 /// double speed, and slow disks. All invariants are checked after every event, and the cluster must recover.

@@ -18,14 +18,14 @@
 //! The commands of [`script_runner`](crate::shared::script_runner) are also available.
 use std::fmt::Write as _;
 
-use distlab::components::membership::Membership;
-use distlab::components::store::Op;
-use distlab::protocols::raft::{
+use distlab_components::membership::Membership;
+use distlab_components::store::Op;
+use distlab_protocols::raft::{
     Call, Command, Config, Disk, Entry, Msg, Node, Progress, ReadMode, Reply, Role, Server, Snapshot, Timer,
     Transition,
 };
-use distlab::sim::{
-    self, DiskModel, Distribution, Error, Invariants, NodeId, OpId, PendingKind, Value, World,
+use distlab_sim::{
+    self as sim, DiskModel, Distribution, Error, Invariants, NodeId, OpId, PendingKind, Value, World,
 };
 
 use crate::shared::golden::{self, Words};

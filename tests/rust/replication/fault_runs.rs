@@ -3,8 +3,8 @@
 use super::*;
 use crate::shared::lists::{Observation, check_list};
 use crate::shared::{each_seed, repair_all, test_rng};
-use distlab::protocols::replicas::Mutant;
-use distlab::sim::{DiskModel, Rng};
+use distlab_protocols::replicas::Mutant;
+use distlab_sim::{DiskModel, Rng};
 
 /// The parameters of a random fault run.
 #[derive(Clone, Copy, Debug)]

@@ -7,14 +7,16 @@ mod script;
 
 use std::sync::Arc;
 
-use distlab::components::configuration::{Configuration, Member};
-use distlab::components::store::{Answer, MachineKind, Op};
-use distlab::protocols::configuration::{self, Arbiter, Scheme, Service};
-use distlab::protocols::detector::Detector;
-use distlab::protocols::replicas::{
+use distlab_components::configuration::{Configuration, Member};
+use distlab_components::store::{Answer, MachineKind, Op};
+use distlab_protocols::configuration::{self, Arbiter, Scheme, Service};
+use distlab_protocols::detector::Detector;
+use distlab_protocols::replicas::{
     Acks, Authority, Call, Client, Config, Disk, Node, Readers, Replicate, Reply, Server,
 };
-use distlab::sim::{self, Distribution, Fault, Invariants, Network, NodeId, OpId, Span, Time, Value, World};
+use distlab_sim::{
+    self as sim, Distribution, Fault, Invariants, Network, NodeId, OpId, Span, Time, Value, World,
+};
 
 pub const MS: Time = 1_000_000;
 

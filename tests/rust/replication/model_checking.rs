@@ -1,14 +1,14 @@
 //! Model checking of small clusters: every interleaving within a fault budget.
 use super::*;
-use distlab::check::explore::world::{Budget, Setup, Worlds};
-use distlab::check::explore::{Limits, Model, Options, Outcome, explore};
+use distlab_check::explore::world::{Budget, Setup, WorldModel};
+use distlab_check::explore::{Limits, Model, Options, Outcome, explore};
 
 /// Returns the first invariant that any interleaving violates, and the number of states.
 fn model_check(config: Config, budget: Budget, max_states: u64) -> (Option<String>, u64) {
     let mut cluster = Cluster::new(calm(0), config, None, 1);
     cluster.until(5.0); // all nodes have started, and the client has subscribed
     let calls = vec![(cluster.clients[0], vec![Call::Execute { op: push(1), server: None }])];
-    let worlds = Worlds::new(&cluster.world, Setup { budget, calls, ..Setup::default() }, ()).unwrap();
+    let worlds = WorldModel::new(&cluster.world, Setup { budget, calls, ..Setup::default() }, ()).unwrap();
     let limits = Limits { states: Some(max_states), ..Limits::default() };
     let report = explore(&worlds, &Options { limits, ..Options::default() }, &mut |_| true)
         .unwrap_or_else(|failed| panic!("{}", failed.error));

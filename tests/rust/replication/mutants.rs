@@ -1,7 +1,7 @@
 //! Checks that each mutant of the servers and of the configuration service is caught.
 use super::fault_runs::FaultRun;
 use super::*;
-use distlab::protocols::replicas::Mutant;
+use distlab_protocols::replicas::Mutant;
 
 #[test]
 fn fault_runs_catch_the_mutants() {

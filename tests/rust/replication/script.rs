@@ -18,8 +18,8 @@ use std::fmt::Write as _;
 use super::*;
 use crate::shared::golden::{self, Words};
 use crate::shared::script_runner::{ScriptFormat, ScriptRunner};
-use distlab::protocols::replicas::{Command, Effect, Msg};
-use distlab::sim::{DiskModel, Error, PendingKind, Protocol as _, label};
+use distlab_protocols::replicas::{Command, Effect, Msg};
+use distlab_sim::{DiskModel, Error, PendingKind, Protocol as _, label};
 
 #[test]
 fn golden_scripts_match_their_expected_output() {

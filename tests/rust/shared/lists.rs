@@ -1,6 +1,6 @@
 //! A linearizability checker for clients' observations of an append-only list.
-use distlab::components::store::Op;
-use distlab::sim::{Time, Value};
+use distlab_components::store::Op;
+use distlab_sim::{Time, Value};
 
 /// One client's observation of the list.
 pub struct Observation {

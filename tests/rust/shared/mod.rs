@@ -4,7 +4,7 @@ pub mod golden;
 pub mod lists;
 pub mod script_runner;
 
-use distlab::sim::{Distribution, Error, Fault, NodeId, Protocol, Purpose, Rng, Time, Weather, World};
+use distlab_sim::{Distribution, Error, Fault, NodeId, Protocol, Purpose, Rng, Time, Weather, World};
 
 /// Runs `test` for `default` seeds. `DISTLAB_SEED_FACTOR` multiplies their number, `DISTLAB_SEEDS` replaces it, and
 /// `DISTLAB_SEED` selects a single one. A failing seed is printed.

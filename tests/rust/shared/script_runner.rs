@@ -11,7 +11,7 @@
 //! | `pending` | lists the messages in flight |
 use std::fmt::Write as _;
 
-use distlab::sim::{Error, Fault, NodeId, PendingKind, Protocol, RowKind, World, label};
+use distlab_sim::{Error, Fault, NodeId, PendingKind, Protocol, RowKind, World, label};
 
 use super::golden::Words;
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value as Json;
 
 use super::*;
-use distlab::protocols::shared_memory::Access;
+use distlab_protocols::shared_memory::Access;
 
 const PAGE: u64 = 4_096;
 

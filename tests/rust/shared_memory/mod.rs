@@ -6,9 +6,9 @@ mod random;
 
 use std::sync::Arc;
 
-use distlab::components::content::Content;
-use distlab::protocols::shared_memory::{Call, Config, Costs, Kind, Mutant, Node, Reply, Start};
-use distlab::sim::{self, Distribution, Invariants, Network, NodeId, OpId, Time, World};
+use distlab_components::content::Content;
+use distlab_protocols::shared_memory::{Call, Config, Costs, Kind, Mutant, Node, Reply, Start};
+use distlab_sim::{self as sim, Distribution, Invariants, Network, NodeId, OpId, Time, World};
 
 pub const MS: Time = 1_000_000;
 pub const S: Time = 1_000 * MS;

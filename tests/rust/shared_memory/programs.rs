@@ -2,7 +2,7 @@
 use std::sync::Arc;
 
 use super::*;
-use distlab::protocols::shared_memory::programs::{Jacobi, Matmul, Program, Quicksort, Sum, Tsp};
+use distlab_protocols::shared_memory::programs::{Jacobi, Matmul, Program, Quicksort, Sum, Tsp};
 
 const PROTOCOLS: [Kind; 5] = [Kind::Swap, Kind::Ivy, Kind::SingleWriter, Kind::Treadmarks, Kind::Eager];
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::*;
 use crate::shared::{each_seed, test_rng};
-use distlab::sim::{Fault, Probability, Rng};
+use distlab_sim::{Fault, Probability, Rng};
 
 const PROTOCOLS: [Kind; 5] = [Kind::Swap, Kind::Ivy, Kind::SingleWriter, Kind::Treadmarks, Kind::Eager];
 
@@ -211,8 +211,7 @@ fn two_writers_or_two_lock_holders_violate_an_invariant() {
         let edited = dsm.world.edit(NodeId(1), |node, _| change(node));
         edited.map_err(|it| it.to_string()).err().unwrap_or_default()
     };
-    let writer =
-        broken(|node| node.memory.pages[0].access = distlab::protocols::shared_memory::Access::Write);
+    let writer = broken(|node| node.memory.pages[0].access = distlab_protocols::shared_memory::Access::Write);
     assert!(writer.contains("OneWriter"), "{writer}");
     let holder = broken(|node| {
         node.locks.entry(0).or_default().held = true;

@@ -2,8 +2,8 @@
 //! checks the history.
 use super::*;
 use crate::shared::{each_seed, test_rng};
-use distlab::protocols::spanner::{Msg, Mutant};
-use distlab::sim::{PendingKind, Rng, Weather};
+use distlab_protocols::spanner::{Msg, Mutant};
+use distlab_sim::{PendingKind, Rng, Weather};
 
 /// The parameters of a run with random faults.
 #[derive(Clone, Copy)]

@@ -6,13 +6,13 @@ mod timing;
 
 use std::sync::Arc;
 
-use distlab::check::consistency::checker::{Objects, check_and_shrink};
-use distlab::check::consistency::{Budget, History, Model, Spec};
-use distlab::components::program::Op;
-use distlab::components::store::Tablet;
-use distlab::protocols::spanner::{Call, Client, Clock, Config, Node, ReadTimestamp, Reply, Server};
-use distlab::sim::{
-    self, DiskModel, Distribution, Fault, Invariants, Network, NodeId, OpId, Reading, Time, World,
+use distlab_check::consistency::checker::{Objects, check_and_shrink};
+use distlab_check::consistency::{Budget, History, Model, Spec};
+use distlab_components::program::Op;
+use distlab_components::store::Tablet;
+use distlab_protocols::spanner::{Call, Client, Clock, Config, Node, ReadTimestamp, Reply, Server};
+use distlab_sim::{
+    self as sim, DiskModel, Distribution, Fault, Invariants, Network, NodeId, OpId, Reading, Time, World,
 };
 
 pub const MS: Time = 1_000_000;

@@ -1,16 +1,16 @@
 //! Model checking of two transactions over two groups. Clocks are frozen and commit wait is off, so this
 //! covers the rules for locking and two-phase commit, which do not depend on time.
 use super::*;
-use distlab::check::consistency::checker::check;
-use distlab::check::explore::world::{Budget as Faults, Clocks, Judge, Setup, View, Worlds};
-use distlab::check::explore::{Limits, Model as _, Options, Property, explore};
-use distlab::protocols::spanner::Mutant;
+use distlab_check::consistency::checker::check;
+use distlab_check::explore::world::{Budget as Faults, Checker, Clocks, Setup, View, WorldModel};
+use distlab_check::explore::{Limits, Model as _, Options, Property, explore};
+use distlab_protocols::spanner::Mutant;
 use std::convert::Infallible;
 
 /// The property that the history is serializable.
 struct Serializable([Property; 1]);
 
-impl Judge<Node> for Serializable {
+impl Checker<Node> for Serializable {
     type Error = Infallible;
     fn properties(&self) -> &[Property] {
         &self.0
@@ -56,7 +56,7 @@ fn explored(
     let crashable = Some(vec![cluster.servers[0]]);
     let setup = Setup { budget, calls, crashable, clock: Clocks::Frozen, history: true, ..Setup::default() };
     let checker = Serializable([Property::always("serializable")]);
-    let worlds = Worlds::new(&cluster.world, setup, checker).unwrap();
+    let worlds = WorldModel::new(&cluster.world, setup, checker).unwrap();
     let limits = Limits { states: Some(max_states), ..Limits::default() };
     let report = explore(&worlds, &Options { limits, ..Options::default() }, &mut |_| true)
         .unwrap_or_else(|failed| panic!("{}", failed.error));

@@ -1,7 +1,7 @@
 //! Mutation tests: the checks must detect each deliberate bug.
 use super::fault_injection::FaultRun;
 use super::*;
-use distlab::protocols::spanner::Mutant;
+use distlab_protocols::spanner::Mutant;
 
 /// Each mutant violates the property that its rule protects, under faults that the correct protocol survives.
 #[test]

@@ -1,7 +1,7 @@
 //! Tests that timings match the paper and the lecture notes to the millisecond.
 use super::*;
-use distlab::protocols::spanner::Msg;
-use distlab::sim::{PendingKind, Value};
+use distlab_protocols::spanner::Msg;
+use distlab_sim::{PendingKind, Value};
 
 fn stamp_of(reply: &Reply) -> Reading {
     match reply {
@@ -23,7 +23,7 @@ fn unlocked(cluster: &mut Cluster, group: u32, key: &str, from: Time) -> f64 {
     loop {
         let leader = cluster.leader(group).unwrap();
         let office = cluster.server(leader).unwrap().groups[&group].office.as_ref().unwrap();
-        if office.table.alone(key).is_none() && cluster.world.now() >= from + 6 * MS {
+        if office.table.exclusive_holder(key).is_none() && cluster.world.now() >= from + 6 * MS {
             return (cluster.world.now() - from) as f64 / MS as f64;
         }
         assert!(cluster.world.now() < from + 50 * MS);

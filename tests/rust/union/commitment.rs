@@ -10,12 +10,14 @@
 //! The [shared commands](crate::shared::script_runner) are also available.
 use std::fmt::Write as _;
 
-use distlab::components::commitment::{Decision, Ledger, Op, Open, Part, Txn};
-use distlab::protocols::two_phase_commit::{ClientConfig, Msg as Msg2};
-use distlab::protocols::{
+use distlab_components::commitment::{Decision, Ledger, Op, Open, Part, Txn};
+use distlab_protocols::two_phase_commit::{ClientConfig, Msg as Msg2};
+use distlab_protocols::{
     AnyCall, AnyDisk, AnyMsg, AnyNode, AnyReply, three_phase_commit as three, two_phase_commit as two,
 };
-use distlab::sim::{self, DiskModel, Distribution, Error, Invariants, NodeId, OpId, PendingKind, World};
+use distlab_sim::{
+    self as sim, DiskModel, Distribution, Error, Invariants, NodeId, OpId, PendingKind, World,
+};
 
 use crate::shared::golden::{self, Words};
 use crate::shared::script_runner::{ScriptFormat, ScriptRunner};

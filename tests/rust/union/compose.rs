@@ -1,7 +1,7 @@
 //! Tests of protocol composition: several protocols in one world, and several instances in one node.
-use distlab::components::store::Op;
-use distlab::protocols::{AnyCall, AnyDisk, AnyMonitor, AnyMsg, AnyNode, AnyReply, echo, raft};
-use distlab::sim::{Config, Cx, Fault, Invariants, Monitor, NodeId, Outcome, Protocol, World, label};
+use distlab_components::store::Op;
+use distlab_protocols::{AnyCall, AnyDisk, AnyMonitor, AnyMsg, AnyNode, AnyReply, echo, raft};
+use distlab_sim::{Config, Cx, Fault, Invariants, Monitor, NodeId, Outcome, Protocol, World, label};
 use serde::{Deserialize, Serialize};
 
 const SECOND: u64 = 1_000_000_000;
@@ -165,7 +165,7 @@ impl Protocol for Groups {
     fn on_timer(&mut self, cx: &mut Cx<'_, Self>, (group, timer): Self::Timer) {
         self.lift(cx, group, |node, cx| node.on_timer(cx, timer));
     }
-    fn on_call(&mut self, cx: &mut Cx<'_, Self>, op: distlab::sim::OpId, (group, call): Self::Call) {
+    fn on_call(&mut self, cx: &mut Cx<'_, Self>, op: distlab_sim::OpId, (group, call): Self::Call) {
         self.lift(cx, group, |node, cx| node.on_call(cx, op, call));
     }
 }

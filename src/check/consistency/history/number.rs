@@ -4,9 +4,6 @@
 //! "1.5".
 use distlab_sim::Value;
 
-#[doc(hidden)]
-pub use self::{as_integer as as_whole, format as words, integer as whole};
-
 /// The prefix that marks text as a number. A string that starts with it and a digit would be mistaken for a
 /// number.
 const MARK: char = '\0';

@@ -40,7 +40,7 @@ enum Action {
         owner: u32,
     },
     /// A `holder` query that returned this owner and token.
-    Held {
+    HeldOutput {
         owner: u32,
         token: Option<i64>,
     },
@@ -140,10 +140,10 @@ fn holder(history: &History, at: usize) -> Action {
     match values.value(history.result[at]) {
         Value::Null => Action::Free,
         Value::List(pair) => match &**pair {
-            [owner, Value::Int(token)] => Action::Held { owner: number(owner), token: Some(*token) },
-            _ => Action::Held { owner: history.result[at], token: None },
+            [owner, Value::Int(token)] => Action::HeldOutput { owner: number(owner), token: Some(*token) },
+            _ => Action::HeldOutput { owner: history.result[at], token: None },
         },
-        _ => Action::Held { owner: history.result[at], token: None },
+        _ => Action::HeldOutput { owner: history.result[at], token: None },
     }
 }
 
@@ -191,17 +191,19 @@ impl State {
             Action::AcquireRefused => same(hold.is_some()),
             Action::ReleaseRefused { owner } => same(!is_held_by(owner)),
             Action::Free => same(hold.is_none()),
-            Action::Held { owner, token } => match (hold.filter(|it| it.owner == owner)?.token, token) {
-                (_, None) => same(true),
-                (Ok(known), Some(seen)) => same(known == seen),
-                (Err(least), Some(seen)) if seen <= least => None,
-                (Err(_), Some(seen)) => {
-                    let mut next = self.clone();
-                    next.held.insert(key, Hold { owner, token: Ok(seen) });
-                    next.last = next.last.max(seen);
-                    Some(next)
+            Action::HeldOutput { owner, token } => {
+                match (hold.filter(|it| it.owner == owner)?.token, token) {
+                    (_, None) => same(true),
+                    (Ok(known), Some(seen)) => same(known == seen),
+                    (Err(least), Some(seen)) if seen <= least => None,
+                    (Err(_), Some(seen)) => {
+                        let mut next = self.clone();
+                        next.held.insert(key, Hold { owner, token: Ok(seen) });
+                        next.last = next.last.max(seen);
+                        Some(next)
+                    }
                 }
-            },
+            }
         }
     }
 }
@@ -217,7 +219,7 @@ impl Object for Locks {
     fn observes(&self, op: u32) -> bool {
         match self.accesses[op as usize].action {
             Action::Acquire { .. } | Action::Release { .. } => false,
-            Action::Held { token: Some(_), .. } => !self.unknown,
+            Action::HeldOutput { token: Some(_), .. } => !self.unknown,
             _ => true,
         }
     }

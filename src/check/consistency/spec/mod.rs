@@ -23,8 +23,6 @@ use distlab_sim::Value;
 
 pub(super) use self::arena::Arrays;
 pub(super) use self::cells::amount;
-#[doc(hidden)]
-pub use self::custom::SpecError as Broken;
 pub(super) use self::custom::{Custom, custom_parts};
 pub use self::custom::{Machine, SpecError};
 pub(super) use self::object::{Any, Facts, Object};

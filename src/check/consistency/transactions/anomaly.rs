@@ -6,8 +6,6 @@
 //! also needs session order or real-time order.
 use Dependency::{ReadWrite, RealTime, Session, WriteRead, WriteWrite};
 
-#[doc(hidden)]
-pub use self::common_name as friendly;
 use super::graph::{Dependency, Link};
 
 /// Returns Adya's or Elle's name for a cycle, such as `G1c` or `G-single`.

@@ -19,8 +19,6 @@ use crate::explore::{Model, Property};
 
 /// Maximum number of resource managers that fit in a state.
 pub const MAX_MANAGERS: u32 = 15;
-#[doc(hidden)]
-pub use MAX_MANAGERS as MOST;
 
 const WORKING: u64 = 0;
 const PREPARED: u64 = 1;

@@ -41,7 +41,6 @@ pub trait Checker<P: Protocol>: Sync {
 
     /// Receives the world that has replayed a counterexample to `property`, and the number of its trace rows before
     /// the first step and after each step.
-    #[doc(hidden)]
     fn on_replay(&self, _property: Option<usize>, _world: &distlab_sim::World<P>, _rows: Vec<usize>) {}
 
     /// Returns the error for a counterexample that does not replay in the simulator. Either a handler or a

@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 
 use distlab_sim::interruption::Effects;
 use distlab_sim::{
-    Backend, Choice, Cx, Effect, Held, Input, NodeId, Order, Protocol, Reading, Span, Storage, SyncStatus,
-    Work,
+    Backend, Choice, Cx, Effect, HeldOutput, Input, NodeId, Order, Protocol, Reading, Span, Storage,
+    SyncStatus, Work,
 };
 
 use super::local::{self, Local};
@@ -40,7 +40,7 @@ pub(super) struct Machine {
 /// The effects of one execution of a handler.
 pub(super) struct HandlerRun<P: Protocol> {
     /// The messages and responses that left the node, in order.
-    pub outputs: Vec<Held<P>>,
+    pub outputs: Vec<HeldOutput<P>>,
     /// The undo records of the handler's writes.
     pub writes: Vec<<P::Disk as Storage>::Write>,
     /// For each random choice: the number of options, and the option taken.
@@ -53,7 +53,7 @@ pub(super) struct HandlerRun<P: Protocol> {
     /// The ways in which the handler has used the disk, as a bit set.
     pub disk_use: u8,
     /// With crash points: the order of the effects, and all outputs in that order, also the held ones.
-    pub order: Option<(Effects, Vec<Held<P>>)>,
+    pub order: Option<(Effects, Vec<HeldOutput<P>>)>,
 }
 
 /// A handler has written.
@@ -69,7 +69,7 @@ struct Recorder<'a, P: Protocol> {
     machine: Machine,
     unsynced: &'a mut Vec<<P::Disk as Storage>::Write>,
     overtaken: &'a mut Option<u32>,
-    held: &'a mut Vec<(u32, Held<P>)>,
+    held: &'a mut Vec<(u32, HeldOutput<P>)>,
     timers: &'a mut Vec<local::Armed<P::Timer>>,
     watches: &'a mut BTreeSet<NodeId>,
     /// The timers armed by this handler, with their spans.
@@ -173,7 +173,7 @@ impl<P: Protocol> Recorder<'_, P> {
         !self.machine.fsync || self.unsynced.is_empty()
     }
 
-    fn output(&mut self, held: Held<P>, order: Order) {
+    fn output(&mut self, held: HeldOutput<P>, order: Order) {
         self.has_written_or_sent = true;
         self.run.disk_use |= if order == Order::AfterWrites { 0 } else { OVERTAKES };
         self.run.disk_use |= if self.run.disk_use & WRITES == 0 { 0 } else { SENDS_LATE };
@@ -198,8 +198,8 @@ impl<P: Protocol> Backend<P> for Recorder<'_, P> {
             return; // the search fails as soon as the handler returns
         }
         match effect {
-            Effect::Send(to, msg, order) => self.output(Held::Send(to, msg), order),
-            Effect::Reply(op, reply, order) => self.output(Held::Reply(op, reply), order),
+            Effect::Send(to, msg, order) => self.output(HeldOutput::Send(to, msg), order),
+            Effect::Reply(op, reply, order) => self.output(HeldOutput::Reply(op, reply), order),
             Effect::Arm(timer, span) => {
                 let span = Span { min: span.min, max: span.max.max(span.min) };
                 local::arm(self.timers, &mut self.armed, timer, span);

@@ -2,7 +2,7 @@
 //! timers. It contains no timestamps or event ids, so that equivalent nodes compare equal.
 use std::collections::BTreeSet;
 
-use distlab_sim::{Held, NodeId, NodeSnapshot, Protocol, Span, Storage, Time, World, WorldSnapshot};
+use distlab_sim::{HeldOutput, NodeId, NodeSnapshot, Protocol, Span, Storage, Time, World, WorldSnapshot};
 
 /// Maximum number of armed timers per node, so that a set of timers fits in a `u64`.
 pub(super) const MAX_TIMERS: usize = 64;
@@ -31,7 +31,7 @@ pub(super) struct Local<P: Protocol> {
     pub overtaken: Option<u32>,
     /// The held-back messages and responses in order, each with the number of `unsynced` writes that it waits
     /// for.
-    pub held: Vec<(u32, Held<P>)>,
+    pub held: Vec<(u32, HeldOutput<P>)>,
     /// The armed timers, sorted by name.
     pub timers: Vec<Armed<P::Timer>>,
     /// The nodes whose crashes this node is notified of.
@@ -147,7 +147,7 @@ impl<P: Protocol> Local<P> {
 
     /// Completes the sync in progress and starts the next one if needed. Returns the messages and responses
     /// that it releases.
-    pub fn end_sync(&mut self) -> Vec<Held<P>> {
+    pub fn end_sync(&mut self) -> Vec<HeldOutput<P>> {
         let durable = std::mem::take(&mut self.syncing);
         self.unsynced.drain(..durable as usize);
         self.overtaken = self.overtaken.map(|count| count.saturating_sub(durable));

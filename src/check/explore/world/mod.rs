@@ -27,7 +27,6 @@ mod kinds;
 mod local;
 mod next;
 mod notices;
-mod old_names;
 mod outcomes;
 mod reduce;
 mod rename;
@@ -63,8 +62,6 @@ pub use step::Step;
 use symmetry::Symmetry;
 use tables::Tables;
 pub use view::{Operation, View};
-#[doc(hidden)]
-pub use {Checker as Judge, Operation as Asked, ReplayError as Stuck, WorldModel as Worlds};
 
 use crate::explore::{Claim, Counterexample, Model, Property};
 

@@ -1,7 +1,7 @@
 //! Computes and memoizes the outcomes of an input to a node.
 use std::sync::atomic::Ordering::Relaxed;
 
-use distlab_sim::{Crash, Cx, Held, Input, NodeId, Protocol, Storage};
+use distlab_sim::{Crash, Cx, HeldOutput, Input, NodeId, Protocol, Storage};
 
 use super::checker::Checker;
 use super::handler::{self, HandlerRun, Machine, OVERTAKES, SENDS_LATE, WRITES, WRITES_LATE, next_script};
@@ -82,7 +82,6 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
     }
 
     /// Returns `true` if the search has seen a node for which a crash during a sync differs from one before a handler.
-    #[doc(hidden)]
     pub fn depends_on_syncs(&self, node: NodeId) -> bool {
         let machine = self.machines[node.index()];
         let uses = self.disk_uses[node.index()].load(Relaxed) | if machine.fsync { 0 } else { OVERTAKES };
@@ -90,7 +89,6 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
     }
 
     /// Returns `true` if the search has seen a handler of a node that has a write and a further write or output.
-    #[doc(hidden)]
     pub fn can_be_interrupted(&self, node: NodeId) -> bool {
         self.disk_uses[node.index()].load(Relaxed) & (WRITES_LATE | SENDS_LATE) != 0
     }
@@ -188,7 +186,7 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
     fn outcome(
         &self,
         local: Local<P>,
-        outputs: Vec<Held<P>>,
+        outputs: Vec<HeldOutput<P>>,
         writes: Writes<P>,
         watched: Vec<NodeId>,
         choices: &[u32],
@@ -197,9 +195,9 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
         for held in outputs {
             match held {
                 // A message to a node that does not exist is never delivered.
-                Held::Send(to, _) if to.index() >= self.names.len() => {}
-                Held::Send(to, msg) => sends.push((to, self.tables.message(msg))),
-                Held::Reply(op, reply) => {
+                HeldOutput::Send(to, _) if to.index() >= self.names.len() => {}
+                HeldOutput::Send(to, msg) => sends.push((to, self.tables.message(msg))),
+                HeldOutput::Reply(op, reply) => {
                     if let Some(at) = self.ops.iter().position(|it| it.id == op) {
                         replies.push((at as u32, self.tables.reply(reply)));
                     }

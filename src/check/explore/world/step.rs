@@ -129,7 +129,6 @@ impl<P: Protocol, J: Checker<P>> WorldModel<P, J> {
     }
 
     /// Returns the step whose handler has failed in `state`, if there is one.
-    #[doc(hidden)]
     pub fn failed_step(&self, state: &State) -> Option<Step<P>> {
         let failed = self.failed_handlers();
         let (_, action, choices) = failed.actions.iter().find(|(before, ..)| before == state)?;

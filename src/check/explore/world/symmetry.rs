@@ -9,7 +9,7 @@
 //! permutation, the nodes restart from the same state, get the same requests, and can crash and be
 //! partitioned in the same ways. Invariant monitors refer to nodes by list index, so the search fails as soon
 //! as a monitor holds any state.
-use distlab_sim::{Error, Held, NodeId, Protocol};
+use distlab_sim::{Error, HeldOutput, NodeId, Protocol};
 
 use super::checker::Checker;
 use super::hash::{Digest, digest};
@@ -217,7 +217,7 @@ fn rename_local<P: Protocol>(local: &Local<P>, renaming: &Renaming) -> Option<Lo
         Some(state) => Some(renaming.apply(state)?),
         None => None,
     };
-    let held = local.held.iter().map(|(waits, held)| Some((*waits, renaming.apply::<Held<P>>(held)?)));
+    let held = local.held.iter().map(|(waits, held)| Some((*waits, renaming.apply::<HeldOutput<P>>(held)?)));
     let mut notices: Vec<_> =
         local.notices.iter().map(|(of, incarnation)| (renaming.node(*of), *incarnation)).collect();
     notices.sort_unstable();

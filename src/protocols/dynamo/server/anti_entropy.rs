@@ -17,7 +17,6 @@ use crate::dynamo::message::MerkleNode;
 
 /// The Merkle tree of a partition, and the keys that have changed since its last update.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Grown")]
 pub struct PartitionTree {
     tree: Tree,
     marked: SortedSet<RingKey>,

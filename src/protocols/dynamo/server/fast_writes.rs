@@ -12,7 +12,6 @@ use crate::dynamo::message::{Answer, ClientRequest};
 
 /// A write on the fast path, which the coordinator has stored and sent to all other owners.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Copying")]
 pub struct FastWrite {
     /// The key and the version to store.
     pub packet: Arc<Hashed<Packet>>,

@@ -6,7 +6,6 @@ use crate::dynamo::message::{Answer, ClientRequest};
 
 /// A read that the server coordinates.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Reading")]
 pub struct PendingRead {
     /// The placement of the key.
     pub home: Placement,

@@ -34,7 +34,7 @@ pub struct Request {
 
 /// The node that receives the response to a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Asker", rename_all = "snake_case")]
+#[serde(rename_all = "snake_case")]
 pub enum Requester {
     /// The client.
     Client,
@@ -83,7 +83,6 @@ impl Work {
 
 /// The placement of a key on one ring.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Home")]
 pub struct Placement {
     /// The ring.
     #[serde(with = "distlab_data::shared")]

@@ -20,7 +20,6 @@ pub type Placements = SmallVec<[Placement; 1]>;
 
 /// A write that the server coordinates.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Writing")]
 pub struct PendingWrite {
     /// The key and the versions to store.
     pub packet: Arc<Hashed<Packet>>,

@@ -30,7 +30,6 @@ pub struct Lease {
 
 /// A lookup for a write or an append, which waits for a lease.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Asker")]
 pub struct PendingWrite {
     pub from: NodeId,
     pub tag: Tag,
@@ -52,7 +51,6 @@ impl PendingWrite {
 
 /// A version change in progress: one round of `Grant` messages.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Round")]
 pub struct GrantRound {
     version: u32,
     origin: Origin,

@@ -16,7 +16,6 @@ pub const MAX_LOG_RECORDS: u64 = 4_096;
 
 /// The master's view of the replication progress of one shadow.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Remote")]
 pub struct ShadowProgress {
     node: NodeId,
     /// Whether the shadow is in sync, so that a record is committed only when the shadow has it.

@@ -27,7 +27,7 @@ pub struct Request {
 
 /// The content of a client request.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "What", rename_all = "snake_case")]
+#[serde(rename_all = "snake_case")]
 enum RequestBody {
     Lookup(Arc<Lookup>),
     Names(Arc<NamespaceRequest>),

@@ -13,7 +13,6 @@ const SCAN_LIMIT: usize = 64;
 
 /// The master's record of one chunkserver.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Known")]
 pub struct ServerInfo {
     pub rack: u32,
     /// The server's incarnation, or `None` before its first heartbeat.
@@ -34,7 +33,6 @@ pub struct ServerInfo {
 
 /// The re-replication priority of a chunk. The smallest value is the most urgent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Need")]
 pub struct ClonePriority {
     /// `false` if a client is waiting to write to the chunk, which makes it more urgent.
     calm: bool,

@@ -25,7 +25,6 @@ const MAX_QUEUED_REQUESTS: usize = 1_000;
 
 /// The Raft node of a master, and the state that connects it to GFS.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Elected")]
 pub struct RaftLog {
     raft: Box<raft::Node>,
     /// Index of the last entry that has been applied to the master's namespace.

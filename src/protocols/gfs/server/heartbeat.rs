@@ -12,7 +12,6 @@ const CLONE_PIECE_BYTES: u64 = 16 << 20;
 
 /// A replica that is being cloned from another server.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Making")]
 pub struct IncomingClone {
     version: u32,
     from: NodeId,

@@ -14,7 +14,6 @@ use crate::gfs::message::{Apply, ClientWrite, Commit, Ended};
 
 /// The state of the primary of a chunk.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Lead")]
 pub struct PrimaryState {
     /// All replicas, including the primary.
     members: Vec<NodeId>,
@@ -52,7 +51,6 @@ impl Role {
 
 /// A mutation that some replicas have not acknowledged yet.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Open")]
 struct PendingMutation {
     /// The client request to respond to, or `None` if no response is due.
     asker: Option<(NodeId, Tag)>,

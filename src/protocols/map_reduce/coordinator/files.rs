@@ -15,7 +15,6 @@ const LOOKUP_ROUNDS: u32 = 3;
 
 /// The purpose of a pending file operation. The first field is always the number of the job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Asked")]
 pub enum FileOp {
     /// Creates the output directory.
     Folder(u32),

@@ -14,7 +14,6 @@ use crate::map_reduce::message::{
 
 /// The state of an active job. Arrays of two elements are indexed by [`Kind`]: map, then reduce.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Course")]
 pub struct JobState {
     /// The call that submitted the job.
     pub op: OpId,
@@ -112,7 +111,6 @@ pub struct Task {
 
 /// The attempt of a task that finished first, and whose output is used.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Won")]
 pub struct WinningAttempt {
     /// The ID of the attempt.
     pub id: AttemptId,
@@ -129,7 +127,6 @@ pub struct WinningAttempt {
 
 /// The coordinator's record of a running attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Live")]
 pub struct LiveAttempt {
     /// The identity of the attempt.
     pub attempt: Attempt,

@@ -66,7 +66,6 @@ pub struct Saved {
 
 /// The coordinator's record of one machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Seen")]
 pub struct MachineInfo {
     /// Whether the machine is considered to be up.
     pub up: bool,

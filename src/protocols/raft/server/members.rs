@@ -23,7 +23,6 @@ use crate::raft::message::Transition;
 
 /// A configuration entry of the log.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Adopted")]
 pub struct ConfigEntry {
     /// The index of the entry.
     pub index: u64,

@@ -143,7 +143,7 @@ pub struct Pending {
 
 /// The origin of a request, to which the response is sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Asker", rename_all = "snake_case")]
+#[serde(rename_all = "snake_case")]
 pub enum Requester {
     /// An external call on this server.
     Operation(OpId),

@@ -194,7 +194,7 @@ impl Server {
 
     /// Returns `true` if this server needs crash notifications, because it monitors the other servers itself.
     pub(super) fn watches(&self) -> bool {
-        !self.uses_epochs() && self.config.detector.tells_lives_apart()
+        !self.uses_epochs() && self.config.detector.distinguishes_incarnations()
     }
 
     pub(super) fn status(&self, disk: &Disk) -> Status {

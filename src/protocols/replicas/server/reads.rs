@@ -47,7 +47,6 @@ impl Waiting {
 
 /// The request that a deferred response belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Asker")]
 enum Requester {
     /// A client's read.
     Read(Arc<Command>),

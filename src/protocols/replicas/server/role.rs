@@ -19,7 +19,6 @@ const WINDOW_OF_STATES: u64 = 64;
 
 /// A server's role and replication state during one epoch.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Office")]
 pub struct RoleState {
     /// The configuration, as it was announced.
     pub told: Arc<Announcement>,

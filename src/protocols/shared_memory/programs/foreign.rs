@@ -34,7 +34,6 @@ pub struct Foreign {
 
 /// The recorded input of a program.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Told")]
 struct ReplayLog {
     page_size: u32,
     /// The contents of all pages when the program started.

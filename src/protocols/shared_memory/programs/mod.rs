@@ -23,12 +23,6 @@ pub use tsp::Tsp;
 
 use super::memory::Memory;
 
-// Former names, which keep working.
-#[doc(hidden)]
-pub use self::MachineInfo as Here;
-#[doc(hidden)]
-pub use self::RemoteChange as ToldChange;
-
 /// A program with its execution state.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -14,7 +14,6 @@ use crate::spanner::message::{Keys, Msg, Query, QueryResponse, Reply};
 
 /// A lock-free read in flight.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Looking")]
 pub(super) struct PendingRead {
     op: OpId,
     keys: Keys,

@@ -106,7 +106,7 @@ impl Client {
             return cx.reply_at_once(op, Reply::Refused { reason: reason.into() });
         }
         if let Some(work) = self.next_step(cx, op, txn, program) {
-            work.run.again();
+            work.run.restart();
             work.whole = true;
             self.proceed(cx, txn);
         }
@@ -289,7 +289,7 @@ impl Client {
         if first != held.ticket {
             return self.abort(cx, seq, first.loss_reason(held.ticket.term));
         }
-        match work.run.take(&work.program, Style::Copied, &held.value, 0) {
+        match work.run.supply(&work.program, Style::Copied, &held.value, 0) {
             Ok(()) => self.proceed(cx, seq),
             Err(reason) => self.fail(cx, seq, reason),
         }
@@ -343,7 +343,7 @@ impl Client {
         }
         let is_last = self.config.attempts.is_some_and(|max| work.attempt >= max);
         // An interactive transaction is not retried, because the user has already seen its reads.
-        if work.begun || !reason.may_pass() || is_last {
+        if work.begun || !reason.is_retryable() || is_last {
             let (accesses, attempts) = (work.run.accesses(), work.attempt);
             if let Some(op) = work.op {
                 cx.reply(op, Reply::Aborted { reason, accesses, attempts });

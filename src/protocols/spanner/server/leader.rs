@@ -32,7 +32,6 @@ use crate::spanner::message::{Msg, Reply, Share, Timer};
 
 /// The state of a serving leader. It is created afresh in each term.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Office")]
 pub struct LeaderState {
     /// The leader's term.
     pub term: u64,
@@ -64,7 +63,6 @@ pub struct LeaderState {
 
 /// A range move or split in progress.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Giving")]
 pub(super) struct PendingMove {
     /// The range and its destination. Its timestamp is 0 until the move is proposed.
     pub(super) what: Arc<Move>,
@@ -81,7 +79,6 @@ impl PendingMove {
 
 /// The state of a transaction at a leader.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Member")]
 pub struct TxnState {
     /// The transaction's ID and age.
     pub owner: Owner,

@@ -70,7 +70,6 @@ pub struct Group {
 
 /// A read that a replica has served.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(rename = "Shown")]
 pub struct ServedRead {
     /// The keys that were read.
     pub keys: Keys,

@@ -14,8 +14,6 @@ mod write;
 use std::fmt;
 use std::sync::Arc;
 
-#[doc(hidden)]
-pub use self::DecodeError as Damaged;
 pub use classes::{ByClass, Class, Shape, give, given, keep, known, named, remember};
 use distlab_sim::Value;
 use pyo3::prelude::*;

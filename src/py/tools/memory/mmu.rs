@@ -312,7 +312,6 @@ impl Mmu {
 /// The attributes of a new mapping, as passed from Python.
 #[derive(distlab_data::Deserialize)]
 #[serde(deny_unknown_fields)]
-#[serde(rename = "Wanted")]
 struct MappingOptions {
     rights: Rights,
     #[serde(rename = "global_")]

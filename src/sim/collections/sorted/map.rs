@@ -118,10 +118,6 @@ impl<K, V> SortedMap<K, V> {
     pub fn position_by(&self, compare: impl Fn(&K) -> Ordering) -> Option<Position> {
         self.0.search(|it| compare(&it.0)).ok().map(|(at, _)| Position(at))
     }
-    /// Returns the key that is currently at `position`, if any.
-    pub fn key_at(&self, position: Position) -> Option<&K> {
-        self.0.try_get(position.0).map(|it| &it.0)
-    }
     /// Returns the value at `position`.
     ///
     /// # Panics

@@ -61,10 +61,6 @@ impl<T> Runs<T> {
         &self.runs()[at.run][at.index]
     }
 
-    pub fn try_get(&self, at: At) -> Option<&T> {
-        self.runs().get(at.run)?.get(at.index)
-    }
-
     pub fn get_mut(&mut self, at: At) -> &mut T {
         &mut self.runs_mut()[at.run][at.index]
     }

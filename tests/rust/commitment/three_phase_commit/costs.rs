@@ -1,6 +1,6 @@
 //! The exact number of messages and message delays of a transaction, for any number of participants.
 use super::*;
-use distlab::sim::Value;
+use distlab_sim::Value;
 
 #[test]
 fn a_commit_costs_five_messages_a_participant_or_six_with_acknowledgements() {

@@ -1,6 +1,6 @@
 //! Crashes at every point of a transaction: all nodes agree, and no live participant blocks.
 use super::*;
-use distlab::protocols::three_phase_commit::Mutant;
+use distlab_protocols::three_phase_commit::Mutant;
 
 /// A duration that is long enough for all timeouts to fire.
 const SETTLED: Time = 3 * SECOND;

@@ -2,8 +2,8 @@
 use super::*;
 use crate::commitment::two_phase_commit::fault_runs::check_atomicity;
 use crate::shared::{each_seed, test_rng};
-use distlab::protocols::three_phase_commit::Mutant;
-use distlab::sim::{DiskModel, Distribution, Network, Rng};
+use distlab_protocols::three_phase_commit::Mutant;
+use distlab_sim::{DiskModel, Distribution, Network, Rng};
 
 /// The parameters of a random fault run.
 #[derive(Clone, Copy)]

@@ -6,11 +6,11 @@ mod crashes;
 mod fault_runs;
 mod mutants;
 
-use distlab::components::commitment::{Decision, Ledger, Op, Part, Txn};
-use distlab::protocols::three_phase_commit::{
+use distlab_components::commitment::{Decision, Ledger, Op, Part, Txn};
+use distlab_protocols::three_phase_commit::{
     Call, Client, ClientConfig, Config, Coordinator, Node, Participant, Reply,
 };
-use distlab::sim::{self, Fault, Invariants, NodeId, OpId, PendingKind, Time, World};
+use distlab_sim::{self as sim, Fault, Invariants, NodeId, OpId, PendingKind, Time, World};
 
 pub use crate::commitment::two_phase_commit::{DELAY, MS, SECOND, TC, calm};
 

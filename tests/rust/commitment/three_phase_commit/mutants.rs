@@ -1,7 +1,7 @@
 //! Checks that the fault runs catch each mutant. `SkipPrecommit` needs three precisely timed crashes, which
 //! is too rare for random runs, so `crashes.rs` tests it.
 use super::fault_runs::FaultRun;
-use distlab::protocols::three_phase_commit::Mutant;
+use distlab_protocols::three_phase_commit::Mutant;
 
 #[test]
 fn every_mutant_is_caught() {

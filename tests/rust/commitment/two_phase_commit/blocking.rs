@@ -1,7 +1,7 @@
 //! Tests what each node does on a timeout (the table in the lecture notes), and how long a participant
 //! blocks.
 use super::*;
-use distlab::sim::{RowKind, Span};
+use distlab_sim::{RowKind, Span};
 
 /// Returns the time intervals in which a participant was in doubt (had voted YES without a decision), from
 /// the trace's annotations.

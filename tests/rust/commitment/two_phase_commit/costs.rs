@@ -1,6 +1,6 @@
 //! The exact number of messages and message delays of a transaction, for any number of participants.
 use super::*;
-use distlab::sim::Value;
+use distlab_sim::Value;
 
 /// Counts the messages of a fault-free commit. `work`, `start` and `result` are client messages, and are not
 /// counted as part of the protocol.

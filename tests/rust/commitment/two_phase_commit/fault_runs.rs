@@ -1,8 +1,8 @@
 //! Random fault runs with all kinds of faults, followed by a check of atomicity.
 use super::*;
 use crate::shared::{each_seed, test_rng};
-use distlab::protocols::two_phase_commit::Mutant;
-use distlab::sim::{DiskModel, History, Protocol, Rng, Value, Weather};
+use distlab_protocols::two_phase_commit::Mutant;
+use distlab_sim::{DiskModel, History, Protocol, Rng, Value, Weather};
 
 /// The parameters of a random fault run.
 #[derive(Clone, Copy)]

@@ -5,11 +5,11 @@ pub mod fault_runs;
 mod mutants;
 mod recovery;
 
-use distlab::components::commitment::{Decision, Ledger, Op, Part, Txn};
-use distlab::protocols::two_phase_commit::{
+use distlab_components::commitment::{Decision, Ledger, Op, Part, Txn};
+use distlab_protocols::two_phase_commit::{
     Call, Client, ClientConfig, Config, Coordinator, Node, Participant, Reply,
 };
-use distlab::sim::{self, Distribution, Fault, Invariants, Network, NodeId, OpId, Time, World};
+use distlab_sim::{self as sim, Distribution, Fault, Invariants, Network, NodeId, OpId, Time, World};
 
 pub const MS: Time = 1_000_000;
 pub const SECOND: Time = 1_000 * MS;

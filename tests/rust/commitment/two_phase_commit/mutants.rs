@@ -1,6 +1,6 @@
 //! Checks that the fault runs catch each mutant.
 use super::fault_runs::FaultRun;
-use distlab::protocols::two_phase_commit::Mutant;
+use distlab_protocols::two_phase_commit::Mutant;
 
 #[test]
 fn every_mutant_is_caught() {

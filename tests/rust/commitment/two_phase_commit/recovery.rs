@@ -94,7 +94,7 @@ fn a_retried_start_does_not_revive_a_presumed_abort() {
     cluster.recover(TC);
     cluster.apply(Fault::Heal);
     let (txn, participants) = (cluster.txn(1), cluster.participants.iter().copied().collect());
-    let start = distlab::protocols::two_phase_commit::Msg::Start { txn, epoch: 1, participants };
+    let start = distlab_protocols::two_phase_commit::Msg::Start { txn, epoch: 1, participants };
     cluster.world.inject(cluster.client, TC, start).unwrap();
     cluster.run(SECOND);
     assert_eq!(cluster.decisions()[1..], [Some(Decision::Abort); 2]);

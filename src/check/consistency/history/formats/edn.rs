@@ -9,8 +9,6 @@
 //! than 64-bit integers are kept as normalized digits (`inf`, `1.5`, ratios in lowest terms).
 use std::borrow::Cow;
 
-#[doc(hidden)]
-pub use self::{Element as What, MAX_DEPTH as DEEPEST};
 use super::ParseError;
 
 /// An EDN value with its location in the source.

@@ -17,8 +17,6 @@
 //! - All times of a log have one unit: seconds if any has a fraction, and otherwise nanoseconds.
 use distlab_sim::{Outcome, Value};
 
-#[doc(hidden)]
-pub use self::ReadOptions as Reading;
 use super::drains::{QueueOp, Queues};
 use super::edn::{Element, Form};
 use super::event::{Clock, Event, Stage, Time};

@@ -1,8 +1,6 @@
 //! Text formats of histories: a compact textbook notation, and the logs of Jepsen, Knossos and Elle.
 use thiserror::Error;
 
-#[doc(hidden)]
-pub use self::ParseError as Unreadable;
 use self::edn::Form;
 use super::{History, Kind, Malformed};
 
@@ -13,7 +11,6 @@ pub mod jepsen;
 mod keys;
 pub mod notation;
 pub mod pairs;
-#[doc(hidden)]
 pub mod spellings;
 mod tabs;
 pub mod writer;

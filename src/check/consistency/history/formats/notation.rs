@@ -33,7 +33,6 @@ pub fn read(text: &str, initial: Option<Value>) -> Result<Timed, ParseError> {
 }
 
 /// The facts about a text that decide how some of its words are read.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Options {
     /// Whether `True` and `FALSE` are truth values too, because an initial value is one.
@@ -45,7 +44,6 @@ pub struct Options {
 
 /// Like [`read`], but the unnamed lines below a name that stands alone belong to that client. Also returns the
 /// numbers of the lines, from 0, that the next line so continues.
-#[doc(hidden)]
 pub fn read_with_headings(
     text: &str,
     initial: Option<Value>,

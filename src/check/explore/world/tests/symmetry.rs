@@ -81,8 +81,8 @@ fn shown(model: &WorldModel<Greeter, ()>, state: &State, names: &[u32], ops: &[u
         });
         let unsynced: Vec<_> = local.unsynced.iter().map(|it| set(&it.0)).collect();
         let held = local.held.iter().map(|(waits, held)| match held {
-            distlab_sim::Held::Send(to, msg) => (*waits, name(to).0, name(msg).0),
-            distlab_sim::Held::Reply(op, reply) => {
+            distlab_sim::HeldOutput::Send(to, msg) => (*waits, name(to).0, name(msg).0),
+            distlab_sim::HeldOutput::Reply(op, reply) => {
                 (*waits, ops[op.0 as usize] as u32, reply.map_or(99, |it| name(&it).0))
             }
         });
