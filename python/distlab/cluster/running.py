@@ -16,6 +16,7 @@ from typing import IO, TYPE_CHECKING, Any
 
 from .. import units
 from .._compat._saved import make_known, replacing
+from .._compat.migrations import upgrade, version_of
 from .._core import World, later_version
 from .._support._extras import tqdm_class
 from .._support._free_memory import release_freed_memory
@@ -104,6 +105,9 @@ class EndlessRunWatch:
 LATER = "later"
 """Key in a loaded cluster's attributes: the distlab version that saved it, present only if newer than this one."""
 
+WORLD = "world"
+"""Key under which the steps that upgrade a saved cluster's attributes find its world."""
+
 JOBS = "_saved_jobs"
 """Key in a saved cluster's attributes: the jobs of a MapReduce cluster."""
 
@@ -142,7 +146,7 @@ def saved_bytes(source: str | os.PathLike[str]) -> bytes:
 
 @advises_on_tla
 def opened(source: bytes | str | os.PathLike[str], nodes: Sequence[type]) -> tuple[World, dict[str, Any]]:
-    """Return a saved cluster's world and the attributes saved with it. Files of version 0.1.0 have no attributes."""
+    """Return a saved cluster's world and the attributes saved with it."""
     listed = units.listed(nodes, "nodes", "a list of classes")
     functions = [it for it in listed if (callable(it) and not isinstance(it, type)) or is_task_object(it)]
     programs = {it.__qualname__: it for it in functions if inspect.isfunction(it)}
@@ -159,7 +163,9 @@ def opened(source: bytes | str | os.PathLike[str], nodes: Sequence[type]) -> tup
     world, notes = World.open(saved, classes)
     if len(saved) > 1 << 20:
         release_freed_memory()
-    if notes and functions and JOBS in notes:
+    notes = upgrade("cluster", version_of(saved), {**(notes or {}), WORLD: world})
+    del notes[WORLD]
+    if functions and JOBS in notes:
         notes[JOBS] = with_given_functions(notes[JOBS], functions)
     later = {} if (version := later_version(saved)) is None else {LATER: version}
-    return world, {**(notes or {}), **later, PROGRAMS: programs}
+    return world, {**notes, **later, PROGRAMS: programs}

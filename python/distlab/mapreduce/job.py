@@ -246,7 +246,7 @@ class Job(Savable):
                 "sort_values": self.program.sort_values,
                 "skip_bad_records": self.program.skip,
                 "backups": self.backups / 1_000,
-                "attempts": self.attempts,
+                "attempts": self.attempts,  # a sweep's file identifies a job in its grid by these keys
                 "deterministic": self.deterministic,
                 **_non_default(("encoding", self.encoding, None)),
             },
@@ -332,8 +332,10 @@ class Job(Savable):
             )
         mapper: Any = data["built_in"] or functions[0]
         partition: Any = functions[3] or data["table"]
+        options = dict(data["options"])
+        options["tries"] = options.pop("attempts")
         with quietly():  # the original has issued its warnings
-            job = cls(mapper, functions[1], combine=functions[2], partition=partition, **data["options"])
+            job = cls(mapper, functions[1], combine=functions[2], partition=partition, **options)
         job.model = None if data["model"] is None else Model(*data["model"])
         return job
 

@@ -125,7 +125,7 @@ class Heartbeats(DetectingCluster):
         config = {"peers": names, "detector": data, "every": interval, "mutant": mutant}
         super().__init__(identical(names, {"heartbeats": {"config": config}}), **options)
         silence = detection_ns(
-            replace(detector, every=units.seconds(interval)) if isinstance(detector, Phi) else detector
+            replace(detector, heartbeat=units.seconds(interval)) if isinstance(detector, Phi) else detector
         )
         allow_recovery(self, 20 * interval + 2 * silence)
         # Estimate how many pairs falsely suspect each other at a time: all heartbeats within the timeout are lost.

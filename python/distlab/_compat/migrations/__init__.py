@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 
 from ..._core import __version__
 
-__all__ = ["Parts", "is_old", "step", "upgrade"]
+__all__ = ["Parts", "is_old", "step", "upgrade", "version_of"]
 
 Parts = dict[str, Any]
 """The fields of a stored value, by name."""
@@ -55,6 +55,13 @@ def upgrade(kind: str, version: str, parts: Parts) -> Parts:
         if _numbers(version) <= last_version:
             change(upgraded)
     return upgraded
+
+
+def version_of(saved: bytes) -> str:
+    """Return the version that has written a saved cluster."""
+    if saved.startswith(b"distlab world\n"):
+        return "0.1.0"
+    return saved[: saved.find(b"\n")].decode(errors="replace").rpartition(" ")[2]
 
 
 def is_old(version: str) -> bool:
