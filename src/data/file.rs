@@ -1,7 +1,7 @@
 //! The container format of all saved files: a header line, a checksum and a compressed body.
 //!
 //! ```text
-//! distlab save 2 cluster 0.4.0        the format number, the kind of object, and the version that wrote it
+//! distlab save 2 cluster 1.2.3        the format number, the kind of object, and the version that wrote it
 //! 8 bytes                             a checksum of everything else, including the header line
 //! 8 bytes                             the uncompressed length of the body
 //! the body                            compressed with Zstandard
@@ -17,7 +17,7 @@ use zstd::bulk::Compressor;
 use zstd::zstd_safe::CParameter;
 
 pub use crate::writer::stream::Part;
-use crate::{Error, Writer};
+use crate::{Error, Writer, migrations};
 
 /// The format number that this version writes.
 pub const FORMAT: u32 = 2;
@@ -168,7 +168,7 @@ fn compress_frame(piece: &[u8]) -> Vec<u8> {
 }
 
 /// Returns `true` if `bytes` starts with the header of a saved file.
-pub fn is_saved(bytes: &[u8]) -> bool {
+fn is_saved(bytes: &[u8]) -> bool {
     bytes.starts_with(MAGIC.as_bytes())
 }
 
@@ -185,7 +185,8 @@ pub fn open(kind: &str, bytes: &[u8]) -> Result<Vec<u8>, OpenError> {
 pub fn open_within(kind: &str, bytes: &[u8], has_room: crate::HasRoom<'_>) -> Result<Vec<u8>, OpenError> {
     let damaged = || OpenError::Damaged(kind.to_owned());
     if !is_saved(bytes) {
-        return Err(OpenError::Foreign(kind.to_owned()));
+        return migrations::body_without_header(kind, bytes)
+            .ok_or_else(|| OpenError::Foreign(kind.to_owned()));
     }
     let end = bytes.iter().take(MAX_HEADER_LEN).position(|byte| *byte == b'\n').ok_or_else(damaged)? + 1;
     let (line, rest) = bytes.split_at(end);
@@ -224,13 +225,28 @@ pub fn open_within(kind: &str, bytes: &[u8], has_room: crate::HasRoom<'_>) -> Re
     if body.len() as u64 == length { Ok(body) } else { Err(damaged()) }
 }
 
+/// A version of distlab: its major, minor and patch numbers.
+pub type Version = [u32; 3];
+
+fn parse_version(text: &str) -> Version {
+    let mut numbers = text.split('.').map(|number| number.parse().unwrap_or(0));
+    std::array::from_fn(|_| numbers.next().unwrap_or(0))
+}
+
+fn version_in_header(bytes: &[u8]) -> Option<&str> {
+    let end =
+        bytes.iter().take(MAX_HEADER_LEN).position(|byte| *byte == b'\n').filter(|_| is_saved(bytes))?;
+    std::str::from_utf8(&bytes[..end]).ok()?.rsplit(' ').next()
+}
+
+/// Returns the distlab version that wrote the file, or `None` if it has no header.
+pub fn version(bytes: &[u8]) -> Option<Version> {
+    version_in_header(bytes).map(parse_version)
+}
+
 /// Returns the distlab version that wrote the file, if it is newer than this version.
 pub fn later_version(bytes: &[u8]) -> Option<&str> {
-    let numbers =
-        |version: &str| version.split('.').map(|it| it.parse::<u32>().unwrap_or(0)).collect::<Vec<_>>();
-    let line = bytes.iter().take(MAX_HEADER_LEN).position(|byte| *byte == b'\n').map(|end| &bytes[..end])?;
-    let version = std::str::from_utf8(line).ok()?.rsplit(' ').next()?;
-    (numbers(version) > numbers(env!("CARGO_PKG_VERSION"))).then_some(version)
+    version_in_header(bytes).filter(|text| parse_version(text) > parse_version(env!("CARGO_PKG_VERSION")))
 }
 
 fn checksum(line: &[u8], rest: &[u8]) -> [u8; CHECKSUM_LEN] {

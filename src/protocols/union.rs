@@ -327,7 +327,7 @@ macro_rules! protocols {
 
         /// The invariant monitors of all protocols. Each checks the nodes of its own protocol.
         #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-        #[serde(default)] // a file saved before a protocol was added lacks its field
+        #[serde(default)]
         #[allow(missing_docs)] // each field is documented by its protocol
         pub struct AnyMonitor { $(pub $module: <$module::Node as Protocol>::Monitor),* }
 

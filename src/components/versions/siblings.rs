@@ -1,4 +1,6 @@
 //! Siblings: the concurrent versions of a key.
+mod migrations;
+
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
@@ -57,8 +59,7 @@ impl Serialize for Siblings {
 }
 impl<'de> Deserialize<'de> for Siblings {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        // Some saved files share the whole list instead of the single versions.
-        let list: Arc<Vec<Saved>> = distlab_data::shared::deserialize(deserializer)?;
+        let list = migrations::read_list(deserializer)?;
         Ok(Self::of(list.iter().map(|Saved(it)| it.clone()).collect()))
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// The bytes of a string. Valid UTF-8 is saved as text, which is all that save format 2 has.
+/// The bytes of a string. Valid UTF-8 is saved as text.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(super) struct Bytes(Arc<[u8]>);
 

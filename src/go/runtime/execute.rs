@@ -316,10 +316,6 @@ impl Machine {
     fn execute_string(&mut self, cx: Context, regs: &mut Registers, instr: Instr) -> ExecResult {
         let program = cx.program;
         match instr {
-            Instr::Format { to, index } => {
-                let text = self.format(cx, regs, &program.prints[index as usize])?;
-                regs[to] = self.new_text(text);
-            }
             Instr::Join { to, a, b } if regs[a] == NIL || regs[b] == NIL => regs[to] = regs[a] | regs[b],
             Instr::Join { to, a, b } => {
                 let bytes = self.text(program, regs[a]).len() + self.text(program, regs[b]).len();
@@ -349,24 +345,7 @@ impl Machine {
             Instr::ByteString { to, index } => {
                 regs[to] = self.new_text(&program.byte_strings[index as usize][..])
             }
-            Instr::Error { to, text, wraps } => {
-                let wrapped = if wraps == NO_REG { NIL } else { regs[wraps] };
-                regs[to] = self.heap.add(Object::Error(regs[text], wrapped));
-            }
-            Instr::ErrorText { to, from } => match self.heap.get(regs[from]) {
-                Object::Error(text, _) => regs[to] = *text,
-                _ => return Err(self.nil_pointer()),
-            },
-            Instr::ErrorIs { to, a, b } => {
-                let mut error = regs[a];
-                while error != regs[b]
-                    && let Object::Error(_, wraps) = self.heap.get(error)
-                {
-                    error = *wraps;
-                }
-                regs[to] = (error == regs[b]).into();
-            }
-            other => unreachable!("{other:?} is in the hot loop"),
+            other => self.execute_retired(cx, regs, other)?,
         }
         Ok(())
     }

@@ -507,6 +507,6 @@ pub(super) fn control_state_hash(program: &Program, it: &Goroutine, lane: u64) -
         Status::Waits(what) => what.description().hash(&mut hash),
     }
     it.attempt.hash(&mut hash);
-    hash.write_u8(u8::from(it.doomed) | u8::from(it.leaves) << 1 | u8::from(it.number == 1) << 2);
+    hash.write_u8(u8::from(it.doomed) | u8::from(it.number == 1) << 2);
     hash.finish()
 }

@@ -27,8 +27,6 @@ pub(super) struct Goroutine {
     /// The panics during which `panic` began, oldest first.
     #[serde(default)]
     pub(super) earlier_panics: Vec<Panic>,
-    /// Unused and always `false`. The field is kept so that the save format does not change.
-    pub(super) leaves: bool,
     /// Its vector clock. `place` is its slot in all vector clocks, or `None` if the race detector does not
     /// track it.
     pub(super) clock: Clock,

@@ -48,7 +48,7 @@ pub(super) enum Object {
     Closure(Closure),
     /// An interface value: the dynamic type and the value.
     Any(TypeId, Word),
-    /// An `error`: its message, and the error that it wraps. Only programs of save format 2 have it.
+    /// An `error`: its message, and the error that it wraps. See `migrations.rs`.
     Error(Word, Word),
     Map(Box<Map>),
     Channel(Box<Channel>),

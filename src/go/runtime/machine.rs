@@ -296,7 +296,7 @@ impl Machine {
         goroutine.deferred.clear();
         goroutine.earlier_panics.clear();
         goroutine.holds.clear();
-        (goroutine.panic, goroutine.leaves, goroutine.foreign) = (None, false, None);
+        (goroutine.panic, goroutine.foreign) = (None, None);
         self.alive -= 1;
         self.vacant.push(me);
     }

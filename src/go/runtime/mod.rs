@@ -57,6 +57,7 @@ mod lookahead;
 mod machine;
 mod map_order;
 mod memory;
+mod migrations;
 mod native;
 mod omission;
 mod output;

@@ -152,18 +152,14 @@ impl Machine {
         self.text_panic(program, text, type_name)
     }
 
-    /// Returns a panic whose value is `text`, as a value of the named string type. A program from an older
-    /// save may lack that type, and then has one type for all run-time errors.
+    /// Returns a panic whose value is `text`, as a value of the named string type. Without that type, it has the
+    /// program's general type of run-time errors.
     fn text_panic(&mut self, program: &Program, text: Arc<str>, type_name: &str) -> Panic {
         let message = self.new_text(&*text);
         let named = program.types.iter().position(|of| &*of.name == type_name && of.shape == Shape::Text);
         let error = match named.map(|of| of as u32).or(program.runtime_error) {
             Some(of) => Object::Any(of, message),
-            None => {
-                // Only programs of save format 2 have `Shape::Error`.
-                let of = program.types.iter().position(|it| it.shape == Shape::Error).unwrap_or(0);
-                Object::Any(of as u32, self.heap.add(Object::Error(message, NIL)))
-            }
+            None => self.untyped_panic_value(program, message),
         };
         Panic { text, value: self.heap.add(error), ..Panic::default() }
     }

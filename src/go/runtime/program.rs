@@ -37,7 +37,7 @@ pub struct Program {
     #[serde(default)]
     pub selectors: Vec<Selector>,
     /// The methods of each type, indexed like `types` and sorted by selector: those that an interface type
-    /// requires, or those of a type whose values are stored in interfaces. Empty in save format 2.
+    /// requires, or those of a type whose values are stored in interfaces.
     #[serde(default)]
     pub methods: Vec<Vec<Method>>,
     /// The string type that run-time errors have as panic values, unless the program has a more specific one.

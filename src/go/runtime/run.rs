@@ -211,10 +211,6 @@ pub struct Run {
     pub(super) trail: Fingerprint,
     #[serde(default)]
     pub(super) spinning: Spinning,
-    /// Whether timers can expire together. A run that release 0.3.0 or earlier saved continues as it would have
-    /// there, with one timer at a time.
-    #[serde(default)]
-    pub(super) batches_timers: bool,
 }
 
 /// A processor (a P in Go's runtime): the scheduling context that runs one goroutine at a time.
@@ -303,7 +299,6 @@ impl Run {
             timeline: Timeline::default(),
             trail: Fingerprint::new(settings.seed),
             spinning: Spinning::default(),
-            batches_timers: true,
             settings,
         };
         run.resize();

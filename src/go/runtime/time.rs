@@ -153,7 +153,7 @@ impl Run {
     pub(super) fn fire_expired_timers(&mut self, index: u32) -> Result<(), Error> {
         let now = self.machine.now;
         // With several processors, `advance_to` has fired all timers but those without a duration.
-        if !self.batches_timers || self.processors.len() > 1 {
+        if self.processors.len() > 1 {
             return self.fire_next_timer(index);
         }
         let Some(first) = self.machine.first_timer_span() else { return Ok(()) };

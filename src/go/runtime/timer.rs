@@ -9,7 +9,8 @@ use super::goroutine::Waits;
 use super::heap::{Name, Object};
 use super::interpret::{Flow, Stop};
 use super::machine::{Context, ExecResult, Machine};
-use super::program::{Kind, Program};
+use super::migrations;
+use super::program::Program;
 use super::races::Clock;
 use super::word::{NIL, Word};
 use super::zone::Event;
@@ -209,8 +210,8 @@ impl Machine {
         Ok((self.timers.remove(number as u64), unread))
     }
 
-    /// Returns the function of a `time.Timer`, which is nil if it has a channel. Returns `None` for a ticker,
-    /// and in save format 2.
+    /// Returns the function of a `time.Timer`, which is nil if it has a channel. Returns `None` if it has no such
+    /// field, like a ticker.
     fn inner_function(&self, timer: Word) -> Option<Word> {
         match self.heap.get(timer) {
             Object::Cells(cells) => cells.words.get(FUNCTION).copied(),
@@ -270,8 +271,8 @@ impl Machine {
         // A time that the program cannot observe must not make states differ.
         let now = if self.explores() && !program.uses_times() { 0 } else { self.read_clock() };
         let Object::Channel(it) = self.heap.get(channel) else { return NIL };
-        if it.kind == Kind::Plain {
-            return now; // save format 2
+        if migrations::has_integer_times(it.kind) {
+            return now;
         }
         let site = it.site;
         let value = self.zero(program, program.sites[site as usize].of, Name { site, within: NIL });

@@ -4,6 +4,8 @@
 //! its tokens. A key belongs to the first virtual node at or after the key's position. If two virtual nodes
 //! share a position, the server whose name sorts first wins, so the ring does not depend on the order in
 //! which servers were added. Rules that emulate other libraries break ties as those libraries do.
+mod migrations;
+
 use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Invalid;
 
@@ -295,14 +297,6 @@ impl HashRing {
         self.points.owners()
     }
 
-    /// Converts a deserialized [`Rule::WholeNames`] ring to [`Rule::Libmemcached`] if both rules give the
-    /// same virtual nodes.
-    fn migrated(self) -> Self {
-        let settings = Settings { rule: Rule::Libmemcached, ..self.settings };
-        let now = Self::new(settings, self.servers.all().to_vec());
-        now.ok().filter(|now| now.points() == self.points()).unwrap_or(self)
-    }
-
     fn change(&mut self, servers: Servers, tokens: Vec<Vec<u128>>) -> Result<(), Error> {
         let tokens = match self.settings.rule.is_relative() {
             true => tokens::relative(self.settings.rule, self.settings.vnodes, servers.all())?,
@@ -415,8 +409,7 @@ impl TryFrom<State> for HashRing {
     type Error = Error;
     fn try_from(state: State) -> Result<Self, Error> {
         state.settings.check()?;
-        let ring = Self::with(state.settings, state.servers, state.tokens)?;
-        Ok(if ring.settings.rule == Rule::WholeNames { ring.migrated() } else { ring })
+        Self::with(state.settings, state.servers, state.tokens).map(migrations::migrate)
     }
 }
 
@@ -571,35 +564,5 @@ impl<'a> Walk<'a> {
             list.push(*owner);
         }
         list
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn saved(names: &[&str]) -> HashRing {
-        let settings = Settings {
-            bits: 32,
-            hash: Hash::Ketama,
-            vnodes: 40,
-            rule: Rule::WholeNames,
-            seed: 0,
-            decimal: true,
-        };
-        let ring = HashRing::new(settings, names.iter().map(|it| Server::new(*it)).collect()).unwrap();
-        let bytes = postcard::to_stdvec(&ring).unwrap();
-        let opened: HashRing = postcard::from_bytes(&bytes).unwrap();
-        assert_eq!(opened.points(), ring.points());
-        opened
-    }
-
-    #[test]
-    fn loaded_whole_names_ring_keeps_its_points_and_its_rule() {
-        let mut whole = saved(&["a:11211", "b:11211"]);
-        assert_eq!(whole.settings().rule, Rule::WholeNames);
-        whole.add(vec![Server::new("c:11211")]).unwrap();
-        assert_eq!(whole.points(), saved(&["a:11211", "b:11211", "c:11211"]).points());
-        assert_eq!(saved(&["a:1", "b:1"]).settings().rule, Rule::Libmemcached, "both have the same points");
     }
 }

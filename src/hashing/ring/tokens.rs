@@ -26,8 +26,7 @@ pub enum Rule {
     /// uhashring 2.5 with `hash_fn="ketama"`: four points per MD5 digest, and digests in proportion to the
     /// server's share of the total weight.
     UhashringKetama,
-    /// The ketama rule of rings saved by version 0.1: like [`Libmemcached`](Self::Libmemcached), but the name
-    /// is hashed unchanged, including a default port.
+    /// Like [`Libmemcached`](Self::Libmemcached), but the name is hashed unchanged, including a default port.
     #[serde(rename = "Libketama")]
     WholeNames,
     /// libmemcached with `KETAMA_WEIGHTED`: four points per MD5 digest, with the number of digests computed

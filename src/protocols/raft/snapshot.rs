@@ -62,7 +62,7 @@ mod tests {
     /// Saved clusters contain encoded snapshots in flight, so this encoding must stay readable when a field
     /// is added.
     #[test]
-    fn the_released_encoding_is_still_decoded() {
+    fn the_encoding_is_stable() {
         let mut replica = Replica::new(&MachineKind::Kv);
         for serial in 1..3 {
             let op = Op::Put { key: "x".into(), value: (serial as i64).into() };

@@ -11,6 +11,8 @@
 //!                                               ended <-- no retries left [end]'
 //! ```
 //! A server uses the same code for the nested calls of its methods.
+mod migrations;
+
 use std::sync::Arc;
 
 use distlab_components::json::Json;
@@ -35,9 +37,7 @@ pub struct Caller {
     lives: SortedMap<NodeId, u32>,
     /// The tokens missing from the retry budget of each server, in thousandths.
     pub(super) spent_by_server: SortedMap<NodeId, u32>,
-    /// The missing tokens for servers not in `spent_by_server`. It is 0, except in older files that were
-    /// saved with one budget for all servers.
-    pub(super) spent: u32,
+    spent: migrations::SharedBudget,
     /// Number of requests sent, including retries.
     pub sent: u64,
     /// The numbers and outcomes of the calls that ended in the last step. Read by the invariant monitor.

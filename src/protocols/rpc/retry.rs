@@ -12,7 +12,7 @@ const MAX_ERROR_RETRIES: u32 = 4;
 
 impl Caller {
     fn spent_on(&self, server: NodeId) -> u32 {
-        self.spent_by_server.get(&server).copied().unwrap_or(self.spent)
+        self.spent_by_server.get(&server).copied().unwrap_or(0)
     }
 
     /// Removes one token from the retry budget for `server`, after a failed request.

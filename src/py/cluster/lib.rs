@@ -11,6 +11,7 @@ mod host;
 mod lying;
 mod machine;
 mod memory;
+mod migrations;
 mod node;
 mod owner;
 mod plans;

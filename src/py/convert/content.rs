@@ -126,7 +126,7 @@ impl PyContent {
 
     #[staticmethod]
     fn load(saved: &[u8]) -> PyResult<Self> {
-        saved::load_new(KIND, saved).map(Self)
+        saved::load(KIND, saved).map(Self)
     }
 
     fn save<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyBytes>> {

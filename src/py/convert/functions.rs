@@ -52,7 +52,7 @@ fn load_data<'py>(
     saved: &[u8],
     nodes: Vec<Bound<'py, PyAny>>,
 ) -> PyResult<Bound<'py, PyAny>> {
-    give(&nodes, || saved::load_new::<Plain>(kind, saved)?.decode(py))
+    give(&nodes, || saved::load::<Plain>(kind, saved)?.decode(py))
 }
 
 /// Returns the distlab version that wrote a file, if it is newer than this version.

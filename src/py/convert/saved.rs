@@ -1,6 +1,6 @@
 //! Saves and loads objects in the common file format (see [`distlab_data`]).
+use distlab_data::file;
 pub use distlab_data::file::later_version;
-use distlab_data::{file, positional};
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 use serde::Serialize;
@@ -31,17 +31,8 @@ pub fn bytes<'py, T: Serialize + Sync + ?Sized>(
     Ok(PyBytes::new(py, &py.detach(|| save(kind, value))?))
 }
 
-/// Deserializes the output of [`save`], or the headerless body that format 1 used for this kind.
-pub fn load<T: DeserializeOwned>(kind: &str, saved: &[u8]) -> PyResult<T> {
-    if file::is_saved(saved) {
-        return load_new(kind, saved);
-    }
-    let body = positional::with_names(kind, saved);
-    read(kind, &body.map_err(|_| SaveFileError::new_err(format!("the data is not a saved {kind}")))?)
-}
-
 /// Deserializes the output of [`save`].
-pub fn load_new<T: DeserializeOwned>(kind: &str, saved: &[u8]) -> PyResult<T> {
+pub fn load<T: DeserializeOwned>(kind: &str, saved: &[u8]) -> PyResult<T> {
     let refused = |error: file::OpenError| SaveFileError::new_err(error.to_string());
     let body = body(kind, saved)?;
     let mut room = Ok(());

@@ -32,7 +32,7 @@ pub(crate) struct Job {
     pub(crate) end: Time,
 }
 
-/// The unfinished jobs, oldest first. Those of a world that 0.3.0 or earlier saved are missing, and keep their ends.
+/// The unfinished jobs, oldest first.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Backlog {
     jobs: VecDeque<Job>,

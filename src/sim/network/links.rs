@@ -1,5 +1,7 @@
 //! Decides whether and when each message arrives. Every ordered pair of nodes is a link with its own random
 //! stream, queue and cut state. A link uses no memory until it needs a random number or has state to keep.
+mod migrations;
+
 use std::collections::VecDeque;
 
 use distlab_data::{Deserialize, Serialize};
@@ -98,17 +100,8 @@ struct Saved {
     told: SortedMap<(NodeId, NodeId), VecDeque<ScriptedFate>>,
     #[serde(default)]
     hosts: Vec<NodeId>,
-    /// Only in files of older versions: the outgoing links of each node, up to the last one used.
     #[serde(default)]
-    rows: Vec<Vec<OldLink>>,
-}
-
-#[derive(Serialize, Deserialize)]
-struct OldLink {
-    rng: Rng,
-    blocked: bool,
-    free_at: Time,
-    last_arrival: Time,
+    rows: migrations::Rows,
 }
 
 impl From<Links> for Saved {
@@ -127,15 +120,7 @@ impl From<Saved> for Links {
         for (from, to, link) in used {
             links.used.entry((from, to)).or_insert(link);
         }
-        for (from, row) in (0..).map(NodeId).zip(rows) {
-            for (to, OldLink { rng, blocked, free_at, last_arrival }) in (0..).map(NodeId).zip(row) {
-                links.cut.set(from, to, blocked);
-                let link = Link { rng, free_at, last_arrival };
-                if link != Link::new(seed, from, to) {
-                    links.used.entry((from, to)).or_insert(link);
-                }
-            }
-        }
+        migrations::migrate(&mut links, rows);
         links
     }
 }
@@ -551,7 +536,7 @@ mod tests {
     }
 
     #[test]
-    fn links_round_trip_and_load_from_the_old_format() {
+    fn links_round_trip() {
         let mut links = links(Network { fifo: true, ..Network::default() });
         let send =
             |links: &mut Links| [(A, B), (B, A)].map(|(from, to)| links.send(Transfer::at(0), from, to, 0));
@@ -561,18 +546,6 @@ mod tests {
         let saved = postcard::to_stdvec(&links).unwrap();
         let mut again: Links = postcard::from_bytes(&saved).unwrap();
         assert_eq!((again.cuts(), send(&mut again)), (links.cuts(), send(&mut links)));
-        let old = |link: &Link, blocked| {
-            let Link { rng, free_at, last_arrival } = link.clone();
-            OldLink { rng, blocked, free_at, last_arrival }
-        };
-        let mut drawn = Link::new(7, B, A);
-        drawn.rng.next_u64();
-        let rows = vec![vec![], vec![old(&drawn, false), old(&Link::new(7, B, B), true)]];
-        let fresh = Saved::from(self::links(Network::default()));
-        let mut read = Links::from(Saved { rows, ..fresh });
-        assert_eq!(read.cuts(), [(B, B)]);
-        assert_eq!(Saved::from(read.clone()).used, [(B, A, drawn)]);
-        assert!(matches!(read.send(Transfer::at(0), B, B, 0), Fate::Cut));
     }
 
     #[test]

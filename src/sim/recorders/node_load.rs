@@ -93,7 +93,7 @@ pub struct NodeLoad {
     pub bins: usize,
     /// The bins of the first node, then those of the second, and so on.
     pub usage: Vec<Usage>,
-    /// The time at which recording began: 0, unless the world was saved by a version that did not record.
+    /// The time at which recording began. The load before it is unknown.
     pub since: Time,
     /// Whether a service time is set or has been spent, or a protocol has reported a queue.
     pub has_service: bool,
@@ -192,7 +192,7 @@ impl HeldWorkers {
     }
 }
 
-/// The recorder of a world. The default is the state of a world that was saved without one.
+/// The recorder of a world. It records from the first call of `cover` on.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Recorder {
     meters: Vec<Meter>,

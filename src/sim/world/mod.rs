@@ -8,6 +8,7 @@ pub(crate) mod event_loop;
 mod external;
 mod faults;
 mod joining;
+mod migrations;
 mod recording;
 #[cfg(test)]
 mod tests;
@@ -236,7 +237,7 @@ pub(crate) struct Core<P: Protocol> {
     states: States,
     #[serde(default = "Option::default")]
     joined: Option<Box<joining::parts::Joined<P>>>,
-    /// The faults and repairs so far. It is `None` if an earlier version saved the world without a record of them.
+    /// The faults and repairs so far, or `None` if they were not recorded.
     #[serde(default)]
     fault_log: Option<Chunked<(Time, Fault)>>,
     /// The length of the shortest timer of a node whose disk has variations.
@@ -513,9 +514,8 @@ impl<P: Protocol> World<P> {
         let has_sizes = self.core.links.network.needs_sizes();
         self.core.node_load.read(self.nodes.len(), self.core.now, has_service, has_sizes)
     }
-    /// Records the load of all nodes from now on. This changes only a world that was saved by a version that
-    /// did not record load, where recording would otherwise begin with the next message or call.
-    pub fn record_node_load(&mut self) {
+    /// Records the load of all nodes from now on.
+    fn record_node_load(&mut self) {
         self.core.node_load.cover(self.nodes.len(), self.core.now);
     }
     /// Returns the recorded trace.

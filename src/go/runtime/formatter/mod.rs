@@ -6,15 +6,15 @@
 mod addresses;
 pub(super) mod float;
 mod library;
-mod pieces;
 pub(super) mod quote;
 pub(super) mod spec;
 pub(super) mod template;
+mod times;
 mod values;
 
 pub(super) use self::addresses::Addresses;
-pub use self::pieces::duration;
 use self::spec::Spec;
+pub use self::times::duration;
 use super::bytes::Bytes;
 use super::calls::MAX_OUTPUT_BYTES;
 use super::heap::Object;

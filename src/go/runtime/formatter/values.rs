@@ -1,7 +1,7 @@
 //! Walks through a value, and prints its parts.
 use super::library::has_fields_of_go;
-use super::pieces::{duration, format_time};
 use super::spec::Spec;
+use super::times::{duration, format_time};
 use super::{Call, Printer, Value};
 use crate::runtime::heap::{Key, Object};
 use crate::runtime::machine::Failure;

@@ -1,4 +1,6 @@
 //! The durable record of a folder's runs: the incarnations of its nodes, their logs and their clocks.
+mod migrations;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
@@ -9,8 +11,6 @@ use distlab_data::{Deserialize, Serialize};
 use distlab_sim::Time;
 
 const SECOND: Time = 1_000_000_000;
-/// A time that no run in a folder of format 1 can have reached: ten years. Those runs did not record their time.
-const AFTER_FORMAT_1: Time = 10 * 365 * 86_400 * SECOND;
 /// The latest start of a clock, which leaves room in a signed reading.
 const LATEST_START: Time = 1 << 62;
 
@@ -32,19 +32,12 @@ struct Stored {
 }
 
 impl Stored {
-    /// Parses the file. In format 1, and before the first run, it holds only the numbers of starts.
+    /// Parses the file, which holds an empty object before the first run.
     fn parse(bytes: &[u8]) -> serde_json::Result<Self> {
-        let Ok(boots) = serde_json::from_slice::<BTreeMap<String, u32>>(bytes) else {
-            return serde_json::from_slice(bytes);
-        };
-        let runs = u64::from(!boots.is_empty());
-        Ok(Self {
-            runs,
-            clock_start: runs * AFTER_FORMAT_1,
-            unix_start: unix_time(),
-            boots,
-            ..Self::default()
-        })
+        if bytes == b"{}" {
+            return Ok(Self::default());
+        }
+        migrations::migrate(bytes).map_or_else(|| serde_json::from_slice(bytes), Ok)
     }
 }
 

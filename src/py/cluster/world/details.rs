@@ -20,7 +20,7 @@ pub struct PyPayloads(pub Payloads<Msg>);
 impl PyPayloads {
     #[new]
     fn new(saved: &[u8]) -> PyResult<Self> {
-        saved::load_new(KIND, saved).map(Self)
+        saved::load(KIND, saved).map(Self)
     }
 
     fn __bytes__<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyBytes>> {

@@ -19,7 +19,7 @@ mod room;
 mod router;
 mod routing;
 mod running;
-mod save;
+pub mod save;
 mod schedules;
 mod snapshot;
 

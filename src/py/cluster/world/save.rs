@@ -1,19 +1,16 @@
 //! Saves and loads worlds. The files contain only data, never code.
-use std::hash::Hasher;
 use std::io::Write;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use distlab_data::file::{self, Part, Spool};
-use distlab_data::positional;
 use distlab_data::{Deserialize, Serialize};
 use distlab_py_convert::errors::bad_value;
-use distlab_py_convert::errors::class::SaveFileError;
 use distlab_py_convert::fault;
 use distlab_py_convert::guard::guarded;
 use distlab_py_convert::plain::{Plain, give};
 use distlab_py_convert::room::{self, Task};
 use distlab_py_convert::saved;
-use distlab_sim::{Fingerprint, Protocol, World};
+use distlab_sim::{Protocol, World};
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 use pyo3::{IntoPyObjectExt, intern};
@@ -21,16 +18,13 @@ use pyo3::{IntoPyObjectExt, intern};
 use super::{Engine, Object, PyWorld, parts};
 use crate::actor::Actor;
 use crate::bodies::interned;
-use crate::machine;
 use crate::owner::Owner;
+use crate::{machine, migrations};
 
-const KIND: &str = "cluster";
+pub const KIND: &str = "cluster";
 
 /// The length of a file from which the memory of its world is measured.
 const LARGE_FILE: usize = 1 << 20;
-
-/// The header of files in format 1.
-const FORMAT_1: &[u8] = b"distlab world\n0.1.0\n";
 
 /// The contents of a file: the world, and the metadata that the Python `Cluster` keeps with it.
 #[derive(Serialize)]
@@ -40,9 +34,9 @@ struct Cluster<'a> {
 }
 
 #[derive(Deserialize)]
-struct Opened {
-    notes: Plain,
-    world: World<Actor>,
+pub struct Opened {
+    pub notes: Plain,
+    pub world: World<Actor>,
 }
 
 /// Keeps the compressed frames of a file in a Python file object or, without one, in memory.
@@ -128,44 +122,17 @@ fn joined<'py>(py: Python<'py>, parts: &[Part]) -> PyResult<Object<'py>> {
     Ok(PyBytes::new_with(py, length, fill)?.into_any())
 }
 
-pub fn load(bytes: &[u8]) -> PyResult<(World<Actor>, Plain)> {
-    let refused = |error: file::OpenError| SaveFileError::new_err(error.to_string());
-    let opened = match bytes.strip_prefix(FORMAT_1) {
-        Some(rest) => {
-            let body = format_1(rest).ok_or_else(|| refused(file::OpenError::Damaged(KIND.to_owned())))?;
-            guarded(None, || saved::read(KIND, &body))?.map(|world| (world, Plain::default()))
-        }
-        None => interned::during(|| guarded(None, || saved::load_new(KIND, bytes)))?
-            .map(|it: Opened| (it.world, it.notes)),
-    };
-    fault::take().map_or(opened, |fault| Err(fault.error))
-}
-
-/// Verifies the checksum of a file in format 1, and transcodes its body to the current format.
-fn format_1(rest: &[u8]) -> Option<Vec<u8>> {
-    let (sum, body) = rest.split_first_chunk::<8>()?;
-    let mut hasher = Fingerprint::new(body.len() as u64);
-    hasher.write(body);
-    if *sum != hasher.finish().to_le_bytes() {
-        return None;
-    }
-    positional::with_names(KIND, body).ok()
-}
-
 /// Returns a saved world, ready to run, and its notes. `nodes` has the classes of its Python nodes.
 pub fn open<'py>(py: Python<'py>, saved: &[u8], nodes: &[Object<'py>]) -> PyResult<(PyWorld, Object<'py>)> {
     let owner = Py::new(py, Owner::default())?;
     let _scope = owner.get().enter();
     let resident = || if saved.len() < LARGE_FILE { Ok(0) } else { room::resident_bytes(py) };
     let before = resident()?;
-    let (mut world, notes) = give(nodes, || {
-        let (world, notes) = load(saved)?;
+    let (world, notes) = give(nodes, || {
+        let opened = interned::during(|| guarded(None, || migrations::load(saved)))?;
+        let Opened { world, notes } = fault::take().map_or(opened, |fault| Err(fault.error))?;
         Ok((world, notes.decode(py)?))
     })?;
-    world.record_node_load();
-    world.postpone_paused_starts();
-    world.begin_states();
-    world.restore_fault_log();
     let env = parts::env_of(py, &world)?;
     let calls_out = world.nodes().iter().any(|node| node.state().unwrap_or(node.spawned()).calls_out());
     let engine = Engine::new(world, env, calls_out, owner);

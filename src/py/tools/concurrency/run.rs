@@ -172,7 +172,7 @@ impl PyRun {
     #[staticmethod]
     #[pyo3(signature = (bytes, main = None))]
     fn load(py: Python<'_>, bytes: &[u8], main: Option<&Bound<'_, PyAny>>) -> PyResult<Self> {
-        let Saved { run, log } = saved::load_new(KIND, bytes)?;
+        let Saved { run, log } = saved::load(KIND, bytes)?;
         let python = match (log, main) {
             (None, None) => None,
             (Some(log), Some(main)) => Some((main.clone().unbind(), RunHost::replayed(py, main, &log)?)),

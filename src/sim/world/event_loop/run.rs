@@ -502,18 +502,6 @@ impl<P: Protocol> World<P> {
         node.is_up() && !node.machine.boots_paused
     }
 
-    /// Converts a world that version 0.3.0 or earlier has saved, where a node that was started during a pause is
-    /// up although its start handler has not run.
-    #[doc(hidden)]
-    pub fn postpone_paused_starts(&mut self) {
-        for node in &mut self.nodes {
-            if matches!(node.machine.waiting.front(), Some(Input::Start)) {
-                node.machine.waiting.pop_front();
-                (node.state, node.machine.starts_on_resume) = (None, true);
-            }
-        }
-    }
-
     /// Gives a node its initial state and calls its start handler, so that nothing sees the one without the
     /// other.
     pub(crate) fn run_start_handler(&mut self, id: NodeId) -> Result<(), Error> {

@@ -42,7 +42,7 @@ pub struct WorldPart<P: Protocol> {
 }
 
 impl<P: Protocol> WorldPart<P> {
-    /// Returns the counters of the part's nodes and guests, or `None` if version 0.5.0 has saved the world.
+    /// Returns the counters of the part's nodes and guests, or `None` if they were not recorded.
     pub fn metrics(&self) -> Option<&Metrics> {
         self.metrics.as_ref()
     }

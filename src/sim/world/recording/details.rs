@@ -48,8 +48,8 @@ impl<P: Protocol> World<P> {
         ids.filter_map(|id| present.latest(id).cloned()).collect()
     }
 
-    /// Begins to record states in a world that has run without that, such as one that an earlier version saved.
-    pub fn begin_states(&mut self) {
+    /// Begins to record states in a world that has run without that.
+    pub(crate) fn begin_states(&mut self) {
         if self.core.trace.summary() && self.core.states.is_new() && self.core.metrics.events > 0 {
             self.core.states.since = Some(self.core.now);
             (0..self.nodes.len() as u32).for_each(|id| self.record_state(NodeId(id)));

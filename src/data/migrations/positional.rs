@@ -1,4 +1,4 @@
-//! Reads the old format 1, which has no names: values are stored in the field order of the types of that
+//! Reads format 1, which has no names: values are stored in the field order of the types of that
 //! version.
 //!
 //! `format_1.txt` is the schema of those types. It is used to transcode a body to the current format, which
@@ -13,7 +13,7 @@
 //! ```
 use std::sync::LazyLock;
 
-use super::{Error, Writer};
+use crate::{Error, Writer};
 
 /// The maximum nesting depth of values.
 const MAX_DEPTH: u32 = 400;

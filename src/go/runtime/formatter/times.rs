@@ -1,36 +1,5 @@
-//! Prints parsed formats, durations and times, which only programs of save format 2 have.
-use super::Printer;
-use crate::runtime::machine::{Context, ExecResult, Machine, Registers};
-use crate::runtime::program::{Piece, Shape};
-use crate::runtime::word::{NIL, Word};
-
-impl Machine {
-    /// Renders the pieces of a parsed format into one string. Fails if the result exceeds the output limit.
-    pub(in crate::runtime) fn format(
-        &mut self,
-        cx: Context,
-        regs: &Registers,
-        pieces: &[Piece],
-    ) -> ExecResult<String> {
-        let mut printer = Printer::new(self, cx.program);
-        for piece in pieces {
-            match piece {
-                Piece::Text(it) => printer.push(&**it),
-                Piece::Value { from, of, verb } => {
-                    let value = match cx.program.shape(*of) {
-                        Shape::Any => self.dynamic(regs[*from]),
-                        Shape::Error if regs[*from] == NIL => None,
-                        _ => Some((*of, regs[*from])),
-                    };
-                    printer.operand(value, (*verb).into());
-                }
-            }
-        }
-        let mut layout = printer.layout;
-        self.accept_layout(cx, &mut layout)?;
-        Ok(String::from_utf8_lossy(&layout.text).into_owned())
-    }
-}
+//! Prints durations and times.
+use crate::runtime::word::Word;
 
 /// Formats a duration as Go does: `1h2m3.5s`, `351ms`, `0s`.
 pub fn duration(nanos: i64) -> String {

@@ -1,0 +1,50 @@
+//! Upgrades worlds that earlier versions have saved. The bindings call these methods when they open such a file.
+//!
+//! Two things cannot be restored. The queued jobs of a world of 0.3.0 or earlier are not in its backlogs, so they keep
+//! their ends under a new slowdown. The parts of a joined world of 0.5.0 have no counters.
+use crate::recorders::timeline::ChangeKind;
+use crate::world::World;
+use crate::{Input, Protocol};
+
+#[doc(hidden)]
+impl<P: Protocol> World<P> {
+    /// Upgrades the engine's own state. Each step leaves a world alone that does not need it.
+    pub fn migrate(&mut self) {
+        self.postpone_paused_starts();
+        self.restore_fault_log();
+        // Early versions recorded neither of these, so their records begin now.
+        self.record_node_load();
+        self.begin_states();
+    }
+
+    /// Lets `migrate` change the present and the initial state of each node. Nothing records that.
+    pub fn migrate_states(&mut self, mut migrate: impl FnMut(&mut P)) {
+        for node in &mut self.nodes {
+            node.state.iter_mut().chain([&mut node.spawned]).for_each(&mut migrate);
+        }
+    }
+
+    /// Up to 0.3.0, a node that was started during a pause was up, although its start handler had not run.
+    fn postpone_paused_starts(&mut self) {
+        for node in &mut self.nodes {
+            if matches!(node.machine.waiting.front(), Some(Input::Start)) {
+                node.machine.waiting.pop_front();
+                (node.state, node.machine.starts_on_resume) = (None, true);
+            }
+        }
+    }
+
+    /// Up to 0.5.0, only the timeline had the faults. They stay unknown unless it is complete.
+    fn restore_fault_log(&mut self) {
+        let timeline = self.core.trace.timeline();
+        let has_gap = timeline.dropped() > 0
+            || timeline.changes().len() == 0
+            || timeline
+                .changes()
+                .any(|change| matches!(change.kind, ChangeKind::Suspend | ChangeKind::Restate));
+        if self.core.fault_log.is_none() && !has_gap {
+            let faults = timeline.changes().filter_map(|change| Some((change.time, *change.fault.clone()?)));
+            self.core.fault_log = Some(faults.collect::<Vec<_>>().into());
+        }
+    }
+}
